@@ -154,6 +154,13 @@ export const recordsOf = (n: number): readonly Tree[] => [
   },
 ]
 
+const peerUrls = (unique: number): Tree => ({ peerURLs: [`http://peer${unique}:2380`] })
+
+async function newLearner(target: Target, unique: number): Promise<bigint> {
+  const request = { ...peerUrls(unique), isLearner: true }
+  return BigInt((await callOk(target, 'etcdserverpb.Cluster/MemberAdd', request)).member.ID)
+}
+
 const KEYS = 'etcd/key/'
 const ROWS = 'rows/'
 const RAW = { namespace: EVENTUAL }
@@ -178,6 +185,26 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   })),
   'etcdserverpb.Lease/LeaseKeepAlive': reads({ ID: LEASE }),
   'etcdserverpb.Lease/LeaseTimeToLive': reads({ ID: LEASE }),
+  'etcdserverpb.Cluster/MemberAdd': [{ request: (_, n) => peerUrls(n) }],
+  'etcdserverpb.Cluster/MemberUpdate': [
+    { request: async (target, n) => ({ ID: await newLearner(target, n), ...peerUrls(-n) }) },
+  ],
+  'etcdserverpb.Cluster/MemberRemove': [
+    { request: async (target, n) => ({ ID: await newLearner(target, n) }) },
+  ],
+  'etcdserverpb.Cluster/MemberPromote': [
+    {
+      rejected: 'the learner has not started',
+      request: async (target, n) => ({ ID: await newLearner(target, n) }),
+    },
+  ],
+  'plasma.v1.Membership/AddMember': [{ request: (_, n) => ({ name: `new${n}`, role: 'store' }) }],
+  'plasma.v1.Membership/PromoteMember': [
+    { rejected: 'it is a voter already', request: () => ({ member: 'n2' }) },
+  ],
+  'plasma.v1.Membership/RemoveMember': [
+    { request: async (target, n) => ({ member: (await newLearner(target, n)).toString(16) }) },
+  ],
   'etcdserverpb.Auth/Authenticate': [
     {
       rejected: 'with open access, authentication is not enabled',

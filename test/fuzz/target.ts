@@ -28,7 +28,7 @@ import { type AccessControl, createAccessControl } from '../../src/node/access-c
 import { flareRouter } from '../../src/node/routers.ts'
 import { serve } from '../../src/rpc/http.ts'
 import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
-import { openServerOn } from '../support/client-server.ts'
+import { membershipOf, openServerOn } from '../support/client-server.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { testSpec } from '../support/node-spec.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
@@ -88,6 +88,7 @@ export class Target {
       external,
       meter: NOOP_METER,
       clock: SYSTEM_CLOCK,
+      roster: () => this.#cluster.roster(N1),
     })
     this.#flare = flareRouter(spec, external)
   }
@@ -119,7 +120,8 @@ export class Target {
       authEnabled: this.access === 'iam',
       log: this.#log,
     }
-    this.#server = await openServerOn(this.#cluster.router(N1), { ...deps, flare: this.#flare })
+    const membership = { ...membershipOf(this.#cluster, N1), flare: this.#flare, audit: audit && policy.store }
+    this.#server = await openServerOn(this.#cluster.router(N1), { ...deps, membership, flare: this.#flare })
     const rest = restRoutes({ gate, services: iamServices(deps), maxRequestBytes: 1536 * 1024 })
     this.#http = createServer(serve({ ...oauthRoutes(tokens), ...rest }, this.#log))
     await once(this.#http.listen(0, '127.0.0.1'), 'listening')

@@ -14,19 +14,20 @@ import {
   type ClientServerOptions,
   openClientServer,
 } from '../../src/api/server.ts'
-import { nodeName } from '../../src/base/ids.ts'
+import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
 import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
 
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
-import { type RunningInline, runInline } from './inline-cluster.ts'
+import { type InlineCluster, type RunningInline, runInline } from './inline-cluster.ts'
 import { fixedRoster } from './roster.ts'
 
 export interface RunningServer {
   readonly endpoint: string
   readonly port: number
+  readonly memberId: bigint
   readonly chainfire: Chainfire
   readonly server: ClientServer
   close(): Promise<void>
@@ -59,6 +60,16 @@ export const MEMBERSHIP: Membership = {
   audit: undefined,
   sizes: () => ({ allocatedBytes: 4096, inUseBytes: 1024, quotaBytes: 0 }),
 }
+
+/** The membership as a node of an inline cluster sees it. */
+export const membershipOf = (cluster: InlineCluster, node: NodeName): Membership => ({
+  ...MEMBERSHIP,
+  node,
+  external: cluster.node(node).external(1),
+  timeoutMs: 8_000,
+  roster: () => cluster.roster(node),
+  memberId: memberIdOf(cluster.roster(node), node),
+})
 
 const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
 
@@ -101,13 +112,15 @@ export async function startServer(
   overrides: Partial<ClientServerOptions> = {},
 ): Promise<RunningServer> {
   const inline: RunningInline = await runInline()
-  const server = await openServerOn(inline.chainfire, overrides).catch(async (error: unknown) => {
+  const membership = membershipOf(inline.cluster, SINGLE_NODE.node)
+  const server = await openServerOn(inline.chainfire, { membership, ...overrides }).catch(async (error: unknown) => {
     await inline.close()
     throw error
   })
   return {
     endpoint: `127.0.0.1:${server.port}`,
     port: server.port,
+    memberId: membership.memberId,
     chainfire: inline.chainfire,
     server,
     async close() {

@@ -22,7 +22,7 @@ import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Method } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
-import { openServerOn } from './client-server.ts'
+import { membershipOf, openServerOn } from './client-server.ts'
 import { autoAdvanceTime, InlineCluster } from './inline-cluster.ts'
 import { fixedRoster } from './roster.ts'
 
@@ -105,6 +105,8 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     policy,
     gate,
     flare,
+    membership: { ...membershipOf(cluster, node), flare, audit: policy.store },
+    audit,
     ...(clock && { tokens, authEnabled: true }),
   })
   const clients: PlasmaClient[] = []

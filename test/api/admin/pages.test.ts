@@ -27,6 +27,7 @@ async function nodeStats(chainfire: Chainfire, meter: MetricsRegistry): Promise<
     etcdVersion: '3.6.5',
     clusterVersion: '3.6.0',
     memberId: 0xabcn,
+    members: [{ role: 'voter', state: 'active' }],
     chainfire: status,
     allocatedBytes: 1000,
     inUseBytes: 500,

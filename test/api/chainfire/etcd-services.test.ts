@@ -7,7 +7,6 @@ import assert from 'node:assert/strict'
 import { connect } from 'node:http2'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
-import { memberId } from '../../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../../src/api/chainfire/router/chainfire.ts'
 import { MetricsRegistry } from '../../../src/base/metrics-registry.ts'
 import { AuthDefinition } from '../../../src/rpc/proto/etcdserverpb/auth.ts'
@@ -195,7 +194,7 @@ describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
     const { fullName, methods } = MaintenanceDefinition
     const report = await caller.call(fullName, methods.status, {})
     assert.equal(report.version, '3.6.5')
-    assert.equal(report.leader, memberId('demo', 'n1'))
+    assert.equal(report.leader, server.memberId)
     assert.deepEqual([report.errors, report.dbSize, report.dbSizeInUse], [[], 4096n, 1024n])
     assert.ok(report.raftIndex >= report.raftAppliedIndex && report.raftAppliedIndex > 0n)
     const alarms = await caller.call(fullName, methods.alarm, {
@@ -211,7 +210,7 @@ describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
     })
     assert.deepEqual(
       members.map(({ name, clientURLs, ID }) => [name, clientURLs, ID]),
-      [['n1', ['http://127.0.0.1:2379'], memberId('demo', 'n1')]],
+      [['n1', ['http://127.0.0.1:2379'], server.memberId]],
     )
     assert.equal(header?.revision, 0n)
 

@@ -6,7 +6,6 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { status } from '@grpc/grpc-js'
-import { memberId } from '../../../src/api/chainfire/membership.ts'
 import type { Unavailable } from '../../../src/api/chainfire/router/chainfire.ts'
 import {
   type Compare,
@@ -54,7 +53,7 @@ describe('etcd services on one node', { timeout: 30_000 }, () => {
     const { header } = await put(putOf('a', '1'))
     assert.deepEqual(
       [header?.clusterId, header?.memberId, header?.revision],
-      [MEMBERSHIP.clusterId, memberId('demo', 'n1'), 2n],
+      [MEMBERSHIP.clusterId, server.memberId, 2n],
     )
     const { kvs, count, more } = await range(rangeOf('a'))
     assert.deepEqual([kvs[0]?.modRevision, count, more], [2n, 1n, false])
