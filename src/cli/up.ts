@@ -8,6 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { openStandardOutput } from '../node/log-writer.ts'
+import { wasRemoved } from '../node/removal.ts'
 import { LiveView } from './live-view.ts'
 import { type ConfiguredNode, loadNodeConfigs } from './node-configs.ts'
 import { onParentExit, onShutdownSignal, PARENT_FD } from './shutdown.ts'
@@ -36,6 +37,8 @@ export async function runUp(directory: string, sets: readonly string[]): Promise
   const codes = await Promise.all(
     running.map(async ({ node, exited }) => {
       const code = await exited
+      // A removed node has said why it exits, and the cluster goes on without it.
+      if (nodes.length > 1 && wasRemoved(node.config.data)) return 0
       if (stopping) return code
       onLine(exitRecord(node, code))
       // Do not leave a partial cluster running after a configuration error.

@@ -50,6 +50,8 @@ async function transferGroupLeader(
   await pollWhile(links, async () => {
     const status = await askAsync(external, member, { kind: 'status' }, ASK_TIMEOUT_MS)
     if (!status.ok || status.value.role !== 'leader') return false
+    // The connected peers may all be learners or stores.
+    if (status.value.voters.length < 2) return false
     if (transferring) return true
     // A rejected transfer is retried, because a follower that has just restarted catches up soon.
     const transfer = { kind: 'transfer-leader', node: undefined } as const

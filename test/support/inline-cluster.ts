@@ -319,6 +319,7 @@ export function autoAdvanceTime(cluster: InlineCluster): { stop(): Promise<void>
 }
 
 export interface RunningInline {
+  readonly cluster: InlineCluster
   readonly chainfire: Chainfire
   close(): Promise<void>
 }
@@ -329,6 +330,7 @@ export async function runInline(workers = 1): Promise<RunningInline> {
   const leader = await cluster.leader()
   const time = autoAdvanceTime(cluster)
   return {
+    cluster,
     chainfire: cluster.router(leader),
     async close() {
       await time.stop()

@@ -1,6 +1,7 @@
 /** The cluster's metadata in the etcd API: member IDs, response headers and versions. */
 
-import type { Roster } from '../../core/membership/roster.ts'
+import { nodeName } from '../../base/ids.ts'
+import { memberNamed, type Roster } from '../../core/membership/roster.ts'
 import type { ResponseHeader } from '../../rpc/proto/etcdserverpb/header.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
 import type { Header } from './router/chainfire.ts'
@@ -23,7 +24,7 @@ export interface Membership extends MembershipDeps {
 
 /** The member ID of a node, or 0 if there is none. */
 export function memberIdOf(roster: Roster | undefined, node: string | undefined): bigint {
-  const member = roster?.members.find(({ name, state }) => name === node && state !== 'added')
+  const member = roster && node ? memberNamed(roster, nodeName(node)) : undefined
   return member === undefined ? 0n : BigInt(`0x${member.id}`)
 }
 

@@ -37,7 +37,8 @@ export const CLUSTER_CHECKS: readonly Check[] = [
       for (const endpoint of endpoints) {
         for (const path of paths) {
           const { status, body } = await getPage(
-            `${scheme}://${endpoint}${path}`,
+            // As in etcd, a learner is never ready.
+            `${scheme}://${endpoint}${path}?exclude=non_learner`,
             credentials,
             token,
           )

@@ -2,6 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { findMember } from '../../../src/api/membership/members.ts'
+import { nodeName } from '../../../src/base/ids.ts'
+import type { Member } from '../../../src/core/membership/roster.ts'
+import { fixedRoster } from '../../support/roster.ts'
 import type { PlasmaClient } from '../../../src/client/connect.ts'
 import { ClusterDefinition } from '../../../src/rpc/proto/etcdserverpb/cluster.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
@@ -61,11 +65,16 @@ describe('the membership service', { timeout: 120_000 }, () => {
       ['n1', 1],
     ])
   })
+})
 
-  it('a name that a replacement shares must be given as an ID', async () => {
-    const { member } = await root.members.add({ name: 'n1', replaces: 'n1' })
-    await assert.rejects(root.members.remove('n1'), /matches several members; use an ID/)
-    await root.members.remove(member.id.toUpperCase())
-    await assert.rejects(root.members.remove(''), /no member has the name or ID/)
-  })
+it('a name that a replacement shares must be given as an ID', () => {
+  const initial = fixedRoster([nodeName('n1')])()
+  const [old] = initial.members as [Member]
+  const place: Member = { ...old, id: '00ab', state: 'added', replaces: old.id }
+  const roster = { ...initial, members: [old, place, { ...place, id: 'c', name: nodeName('') }] }
+  const find = (text: string) => {
+    const found = findMember(roster, text)
+    return found.ok ? found.value.id : found.error.code
+  }
+  assert.deepEqual(['n1', 'AB', '00ab', '', 'n2'].map(find), ['invalid', '00ab', '00ab', 'not-found', 'not-found'])
 })
