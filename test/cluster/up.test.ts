@@ -77,6 +77,15 @@ describe('plasma up', () => {
     assert.equal(await valueAt(cluster.node(2).endpoint, 'greeting'), 'hello')
     await up.stop('SIGTERM', 30_000)
   })
+
+  it('keeps the others running when a node is removed', async () => {
+    await start()
+    await withClient(cluster.node(0).endpoint, (client) => client.members.remove('n3'))
+    await up.waitForLine(/n3 was removed from cluster/, 60_000)
+    await until(15_000, () => 'n3 still runs', () => !isAlive(pids[2] as number))
+    assert.equal(await valueAt(cluster.node(1).endpoint, 'greeting'), 'hello')
+    assert.equal((await up.stop('SIGTERM', 30_000)).code, 0)
+  })
 })
 
 async function valueAt(endpoint: string, key: string): Promise<string> {
