@@ -24,7 +24,6 @@ import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
 import { membershipOf, openServerOn } from './client-server.ts'
 import { autoAdvanceTime, InlineCluster } from './inline-cluster.ts'
-import { fixedRoster } from './roster.ts'
 
 export interface IamServer {
   readonly endpoint: string
@@ -63,11 +62,11 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
   const node = await cluster.leader()
   await cluster.leader(20_000, SYSTEM)
   const time = autoAdvanceTime(cluster)
-  const options = { node, roster: fixedRoster([node]), timeoutMs: 8_000, maxStalenessMs: 30_000 }
+  const options = { node, roster: () => cluster.roster(node), timeoutMs: 8_000, maxStalenessMs: 30_000 }
   const external = cluster.node(node).external(1)
   const policy = new PolicyCache(external, options)
   const buffer = { allowsEvery: 1, whenFull: 'deny', capacity: 1_000 } as const
-  const audit = new AuditClient({ node, roster: fixedRoster([node]), external, buffer })
+  const audit = new AuditClient({ ...options, external, buffer })
   const gate: IamGate = new IamGate({
     policy,
     authenticator: clock
