@@ -76,12 +76,12 @@ export class Endpoints {
   }
 
   #create(node: SimNode, shard: Shard): Endpoint {
-    const { initialMembers, randomness, microtasks } = this.#world
+    const { randomness, microtasks } = this.#world
     // "door" is a former name for an endpoint. It stays because the name seeds a random stream and
     // is stored in audit records, so changing it would change every run.
     const name = `door ${this.#endpoints.size}`
     const external = microtasks.wrap(shard.external)
-    const group = { node: nodeName(node.name), initialMembers }
+    const group = { node: nodeName(node.name), roster: () => this.#world.roster(node.name) }
     const timeouts = { timeoutMs: TIMEOUT_MS, maxStalenessMs: STALE_MS }
     const policy = new PolicyCache(external, { ...group, ...timeouts })
     const audit = new AuditClient({ ...group, external, buffer: AUDIT_BUFFER })
