@@ -19,11 +19,7 @@ import {
   type Transport,
   type TransportOptions,
 } from '../rpc/transport.ts'
-import {
-  authService,
-  lockServices,
-  maintenanceService,
-} from './chainfire/admin-services.ts'
+import { authService, lockServices, maintenanceService } from './chainfire/admin-services.ts'
 import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
 import { etcdInterceptor, LeaderMonitor } from './chainfire/interceptor.ts'
@@ -114,7 +110,13 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const flare = flareServices(deps.flare, deps.gate, meter)
   const health = healthService(flareHealthChecks(deps.flare, flare), deps.hasSpace)
   const etcd = chainfireServices({ ...deps, leaders })
-  const services = [...etcd, ...flare, ...iamServices(deps), membershipService(deps.membership), health]
+  const services = [
+    ...etcd,
+    ...flare,
+    ...iamServices(deps),
+    membershipService(deps.membership),
+    health,
+  ]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }

@@ -13,9 +13,9 @@ import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { type Gate, OPEN_GATE } from '../api/gate/gate.ts'
 import { type ClientServer, openClientServer } from '../api/server.ts'
+import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
-import type { Roster } from '../core/membership/roster.ts'
 import type { StoreStats } from '../storage/store.ts'
 import {
   type AccessControl,
@@ -116,7 +116,11 @@ export async function startClientServer(
     tokens,
     audit,
     authEnabled: spec.access === 'iam',
-    membership: createMembership(spec, ready, { roster, flare: tree.flare && flare, audit: audit && policy.store }),
+    membership: createMembership(spec, ready, {
+      roster,
+      flare: tree.flare && flare,
+      audit: audit && policy.store,
+    }),
     random: host.random,
     gate: startGate(spec, shard, access, ready),
     Transport: Http2Transport,

@@ -99,7 +99,14 @@ export function nodeRoutes(
 ): HttpRoutes {
   const { log, meter, roster } = thread
   const chainfire = chainfireRouter(spec, 0, shards.external)
-  const metrics = createMetrics({ spec, shards, links, roster, chainfire, disk: () => thread.disk() })
+  const metrics = createMetrics({
+    spec,
+    shards,
+    links,
+    roster,
+    chainfire,
+    disk: () => thread.disk(),
+  })
   serveMetrics(spec, () => metrics.render())
   return adminPages({
     chainfire,

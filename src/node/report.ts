@@ -73,7 +73,12 @@ export async function shardReports(shards: NodeShards): Promise<ShardReport[]> {
   )
 }
 
-export async function statusReport({ spec, shards, links, roster }: ReportDeps): Promise<StatusReport> {
+export async function statusReport({
+  spec,
+  shards,
+  links,
+  roster,
+}: ReportDeps): Promise<StatusReport> {
   return {
     cluster: spec.cluster,
     clusterId: Atomics.load(spec.clusterId, 0).toString(16).padStart(16, '0'),
@@ -84,7 +89,12 @@ export async function statusReport({ spec, shards, links, roster }: ReportDeps):
     memoryBytes: process.memoryUsage.rss(),
     ...spec.advertised,
     noSync: !spec.sync,
-    members: (roster()?.members ?? []).map(({ id, name, role, state }) => ({ id, name, role, state })),
+    members: (roster()?.members ?? []).map(({ id, name, role, state }) => ({
+      id,
+      name,
+      role,
+      state,
+    })),
     shards: await shardReports(shards),
     links: links.peers(),
   }

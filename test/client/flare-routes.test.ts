@@ -6,9 +6,11 @@ import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import type { Gate } from '../../src/api/gate/gate.ts'
 import type { ClientServer } from '../../src/api/server.ts'
+import { nodeName } from '../../src/base/ids.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import { MEMBERSHIP, openServerOn } from '../support/client-server.ts'
+import { fixedRoster } from '../support/roster.ts'
 import { NODES, ScriptedRegions } from '../support/scripted-regions.ts'
 
 const TRY_MS = 300
@@ -27,12 +29,10 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
 
   before(async () => {
     cluster = new ScriptedRegions().live()
-    const range = async () => ({ ok: true, header: { term: 1 } })
-    const members = () =>
-      names.map((name, index) => {
-        const clientUrls = [`http://${endpoints[index]}`]
-        return { id: BigInt(index + 1), name, peerUrls: [], clientUrls, learner: false }
-      })
+    const status = async () => ({ term: 1 })
+    const roster = fixedRoster(names.map(nodeName))
+    const clientUrlOf = (node: string) =>
+      `http://${endpoints[names.findIndex((name) => name === node)]}`
     servers = await Promise.all(
       names.map((name) => {
         const gate: Gate = {
@@ -46,9 +46,9 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
             return name === silent ? new Promise(() => {}) : undefined
           },
         }
-        return openServerOn({ range } as unknown as Chainfire, {
+        return openServerOn({ status } as unknown as Chainfire, {
           flare: createAsyncFlareRouter(cluster, { node: name, timeoutMs: 5_000 }),
-          membership: { ...MEMBERSHIP, members },
+          membership: { ...MEMBERSHIP, roster, clientUrlOf },
           gate,
         })
       }),

@@ -82,7 +82,11 @@ describe('plasma up', () => {
     await start()
     await withClient(cluster.node(0).endpoint, (client) => client.members.remove('n3'))
     await up.waitForLine(/n3 was removed from cluster/, 60_000)
-    await until(15_000, () => 'n3 still runs', () => !isAlive(pids[2] as number))
+    await until(
+      15_000,
+      () => 'n3 still runs',
+      () => !isAlive(pids[2] as number),
+    )
     assert.equal(await valueAt(cluster.node(1).endpoint, 'greeting'), 'hello')
     assert.equal((await up.stop('SIGTERM', 30_000)).code, 0)
   })

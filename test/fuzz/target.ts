@@ -120,8 +120,16 @@ export class Target {
       authEnabled: this.access === 'iam',
       log: this.#log,
     }
-    const membership = { ...membershipOf(this.#cluster, N1), flare: this.#flare, audit: audit && policy.store }
-    this.#server = await openServerOn(this.#cluster.router(N1), { ...deps, membership, flare: this.#flare })
+    const membership = {
+      ...membershipOf(this.#cluster, N1),
+      flare: this.#flare,
+      audit: audit && policy.store,
+    }
+    this.#server = await openServerOn(this.#cluster.router(N1), {
+      ...deps,
+      membership,
+      flare: this.#flare,
+    })
     const rest = restRoutes({ gate, services: iamServices(deps), maxRequestBytes: 1536 * 1024 })
     this.#http = createServer(serve({ ...oauthRoutes(tokens), ...rest }, this.#log))
     await once(this.#http.listen(0, '127.0.0.1'), 'listening')

@@ -113,10 +113,12 @@ export async function startServer(
 ): Promise<RunningServer> {
   const inline: RunningInline = await runInline()
   const membership = membershipOf(inline.cluster, SINGLE_NODE.node)
-  const server = await openServerOn(inline.chainfire, { membership, ...overrides }).catch(async (error: unknown) => {
-    await inline.close()
-    throw error
-  })
+  const server = await openServerOn(inline.chainfire, { membership, ...overrides }).catch(
+    async (error: unknown) => {
+      await inline.close()
+      throw error
+    },
+  )
   return {
     endpoint: `127.0.0.1:${server.port}`,
     port: server.port,

@@ -62,7 +62,12 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
   const node = await cluster.leader()
   await cluster.leader(20_000, SYSTEM)
   const time = autoAdvanceTime(cluster)
-  const options = { node, roster: () => cluster.roster(node), timeoutMs: 8_000, maxStalenessMs: 30_000 }
+  const options = {
+    node,
+    roster: () => cluster.roster(node),
+    timeoutMs: 8_000,
+    maxStalenessMs: 30_000,
+  }
   const external = cluster.node(node).external(1)
   const policy = new PolicyCache(external, options)
   const buffer = { allowsEvery: 1, whenFull: 'deny', capacity: 1_000 } as const

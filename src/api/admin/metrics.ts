@@ -110,10 +110,12 @@ function raftGauges({ chainfire, ...node }: NodeStats): Sample[] {
 /** Every combination is reported, so that a series drops to 0 rather than disappears. */
 function memberGauges({ members }: NodeStats): Sample[] {
   return ['voter', 'learner', 'store'].flatMap((role) =>
-    ['added', 'joining', 'active', 'leaving'].map((state): Sample => [
-      `plasma_members{role="${role}",state="${state}"}`,
-      members.filter((member) => member.role === role && member.state === state).length,
-    ]),
+    ['added', 'joining', 'active', 'leaving'].map(
+      (state): Sample => [
+        `plasma_members{role="${role}",state="${state}"}`,
+        members.filter((member) => member.role === role && member.state === state).length,
+      ],
+    ),
   )
 }
 

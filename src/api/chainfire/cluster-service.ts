@@ -63,7 +63,13 @@ export function clusterService({ chainfire, membership }: EtcdServiceDeps): read
       const peerUrls = parsePeerUrls(peerURLs)
       if (peerUrls === undefined) return ETCD_ERRORS.badMemberUrls
       const role = isLearner ? 'learner' : 'voter'
-      const value = { type: 'add', name: nodeName(''), role, peerUrls, replaces: undefined } as const
+      const value = {
+        type: 'add',
+        name: nodeName(''),
+        role,
+        peerUrls,
+        replaces: undefined,
+      } as const
       const outcome = await changeMembers(membership, call, () => ({ ok: true, value }))
       if (outcome.ok) {
         const { roster, member } = outcome.value

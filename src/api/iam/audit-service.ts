@@ -43,7 +43,11 @@ export function auditService(audit: AuditClient): readonly Method[] {
     const chains = await audit.chains()
     if (!chains.ok) return problem
     if (!chains.value.some((checkpoint) => wireChain(checkpoint).node === node))
-      return { reason: 'not-found', text: `no node named ${node} has an audit chain`, field: 'node' }
+      return {
+        reason: 'not-found',
+        text: `no node named ${node} has an audit chain`,
+        field: 'node',
+      }
     if (!audit.isOutsideCluster(node)) return problem
     const text = `${node} was removed from the cluster; its records are only in its data directory`
     return { reason: 'not-found', text, field: 'node' }

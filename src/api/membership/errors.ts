@@ -13,7 +13,8 @@ const CODES: Partial<Record<MembershipError['code'], CodeNumber>> = {
 
 export function statusOf({ code, message }: MembershipError): Status {
   // Clients retry after the first of these reasons, but not after the second.
-  if (code === 'no-leader') return new Status(Code.UNAVAILABLE, `membership: unavailable: ${message}`)
+  if (code === 'no-leader')
+    return new Status(Code.UNAVAILABLE, `membership: unavailable: ${message}`)
   if (code === 'timeout') return new Status(Code.UNKNOWN, `membership: undetermined: ${message}`)
   return new Status(CODES[code] ?? Code.FAILED_PRECONDITION, `membership: ${code}: ${message}`)
 }

@@ -47,7 +47,11 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
       const roster = read.ok ? read.value.roster : deps.roster()
       if (roster === undefined) return statusOf(NO_QUORUM.error)
       const flare = read.ok ? deps.flare : undefined
-      const health = await clusterHealth(roster.members, { ...deps, flare, groups: REPORTED_GROUPS })
+      const health = await clusterHealth(roster.members, {
+        ...deps,
+        flare,
+        groups: REPORTED_GROUPS,
+      })
       const members = roster.members.map((member) => ({
         ...wireMember(deps, member),
         health: member.state === 'added' ? undefined : healthOf(deps, member, health),
@@ -78,7 +82,17 @@ function planAdd({ flare }: MembershipDeps, roster: Roster, request: AddMemberRe
 function wireMember(deps: MembershipDeps, member: Member): ClusterMember {
   const { id, name, role, state, peerUrls, replaces = '' } = member
   const clientUrls = clientUrlsOf(deps, member)
-  return { id, name, role, state, peerUrls, clientUrls, replaces, health: undefined, progress: undefined }
+  return {
+    id,
+    name,
+    role,
+    state,
+    peerUrls,
+    clientUrls,
+    replaces,
+    health: undefined,
+    progress: undefined,
+  }
 }
 
 function progressOf({ progress }: Progress, { id }: Member): MemberProgress | undefined {

@@ -85,7 +85,10 @@ async function reserve(session: IamSession, flags: ChangeFlags, place: NewMember
   const change = await client.members.add(place)
   const { member } = change
   for (const warning of change.warnings) warn(warning)
-  out.result(change, `reserved place ${member.id}; create its ticket: plasma invite --member ${member.id}`)
+  out.result(
+    change,
+    `reserved place ${member.id}; create its ticket: plasma invite --member ${member.id}`,
+  )
   // A script has to pass the ticket on before the node can join.
   if (!(flags.wait ?? process.stdout.isTTY)) return
   if (await complete(session, flags, change)) out.print(`${nameOf(member)} is a ${member.role}`)

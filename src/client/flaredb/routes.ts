@@ -90,7 +90,8 @@ export class Routes {
 
   async #refresh(namespace: string): Promise<void> {
     // An endpoint without a node may belong to one that has joined since.
-    if (this.#byNode.size < this.#endpoints.names.length) this.#byNode = await this.#fetchEndpointsByNode()
+    if (this.#byNode.size < this.#endpoints.names.length)
+      this.#byNode = await this.#fetchEndpointsByNode()
     const { fullName, methods } = AdminDefinition
     for (let from = 0n, seen = 0; seen < MAX_REGIONS; seen += REGIONS_PER_PAGE) {
       const request = { namespace, from, limit: REGIONS_PER_PAGE }

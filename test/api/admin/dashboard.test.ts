@@ -89,7 +89,21 @@ describe('dashboard files', () => {
   })
 })
 
+const VOTER = { role: 'voter', state: 'active' } as const
+
 describe('dashboard data', () => {
+  it('reports joins, and a removal rather than a recovery', () => {
+    const one = reportAt(1)
+    const two = {
+      ...one,
+      members: [...one.members, { ...VOTER, name: nodeName('n2'), groups: [] }],
+    }
+    assert.equal(eventsBetween(one, two)[0]?.text, 'n2 joined the cluster')
+    assert.deepEqual(eventsBetween(two, one), [
+      { severity: 'ok', text: 'n2 was removed from the cluster' },
+    ])
+  })
+
   it('reports every member, and a crashed one as unreachable', async () => {
     const cluster = new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS })
     const first = await cluster.leader()
@@ -136,11 +150,12 @@ describe('dashboard data', () => {
     const [group] = members[0]?.groups ?? []
     const noticeFor = (leader: string | undefined): string | undefined => {
       const follower = (name: string, knownLeader: string | undefined) => ({
+        ...VOTER,
         name: nodeName(name),
         groups:
           group === undefined ? [] : [{ ...group, role: 'follower' as const, leader: knownLeader }],
       })
-      const unreachable = { name: nodeName('n2'), groups: [] }
+      const unreachable = { ...VOTER, name: nodeName('n2'), groups: [] }
       const reported = [follower('n1', undefined), unreachable, follower('n3', leader)]
       return healthNotices({ ...rest, members: reported })[0]?.text
     }
@@ -204,6 +219,6 @@ function reportAt(revision: number): ClusterReport {
     learners: [],
   } as const
   const node = nodeName('n1')
-  const members = [{ name: node, groups: [group] }]
+  const members = [{ ...VOTER, name: node, groups: [group] }]
   return { cluster: 'demo', node, version: '1', access: 'open', noSync: false, members }
 }

@@ -4,13 +4,13 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { findMember } from '../../../src/api/membership/members.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import type { Member } from '../../../src/core/membership/roster.ts'
-import { fixedRoster } from '../../support/roster.ts'
 import type { PlasmaClient } from '../../../src/client/connect.ts'
+import type { Member } from '../../../src/core/membership/roster.ts'
 import { ClusterDefinition } from '../../../src/rpc/proto/etcdserverpb/cluster.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
 import { type IamServer, startIamServer } from '../../support/iam-server.ts'
 import { account, binding, user } from '../../support/policy-requests.ts'
+import { fixedRoster } from '../../support/roster.ts'
 
 describe('the membership service', { timeout: 120_000 }, () => {
   let server: IamServer
@@ -35,7 +35,11 @@ describe('the membership service', { timeout: 120_000 }, () => {
     const { members } = server.clientAs('viewer')
     const [only] = (await members.list()).members
     assert.deepEqual([only?.name, only?.health?.leader, only?.health?.lag], ['n1', true, 0])
-    for (const change of [() => members.add(), () => members.promote('n1'), () => members.remove('n1')])
+    for (const change of [
+      () => members.add(),
+      () => members.promote('n1'),
+      () => members.remove('n1'),
+    ])
       await assert.rejects(change, /may not chainfire:member:write/)
   })
 
@@ -76,5 +80,11 @@ it('a name that a replacement shares must be given as an ID', () => {
     const found = findMember(roster, text)
     return found.ok ? found.value.id : found.error.code
   }
-  assert.deepEqual(['n1', 'AB', '00ab', '', 'n2'].map(find), ['invalid', '00ab', '00ab', 'not-found', 'not-found'])
+  assert.deepEqual(['n1', 'AB', '00ab', '', 'n2'].map(find), [
+    'invalid',
+    '00ab',
+    '00ab',
+    'not-found',
+    'not-found',
+  ])
 })

@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import type { ClockInspection } from '../../../src/actors/flaredb/clock/actor.ts'
+import { clockActor } from '../../../src/actors/flaredb/clock/protocol.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { oracleActor } from '../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { AUDIT_DEFAULTS } from '../../../src/actors/iam/audit/protocol.ts'
@@ -43,8 +45,8 @@ it('a store follows the voter that succeeded the only initial member', async () 
   cluster.start(STORE)
   await cluster.world.advance(3_000)
   assert.ok((await timestamp()) - before < 60_000)
-  const clock = cluster.node(STORE).inspect().flatMap(({ actors }) => actors).find(({ kind }) => kind === 'clock')
-  assert.equal((clock?.detail as { verified: boolean } | undefined)?.verified, true)
+  const clock = cluster.node(STORE).shard(0).inspectActor(clockActor, '0') as ClockInspection
+  assert.ok(clock.verified)
 
   const deps = {
     node: STORE,
@@ -52,14 +54,24 @@ it('a store follows the voter that succeeded the only initial member', async () 
     roster: () => cluster.roster(STORE),
     timeoutMs: 8_000,
   }
-  const client = new AuditClient({ ...deps, buffer: { allowsEvery: 1, whenFull: 'deny', capacity: 1 } })
+  const client = new AuditClient({
+    ...deps,
+    buffer: { allowsEvery: 1, whenFull: 'deny', capacity: 1 },
+  })
   const chains = await cluster.resolve(client.chains())
   assert.ok(chains.ok, inspect(chains))
   assert.deepEqual(
     chains.value.map(({ chain, seq }) => [chain.split('/')[0], seq]),
-    [[FIRST, 1], [STORE, 2], [VOTER, 1]],
+    [
+      [FIRST, 1],
+      [STORE, 2],
+      [VOTER, 1],
+    ],
   )
-  assert.deepEqual([FIRST, VOTER].map((name) => client.isOutsideCluster(name)), [true, false])
+  assert.deepEqual(
+    [FIRST, VOTER].map((name) => client.isOutsideCluster(name)),
+    [true, false],
+  )
 
   const report = clusterReport({
     ...deps,
@@ -68,6 +80,9 @@ it('a store follows the voter that succeeded the only initial member', async () 
     flare: createAsyncFlareRouter(deps.external, deps),
   })
   const { members, stores } = await cluster.resolve(report())
-  assert.deepEqual(members.map(({ name, groups }) => [name, groups[0]?.role]), [[VOTER, 'leader']])
+  assert.deepEqual(
+    members.map(({ name, groups }) => [name, groups[0]?.role]),
+    [[VOTER, 'leader']],
+  )
   assert.deepEqual(stores?.map(({ name }) => name).sort(), [STORE, VOTER])
 })

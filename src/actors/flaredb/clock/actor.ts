@@ -75,7 +75,12 @@ class Clock implements Actor<ClockProtocol> {
     },
   }
 
-  constructor(context: Context, { node }: NodeActorOptions, deps: NodeActorDeps, options: ClockOptions) {
+  constructor(
+    context: Context,
+    { node }: NodeActorOptions,
+    deps: NodeActorDeps,
+    options: ClockOptions,
+  ) {
     this.#context = context
     this.#deps = deps
     this.#localDate = new StepFilter(options.stepAfterMs)

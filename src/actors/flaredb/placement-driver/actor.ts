@@ -75,7 +75,12 @@ class PlacementDriver implements Actor<DriverProtocol> {
     },
   }
 
-  constructor(context: Context<DriverProtocol>, options: NodeActorOptions, deps: NodeActorDeps, flare: FlareOptions) {
+  constructor(
+    context: Context<DriverProtocol>,
+    options: NodeActorOptions,
+    deps: NodeActorDeps,
+    flare: FlareOptions,
+  ) {
     this.#context = context
     this.#options = options
     this.#deps = deps

@@ -45,7 +45,11 @@ interface Request {
   readonly deadlineMs: number
 }
 
-export function defineOracle(options: NodeActorOptions, deps: NodeActorDeps, oracle: OracleOptions) {
+export function defineOracle(
+  options: NodeActorOptions,
+  deps: NodeActorDeps,
+  oracle: OracleOptions,
+) {
   return defineActor({
     ...oracleActor,
     keys: [SYSTEM],
@@ -81,7 +85,12 @@ class TimestampOracle implements Actor<OracleProtocol> {
     'get-timestamps': ({ count }, caller) => this.#enqueue(count, caller),
   }
 
-  constructor(context: Context<OracleProtocol>, options: NodeActorOptions, deps: NodeActorDeps, oracle: OracleOptions) {
+  constructor(
+    context: Context<OracleProtocol>,
+    options: NodeActorOptions,
+    deps: NodeActorDeps,
+    oracle: OracleOptions,
+  ) {
     this.#context = context
     this.#limits = options.limits
     this.#allocator = new TimestampAllocator(oracle.windowMs)

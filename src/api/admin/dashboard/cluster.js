@@ -87,7 +87,9 @@ export function eventsBetween(previous, current) {
 
 /** The members of `other` that `report` lacks. @param {Report} report @param {Report} other @returns {string[]} */
 const missingFrom = (report, other) =>
-  other.members.map(({ name }) => name).filter((name) => !report.members.some((each) => each.name === name))
+  other.members
+    .map(({ name }) => name)
+    .filter((name) => !report.members.some((each) => each.name === name))
 
 /** @param {Report} previous @param {Report} current @returns {readonly Notice[]} */
 function leaderEvents(previous, current) {

@@ -150,7 +150,9 @@ export class RecordStore {
 
   /** Appends an administrative change that is made outside IAM's records to the audit chain. */
   record(auditInfo: AdminAuditInfo): Promise<Outcome<unknown>> {
-    return this.change([], () => success({ rows: [], value: undefined, auditInfo, auditOnly: true }))
+    return this.change([], () =>
+      success({ rows: [], value: undefined, auditInfo, auditOnly: true }),
+    )
   }
 
   /** Changes records that nodes do not cache, without an audit record. Calls run concurrently. */
@@ -172,7 +174,8 @@ export class RecordStore {
       const found = indexRows(snapshot.value)
       const mutation = tryEncode(() => txn.plan(found))
       if (!mutation.ok) txn.done(mutation)
-      else if (mutation.value.rows.length > 0 || mutation.value.auditOnly) this.#commit(txn, found, mutation.value)
+      else if (mutation.value.rows.length > 0 || mutation.value.auditOnly)
+        this.#commit(txn, found, mutation.value)
       else txn.done(success({ value: mutation.value.value, revision: snapshot.value.revision }))
     })
   }

@@ -36,8 +36,7 @@ export interface ReadSnapshot {
   readonly more: boolean
 }
 
-const UNREACHABLE =
-  'the IAM records are unavailable: a majority of the voters must be running'
+const UNREACHABLE = 'the IAM records are unavailable: a majority of the voters must be running'
 const UNDETERMINED = 'the change may or may not have been applied: check before retrying'
 
 /** Runs `encode`. A value beyond the limits of the stored format makes the request invalid. */
