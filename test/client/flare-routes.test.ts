@@ -31,8 +31,7 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
     cluster = new ScriptedRegions().live()
     const status = async () => ({ term: 1 })
     const roster = fixedRoster(names.map(nodeName))
-    const clientUrlOf = (node: string) =>
-      `http://${endpoints[names.findIndex((name) => name === node)]}`
+    const clientUrlOf = (node: string) => `http://${endpoints[names.indexOf(node)]}`
     servers = await Promise.all(
       names.map((name) => {
         const gate: Gate = {
