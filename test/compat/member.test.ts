@@ -2,9 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
+import { ClusterDefinition } from '../../src/rpc/proto/etcdserverpb/cluster.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { ETCD, ETCDCTL, startEtcd, unlessInstalled } from '../support/etcd.ts'
+import { GrpcCaller } from '../support/grpc-caller.ts'
 
 const PEER = 'http://127.0.0.1:1'
 
@@ -25,17 +27,25 @@ async function transcript(endpoint: string): Promise<readonly string[]> {
   assert.equal(status.header.member_id, Number(BigInt(`0x${self}`)))
   assert.equal(status.leader, status.header.member_id)
 
-  for (const url of ['ftp://a:1', 'http://a', 'http://a:1/path', 'a:1'])
-    await member('add', 'b', `--peer-urls=${url}`, '--learner')
+  // etcdctl checks URLs itself, so only other clients see the server's error.
+  const caller = new GrpcCaller(endpoint)
+  const { fullName, methods } = ClusterDefinition
+  for (const peerURLs of [[], ['ftp://a:1'], ['http://a'], ['http://a:1/path'], [PEER, 'a:1']]) {
+    const call = caller.call(fullName, methods.memberAdd, { peerURLs, isLearner: true })
+    lines.push(JSON.stringify(await caller.failure(call)))
+  }
+  caller.close()
   const added = await member('add', 'b', `--peer-urls=${PEER}`, '--learner')
   const [, id = ''] = /^Member +(\w+) added/.exec(added) ?? []
   await member('list')
-  await member('add', 'c', `--peer-urls=${PEER}`)
+  await member('add', 'c', `--peer-urls=${PEER},http://127.0.0.1:3`)
   await member('promote', id)
   await member('promote', self)
   await member('update', id, '--peer-urls=http://127.0.0.1:2')
   await member('update', self, '--peer-urls=http://127.0.0.1:2')
   await member('list')
+  // Before 3.6.12, etcd's list shows an updated learner as a voter.
+  lines.push(String(lines.pop()).replace(/true|false/, ''))
   await member('remove', self)
   await member('remove', id)
   await member('list')
@@ -54,6 +64,6 @@ it('etcdctl member behaves as against etcd', { skip, timeout: 120_000 }, async (
   t.after(() => cluster.stop())
   await cluster.leader()
   const expected = await transcript(etcd.endpoint)
-  assert.match(expected.join('\n'), /ID, unstarted, , http:\/\/127.0.0.1:2, , true/)
+  assert.match(expected.join('\n'), /ID, unstarted, , http:\/\/127.0.0.1:1, , true/)
   assert.deepEqual(await transcript(cluster.node(0).endpoint), expected)
 })
