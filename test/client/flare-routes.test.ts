@@ -30,8 +30,8 @@ describe('a client of two nodes', { timeout: 30_000 }, () => {
   before(async () => {
     cluster = new ScriptedRegions().live()
     const status = async () => ({ term: 1 })
-    const roster = fixedRoster(names.map(nodeName))
-    const clientUrlOf = (node: string) => `http://${endpoints[names.indexOf(node)]}`
+    const roster = fixedRoster(names)
+    const clientUrlOf = (node: string) => `http://${endpoints[names.indexOf(nodeName(node))]}`
     servers = await Promise.all(
       names.map((name) => {
         const gate: Gate = {
