@@ -3,7 +3,7 @@
  * cluster.
  */
 
-import { createHash, randomBytes, webcrypto } from 'node:crypto'
+import { createHash, createPrivateKey, randomBytes, webcrypto, X509Certificate } from 'node:crypto'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { BitString, Integer, OctetString, Utf8String } from 'asn1js'
@@ -16,6 +16,8 @@ import {
   ExtKeyUsage,
   GeneralName,
   GeneralNames,
+  GeneralSubtree,
+  NameConstraints,
   RelativeDistinguishedNames,
 } from 'pkijs'
 import { parseIp } from '../base/ip.ts'
@@ -51,6 +53,7 @@ const OID = {
   keyUsage: '2.5.29.15',
   alternativeNames: '2.5.29.17',
   basicConstraints: '2.5.29.19',
+  nameConstraints: '2.5.29.30',
   authorityKey: '2.5.29.35',
   extendedKeyUsage: '2.5.29.37',
   serverAuth: '1.3.6.1.5.5.7.3.1',
@@ -84,6 +87,37 @@ export class Authority {
     return new Authority(await toPem(certificate, keys), certificate, keys.privateKey)
   }
 
+  /** Throws unless the key is a P-256 key. */
+  static async load(issued: CertificateWithKey): Promise<Authority> {
+    const der = createPrivateKey(issued.key).export({ format: 'der', type: 'pkcs8' })
+    const key = await webcrypto.subtle.importKey('pkcs8', der, ECDSA, false, ['sign'])
+    const certificate = Certificate.fromBER(Uint8Array.from(new X509Certificate(issued.cert).raw))
+    return new Authority(issued, certificate, key)
+  }
+
+  /**
+   * Issues an intermediate CA for the certificates of nodes. Every node has its key, so it must not be
+   * able to name an IAM principal: its name constraints allow no URI, and thus no SPIFFE ID.
+   */
+  async issueNodeAuthority(name: string, days: number): Promise<CertificateWithKey> {
+    const keys = await newKeys()
+    const certificate = await unsignedCertificate({ name, hosts: [], days }, keys.publicKey)
+    certificate.issuer = this.#certificate.subject
+    // X.509 has no pattern for all URIs, so the only permitted host is also excluded.
+    const none = [new GeneralSubtree({ base: new GeneralName({ type: 6, value: 'none.invalid' }) })]
+    const names = new NameConstraints({ permittedSubtrees: none, excludedSubtrees: none })
+    const constraints = new BasicConstraints({ cA: true, pathLenConstraint: 0 })
+    certificate.extensions = [
+      extension(OID.basicConstraints, true, constraints.toSchema()),
+      keyUsage(SIGN_CERTIFICATES),
+      extension(OID.nameConstraints, true, names.toSchema()),
+      extension(OID.subjectKey, false, keyIdentifier(certificate)),
+      this.#authorityKey(),
+    ]
+    await certificate.sign(this.#key, 'SHA-256')
+    return toPem(certificate, keys)
+  }
+
   /** Server certificates also allow client authentication, because nodes act as both. */
   async issue(request: CertificateRequest): Promise<CertificateWithKey> {
     const keys = await newKeys()
@@ -96,17 +130,21 @@ export class Authority {
       keyUsage(SIGN),
       extension(OID.extendedKeyUsage, false, new ExtKeyUsage({ keyPurposes }).toSchema()),
       extension(OID.subjectKey, false, keyIdentifier(certificate)),
-      extension(
-        OID.authorityKey,
-        false,
-        new AuthorityKeyIdentifier({ keyIdentifier: keyIdentifier(this.#certificate) }).toSchema(),
-      ),
+      this.#authorityKey(),
       ...(request.hosts.length === 0 && request.uri === undefined
         ? []
         : [alternativeNames(request)]),
     ]
     await certificate.sign(this.#key, 'SHA-256')
     return toPem(certificate, keys)
+  }
+
+  /** A loaded CA may have derived its key identifier by another method. */
+  #authorityKey(): Extension {
+    const own = this.#certificate.extensions?.find(({ extnID }) => extnID === OID.subjectKey)
+    const identifier = own?.parsedValue ?? keyIdentifier(this.#certificate)
+    const value = new AuthorityKeyIdentifier({ keyIdentifier: identifier })
+    return extension(OID.authorityKey, false, value.toSchema())
   }
 }
 
@@ -208,7 +246,10 @@ export interface CertifiedCluster {
   readonly advertise?: string | undefined
 }
 
-/** Generates a CA, a certificate for each node, and one for a client. */
+/** The name of the node CA's files. No node can have it. */
+export const NODE_AUTHORITY = 'node_ca'
+
+/** Generates a CA, the node CA, a certificate for each node, and one for a client. */
 export async function newCertificates(
   directory: string,
   { names, cluster, host, advertise }: CertifiedCluster,
@@ -224,7 +265,7 @@ export async function newCertificates(
         name,
         await authority.issue({
           name,
-          hosts: hostsOf(name, host, advertise),
+          hosts: hostsOf(name, host, advertise ?? name),
           days: CERTIFICATE_DAYS,
         }),
       ),
@@ -232,11 +273,29 @@ export async function newCertificates(
   )
   const uri = `spiffe://${cluster}/service-account/client`
   const client = await authority.issue({ name: 'client', hosts: [], uri, days: CERTIFICATE_DAYS })
-  return [...pair('ca', authority.issued), ...nodes.flat(), ...pair('client', client)]
+  const issuer = await authority.issueNodeAuthority(`${cluster} node CA`, AUTHORITY_DAYS)
+  return [
+    ...pair('ca', authority.issued),
+    ...pair(NODE_AUTHORITY, issuer),
+    ...nodes.flat(),
+    ...pair('client', client),
+  ]
+}
+
+/** Generates a joining node's key, and its certificate followed by those of `issuer`. */
+export async function issueNodeCertificate(
+  issuer: CertificateWithKey,
+  name: string,
+  hosts: readonly string[],
+): Promise<CertificateWithKey> {
+  const authority = await Authority.load(issuer)
+  const request = { name, hosts: hostsOf(name, '0.0.0.0', ...hosts), days: CERTIFICATE_DAYS }
+  const { cert, key } = await authority.issue(request)
+  return { cert: `${cert}${issuer.cert}`, key }
 }
 
 /** All known names and addresses by which clients may reach the node. */
-function hostsOf(name: string, host: string, advertise = name): string[] {
+function hostsOf(name: string, host: string, ...others: readonly string[]): string[] {
   const bound = isWildcard(host) ? machineAddresses() : [withoutZone(host)]
-  return [...new Set([name, 'localhost', hostname(), '127.0.0.1', '::1', ...bound, advertise])]
+  return [...new Set([name, 'localhost', hostname(), '127.0.0.1', '::1', ...bound, ...others])]
 }

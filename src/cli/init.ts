@@ -17,12 +17,14 @@ import { ConfigError } from '../node/config/problem.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
 import { NodeError } from '../node/error.ts'
 import type { NewFile } from './certificates.ts'
+import { parseFirstPort, portsOf } from './ports.ts'
 
 export interface InitOptions {
   /** Comma-separated node names. */
   readonly nodes: string
   readonly name: string
-  readonly host: string
+  /** Default: loopback, except for the links of a single node, which others will join. */
+  readonly host?: string
   /** The host to advertise to clients. */
   readonly advertise?: string
   /** Client port of the first node. */
@@ -36,6 +38,7 @@ interface NewCluster {
   readonly names: readonly string[]
   readonly cluster: string
   readonly host: string
+  readonly linksHost: string
   readonly advertise: string | undefined
   readonly firstPort: number
   readonly secret: string
@@ -43,12 +46,6 @@ interface NewCluster {
   readonly tls: boolean
 }
 
-/** The offset of a node's HTTP port from its client port. */
-const HTTP_OFFSET = 5702
-/** The offset of a node's link port from its client port. */
-const LINK_OFFSET = 22_412
-/** The distance between the ports of consecutive nodes. */
-const PORT_STEP = 100
 /** The certificate directory, relative to the config files. */
 const CERTIFICATES = 'certs'
 
@@ -75,7 +72,7 @@ export async function initCluster(directory: string, options: InitOptions): Prom
 
 function newCluster(options: InitOptions): NewCluster {
   const { nodes, name, port, access, tls = false } = options
-  const host = canonicalHost(options.host)
+  const host = canonicalHost(options.host ?? '127.0.0.1')
   if (host === undefined) {
     throw new NodeError(`--host ${options.host} is not an IP address or a host name`)
   }
@@ -86,18 +83,23 @@ function newCluster(options: InitOptions): NewCluster {
     )
   }
   const names = nodes.split(',').map((each) => each.trim())
-  const firstPort = Number(port)
-  if (
-    !Number.isInteger(firstPort) ||
-    firstPort < 1 ||
-    firstPort + LINK_OFFSET + PORT_STEP * names.length > 65_535
-  ) {
-    throw new NodeError(
-      `--port ${port} is out of range for the ports derived from it; use one near 2379`,
-    )
-  }
+  const firstPort = parseFirstPort(port, names.length)
+  const awaitsJoiners = options.host === undefined && names.length === 1
+  // Links use IPv4 only. The nodes share one host, so loopback connects them.
+  const ipv4Host = host.includes(':') ? '127.0.0.1' : host
+  const linksHost = awaitsJoiners || isWildcard(host) ? '0.0.0.0' : ipv4Host
   const secret = randomBytes(24).toString('base64url')
-  return { names, cluster: name, host, advertise: given?.host, firstPort, secret, access, tls }
+  return {
+    names,
+    cluster: name,
+    host,
+    linksHost,
+    advertise: given?.host,
+    firstPort,
+    secret,
+    access,
+    tls,
+  }
 }
 
 async function certificatesOf(directory: string, cluster: NewCluster): Promise<NewFile[]> {
@@ -106,11 +108,10 @@ async function certificatesOf(directory: string, cluster: NewCluster): Promise<N
 }
 
 function configText(i: number, options: NewCluster): string {
-  const { names, cluster, host, advertise, firstPort, secret, access, tls } = options
-  // Links use IPv4 only. The nodes share one host, so loopback connects them.
-  const linksHost = isWildcard(host) ? '0.0.0.0' : host.includes(':') ? '127.0.0.1' : host
-  const links = names.map(
-    (_, other) => `"${localAddress(linksHost, firstPort + LINK_OFFSET + other * PORT_STEP)}"`,
+  const { names, cluster, host, linksHost, advertise, firstPort, secret, access, tls } = options
+  const ports = portsOf(firstPort, i)
+  const links = (names.length === 1 ? [] : names).map(
+    (_, other) => `"${localAddress(linksHost, portsOf(firstPort, other).links)}"`,
   )
   const advertised = advertise === undefined ? '' : `, advertise: "${advertise}"`
   return `# Node ${names[i]} of the cluster ${cluster}. \`plasma config schema\` describes every key.
@@ -120,11 +121,11 @@ cluster:
   nodes: [${names.join(', ')}]
 node: ${names[i]}
 data: ./data/${names[i]}
-client: { host: "${host}", port: ${firstPort + i * PORT_STEP}${advertised} }
-http: { host: "${host}", port: ${firstPort + HTTP_OFFSET + i * PORT_STEP}${advertised} }
+client: { host: "${host}", port: ${ports.client}${advertised} }
+http: { host: "${host}", port: ${ports.http}${advertised} }
 links:
   host: "${linksHost}"
-  port: ${firstPort + LINK_OFFSET + i * PORT_STEP}
+  port: ${ports.links}
   bootstrap: [${links.join(', ')}]
 access: ${access}
 shards: auto
@@ -136,6 +137,8 @@ const tlsText = (name: string): string => `tls:
   key: ./${CERTIFICATES}/${name}.key
   ca: ./${CERTIFICATES}/ca.crt
   clientAuth: required
+  issuerCert: ./${CERTIFICATES}/node_ca.crt
+  issuerKey: ./${CERTIFICATES}/node_ca.key
 `
 
 /** Validates one config. The others differ only in node name and ports. */

@@ -35,7 +35,10 @@ program
   .argument('[directory]', 'output directory', '.')
   .option('--nodes <names>', 'comma-separated node names', 'n1,n2,n3')
   .option('--name <name>', 'cluster name', 'plasma')
-  .option('--host <host>', 'address that all nodes listen on', '127.0.0.1')
+  .option(
+    '--host <host>',
+    'address that all nodes listen on (default: 127.0.0.1, but 0.0.0.0 for the links of a single node)',
+  )
   .option('--advertise <host>', 'host to advertise to clients, if different from --host')
   .option('--port <port>', 'client port of the first node; each further node adds 100', '2379')
   .addOption(
@@ -73,6 +76,27 @@ program
   .action(async (directory: string, options) => {
     const { runUp } = await import('./up.ts')
     process.exitCode = await runUp(directory, options.set ?? [])
+  })
+
+const invite = program.command('invite').description('Create a ticket with which a node can join')
+if (isInvoked('invite')) (await import('./invite.ts')).addInviteCommands(invite)
+
+program
+  .command('join')
+  .description("Join a cluster with a ticket: write this node's config, and run the node")
+  .argument('<ticket>', 'the output of plasma invite')
+  .argument('[directory]', 'directory for the config file and the data', '.')
+  .option('--name <name>', "node name (default: this machine's host name)")
+  .option('--host <host>', 'address to listen on (default: as on the inviting node)')
+  .option('--port <port>', 'client port, from which the others are derived (default: a free one)')
+  .option('--cert <file>', "the node's TLS certificate, if the cluster cannot issue one")
+  .option('--key <file>', "that certificate's key")
+  .option('--set <key=value>', 'write a key to the config (repeatable)', collect)
+  .option('--timeout <seconds>', 'how long to try to reach the cluster', '30')
+  .option('--no-start', 'do not run the node')
+  .action(async (ticket: string, directory: string, options) => {
+    const { runJoin } = await import('./join.ts')
+    process.exitCode = await runJoin(ticket, directory, options)
   })
 
 const status = program

@@ -3,6 +3,7 @@
 import { readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { loadConfig } from '../node/config/load.ts'
+import { ConfigError } from '../node/config/problem.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
 import { NodeError } from '../node/error.ts'
 
@@ -13,12 +14,7 @@ export interface ConfiguredNode {
 
 /** Loads one config file, or all config files of a directory in name order. */
 export function loadNodeConfigs(path: string, sets: readonly string[]): ConfiguredNode[] {
-  const files = isDirectory(path)
-    ? readdirSync(path)
-        .filter((name) => /\.ya?ml$/.test(name))
-        .sort()
-        .map((name) => join(path, name))
-    : [path]
+  const files = isDirectory(path) ? yamlFilesIn(path) : [path]
   if (files.length === 0) {
     throw new NodeError(`no config files in ${path}; create them with plasma init ${path}`)
   }
@@ -35,6 +31,25 @@ export function loadNodeConfigs(path: string, sets: readonly string[]): Configur
     }
   }
   return nodes
+}
+
+/** The valid node configs in a directory, which may hold other YAML files or not exist. */
+export function findNodeConfigs(directory: string): ConfiguredNode[] {
+  return (isDirectory(directory) ? yamlFilesIn(directory) : []).flatMap((file) => {
+    try {
+      return [{ file, config: loadConfig({ file, environment: process.env, sets: [] }) }]
+    } catch (error) {
+      if (error instanceof ConfigError) return []
+      throw error
+    }
+  })
+}
+
+function yamlFilesIn(directory: string): string[] {
+  return readdirSync(directory)
+    .filter((name) => /\.ya?ml$/.test(name))
+    .sort()
+    .map((name) => join(directory, name))
 }
 
 function isDirectory(path: string): boolean {

@@ -19,20 +19,40 @@ export interface NodeProcess {
   readonly exited: Promise<number>
 }
 
-/** Resolves with an exit code when all nodes have exited: 0 after a clean shutdown. */
-export async function runUp(directory: string, sets: readonly string[]): Promise<number> {
+export interface Startup {
+  /** Aborted when the nodes stop. */
+  readonly exited: AbortSignal
+  /** Adds a line to the nodes' logs. */
+  onLine(line: string): void
+}
+
+/**
+ * Resolves with an exit code when all nodes have exited: 0 after a clean shutdown. `followStartup` has the
+ * terminal before the live view.
+ */
+export async function runUp(
+  directory: string,
+  sets: readonly string[],
+  followStartup?: (node: ConfiguredNode, startup: Startup) => Promise<void>,
+): Promise<number> {
   const nodes = loadNodeConfigs(directory, sets)
   const view = process.stdout.isTTY ? new LiveView(nodes) : undefined
   const onLine = view === undefined ? forwardToStdout() : (line: string) => view.addLogLine(line)
   const running = nodes.map((node) => startNode(node, sets, onLine))
+  const ended = new AbortController()
   let stopping = false
   const stop = (force = false): void => {
     stopping = true
+    ended.abort()
     view?.freeze()
     for (const { process: child } of running) child.kill(force ? 'SIGKILL' : 'SIGTERM')
   }
   onShutdownSignal(stop)
   onParentExit(() => stop())
+  void Promise.all(running.map(({ exited }) => exited)).then(() => ended.abort())
+  if (followStartup !== undefined) {
+    await Promise.all(nodes.map((node) => followStartup(node, { exited: ended.signal, onLine })))
+  }
   view?.start()
   const codes = await Promise.all(
     running.map(async ({ node, exited }) => {

@@ -7,6 +7,7 @@ import { type WatchBatch, type WatchOptions, watch } from './chainfire/watch.ts'
 import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
 import { Iam } from './iam/client.ts'
 import { Tokens } from './iam/tokens.ts'
+import { Invites } from './membership/invites.ts'
 import { Members } from './membership/members.ts'
 import type { Text } from './values.ts'
 
@@ -28,6 +29,7 @@ export class PlasmaClient {
   readonly lease: Lease
   readonly cluster: Cluster
   readonly members: Members
+  readonly invites: Invites
   readonly iam: Iam
   readonly tokens: Tokens
   readonly #endpoints: Endpoints
@@ -38,6 +40,7 @@ export class PlasmaClient {
     this.lease = new Lease(this.#endpoints)
     this.cluster = new Cluster(this.#endpoints)
     this.members = new Members(this.#endpoints)
+    this.invites = new Invites(this.#endpoints)
     this.iam = new Iam(this.#endpoints)
     this.tokens = new Tokens(this.#endpoints)
   }

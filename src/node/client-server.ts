@@ -12,6 +12,7 @@ import {
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { type Gate, OPEN_GATE } from '../api/gate/gate.ts'
+import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, openClientServer } from '../api/server.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
@@ -25,6 +26,7 @@ import {
   writeBootstrapCredential,
 } from './access-control.ts'
 import type { ClientUrls } from './client-urls.ts'
+import { ticketContacts } from './join/contacts.ts'
 import { requestMetrics } from './metrics-channel.ts'
 import { applyPendingRecovery } from './recovery.ts'
 import { chainfireRouter, flareRouter, routerTimeoutMs } from './routers.ts'
@@ -120,6 +122,7 @@ export async function startClientServer(
       roster,
       flare: tree.flare && flare,
       audit: audit && policy.store,
+      invites: new InviteStore(policy.store),
     }),
     random: host.random,
     gate: startGate(spec, shard, access, ready),
@@ -150,7 +153,7 @@ export async function startClientServer(
 function createMembership(
   spec: NodeSpec,
   ready: ReadyShard,
-  deps: Pick<Membership, 'roster' | 'flare' | 'audit'>,
+  deps: Pick<Membership, 'roster' | 'flare' | 'audit' | 'invites'>,
 ): Membership {
   const { node } = spec.tree
   let ownId = 0n
@@ -171,6 +174,7 @@ function createMembership(
       return ownId
     },
     clientUrlOf: (name) => (Object.hasOwn(urls, name) ? urls[name] : undefined),
+    ticketContacts: (roster, given) => ticketContacts(spec.inviter, roster, given),
     sizes: () => {
       const { diskBytes } = ready.host.store.stats()
       return { allocatedBytes: diskBytes, inUseBytes: diskBytes, quotaBytes: 0 }

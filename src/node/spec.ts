@@ -18,6 +18,7 @@ import { advertisedAddress, localAddress } from './config/addresses.ts'
 import type { NodeConfig } from './config/schema.ts'
 import type { Identity } from './data-directory.ts'
 import type { ConnectionLimits } from './file-limit.ts'
+import type { InvitingNode } from './join/contacts.ts'
 
 export interface NodeTokens {
   /** The `iss` claim of the cluster's tokens. */
@@ -45,6 +46,7 @@ export interface NodeSpec {
   /** Undefined for plaintext. */
   readonly tls: CurrentTls | undefined
   readonly compressLinks: boolean
+  readonly inviter: InvitingNode
   /** The `host:port` of the HTTP port for clients on this machine. */
   readonly http: string
   /** The `host:port` of each port for clients on other machines. */
@@ -110,6 +112,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     clientAddress: input.clientAddress,
     tls,
     compressLinks: config.links.compress,
+    inviter: { name: config.node, data: config.data, links: config.links, tls: config.tls },
     http: localAddress(config.http.host, httpPort),
     advertised: {
       client: advertisedAddress({ ...config.client, port: clientPort }, config.links.host),

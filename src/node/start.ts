@@ -1,6 +1,7 @@
 /** Starts and stops a node: data directory, ports, links, shards and servers. */
 
 import { join } from 'node:path'
+import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
 import { nodesOf } from '../core/membership/roster.ts'
@@ -22,6 +23,8 @@ import { releaseDataDirectory, writeAtomically } from './data-directory.ts'
 import { EXIT_FATAL, EXIT_MISCONFIGURED, logAndExit, NodeError } from './error.ts'
 import { connectionLimits, openFileLimit } from './file-limit.ts'
 import { nodeRoutes, startHttpAccessControl } from './http-routes.ts'
+import { replaceKeysOnRemovals } from './join/removals.ts'
+import { serveJoiners } from './join/welcome.ts'
 import { transferGroupLeaders, transferRegionLeaders } from './leader-transfer.ts'
 import { NodeLinks } from './links.ts'
 import { type JoinOptions, NodeMembership } from './membership.ts'
@@ -100,6 +103,11 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     frame: (peer, lane, frame) => shards.frame(peer, lane, frame),
   })
   const access = startHttpAccessControl({ spec, thread, shards })
+  const invites = new InviteStore(access.policy.store)
+  links.acceptJoiners(
+    serveJoiners({ membership, invites, spec, thread, external: shards.external }),
+  )
+  replaceKeysOnRemovals(membership, access)
   const httpHandler = serve(nodeRoutes({ spec, thread, shards, links }, access), thread.log)
   const http = await Listener.open({
     host: httpAddress,

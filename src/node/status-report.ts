@@ -7,6 +7,8 @@ import type { Member } from '../core/membership/roster.ts'
 import type { LinkPeer } from '../net/link.ts'
 import type { NodeConfig } from './config/schema.ts'
 
+export type { ClusterReport } from '../api/admin/cluster-report.ts'
+
 export interface ShardReport {
   /** 0 is the main thread. */
   readonly shard: number

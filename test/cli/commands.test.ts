@@ -50,7 +50,7 @@ describe('plasma init', () => {
     const read = (name: string): string => readFileSync(join(certs, name), 'utf8')
     assert.deepEqual(
       readdirSync(certs).filter((name) => (statSync(join(certs, name)).mode & 0o077) === 0),
-      ['a.key', 'b.key', 'ca.key', 'client.key'],
+      ['a.key', 'b.key', 'ca.key', 'client.key', 'node_ca.key'],
     )
     const ca = new X509Certificate(read('ca.crt'))
     for (const name of ['a', 'b', 'client']) {

@@ -6,13 +6,13 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs'
 import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { Child } from '../support/child.ts'
-import { TestCluster, until } from '../support/cluster.ts'
+import { TestCluster, type TestNode, until } from '../support/cluster.ts'
 import { PLASMA } from '../support/program.ts'
 import { frame, RawGrpc } from '../support/raw-grpc.ts'
 
@@ -53,17 +53,21 @@ describe('nodes in a failing environment', { skip }, () => {
 
   before(async () => {
     cluster = await TestCluster.create({ nodes: 1, stores: 1 })
-    for (const { data } of cluster.nodes) {
-      mkdirSync(data, { mode: 0o755 })
+    const prepare = ({ data }: TestNode): void => {
+      mkdirSync(data, { recursive: true })
+      chmodSync(data, 0o755)
       block(data, 'members.json', 'peers.json')
     }
-    block(cluster.node(1).data, 'ready.json')
+    prepare(cluster.node(0))
     member = launch(
       cluster.node(0).file,
       `umask 0; ulimit -n ${OPEN_FILES}; exec >/dev/full 2>&1`,
       ['debug.faults=true', 'shards=2'],
     )
     await waitForStatus(0, '/readyz', 200)
+    await cluster.admit(1, { role: 'store', via: 0 })
+    prepare(cluster.node(1))
+    block(cluster.node(1).data, 'ready.json')
     store = launch(cluster.node(1).file, 'umask 0', [
       'debug.faults=true',
       'shards=0',

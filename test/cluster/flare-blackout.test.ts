@@ -30,8 +30,10 @@ describe('all nodes killed at once', { timeout: LONG ? 1_800_000 : 240_000 }, ()
       const { endpoints } = cluster.nodes
       const registers = new Registers({ endpoints, keys, writers: 4, readers: 2 })
       await registers.waitForCalls(50)
-      if (round === 1) await cluster.nodes.startNode(3)
-      else await cluster.db.admin.setStore(cluster.nameOf(round % 3), 'draining')
+      if (round === 1) {
+        await cluster.nodes.admit(3, { role: 'store' })
+        await cluster.nodes.startNode(3)
+      } else await cluster.db.admin.setStore(cluster.nameOf(round % 3), 'draining')
       // Cause splits while replicas move to the fourth node or off a draining one.
       const before = await cluster.regions()
       let filling = true

@@ -61,6 +61,7 @@ describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_
   })
 
   it('replicas are rebalanced onto a fourth node', async (t) => {
+    await cluster.nodes.admit(FOURTH, { role: 'store' })
     await cluster.nodes.startNode(FOURTH)
     const all = [0, 1, 2, 3].map((node) => cluster.nameOf(node))
     await cluster.waitForBalance(all)

@@ -205,6 +205,17 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   'plasma.v1.Membership/RemoveMember': [
     { request: async (target, n) => ({ member: (await newLearner(target, n)).toString(16) }) },
   ],
+  'plasma.v1.Membership/CreateInvite': [
+    { request: () => ({ role: 'learner', lifetimeSeconds: 1 }) },
+  ],
+  'plasma.v1.Membership/RevokeInvite': [
+    {
+      request: async (target) => ({
+        id: (await callOk(target, 'plasma.v1.Membership/CreateInvite', { lifetimeSeconds: 1 }))
+          .invite.id,
+      }),
+    },
+  ],
   'etcdserverpb.Auth/Authenticate': [
     {
       rejected: 'with open access, authentication is not enabled',

@@ -6,9 +6,11 @@ import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-route
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
 import { OPEN_GATE } from '../../src/api/gate/gate.ts'
 import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
+import { RecordStore } from '../../src/api/iam/state/record-store.ts'
 import { createTokenComponents } from '../../src/api/iam/tokens/components.ts'
 import { fetchJson } from '../../src/api/iam/tokens/guarded-fetch.ts'
 import { ETCD_LIMITS } from '../../src/api/limits.ts'
+import { InviteStore } from '../../src/api/membership/invite-store.ts'
 import {
   type ClientServer,
   type ClientServerOptions,
@@ -58,6 +60,8 @@ export const MEMBERSHIP: Membership = {
   clientUrlOf: () => 'http://127.0.0.1:2379',
   flare: undefined,
   audit: undefined,
+  invites: new InviteStore(new RecordStore(UNREACHABLE_CALLER, SINGLE_NODE)),
+  ticketContacts: () => ({ keys: [], addresses: ['127.0.0.1:24791'], warnings: [] }),
   sizes: () => ({ allocatedBytes: 4096, inUseBytes: 1024, quotaBytes: 0 }),
 }
 
@@ -69,6 +73,13 @@ export const membershipOf = (cluster: InlineCluster, node: NodeName): Membership
   timeoutMs: 8_000,
   roster: () => cluster.roster(node),
   memberId: memberIdOf(cluster.roster(node), node),
+  invites: new InviteStore(
+    new RecordStore(cluster.node(node).external(1), {
+      node,
+      roster: () => cluster.roster(node),
+      timeoutMs: 8_000,
+    }),
+  ),
 })
 
 const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }

@@ -14,7 +14,7 @@ import { defaultShards, PLASMA } from './program.ts'
 export interface ClusterOptions {
   /** Number of initial members. */
   readonly nodes?: number
-  /** Number of additional FlareDB-only nodes, which the test starts itself. */
+  /** Number of additional nodes. They have only the secret until the test calls `admit`. */
   readonly stores?: number
   /** `--set key=value` for every node. */
   readonly sets?: readonly string[]
@@ -32,6 +32,18 @@ export interface TestNode {
   readonly endpoint: string
   /** `host:port` of the HTTP listener. */
   readonly http: string
+  readonly linkPort: number
+}
+
+export interface JoinOptions {
+  /** Default: `voter`, or the role of `member`. */
+  readonly role?: 'voter' | 'learner' | 'store'
+  /** The index of the node that creates the ticket. Default: the first that runs. */
+  readonly via?: number
+  /** The ID of a reserved place. If the place has a name, it must be the next one, such as `n4`. */
+  readonly member?: string
+  /** For `join`: the host that runs the node. */
+  readonly host?: LabHost
 }
 
 const SECRET = 'a secret of the tests'
@@ -39,22 +51,24 @@ const READY_MS = 60_000
 
 export class TestCluster {
   readonly directory: string
-  readonly nodes: readonly TestNode[]
+  readonly nodes: TestNode[]
+  /** The credential with which `invite` and `join` create tickets, for `access: iam`. */
+  token = ''
   /** Client TLS settings, or undefined without TLS. */
   readonly tls: ClientTls | undefined
   readonly #sets: readonly string[]
-  readonly #hosts: readonly LabHost[]
+  readonly #hosts: (LabHost | undefined)[]
   readonly #children = new Map<string, Child>()
 
   private constructor(
     directory: string,
-    nodes: readonly TestNode[],
+    nodes: TestNode[],
     { sets = [], tls = false, hosts = [] }: ClusterOptions,
   ) {
     this.directory = directory
     this.nodes = nodes
     this.#sets = sets
-    this.#hosts = hosts
+    this.#hosts = [...hosts]
     this.tls = tls ? clientTls(join(directory, CERTIFICATES)) : undefined
   }
 
@@ -77,9 +91,9 @@ export class TestCluster {
     }
     const nodes = names.map((name, i): TestNode => {
       const [client, http] = [ports[3 * i], ports[3 * i + 1]]
-      const file = join(directory, `${name}.yaml`)
+      const node = testNode(directory, name, ports.slice(3 * i))
       writeFileSync(
-        file,
+        node.file,
         `cluster: { name: test, secret: ${SECRET}, nodes: [${voters.join(', ')}] }
 node: ${name}
 data: ./data/${name}
@@ -89,8 +103,7 @@ http: { port: ${http} }
 links: { host: ${hosts ? '0.0.0.0' : '127.0.0.1'}, port: ${link(i)}, bootstrap: [${bootstrap}] }
 ${options.tls ? tlsOf(name) : ''}`,
       )
-      const data = join(directory, 'data', name)
-      return { name, file, data, endpoint: `127.0.0.1:${client}`, http: `127.0.0.1:${http}` }
+      return node
     })
     if (options.tls) await makeCertificates(directory, names)
     return new TestCluster(directory, nodes, options)
@@ -124,6 +137,51 @@ ${options.tls ? tlsOf(name) : ''}`,
     const child = this.launch(i, ...args)
     await child.waitForLine(/"msg":"ready"/, READY_MS)
     return child
+  }
+
+  /** Adds a node with a ticket, starts it, and returns its index. It may still be catching up. */
+  async join(options: JoinOptions = {}): Promise<number> {
+    const ports = await freePorts(3)
+    const i = this.nodes.push(testNode(this.directory, `n${this.nodes.length + 1}`, ports)) - 1
+    this.#hosts[i] = options.host ?? this.#hosts[i]
+    for (const port of ports.slice(0, 2)) await this.#hosts[i]?.expose(port)
+    await this.admit(i, options)
+    await this.startNode(i)
+    return i
+  }
+
+  /** Redeems a new ticket for a node that has never run, and replaces its config. Does not start it. */
+  async admit(i: number, { role, via, member }: JoinOptions): Promise<void> {
+    const { name, file, endpoint, http, linkPort } = this.node(i)
+    rmSync(file, { force: true })
+    const flags = [...(role ? ['--role', role] : []), ...(member ? ['--member', member] : [])]
+    const ticket = await this.invite(via ?? this.#firstRunning(), ...flags)
+    const ports = { client: endpoint.split(':')[1], http: http.split(':')[1], links: linkPort }
+    const sets = Object.entries(ports).flatMap(([key, port]) => ['--set', `${key}.port=${port}`])
+    await plasma(
+      ['join', ticket, this.directory, '--name', name, '--no-start', ...sets],
+      {},
+      this.#hosts[i],
+    )
+  }
+
+  /** Runs `plasma invite` against a node, and returns the ticket. */
+  invite(via: number, ...args: readonly string[]): Promise<string> {
+    const certs = join(this.directory, CERTIFICATES)
+    const tls = this.tls && {
+      PLASMA_CACERT: join(certs, 'ca.crt'),
+      PLASMA_CERT: join(certs, 'client.crt'),
+      PLASMA_KEY: join(certs, 'client.key'),
+    }
+    const env = { ...tls, PLASMA_TOKEN: this.token, XDG_CONFIG_HOME: this.directory }
+    return plasma(['invite', '--endpoints', this.node(via).endpoint, ...args], env)
+  }
+
+  #firstRunning(): number {
+    return this.nodes.findIndex(({ name }) => {
+      const child = this.#children.get(name)?.process
+      return child?.exitCode === null && child.signalCode === null
+    })
   }
 
   /** Starts a node without waiting. */
@@ -248,15 +306,35 @@ ${options.tls ? tlsOf(name) : ''}`,
 export const CERTIFICATES = 'issued/certs'
 
 async function makeCertificates(directory: string, names: readonly string[]): Promise<void> {
-  const argv = [PLASMA, 'init', join(directory, 'issued'), '--tls', '--nodes', names.join(',')]
-  const { code, stderr } = await runProgram(process.execPath, argv)
+  await plasma(['init', join(directory, 'issued'), '--tls', '--nodes', names.join(',')])
+}
+
+/** Returns the command's output, or throws its error. */
+async function plasma(
+  args: readonly string[],
+  env: Record<string, string> = {},
+  host?: LabHost,
+): Promise<string> {
+  const argv = [PLASMA, ...args]
+  const options = { env, timeoutMs: READY_MS }
+  const { code, stdout, stderr } = await (host?.run(process.execPath, argv, options) ??
+    runProgram(process.execPath, argv, options))
   if (code !== 0) throw new Error(stderr)
+  return stdout.trim()
+}
+
+function testNode(directory: string, name: string, ports: readonly number[]): TestNode {
+  const [client, http, linkPort = 0] = ports
+  const [file, data] = [join(directory, `${name}.yaml`), join(directory, 'data', name)]
+  return { name, file, data, endpoint: `127.0.0.1:${client}`, http: `127.0.0.1:${http}`, linkPort }
 }
 
 const tlsOf = (name: string): string => `tls:
   cert: ./${CERTIFICATES}/${name}.crt
   key: ./${CERTIFICATES}/${name}.key
   ca: ./${CERTIFICATES}/ca.crt
+  issuerCert: ./${CERTIFICATES}/node_ca.crt
+  issuerKey: ./${CERTIFICATES}/node_ca.key
 `
 
 /** Reads the client certificate, its key and the CA certificate. */

@@ -45,7 +45,8 @@ export async function createFirstAdministrator({
     () => 'not all threads have the same policy',
     async () => new Set(await revisionsOf(cluster)).size === 1,
   )
-  return stdout.trim()
+  cluster.token = stdout.trim()
+  return cluster.token
 }
 
 /** Returns the policy revision of every shard on every node. */

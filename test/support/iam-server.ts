@@ -6,6 +6,7 @@
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS } from '../../src/actors/iam/audit/protocol.ts'
+import type { Membership } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
@@ -14,6 +15,7 @@ import { IamGate } from '../../src/api/gate/iam-gate.ts'
 import { iamServices } from '../../src/api/iam/services.ts'
 import { AuditClient } from '../../src/api/iam/state/audit-client.ts'
 import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
+import { RecordStore } from '../../src/api/iam/state/record-store.ts'
 import { createTokenComponents, type TokenComponents } from '../../src/api/iam/tokens/components.ts'
 import { fetchJson } from '../../src/api/iam/tokens/guarded-fetch.ts'
 import { type Clock, NOOP_METER } from '../../src/base/ports.ts'
@@ -30,11 +32,14 @@ export interface IamServer {
   readonly chainfire: Chainfire
   readonly policy: PolicyCache
   readonly gate: IamGate
+  readonly membership: Membership
   readonly tokens: TokenComponents
   /** IAM's gRPC services. */
   readonly services: readonly (readonly Method[])[]
   /** A client that calls as this user, or anonymously. */
   clientAs(user?: string): PlasmaClient
+  /** A store that shares nothing with the server's, like that of another node. */
+  newRecordStore(): RecordStore
   close(): Promise<void>
 }
 
@@ -105,11 +110,12 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
   await policy.newest()
   const chainfire = cluster.router(node)
   const flare = createAsyncFlareRouter(external, { node, timeoutMs: 30_000 })
+  const membership = { ...membershipOf(cluster, node), flare, audit: policy.store }
   const server = await openServerOn(chainfire, {
     policy,
     gate,
     flare,
-    membership: { ...membershipOf(cluster, node), flare, audit: policy.store },
+    membership,
     audit,
     ...(clock && { tokens, authEnabled: true }),
   })
@@ -120,6 +126,8 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     chainfire,
     policy,
     gate,
+    membership,
+    newRecordStore: () => new RecordStore(external, options),
     tokens,
     services: iamServices({ policy, tokens, audit }),
     clientAs(token) {

@@ -1,10 +1,12 @@
 /** What the membership service and etcd's Cluster service need from the node. */
 
+import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import type { RecordStore } from '../iam/state/record-store.ts'
+import type { InviteStore } from './invite-store.ts'
 
 export interface MembershipDeps {
   readonly node: NodeName
@@ -19,4 +21,16 @@ export interface MembershipDeps {
   readonly flare: AsyncFlareRouter | undefined
   /** Undefined with `access: open`. */
   readonly audit: Pick<RecordStore, 'record'> | undefined
+  readonly invites: InviteStore
+  /** `given` are further addresses from the caller. Returns a message if one is invalid. */
+  ticketContacts(roster: Roster, given: readonly string[]): TicketContacts | string
+}
+
+/** The members that a ticket names. */
+export interface TicketContacts {
+  readonly keys: readonly Bytes[]
+  /** As `host:port`. */
+  readonly addresses: readonly string[]
+  /** Why a node might be unable to join, and what to change. */
+  readonly warnings: readonly string[]
 }

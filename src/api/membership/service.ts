@@ -1,7 +1,7 @@
 /** `plasma.v1.Membership`, the service behind `plasma member`. */
 
 import { groupId, nodeName } from '../../base/ids.ts'
-import type { Member, Role, Roster } from '../../core/membership/roster.ts'
+import { type Member, ROLES, type Roster } from '../../core/membership/roster.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import {
@@ -15,10 +15,10 @@ import {
 import { type ClusterHealth, clusterHealth } from '../admin/cluster-report.ts'
 import type { MembershipDeps } from './deps.ts'
 import { statusOf } from './errors.ts'
+import { inviteHandlers } from './invite-handlers.ts'
 import { changeMembers, clientUrlsOf, findMember } from './members.ts'
 import { NO_QUORUM, type Progress, readProgress, refusal } from './roster-client.ts'
 
-const ROLES: readonly Role[] = ['voter', 'learner', 'store']
 const MAX_NAME_LENGTH = 64
 /** Short, because the list is needed most when there is no quorum. */
 const LIST_TIMEOUT_MS = 2_000
@@ -62,6 +62,7 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
     addMember: (request, call) => change(call, (roster) => planAdd(deps, roster, request)),
     promoteMember: ({ member }, call) => changeOne('promote', member, call),
     removeMember: ({ member }, call) => changeOne('remove', member, call),
+    ...inviteHandlers(deps),
   })
 }
 

@@ -73,7 +73,8 @@ export class Progress {
   }
 }
 
-function barOf(share: number): string {
+/** `share` is from 0 to 1. */
+export function barOf(share: number): string {
   const full = Math.min(WIDTH, Math.round(share * WIDTH))
   const percent = `${Math.min(100, Math.floor(share * 100))} %`.padStart(5)
   return `${colors.cyan('█'.repeat(full))}${colors.dim('░'.repeat(WIDTH - full))} ${percent}`

@@ -7,6 +7,8 @@ import type { MemberChange, NewMember } from '../../client/membership/members.ts
 import { credentialsOf } from '../credentials.ts'
 import { parseDurationMs, parseEndpoints } from '../flags.ts'
 import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from '../iam/run.ts'
+import { printTicket } from '../invite.ts'
+import { useLocalNode } from '../local-node.ts'
 import { EXIT, printNotice } from '../output.ts'
 import { renewedTokenOf } from '../token.ts'
 import { membersTable, nameOf } from './format.ts'
@@ -23,7 +25,7 @@ const DEFAULT_TIMEOUT_MS = 3_600_000
 
 export function addMemberCommands(member: Command): void {
   withClusterFlags(member).configureHelp({ showGlobalOptions: true })
-  member.hook('preAction', () => {
+  member.hook('preAction', useLocalNode).hook('preAction', () => {
     if (!process.stdout.isTTY) member.setOptionValue('json', true)
   })
   member
@@ -85,10 +87,17 @@ async function reserve(session: IamSession, flags: ChangeFlags, place: NewMember
   const change = await client.members.add(place)
   const { member } = change
   for (const warning of change.warnings) warn(warning)
-  out.result(
-    change,
-    `reserved place ${member.id}; create its ticket: plasma invite --member ${member.id}`,
-  )
+  const invite = await client.invites.create({ member: member.id }).catch((error: unknown) => {
+    warn(
+      `place ${member.id} is reserved, but has no ticket; run plasma invite --member ${member.id}`,
+    )
+    throw error
+  })
+  printTicket(out, invite, {
+    ...invite,
+    ...change,
+    warnings: [...change.warnings, ...invite.warnings],
+  })
   // A script has to pass the ticket on before the node can join.
   if (!(flags.wait ?? process.stdout.isTTY)) return
   if (await complete(session, flags, change)) out.print(`${nameOf(member)} is a ${member.role}`)

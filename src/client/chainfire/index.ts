@@ -4,6 +4,7 @@ export type { Member } from '../../rpc/proto/etcdserverpb/cluster.ts'
 export { type ConnectOptions, connect, type PlasmaClient } from '../connect.ts'
 export type { CallOptions, ClientTls } from '../endpoints.ts'
 export { CallFailed, type FailureOutcome } from '../failure.ts'
+export type { CreatedInvite, Invite, Invites, NewInvite } from '../membership/invites.ts'
 export type {
   ClusterMember,
   MemberChange,

@@ -55,6 +55,7 @@ export interface Roster {
   readonly secretAdmits: boolean
 }
 
+export const ROLES: readonly Role[] = ['voter', 'learner', 'store']
 export const MAX_MEMBERS = 256
 export const MAX_REMOVED = 256
 

@@ -191,6 +191,13 @@ export class Servers {
     return swarm
   }
 
+  /** Accepts streams under a well-known key. */
+  serve(keyPair: KeyPair, onStream: (stream: SecretStream) => void): void {
+    const server = this.#dht.createServer().on('connection', onStream)
+    this.#rendezvousServers.push(server)
+    server.listen(keyPair).catch(() => {})
+  }
+
   /** Destroys the socket first, so that closing does not wait to unannounce at DHT nodes that are down. */
   async close(): Promise<void> {
     await this.#dht.destroy({ force: true })

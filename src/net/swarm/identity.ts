@@ -72,6 +72,9 @@ const keyStatement = (handshakeHash: Bytes, byInitiator: boolean): Bytes =>
  */
 export const rendezvousKeys = (): KeyPair => DHT.keyPair(derive('', 'rendezvous'))
 
+/** The well-known key pair of the endpoint that redeems tickets. The member proves its own key there. */
+export const joinKeys = (): KeyPair => DHT.keyPair(derive('', 'join'))
+
 /** The DHT topic under which the members of a cluster announce themselves. */
 export function topicOf(secret: string, cluster: string): Buffer {
   return derive(secret, `topic ${cluster}`)

@@ -37,6 +37,7 @@ import type { Endpoint, KeyPair } from './hyperswarm-types.ts'
 import {
   bulkKeys,
   createDialKeys,
+  joinKeys,
   proveKey,
   raftKeys,
   rendezvousKeys,
@@ -57,6 +58,8 @@ export interface SwarmLinks extends Links {
   /** Dials all unlinked peers now, because this node's greeting has changed. */
   redial(): void
   network(): NetworkReport
+  /** Starts to accept the connections of nodes that redeem a ticket. They are not authenticated. */
+  acceptJoiners(onLane: (lane: Lane) => void): void
   /** Dials these nodes too, and forgets all others that have no link. */
   setMembers(members: readonly Contact[]): void
 }
@@ -210,6 +213,10 @@ class HyperswarmLinks implements SwarmLinks {
       else if (address !== undefined) this.#contacts.suggest(member.publicKey, address)
     }
     this.#savePeers()
+  }
+
+  acceptJoiners(onLane: (lane: Lane) => void): void {
+    this.#servers.serve(joinKeys(), (stream) => onLane(new Lane(stream, 'inbound')))
   }
 
   peers(): readonly LinkPeer[] {

@@ -62,12 +62,14 @@ function throwIfInvalid(violations: readonly Violation[], merged: MergedConfig):
 function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   const data = resolve(directory, config.data)
   if (config.tls === undefined) return { ...config, data }
-  const { cert, key, ca, clientAuth } = config.tls
+  const { cert, key, ca, clientAuth, issuerCert, issuerKey } = config.tls
   const tls = {
     cert: resolve(directory, cert),
     key: resolve(directory, key),
     ca: ca === undefined ? undefined : resolve(directory, ca),
     clientAuth,
+    ...(issuerCert !== undefined && { issuerCert: resolve(directory, issuerCert) }),
+    ...(issuerKey !== undefined && { issuerKey: resolve(directory, issuerKey) }),
   }
   return { ...config, data, tls }
 }

@@ -103,6 +103,16 @@ const tls = z
       .describe(
         'Client certificate authentication. Default: required if ca is set, otherwise none',
       ),
+    issuerCert: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('Path to the PEM certificate of the CA that issues certificates to joining nodes'),
+    issuerKey: z
+      .string()
+      .min(1)
+      .optional()
+      .describe("Path to that CA's unencrypted PEM P-256 key. Every joining node receives it"),
   })
   .describe('TLS for the client and HTTP ports. Paths are relative to this file')
 

@@ -42,6 +42,25 @@ export function readTlsFiles(tls: TlsConfig): ReadTls {
   return { files: { cert, key, ca, clientAuth: clientAuthOf(tls) }, problems }
 }
 
+/** Reads the CA that issues certificates to joining nodes. Returns the reason if there is none to use. */
+export function readIssuer(
+  tls: TlsConfig,
+): { readonly cert: string; readonly key: string } | string {
+  const { issuerCert, issuerKey } = tls
+  if (issuerCert === undefined || issuerKey === undefined) {
+    return 'tls.issuerCert and tls.issuerKey are not set'
+  }
+  const [cert, certProblem] = readOne('cert', issuerCert, certificatesIn)
+  const [key, keyProblem] = readOne('key', issuerKey, createPrivateKey)
+  const problem = certProblem ?? keyProblem
+  if (problem !== undefined) return problem.message
+  const [{ ca, publicKey }] = certificatesIn(cert) as [X509Certificate]
+  if (!ca || publicKey.asymmetricKeyDetails?.namedCurve !== 'prime256v1') {
+    return `${issuerCert} is not the certificate of a CA with a P-256 key`
+  }
+  return keyMatches(cert, key) ? { cert, key } : `${issuerKey} is not the key of ${issuerCert}`
+}
+
 /** Parses all certificates in a PEM text. Throws if there is none, or one is malformed. */
 export function certificatesIn(pem: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs)

@@ -10,4 +10,7 @@ export const MEMBERSHIP_RULES = rulesFor(MembershipDefinition, {
   addMember: writeMembers,
   promoteMember: writeMembers,
   removeMember: writeMembers,
+  createInvite: onSystem('chainfire:invite:create'),
+  listInvites: onSystem('chainfire:invite:list'),
+  revokeInvite: onSystem('chainfire:invite:revoke'),
 })

@@ -145,6 +145,11 @@ export class TokenVerifier {
     return !isFromFuture && this.#isValid(claims, claims.exp * 1000)
   }
 
+  /** Whether the key that verified a token is still one of the cluster's. */
+  hasKey(kid: string | undefined): boolean {
+    return this.#keyring.published.some((key) => key.kid === kid)
+  }
+
   /** Whether a stream that was opened with this token may continue. */
   isStreamValid(claims: AccessClaims): boolean {
     return this.#isValid(claims, streamEndMs(claims))

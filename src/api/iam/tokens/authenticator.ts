@@ -11,7 +11,7 @@ import type { Permission, PrincipalRef } from '../../../core/iam/types.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
 import type { Authenticator, CallCredentials, Caller } from '../../gate/gate.ts'
-import { looksLikeJwt } from '../formats/tokens/jwt.ts'
+import { headerOf, looksLikeJwt, MAX_TOKEN_LENGTH } from '../formats/tokens/jwt.ts'
 import { looksLikeApiKey, parseApiKey } from '../formats/tokens/opaque-tokens.ts'
 import type { TokenVerifier } from './access-tokens.ts'
 import type { Credentials } from './credentials.ts'
@@ -41,6 +41,7 @@ const CACHED_CHECKS = 'plasma_iam_token_checks_total{by="memory"}'
 const SIGNATURE_CHECKS = 'plasma_iam_token_checks_total{by="signature"}'
 
 interface Verified {
+  readonly kid: string | undefined
   readonly claims: AccessClaims
   readonly caller: Caller
 }
@@ -113,7 +114,9 @@ export class TokenAuthenticator implements Authenticator {
     const verified = this.#verified.get(text)
     if (verified === undefined) return undefined
     this.#deps.meter.count(CACHED_CHECKS)
-    return this.#deps.verifier.isStillValid(verified.claims) ? verified.caller : INVALID_TOKEN
+    const { verifier } = this.#deps
+    const isValid = verifier.hasKey(verified.kid) && verifier.isStillValid(verified.claims)
+    return isValid ? verified.caller : INVALID_TOKEN
   }
 
   async #verify(token: string): Promise<Caller | Status> {
@@ -131,7 +134,7 @@ export class TokenAuthenticator implements Authenticator {
       method: 'token',
     }
     if (this.#verified.size >= MAX_CACHED_TOKENS) this.#verified.clear()
-    this.#verified.set(token, { claims, caller })
+    this.#verified.set(token, { kid: headerOf(token, MAX_TOKEN_LENGTH)?.kid, claims, caller })
     this.#claims.set(caller, claims)
     return caller
   }

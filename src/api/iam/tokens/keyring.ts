@@ -7,7 +7,7 @@ import type { Bytes } from '../../../base/bytes.ts'
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { planRotation } from '../../../core/iam/token/key-rotation.ts'
 import type { KeyringRecord, SigningKeyRecord } from '../../../core/iam/token/records.ts'
-import type { SigningKey, VerifyingKey } from '../formats/tokens/jwt.ts'
+import { type SigningKey, SKEW_SECONDS, type VerifyingKey } from '../formats/tokens/jwt.ts'
 import {
   keyOfSecret,
   newKeyPair,
@@ -41,9 +41,15 @@ interface OpenRing {
   readonly ring: KeyringRecord
 }
 
+interface SealingKey {
+  /** The fingerprint of a cluster secret. */
+  readonly secret: string
+  readonly key: Bytes
+}
+
 export class Keyring {
   readonly #deps: KeyringDeps
-  readonly #sealingKeys: readonly { readonly secret: string; readonly key: Bytes }[]
+  readonly #sealingKeys: readonly SealingKey[]
   readonly #signingKeys = new Map<string, Promise<SigningKey | undefined>>()
   readonly #verifyingKeys = new Map<string, Promise<VerifyingKey>>()
   #opened: OpenRing | undefined
@@ -83,6 +89,18 @@ export class Keyring {
   async root(nowMs: number): Promise<Outcome<Bytes>> {
     const open = await this.#open(nowMs)
     return open.ok ? success(open.value.root) : open
+  }
+
+  /**
+   * A ring with a new root key and one new signing key. Once it is stored, no earlier access token or
+   * refresh token is valid.
+   */
+  async replacement(nowMs: number): Promise<KeyringRecord> {
+    const root = newRootKey(this.#deps.randomBytes)
+    const pair = await newKeyPair(root, this.#deps.randomBytes)
+    // A node whose clock is behind must find a key that already signs.
+    const keys = [{ ...pair, signsFromMs: nowMs - 1000 * SKEW_SECONDS }]
+    return { roots: this.#sealed(root, this.#sealingKeys), keys }
   }
 
   async verifier(kid: string): Promise<VerifyingKey | undefined> {
@@ -177,11 +195,14 @@ export class Keyring {
     const before = ring ?? { roots: [], keys: [] }
     const missing = this.#missingSecrets(before)
     if (missing.length === 0) return success(before)
-    const roots = missing.map(({ secret, key }) => ({
+    return success({ ...before, roots: [...before.roots, ...this.#sealed(root, missing)] })
+  }
+
+  #sealed(root: Bytes, sealingKeys: readonly SealingKey[]): KeyringRecord['roots'] {
+    return sealingKeys.map(({ secret, key }) => ({
       secret,
-      sealed: seal(root, key, ROOT_KEY_LABEL, randomBytes),
+      sealed: seal(root, key, ROOT_KEY_LABEL, this.#deps.randomBytes),
     }))
-    return success({ ...before, roots: [...before.roots, ...roots] })
   }
 
   #missingSecrets({ roots }: KeyringRecord) {

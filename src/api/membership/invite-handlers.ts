@@ -1,0 +1,176 @@
+/** The methods of the membership service that create, list and revoke invites. */
+
+import { randomBytes } from 'node:crypto'
+import { failure, type Outcome, type Problem, success } from '../../core/iam/outcome.ts'
+import {
+  addInvite,
+  DEFAULT_LIFETIME_SECONDS,
+  type Invite,
+  inviteId,
+  MAX_LIFETIME_SECONDS,
+  MAX_OPEN_INVITES,
+  stateOf,
+} from '../../core/membership/invites.ts'
+import { ROLES, type Roster } from '../../core/membership/roster.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { Status } from '../../rpc/grpc/status.ts'
+import type * as wire from '../../rpc/proto/plasma/v1/membership.ts'
+import { auditInfoOf } from '../iam/handler-support.ts'
+import { audited } from './audit.ts'
+import type { MembershipDeps } from './deps.ts'
+import { statusOf } from './errors.ts'
+import { type InviteChange, replacing } from './invite-store.ts'
+import { findMember } from './members.ts'
+import {
+  type MembershipError,
+  type MembershipOutcome,
+  readRoster,
+  refusal,
+} from './roster-client.ts'
+import { formatTicket, inviteHash, SECRET_BYTES, ticketSigner } from './ticket.ts'
+
+export function inviteHandlers(deps: MembershipDeps) {
+  return {
+    async createInvite(
+      request: wire.CreateInviteRequest,
+      call: Call,
+    ): Promise<wire.CreateInviteResponse | Status> {
+      const roster = await currentRoster(deps)
+      return roster instanceof Status ? roster : create(deps, roster, request, call)
+    },
+
+    async listInvites(_: unknown, call: Call): Promise<wire.ListInvitesResponse | Status> {
+      const roster = await currentRoster(deps)
+      if (roster instanceof Status) return roster
+      const listed = await audited(deps, call, 'chainfire:invite:list', {}, async () => {
+        const invites = await deps.invites.list(roster.clusterId)
+        return invites.ok ? invites : { ok: false, error: errorOf(invites.problem) }
+      })
+      return listed.ok ? { invites: listed.value.map(wireInvite) } : statusOf(listed.error)
+    },
+
+    async revokeInvite(
+      { id }: wire.RevokeInviteRequest,
+      call: Call,
+    ): Promise<wire.RevokeInviteResponse | Status> {
+      const roster = await currentRoster(deps)
+      if (roster instanceof Status) return roster
+      const audit = auditInfoOf('chainfire:invite:revoke', '', call)
+      const revoked = await deps.invites.change(roster.clusterId, audit, (invites) =>
+        planRevoke(invites, id, roster),
+      )
+      return revoked.ok ? { invite: wireInvite(revoked.value) } : statusOf(errorOf(revoked.problem))
+    },
+  }
+}
+
+async function currentRoster(deps: MembershipDeps): Promise<Roster | Status> {
+  const roster = await readRoster(deps)
+  return roster.ok ? roster.value : statusOf(roster.error)
+}
+
+async function create(
+  deps: MembershipDeps,
+  roster: Roster,
+  request: wire.CreateInviteRequest,
+  call: Call,
+): Promise<wire.CreateInviteResponse | Status> {
+  const place = placeOf(deps, roster, request)
+  if (!place.ok) return statusOf(place.error)
+  const seconds = request.lifetimeSeconds || DEFAULT_LIFETIME_SECONDS
+  if (seconds > MAX_LIFETIME_SECONDS) {
+    const message = `a ticket is valid for at most ${MAX_LIFETIME_SECONDS / 86_400} days`
+    return statusOf({ code: 'invalid', message })
+  }
+  const contacts = deps.ticketContacts(roster, request.addresses)
+  if (typeof contacts === 'string') return statusOf({ code: 'invalid', message: contacts })
+  const secret = randomBytes(SECRET_BYTES)
+  const audit = auditInfoOf('chainfire:invite:create', '', call)
+  const expiresMs = audit.atMs + 1000 * seconds
+  const invite: Invite = {
+    ...place.value,
+    hash: inviteHash(ticketSigner(secret).publicKey),
+    createdBy: audit.actor,
+    createdMs: audit.atMs,
+    expiresMs,
+    revoked: false,
+    claim: undefined,
+  }
+  const stored = await deps.invites.change(roster.clusterId, audit, (before) => {
+    const invites = addInvite(before, invite)
+    return invites === undefined
+      ? TOO_MANY
+      : success({ value: invite, write: { invites, changed: invite } })
+  })
+  if (!stored.ok) return statusOf(errorOf(stored.problem))
+  const { keys, addresses, warnings } = contacts
+  const clusterId = Buffer.from(roster.clusterId, 'hex')
+  const ticket = formatTicket({ clusterId, secret, expiresMs, keys, addresses })
+  return { ticket, invite: wireInvite(invite), addresses, warnings }
+}
+
+const TOO_MANY = failure(
+  'invalid',
+  `${MAX_OPEN_INVITES} invites are open; revoke one with "plasma invite revoke", or wait until one expires`,
+)
+
+function placeOf(
+  { flare }: MembershipDeps,
+  roster: Roster,
+  request: wire.CreateInviteRequest,
+): MembershipOutcome<Pick<Invite, 'role' | 'member'>> {
+  const found = request.member === '' ? undefined : findMember(roster, request.member)
+  if (found?.ok === false) return found
+  const place = found?.value
+  const role = ROLES.find((each) => each === (request.role || (place?.role ?? 'voter')))
+  if (role === undefined) return refusal('invalid', `the role must be one of ${ROLES.join(', ')}`)
+  if (place !== undefined && place.state !== 'added') {
+    const fix = `to give its place to another node, run "plasma member replace ${place.name}"`
+    return refusal('invalid', `member ${place.name} has already joined; ${fix}`)
+  }
+  if (place !== undefined && place.role !== role) {
+    return refusal('invalid', `member ${place.id} was added as a ${place.role}; omit the role`)
+  }
+  if (role === 'store' && flare === undefined) {
+    return refusal('invalid', 'a store hosts only FlareDB regions, but flare.enabled is false')
+  }
+  return { ok: true, value: { role, member: place?.id } }
+}
+
+function planRevoke(
+  invites: readonly Invite[],
+  id: string,
+  { members }: Roster,
+): Outcome<InviteChange<Invite>> {
+  const invite = invites.find((each) => inviteId(each) === id)
+  if (invite === undefined) {
+    return failure('not-found', 'no invite has this ID; see "plasma invite list"')
+  }
+  if (invite.revoked) return success({ value: invite })
+  const joined = members.find(({ key }) => key === invite.claim?.key)
+  if (joined !== undefined) {
+    const fix = `to remove it, run "plasma member remove ${joined.name}"`
+    return failure('invalid', `node ${joined.name} has already joined with this ticket; ${fix}`)
+  }
+  const revoked = { ...invite, revoked: true }
+  return success({ value: revoked, write: replacing(invites, revoked) })
+}
+
+function errorOf({ reason, text }: Problem): MembershipError {
+  if (reason === 'invalid' || reason === 'not-found') return { code: reason, message: text }
+  return { code: reason === 'undetermined' ? 'timeout' : 'no-leader', message: text }
+}
+
+function wireInvite(invite: Invite): wire.Invite {
+  const { role, member = '', createdBy, createdMs, expiresMs, claim } = invite
+  return {
+    id: inviteId(invite),
+    role,
+    member,
+    state: stateOf(invite, Date.now()),
+    createdBy,
+    createdMs: BigInt(createdMs),
+    expiresMs: BigInt(expiresMs),
+    usedBy: claim?.name ?? '',
+  }
+}

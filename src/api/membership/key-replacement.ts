@@ -1,0 +1,58 @@
+/**
+ * Replaces IAM's keys after every removal. The removed node's disk holds the old ones and the secret that
+ * decrypts them. With those, anybody could sign an administrator's token, and create a ticket with it.
+ */
+
+import { recordCodec } from '../../base/record-codec.ts'
+import { count, struct, text } from '../../base/schema.ts'
+import { success } from '../../core/iam/outcome.ts'
+import type { Roster } from '../../core/membership/roster.ts'
+import { memberKey } from '../../core/membership/schemas.ts'
+import { encodeTokenChange, KEYRING_ID } from '../iam/formats/tokens/records.ts'
+import type { RecordStore } from '../iam/state/record-store.ts'
+import type { Keyring } from '../iam/tokens/keyring.ts'
+
+/** The last removal that the keys were replaced for, and a roster that recorded it. */
+const KEY = 'keys-replaced'
+const record = recordCodec(struct({ clusterId: text(16), version: count, key: memberKey }))
+
+export interface KeyReplacementDeps {
+  readonly store: Pick<RecordStore, 'change'>
+  readonly keyring: Pick<Keyring, 'replacement'>
+}
+
+/**
+ * Every node calls it with each roster that it learns, and the first to commit replaces the keys. Resolves
+ * with false if the system group is unavailable.
+ */
+export async function replaceKeysAfterRemoval(
+  { store, keyring }: KeyReplacementDeps,
+  { clusterId, version, removed }: Roster,
+  nowMs: number,
+): Promise<boolean> {
+  // A place without a key had no disk.
+  const last = removed.findLast(({ key }) => key !== '')
+  if (last === undefined) return true
+  const ring = await keyring.replacement(nowMs)
+  const result = await store.change([KEY], (found) => {
+    const row = found.get(KEY)
+    const done = row && record.decode(row.value)
+    if (done?.clusterId === clusterId && (done.key === last.key || done.version >= version)) {
+      return success({ rows: [], value: undefined })
+    }
+    const rows = [
+      encodeTokenChange({ kind: 'keyring', id: KEYRING_ID, record: ring }),
+      { key: KEY, value: record.encode({ clusterId, version, key: last.key }) },
+    ]
+    const auditInfo = {
+      atMs: nowMs,
+      actor: 'system/membership',
+      action: 'iam:keyring:replace',
+      target: `keyring/${KEYRING_ID}`,
+      source: '',
+      reason: `node ${last.name} was removed`,
+    }
+    return success({ rows, auditInfo, value: undefined })
+  })
+  return result.ok
+}

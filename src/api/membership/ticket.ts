@@ -1,0 +1,73 @@
+/**
+ * The text of a ticket: a prefix, then in base64url a msgpack tuple and a checksum. Its secret seeds a
+ * key pair. The joiner proves the ticket with a signature, so the secret is never sent or stored.
+ */
+
+import { type Bytes, concatBytes } from '../../base/bytes.ts'
+import { createSigner, sha256 } from '../../base/crypto.ts'
+import { pack, unpack } from '../../base/msgpack.ts'
+import type { Signer } from '../../base/ports.ts'
+import { bytes, count, list, MalformedMessage, struct, text } from '../../base/schema.ts'
+
+export interface Ticket {
+  /** 8 bytes. */
+  readonly clusterId: Bytes
+  readonly secret: Bytes
+  /** Unix milliseconds. Only for messages: the cluster's record decides. */
+  readonly expiresMs: number
+  /** The public keys of members. The joiner accepts an answer only from one of them. */
+  readonly keys: readonly Bytes[]
+  /** `host:port` of those members' links. */
+  readonly addresses: readonly string[]
+}
+
+export const SECRET_BYTES = 16
+export const MAX_TICKET_KEYS = 5
+export const MAX_TICKET_ADDRESSES = 12
+
+const PREFIX = 'plasma1_'
+const CHECKSUM_BYTES = 4
+
+const schema = struct<Ticket>({
+  clusterId: bytes(8),
+  secret: bytes(SECRET_BYTES),
+  expiresMs: count,
+  keys: list(bytes(32), MAX_TICKET_KEYS),
+  addresses: list(text(256), MAX_TICKET_ADDRESSES),
+})
+
+const checksumOf = (body: Bytes): Bytes => sha256(body).subarray(0, CHECKSUM_BYTES)
+
+export function formatTicket(ticket: Ticket): string {
+  const body = pack(schema.encode(ticket))
+  return `${PREFIX}${Buffer.from(concatBytes(body, checksumOf(body))).toString('base64url')}`
+}
+
+const DAMAGED =
+  'the ticket is truncated or damaged; copy the whole line that `plasma invite` printed'
+
+/** Returns a message if the text is not a ticket. White space, as from wrapped lines, is ignored. */
+export function parseTicket(given: string): Ticket | string {
+  const compact = given.replace(/\s/g, '')
+  if (!compact.startsWith(PREFIX)) {
+    if (/^plasma\d+_/.test(compact)) {
+      return 'the ticket is from another version of Plasma; run the same version on all nodes'
+    }
+    return `this is not a ticket, which starts with ${PREFIX}; create one with \`plasma invite\``
+  }
+  const decoded = Buffer.from(compact.slice(PREFIX.length), 'base64url')
+  const body = decoded.subarray(0, -CHECKSUM_BYTES)
+  if (!decoded.subarray(-CHECKSUM_BYTES).equals(checksumOf(body))) return DAMAGED
+  try {
+    return schema.decode(unpack(body))
+  } catch (error) {
+    if (error instanceof MalformedMessage) return DAMAGED
+    throw error
+  }
+}
+
+export const ticketSigner = (secret: Bytes): Signer => createSigner(sha256(secret))
+
+/** `Invite.hash` for the ticket with this public key. */
+export const inviteHash = (publicKey: Bytes): string =>
+  Buffer.from(sha256(publicKey)).toString('hex')

@@ -1,0 +1,67 @@
+/** Lets a command that runs in a cluster's directory find the cluster without flags. */
+
+import { readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { Command } from 'commander'
+import { localAddress } from '../node/config/addresses.ts'
+import type { ConnectionFlags } from './flags.ts'
+import { loadLogin } from './iam/login-file.ts'
+import { type ConfiguredNode, findNodeConfigs } from './node-configs.ts'
+import { printNotice } from './output.ts'
+
+/** A new cluster writes its bootstrap credential within this time of its start. */
+const STARTUP_MS = 10_000
+
+/**
+ * Unless endpoints are given, takes them and the TLS files from the configs in the working directory. Without
+ * any credential, uses the bootstrap credential of those nodes.
+ */
+export async function useLocalNode(command: Command): Promise<void> {
+  if (command.getOptionValueSource('endpoints') !== 'default') return
+  const nodes = findNodeConfigs('.').filter(({ config }) => config.client.port !== 0)
+  if (nodes[0] === undefined) return
+  const { tls, access } = nodes[0].config
+  const flags = { ...command.opts<ConnectionFlags>() }
+  const local = nodes.map(({ config: { client } }) => localAddress(client.host, client.port))
+  // A login is stored under its endpoints.
+  const keepsDefault = local.includes(flags.endpoints) && loadLogin(flags.endpoints) !== undefined
+  const endpoints = keepsDefault ? flags.endpoints : local.join(',')
+  command.setOptionValue('endpoints', endpoints)
+  if (tls?.ca !== undefined) {
+    command.setOptionValue('cacert', flags.cacert ?? tls.ca)
+    if (flags.cert === undefined)
+      command.setOptionValue('cert', tls.cert).setOptionValue('key', tls.key)
+  }
+  const hasCredential =
+    flags.token || flags.cert !== undefined || loadLogin(endpoints) !== undefined
+  if (access !== 'iam' || hasCredential) return
+  const credential = await bootstrapCredential(nodes)
+  if (credential === undefined) return
+  command.setOptionValue('token', credential)
+  printNotice(
+    'using the bootstrap credential; it expires after a day, or once an administrator exists, whose key you then pass with --token',
+  )
+}
+
+async function bootstrapCredential(nodes: readonly ConfiguredNode[]): Promise<string | undefined> {
+  const files = nodes.map(({ config }) => join(config.data, 'bootstrap-credential'))
+  const startedMs = nodes.map(
+    ({ file, config }) => modifiedMs(join(config.data, 'ready.json')) || modifiedMs(file),
+  )
+  const deadlineMs = Math.min(Date.now(), Math.max(...startedMs)) + STARTUP_MS
+  for (; ; await pause(100)) {
+    const [newest] = files.filter(modifiedMs).sort((a, b) => modifiedMs(b) - modifiedMs(a))
+    if (newest !== undefined) return readFileSync(newest, 'utf8').trim()
+    if (Date.now() >= deadlineMs) return undefined
+  }
+}
+
+/** 0 if the file does not exist, or belongs to another user. */
+function modifiedMs(path: string): number {
+  try {
+    return statSync(path).mtimeMs
+  } catch {
+    return 0
+  }
+}

@@ -1,0 +1,61 @@
+/** Creates, lists and revokes the tickets with which nodes join a cluster. */
+
+import {
+  type CreateInviteResponse,
+  type Invite,
+  MembershipDefinition,
+} from '../../rpc/proto/plasma/v1/membership.ts'
+import type { Endpoints } from '../endpoints.ts'
+
+export type { Invite }
+
+export interface CreatedInvite extends CreateInviteResponse {
+  readonly invite: Invite
+}
+
+export interface NewInvite {
+  /** Default: the role of `member`, or else `voter`. */
+  readonly role?: 'voter' | 'learner' | 'store' | undefined
+  /** The ID of a member that was added and has not joined. The node takes its place. */
+  readonly member?: string | undefined
+  /** Default: one hour. At most 7 days. */
+  readonly lifetimeSeconds?: number | undefined
+  /** Further addresses of the serving node's links, as `host` or `host:port`. */
+  readonly addresses?: readonly string[] | undefined
+}
+
+const { fullName, methods } = MembershipDefinition
+
+export class Invites {
+  readonly #endpoints: Endpoints
+
+  constructor(endpoints: Endpoints) {
+    this.#endpoints = endpoints
+  }
+
+  /** The ticket cannot be retrieved later. A retry may leave an extra invite, whose ticket nobody has. */
+  async create(invite: NewInvite = {}): Promise<CreatedInvite> {
+    const { role = '', member = '', lifetimeSeconds = 0, addresses = [] } = invite
+    const request = { role, member, lifetimeSeconds, addresses }
+    const { response } = await this.#endpoints.write(fullName, methods.createInvite, request, {
+      repeatable: true,
+    })
+    return response as CreatedInvite
+  }
+
+  /** Oldest first. */
+  async list(): Promise<readonly Invite[]> {
+    return (await this.#endpoints.read(fullName, methods.listInvites, {})).invites
+  }
+
+  async revoke(id: string): Promise<Invite> {
+    const options = { repeatable: true }
+    const { response } = await this.#endpoints.write(
+      fullName,
+      methods.revokeInvite,
+      { id },
+      options,
+    )
+    return response.invite as Invite
+  }
+}

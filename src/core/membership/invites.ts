@@ -1,0 +1,131 @@
+/**
+ * The rules of invites. An invite is the cluster's record of a ticket. The first node that presents
+ * the ticket claims the invite for its key, and only then is it added to the roster. A claim is never
+ * released, so a ticket admits at most one key, and that key can repeat an interrupted attempt.
+ */
+
+import type { NodeName } from '../../base/ids.ts'
+import type { Member, Role, Roster } from './roster.ts'
+
+export interface Invite {
+  /** SHA-256 of the ticket's public key, in hex. Neither of them can prove the ticket. */
+  readonly hash: string
+  readonly role: Role
+  /** The ID of the reserved place that the node takes. Undefined for a new place. */
+  readonly member: string | undefined
+  /** For example `user/ada`. */
+  readonly createdBy: string
+  /** Unix milliseconds, like `expiresMs`. */
+  readonly createdMs: number
+  readonly expiresMs: number
+  readonly revoked: boolean
+  readonly claim: Claim | undefined
+}
+
+export interface Claim {
+  /** The node's public key in hex. */
+  readonly key: string
+  readonly name: NodeName
+}
+
+export type InviteState = 'open' | 'used' | 'revoked' | 'expired'
+
+/** Why a node may not join. It may try again after `unavailable`. */
+export interface Refusal {
+  readonly code: 'expired' | 'used' | 'revoked' | 'foreign' | 'unknown' | 'rejected' | 'unavailable'
+  /** What was wrong, and how to fix it. */
+  readonly message: string
+}
+
+export const MAX_OPEN_INVITES = 64
+/** Finished invites are kept, so that their tickets get a precise error. The oldest are dropped. */
+export const MAX_INVITES = 128
+export const DEFAULT_LIFETIME_SECONDS = 3_600
+export const MAX_LIFETIME_SECONDS = 7 * 86_400
+
+/** The ID by which operators name an invite. */
+export const inviteId = ({ hash }: Pick<Invite, 'hash'>): string => hash.slice(0, 12)
+
+export function stateOf({ revoked, claim, expiresMs }: Invite, nowMs: number): InviteState {
+  if (revoked) return 'revoked'
+  if (claim !== undefined) return 'used'
+  return nowMs >= expiresMs ? 'expired' : 'open'
+}
+
+/** Appends an invite. Returns undefined if too many are open. */
+export function addInvite(
+  invites: readonly Invite[],
+  invite: Invite,
+): readonly Invite[] | undefined {
+  const finished = invites.filter((each) => stateOf(each, invite.createdMs) !== 'open')
+  if (invites.length - finished.length >= MAX_OPEN_INVITES) return undefined
+  const dropped = invites.length < MAX_INVITES ? undefined : finished[0]
+  return [...invites.filter((each) => each !== dropped), invite]
+}
+
+const NEW_TICKET = 'get a new one with `plasma invite`'
+
+export const FOREIGN_TICKET: Refusal = {
+  code: 'foreign',
+  message: `the ticket is for another cluster than the one at its addresses; ${NEW_TICKET}`,
+}
+
+export const UNKNOWN_TICKET: Refusal = {
+  code: 'unknown',
+  message: `the cluster has no record of this ticket; ${NEW_TICKET}`,
+}
+
+export const expiredTicket = (expiresMs: number): Refusal => ({
+  code: 'expired',
+  message: `the ticket expired at ${new Date(expiresMs).toISOString()}; ${NEW_TICKET}`,
+})
+
+/** Why the node with this key may not be added to the roster with this invite, if it may not. */
+export function refusalOf(invite: Invite, key: string, nowMs: number): Refusal | undefined {
+  const { claim, revoked, expiresMs } = invite
+  if (revoked) return { code: 'revoked', message: `the ticket was revoked; ${NEW_TICKET}` }
+  if (claim !== undefined && claim.key !== key) {
+    const resume = 'to resume that join, run the command in the same directory'
+    return {
+      code: 'used',
+      message: `the ticket was already used by node ${claim.name}; ${resume}, or else ${NEW_TICKET}`,
+    }
+  }
+  return nowMs >= expiresMs ? expiredTicket(expiresMs) : undefined
+}
+
+export interface Applicant {
+  readonly key: string
+  /** The names that it would accept, the preferred one first. */
+  readonly names: readonly NodeName[]
+  /** False if the operator chose the name, so that a reserved place's name must not replace it. */
+  readonly acceptsOtherName: boolean
+}
+
+/** The name under which a node that is not a member would join, or why it cannot. */
+export function nameFor(invite: Invite, applicant: Applicant, roster: Roster): NodeName | Refusal {
+  const { key, names, acceptsOtherName } = applicant
+  const removed = roster.removed.find((each) => each.key === key)
+  if (removed !== undefined) {
+    const message = `the ticket was already used by node ${removed.name}, which was removed; ${NEW_TICKET}`
+    return { code: 'used', message }
+  }
+  const place = roster.members.find(({ id }) => id === invite.member)
+  if (invite.member !== undefined && place?.state !== 'added') {
+    const fate = place === undefined ? 'was removed' : `has already joined as ${place.name}`
+    return rejected(`the ticket is for member ${invite.member}, which ${fate}; ${NEW_TICKET}`)
+  }
+  if (place !== undefined && place.name !== '') {
+    if (acceptsOtherName || names.includes(place.name)) return place.name
+    return rejected(`the ticket is for a node named ${place.name}; omit --name`)
+  }
+  const isFree = (name: NodeName): boolean => !roster.members.some(hasName(name))
+  return (
+    names.find(isFree) ??
+    rejected(`the cluster already has a node named ${names[0]}; choose another with --name`)
+  )
+}
+
+const hasName = (name: NodeName) => (member: Member) => member.name === name
+
+export const rejected = (message: string): Refusal => ({ code: 'rejected', message })

@@ -1,0 +1,168 @@
+/**
+ * The handshake that redeems a ticket: the member proves its key, the joiner proves the ticket and its
+ * own key, and the member replies. Each proof signs the connection's Noise handshake hash, so it is
+ * useless on another connection. See docs/internals/invites.md.
+ */
+
+import { lookup } from 'node:dns/promises'
+import DHT from 'hyperdht'
+import { type Bytes, concatBytes } from '../../base/bytes.ts'
+import { verifySignature } from '../../base/crypto.ts'
+import { pack, unpack } from '../../base/msgpack.ts'
+import type { Signer } from '../../base/ports.ts'
+import { WIRE_VERSIONS } from '../frame.ts'
+import {
+  type Application,
+  type JoinReply,
+  joinReply,
+  joinRequest,
+  memberHello,
+  type ProvedApplication,
+} from '../join-messages.ts'
+import type { Dht, Endpoint } from './hyperswarm-types.ts'
+import { joinKeys } from './identity.ts'
+import { Lane } from './lane.ts'
+
+/** Connections that a member serves at a time. */
+export const MAX_JOINERS = 32
+/** For connecting, and for each message that needs no consensus. */
+const STEP_TIMEOUT_MS = 5_000
+const REPLY_TIMEOUT_MS = 30_000
+
+const statement = (signer: 'member' | 'ticket' | 'joiner', { handshakeHash }: Lane): Bytes =>
+  concatBytes(Buffer.from(`plasma join ${signer} `), handshakeHash)
+
+/** Rejects if the lane closes, or if no message arrives in time. */
+async function read(lane: Lane, timeoutMs: number): Promise<unknown> {
+  const timer = setTimeout(() => lane.close('timed out'), timeoutMs)
+  try {
+    return unpack(await lane.readHandshake())
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/** The member's side. */
+export class RedemptionServer {
+  readonly #signer: Signer
+  readonly #redeem: (application: ProvedApplication) => Promise<JoinReply>
+  /** Connections that have not sent their request, oldest first. */
+  readonly #silent = new Set<Lane>()
+  #redeeming = 0
+
+  /** `signer` has the node's key. Anybody can make up a ticket, so `redeem` must look it up cheaply. */
+  constructor(signer: Signer, redeem: (application: ProvedApplication) => Promise<JoinReply>) {
+    this.#signer = signer
+    this.#redeem = redeem
+  }
+
+  /** Serves one connection and closes it. Rejects only if `redeem` does. */
+  async accept(lane: Lane): Promise<void> {
+    this.#silent.add(lane)
+    if (this.#silent.size + this.#redeeming > MAX_JOINERS) {
+      // Idle connections must not keep a joiner out, so the oldest makes room.
+      const [oldest = lane] = this.#silent
+      this.#silent.delete(oldest)
+      oldest.close('too many joiners')
+    }
+    const application = lane.closed ? undefined : await this.#readApplication(lane)
+    if (!this.#silent.delete(lane) || application === undefined) {
+      lane.close('no valid request')
+      return
+    }
+    this.#redeeming++
+    try {
+      lane.writeHandshake(pack(joinReply.encode(await this.#redeem(application))))
+      // The joiner closes the connection once it has the reply.
+      await read(lane, STEP_TIMEOUT_MS).catch(() => {})
+    } finally {
+      this.#redeeming--
+      lane.close('redemption finished')
+    }
+  }
+
+  async #readApplication(lane: Lane): Promise<ProvedApplication | undefined> {
+    const source = lane.remoteAddress?.host ?? ''
+    const proof = this.#signer.sign(statement('member', lane))
+    const { min: minVersion, max: maxVersion } = WIRE_VERSIONS
+    lane.writeHandshake(
+      pack(memberHello.encode({ minVersion, maxVersion, proof, observedHost: source })),
+    )
+    try {
+      const request = joinRequest.decode(await read(lane, STEP_TIMEOUT_MS))
+      const { application, ticketKey, key } = request
+      const isProved =
+        verifySignature(ticketKey, statement('ticket', lane), request.ticketProof) &&
+        verifySignature(key, statement('joiner', lane), request.keyProof)
+      if (!isProved) return undefined
+      return { ...application, ticketKey, key: Buffer.from(key).toString('hex'), source }
+    } catch {
+      return undefined
+    }
+  }
+}
+
+/** What answered at an address. A `stranger` has none of the expected keys. */
+export type Contact =
+  | { readonly type: 'member'; readonly lane: Lane; readonly observedHost: string }
+  | { readonly type: 'silent' | 'unresolved' | 'stranger' | 'incompatible' }
+
+/** The joiner's side. It has a UDP socket of its own, and only dials, so it works behind NAT. */
+export class RedemptionClient {
+  readonly #dht: Dht = new DHT({ bootstrap: [], ephemeral: true, port: 0 })
+
+  /** Connects to `address`, and checks that the node there has one of `keys`. Never rejects. */
+  async contact({ host, port }: Endpoint, keys: readonly Bytes[]): Promise<Contact> {
+    const resolved = await lookup(host, { family: 4 }).catch(() => undefined)
+    if (resolved === undefined) return { type: 'unresolved' }
+    try {
+      const relayAddresses = [{ host: resolved.address, port }]
+      const lane = new Lane(this.#dht.connect(joinKeys().publicKey, { relayAddresses }), 'outbound')
+      const hello = memberHello.decode(await read(lane, STEP_TIMEOUT_MS))
+      const isMember = keys.some((key) =>
+        verifySignature(key, statement('member', lane), hello.proof),
+      )
+      const isCompatible =
+        hello.minVersion <= WIRE_VERSIONS.max && hello.maxVersion >= WIRE_VERSIONS.min
+      if (isMember && isCompatible)
+        return { type: 'member', lane, observedHost: hello.observedHost }
+      lane.close('unusable node')
+      return { type: isMember ? 'incompatible' : 'stranger' }
+    } catch {
+      return { type: 'silent' }
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#dht.destroy({ force: true })
+  }
+}
+
+export interface JoinerKeys {
+  readonly ticket: Signer
+  readonly node: Signer
+}
+
+/** Sends the request to a contacted member, and closes the lane. Undefined if no reply arrives. */
+export async function apply(
+  lane: Lane,
+  application: Application,
+  { ticket, node }: JoinerKeys,
+): Promise<JoinReply | undefined> {
+  const request = {
+    application,
+    ticketKey: ticket.publicKey,
+    ticketProof: ticket.sign(statement('ticket', lane)),
+    key: node.publicKey,
+    keyProof: node.sign(statement('joiner', lane)),
+  }
+  lane.markAuthenticated()
+  lane.writeHandshake(pack(joinRequest.encode(request)))
+  try {
+    return joinReply.decode(await read(lane, REPLY_TIMEOUT_MS))
+  } catch {
+    return undefined
+  } finally {
+    lane.close('redemption finished')
+  }
+}

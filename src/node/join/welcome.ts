@@ -1,0 +1,106 @@
+/** The member's side of a redemption: admits the joiner, and tells it what it needs to run. */
+
+import type { InviteStore } from '../../api/membership/invite-store.ts'
+import { type RedemptionDeps, redeem } from '../../api/membership/redemption.ts'
+import { changeRoster, readRoster } from '../../api/membership/roster-client.ts'
+import { inviteHash } from '../../api/membership/ticket.ts'
+import { must } from '../../base/assert.ts'
+import { createSigner } from '../../base/crypto.ts'
+import { inviteId, type Refusal, rejected } from '../../core/membership/invites.ts'
+import type { JoinReply, ProvedApplication, Welcome } from '../../net/join-messages.ts'
+import type { Lane } from '../../net/swarm/lane.ts'
+import { RedemptionServer } from '../../net/swarm/redemption.ts'
+import type { ExternalCaller } from '../../runtime/index.ts'
+import { isLoopback } from '../config/addresses.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import { readIssuer } from '../config/tls-files.ts'
+import type { NodeMembership } from '../membership.ts'
+import { routerTimeoutMs } from '../routers.ts'
+import type { NodeSpec } from '../spec.ts'
+import type { NodeThread } from '../thread.ts'
+import { sharedConfig } from './shared-config.ts'
+
+export interface WelcomeDeps {
+  readonly membership: NodeMembership
+  readonly invites: InviteStore
+  readonly external: ExternalCaller
+  readonly spec: NodeSpec
+  readonly thread: NodeThread
+}
+
+/** Returns the handler of joiners' connections. */
+export function serveJoiners(deps: WelcomeDeps): (lane: Lane) => void {
+  const { membership, invites, external, spec, thread } = deps
+  const caller = { node: spec.tree.node, external, timeoutMs: routerTimeoutMs(spec.tree) }
+  const redemption: RedemptionDeps = {
+    invites,
+    clusterId: () => membership.roster?.clusterId,
+    readRoster: () => readRoster(caller),
+    changeRoster: (change) => changeRoster(caller, change),
+    nowMs: Date.now,
+  }
+  const signer = createSigner(Buffer.from(membership.directory.keySeed, 'hex'))
+  const server = new RedemptionServer(signer, (application) => reply(deps, redemption, application))
+  return (lane) => {
+    server.accept(lane).catch((error: unknown) => thread.log.error({ error }, 'redemption failed'))
+  }
+}
+
+async function reply(
+  deps: WelcomeDeps,
+  redemption: RedemptionDeps,
+  application: ProvedApplication,
+): Promise<JoinReply> {
+  const { membership, spec, thread } = deps
+  const { log } = thread
+  const { config } = membership
+  const { key, source, hasCertificate } = application
+  const hash = inviteHash(application.ticketKey)
+  const fields = { invite: inviteId({ hash }), source }
+  // Read only for a valid ticket.
+  const issuer = () => config.tls && readIssuer(config.tls)
+  const obstacle = () => tlsObstacle(issuer(), hasCertificate)
+  const result = await redeem(redemption, { ...application, hash, obstacle })
+  if ('code' in result) {
+    // Anybody can cause the other refusals, and must not be able to fill the log.
+    if (!['foreign', 'unknown', 'unavailable'].includes(result.code)) {
+      log.warn({ ...fields, reason: result.message }, 'ticket refused')
+    }
+    return { type: 'refusal', ...result }
+  }
+  const { roster, warnings } = result
+  // The joiner dials this node next.
+  membership.saveRoster(roster)
+  const peer = roster.members.find((member) => member.key === key)?.name
+  log.info({ ...fields, peer }, 'ticket redeemed')
+  const cluster = must(membership.directory.identity.cluster, 'a member has a cluster')
+  const found = issuer()
+  const welcome: Welcome = {
+    cluster: { ...cluster, roster },
+    config: sharedConfig(config),
+    exposed: exposedPorts(config),
+    tls:
+      found === undefined
+        ? undefined
+        : { ca: spec.tls?.identity.ca, issuer: typeof found === 'string' ? undefined : found },
+    dataBytes: thread.disk().diskBytes,
+    warnings,
+  }
+  return { type: 'welcome', welcome }
+}
+
+function tlsObstacle(
+  issuer: object | string | undefined,
+  hasCertificate: boolean,
+): Refusal | undefined {
+  if (typeof issuer !== 'string' || hasCertificate) return undefined
+  return rejected(
+    `the cluster uses TLS, but cannot issue a certificate for this node (${issuer}); ` +
+      'get one from your CA, and run the command again with --cert FILE --key FILE',
+  )
+}
+
+const exposedPorts = ({ client, http }: NodeConfig): Welcome['exposed'] => ({
+  client: !isLoopback(client.host),
+  http: !isLoopback(http.host),
+})

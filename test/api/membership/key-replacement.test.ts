@@ -1,0 +1,53 @@
+/** After a removal, the keys on the removed node's disk sign nothing that the cluster accepts. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { replaceKeysAfterRemoval } from '../../../src/api/membership/key-replacement.ts'
+import { nodeName } from '../../../src/base/ids.ts'
+import type { Roster } from '../../../src/core/membership/roster.ts'
+import { fixedRoster } from '../../support/roster.ts'
+import { ADA, TokenCluster, type TokenNode, unwrap } from '../../support/token-cluster.ts'
+
+const ADA_CLIENT = {
+  principal: ADA,
+  scope: '',
+  session: undefined,
+  expiresMs: Infinity,
+  token: undefined,
+}
+
+function rosterAfter(version: number, ...keys: string[]): Roster {
+  const removed = keys.map((key) => ({ id: key, name: nodeName('old'), key }))
+  return { ...fixedRoster([nodeName('n1')])(), version, removed }
+}
+
+it("IAM's keys are replaced once for each removal", { timeout: 120_000 }, async (t) => {
+  const world = new TokenCluster()
+  await world.open()
+  t.after(() => world.close())
+  const [member, removed] = [world.node(0), world.node(1)]
+  const sign = async (node: TokenNode) =>
+    unwrap(await node.service.issueForClient(ADA_CLIENT, '')).access.token
+  const isAccepted = async (token: string) => typeof (await member.authenticate(token)) !== 'string'
+  const learn = async (roster: Roster) => {
+    assert.ok(await replaceKeysAfterRemoval(member, roster, world.clock.wallMs()))
+    await member.sync()
+  }
+  const rootOf = async (node: TokenNode) => unwrap(await node.keyring.root(world.clock.wallMs()))
+  const cached = await sign(removed)
+  await learn(rosterAfter(1, ''))
+  assert.ok(await isAccepted(cached), 'a place that no node took has no keys')
+
+  await learn(rosterAfter(2, '', 'a'))
+  assert.ok(!(await isAccepted(cached)))
+  assert.ok(!(await isAccepted(await sign(removed))))
+  assert.notDeepEqual(await rootOf(member), await rootOf(removed))
+
+  await learn(rosterAfter(4, '', 'a', 'b'))
+  const current = await sign(member)
+  await learn(rosterAfter(3, '', 'a'))
+  await learn(rosterAfter(5, '', 'a', 'b'))
+  assert.ok(await isAccepted(current), 'neither a stale roster nor another change replaces them')
+  await learn({ ...rosterAfter(0, 'c'), clusterId: '2'.repeat(16) })
+  assert.ok(!(await isAccepted(current)), 'a recovered cluster counts versions anew')
+})
