@@ -81,7 +81,7 @@ export class Endpoints {
     // is stored in audit records, so changing it would change every run.
     const name = `door ${this.#endpoints.size}`
     const external = microtasks.wrap(shard.external)
-    const group = { node: nodeName(node.name), roster: () => this.#world.roster(node.name) }
+    const group = { node: nodeName(node.name), roster: () => node.files.roster }
     const timeouts = { timeoutMs: TIMEOUT_MS, maxStalenessMs: STALE_MS }
     const policy = new PolicyCache(external, { ...group, ...timeouts })
     const audit = new AuditClient({ ...group, external, buffer: AUDIT_BUFFER })
