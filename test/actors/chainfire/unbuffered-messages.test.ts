@@ -14,7 +14,7 @@ const WORKERS = 2
 /** Sends every kind of client and operator request, wipes a disk and crashes the leader. */
 async function runWorkload(cluster: InlineCluster): Promise<void> {
   const leader = await cluster.leader()
-  const [follower, third] = cluster.names.filter((name) => name !== leader) as [NodeName, NodeName]
+  const follower = cluster.names.find((name) => name !== leader) as NodeName
   const read: TxnRequest = {
     compare: [],
     success: [{ op: 'range', request: range('a') }],
@@ -51,8 +51,8 @@ async function runWorkload(cluster: InlineCluster): Promise<void> {
     node: undefined,
   })
   await cluster.world.advance(8000)
-  cluster.wipe(third)
-  cluster.start(third, { rejoin: true, incarnation: 'second' })
+  cluster.wipe(leader)
+  cluster.start(leader, { rejoin: true, incarnation: 'second' })
   await cluster.world.advance(12_000)
   cluster.crash(await cluster.leader())
   await cluster.leader()

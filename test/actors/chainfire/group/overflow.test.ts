@@ -41,7 +41,7 @@ for (const kind of Object.keys(EXPECTED) as Kind[]) {
       ...definition,
       create(context) {
         const actor = definition.create(context)
-        if (definition.kind === EXPIRER) {
+        if (definition.kind === EXPIRER && context.self.key === CHAINFIRE) {
           context.createTimer(() => sendToFullLane(context, kind)).start(OVERFLOW_AT_MS)
         }
         return {
