@@ -98,8 +98,8 @@ export type MembershipRequests = typeof membershipRequests
 export const membershipProtocol = {
   ...leadershipProtocol,
   ...membershipRequests,
-  /** The version of the roster that the receiver's node has cached, if any. */
-  'get-version': request({}, { reply: optional(count) }),
+  /** The version of the roster that the receiver's node has cached. It also shows that the node is up. */
+  'get-version': request({}, { reply: optional(count), lane: 'system' }),
   /** A committed roster, for the receiver's node to cache. */
   'save-roster': message({ roster }),
 }

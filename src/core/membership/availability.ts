@@ -2,7 +2,7 @@
 
 import type { NodeName } from '../../base/ids.ts'
 import { type Observation, storeOf } from './plan.ts'
-import { type Member, memberWithId, type Roster, votersOf } from './roster.ts'
+import { type Member, memberWithId, nodesOf, type Roster, votersOf } from './roster.ts'
 
 export interface ClusterHealth extends Observation {
   /** The members that have just replied to the leader, and the leader. */
@@ -81,5 +81,18 @@ export function replicaWarnings(roster: Roster, { flare }: Observation): string[
   if (flare === undefined || stores >= flare.replicas) return []
   return [
     `FlareDB will keep only ${stores} of ${flare.replicas} replicas of each region until more nodes join`,
+  ]
+}
+
+/** The warning for the removal of a member that is down, if so many are that regions may lack a quorum. */
+export function regionWarnings(roster: Roster, { name }: Member, health: ClusterHealth): string[] {
+  const { flare, up } = health
+  if (flare === undefined || up.has(name)) return []
+  const nodes = nodesOf(roster)
+  const down = nodes.filter((node) => !up.has(node))
+  if (down.length * 2 < Math.min(flare.replicas, nodes.length)) return []
+  return [
+    `FlareDB regions with replicas on ${listOf(down)} may have no quorum, and ${name} cannot leave ` +
+      `until they have one; if these nodes are lost, run plasma flare recover`,
   ]
 }

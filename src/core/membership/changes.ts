@@ -4,6 +4,7 @@ import { NAME_PATTERN, type NodeName } from '../../base/ids.ts'
 import {
   type ClusterHealth,
   quorumObstacle,
+  regionWarnings,
   replicaWarnings,
   storeObstacle,
   voterWarnings,
@@ -182,7 +183,11 @@ function remove(roster: Roster, member: Member, health: ClusterHealth): ChangeOu
   if (obstacle !== undefined) return refuse('would-lose-quorum', obstacle)
   const next = withLeaving(roster, member)
   const leaving = memberWithId(next, member.id) as Member
-  return accept(next, leaving, [...voterWarnings(next, leaving), ...replicaWarnings(next, health)])
+  return accept(next, leaving, [
+    ...voterWarnings(next, leaving),
+    ...replicaWarnings(next, health),
+    ...regionWarnings(next, member, health),
+  ])
 }
 
 function checkRoom({ members }: Roster, { role }: Member): Refusal | undefined {

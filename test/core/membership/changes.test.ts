@@ -86,6 +86,14 @@ test('an even number of voters and too few stores are explained', () => {
   assert.deepEqual(accepted(THREE, add('d', 'c')).warnings, [])
 })
 
+test('the removal of a dead node points to recovery if regions may have lost their quorum', () => {
+  const roster = rosterOf({ a: {}, b: {}, c: {}, d: {}, e: {}, f: { role: 'store' } })
+  const warnings = (...down: string[]) =>
+    accepted(roster, remove('f'), healthOf(roster, ...down)).warnings
+  assert.deepEqual(warnings('f'), [])
+  assert.match(warnings('e', 'f').join(), /on e, f may have no quorum.*plasma flare recover/)
+})
+
 test('a removal is refused if it would lose the quorum, the last voter or the last store', () => {
   const health = healthOf(THREE, 'c')
   assert.match(refusal(THREE, remove('b'), health), /^would-lose-quorum.*1 of 2.*start or remove c/)
