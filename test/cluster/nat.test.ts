@@ -1,8 +1,9 @@
 /** A real cluster behind NAT. test/net/nat.slow.test.ts covers the links themselves. */
 
 import assert from 'node:assert/strict'
-import { it } from 'node:test'
+import { it, type TestContext } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
+import { startLabDht } from '../net/lab-nodes.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { Lab, NEEDS_LAB } from '../support/lab.ts'
 
@@ -21,7 +22,21 @@ it('bootstraps and serves when only the last member is reachable', NEEDS_LAB, as
     async () => (await linkToN2())?.connected === true,
   )
   assert.partialDeepStrictEqual(await linkToN2(), { path: 'relayed', relay: 'n3' })
+  await assertShares(t, cluster)
+})
 
+it('bootstraps through an outside DHT when no member is reachable', NEEDS_LAB, async (t) => {
+  const lab = await Lab.create()
+  t.after(() => lab.close())
+  const sets = ['shards=0', `links.dht=["${await startLabDht(lab)}"]`]
+  const hosts = await Promise.all([1, 2, 3].map(() => lab.addHost('port-changing')))
+  const cluster = await TestCluster.start({ hosts, sets })
+  t.after(() => cluster.stop())
+  await assertShares(t, cluster)
+})
+
+/** Writes at n1 and reads at n2. */
+async function assertShares(t: TestContext, cluster: TestCluster): Promise<void> {
   const clientOf = (i: number) => {
     const client = connect({ endpoints: [cluster.node(i).endpoint], timeoutMs: 30_000 })
     t.after(() => client.close())
@@ -30,4 +45,4 @@ it('bootstraps and serves when only the last member is reachable', NEEDS_LAB, as
   await clientOf(0).kv.put('key', 'value')
   const { kvs } = await clientOf(1).kv.get('key')
   assert.equal(Buffer.from(kvs[0]?.value ?? []).toString(), 'value')
-})
+}

@@ -16,6 +16,8 @@ export interface LabNodeState {
   readonly bulkBytes: number
   /** The longest time that a heartbeat has taken. All hosts have the same clock. */
   readonly maxDelayMs: number
+  /** The most bulk bytes that a heartbeat has overtaken. */
+  readonly overtakenBytes: number
   readonly downs: number
 }
 
@@ -33,19 +35,22 @@ const { links, recorder } = await openNode(name, port, [], {
 })
 
 const heartbeats: Record<string, number> = {}
-let [bulkBytes, maxDelayMs] = [0, 0]
+let [bulkBytes, sentBulkBytes, overtakenBytes, maxDelayMs] = [0, 0, 0, 0]
 recorder.frame = (peer, lane, frame) => {
   if (lane === 'bulk') bulkBytes += frame.length
   else {
     heartbeats[peer.name] = (heartbeats[peer.name] ?? 0) + 1
-    maxDelayMs = Math.max(maxDelayMs, Date.now() - Number(Buffer.from(frame).toString()))
+    const [sentMs, bulkBefore] = JSON.parse(Buffer.from(frame).toString())
+    maxDelayMs = Math.max(maxDelayMs, Date.now() - sentMs)
+    overtakenBytes = Math.max(overtakenBytes, bulkBefore - bulkBytes)
   }
 }
 
 setInterval(() => {
   const peers = links.peers()
-  for (const peer of peers) links.send(peer.name, 'raft', Buffer.from(String(Date.now())))
-  const counts = { heartbeats, bulkBytes, maxDelayMs, downs: recorder.downs.length }
+  const heartbeat = JSON.stringify([Date.now(), sentBulkBytes])
+  for (const peer of peers) links.send(peer.name, 'raft', Buffer.from(heartbeat))
+  const counts = { heartbeats, bulkBytes, overtakenBytes, maxDelayMs, downs: recorder.downs.length }
   const state: LabNodeState = { peers, network: links.network(), ...counts }
   console.log(JSON.stringify(state))
 }, 100)
@@ -58,7 +63,7 @@ for await (const line of createInterface({ input: process.stdin })) {
   } else {
     const frame = new Uint8Array(256 * 1024)
     setInterval(() => {
-      while (links.send(command.flood as NodeName, 'bulk', frame));
+      while (links.send(command.flood as NodeName, 'bulk', frame)) sentBulkBytes += frame.length
     }, 5)
   }
 }

@@ -69,6 +69,14 @@ export async function startLabNodes<const Kinds extends readonly HostKind[]>(
   return nodes as { [I in keyof Kinds]: LabNode }
 }
 
+/** Starts a private DHT on a new host, and returns its bootstrap address. */
+export async function startLabDht(lab: Lab): Promise<string> {
+  const host = await lab.addHost('public')
+  const args = [join(import.meta.dirname, 'lab-dht.ts'), host.address, String(PORT)]
+  await host.spawn(process.execPath, args).waitForLine(/^ready$/, TIMEOUT_MS)
+  return `${host.address}:${PORT}`
+}
+
 /** Waits until both ends report this path, and frames flow both ways. */
 export async function linked(
   a: LabNode,

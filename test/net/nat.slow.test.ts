@@ -1,11 +1,10 @@
 /** Links across real NATs and firewalls: docs/internals/links.md, section 5. */
 
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import type { NatType } from '../../src/net/link.ts'
 import { Lab, NEEDS_LAB } from '../support/lab.ts'
-import { LabNode, linked, PORT, startLabNodes } from './lab-nodes.ts'
+import { LabNode, linked, PORT, startLabDht, startLabNodes } from './lab-nodes.ts'
 
 async function openLab(t: TestContext): Promise<Lab> {
   const lab = await Lab.create()
@@ -68,11 +67,8 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
     await linked(a, b, 'relayed', relay)
     const downs = b.state?.downs
     a.command({ flood: b.name })
-    // Behind the 4 MiB of the bulk queue, the first heartbeats would arrive after all of it.
-    await b.until('bulk frames', ({ bulkBytes }) => bulkBytes > 0)
-    await b.hears(a, 10)
-    assert.ok((b.state?.bulkBytes ?? 0) < 4 * 2 ** 20)
-    await b.until('more bulk frames', ({ bulkBytes }) => bulkBytes > 3 * 2 ** 20)
+    await b.until('a heartbeat to overtake', ({ overtakenBytes }) => overtakenBytes > 3 * 2 ** 20)
+    await b.until('bulk frames', ({ bulkBytes }) => bulkBytes > 3 * 2 ** 20)
     assert.equal(b.state?.downs, downs)
     assert.ok((b.linkTo(a)?.rttMs ?? 0) >= 100, 'the round trip covers both legs')
   })
@@ -93,10 +89,7 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
 
   it('5.5 connects through an outside DHT when no member is reachable', async (t) => {
     const lab = await openLab(t)
-    const host = await lab.addHost('public')
-    const args = [join(import.meta.dirname, 'lab-dht.ts'), host.address, '49737']
-    await host.spawn(process.execPath, args).waitForLine(/^ready$/, 45_000)
-    const dht = [`${host.address}:49737`]
+    const dht = [await startLabDht(lab)]
     const [a, b] = await startLabNodes(lab, ['port-changing', 'port-changing'], { dht })
     await linked(a, b, 'punched')
   })

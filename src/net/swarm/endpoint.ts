@@ -59,7 +59,7 @@ function describeBindError(error: unknown, host: string, port: number): string {
     return `UDP port ${host}:${port} is in use by another process; stop it, or set another links.port`
   }
   if (code === 'EADDRNOTAVAIL') {
-    return `${host} is not an address of this machine; set links.host to one that is`
+    return `${host} is not an address of this machine; set links.host to one that is, or to 0.0.0.0 if the address changes`
   }
   if (code === 'ENOTFOUND' || code.startsWith('EAI_')) {
     return `cannot resolve links.host ${host} to an IPv4 address (${code}); check DNS, or set an IPv4 address of this machine`

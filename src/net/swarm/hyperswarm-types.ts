@@ -98,7 +98,7 @@ export interface DhtServer {
 }
 
 export interface Dht {
-  once(event: 'listening', listener: () => void): this
+  on(event: 'network-change', listener: (interfaces: readonly { host: string }[]) => void): this
   fullyBootstrapped(): Promise<void>
   address(): Endpoint
   connect(publicKey: Buffer, options: ConnectOptions): SecretStream

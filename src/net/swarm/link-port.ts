@@ -5,7 +5,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { Endpoint, RawStream, UdxSocket } from './hyperswarm-types.ts'
 import { classifyDatagram, RequestBudget } from './port-filter.ts'
 
-const WILDCARD_HOST = '0.0.0.0'
+export const WILDCARD_HOST = '0.0.0.0'
 export const MAX_LOCAL_ADDRESSES = 3
 export const NONCE_BYTES = 16
 /** The first byte of a probe. Neither dht-rpc nor UDX uses it. */

@@ -9,6 +9,7 @@ import { randomBytes } from 'node:crypto'
 import { assert } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
+import type { Log } from '../../base/ports.ts'
 import { WIRE_VERSIONS } from '../frame.ts'
 import type {
   LinkFailure,
@@ -44,6 +45,7 @@ import {
   topicOf,
 } from './identity.ts'
 import { Lane } from './lane.ts'
+import { WILDCARD_HOST } from './link-port.ts'
 import { OutsideDht } from './outside-dht.ts'
 import { type Session, type SessionEvents, Sessions } from './session.ts'
 import type { CachedPeer, Rejection, SwarmOptions } from './swarm-options.ts'
@@ -71,10 +73,23 @@ export async function openSwarmLinks(options: SwarmOptions): Promise<SwarmLinks>
   const addresses = new BootstrapAddresses(bootstrap, options.log, options.lookup)
   // First, so that the lookup of `host` does not queue behind slow bootstrap names.
   const endpoint = await openEndpoint(options.host, options.port)
+  warnIfUnbound(endpoint, options.log)
   await addresses.start()
   const links = new HyperswarmLinks(options, endpoint, addresses)
   links.start(bootstrap)
   return links
+}
+
+/** A socket that is bound to one address does not follow the machine to another, and reports no error. */
+function warnIfUnbound({ dht, address: { host } }: OpenEndpoint, log: Log): void {
+  if (host === WILDCARD_HOST || host.startsWith('127.')) return
+  dht.on('network-change', (interfaces) => {
+    if (interfaces.some((own) => own.host === host)) return
+    log.warn(
+      { host },
+      'links.host is no longer an address of this machine; set it to 0.0.0.0 to follow changes',
+    )
+  })
 }
 
 /** Covers all connections to one peer. */

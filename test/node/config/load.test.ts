@@ -138,6 +138,16 @@ describe('an invalid config is reported with line and fix', () => {
       `n1.yaml:12: links.bootstrap: ${entry} is not a link address; use an IPv4 address or a host name, and a port from 1 to 65535`,
     ]),
     [
+      'links.dht: true',
+      VALID.replace(/bootstrap: .*/, '$&\n  dht: true'),
+      'n1.yaml:13: links.dht: must be false, public, or a list of DHT bootstrap nodes like [dht.example:49737]',
+    ],
+    [
+      'a DHT node without a valid port',
+      VALID.replace(/bootstrap: .*/, 'dht: ["dht.example:0"]'),
+      'n1.yaml:12: links.dht: dht.example:0 is not a link address; use an IPv4 address or a host name, and a port from 1 to 65535',
+    ],
+    [
       'a bulk limit above the client limit',
       VALID.concat('limits: { bulkLevelZeroFiles: 12 }\n'),
       'n1.yaml:14: limits.bulkLevelZeroFiles: must not exceed limits.clientLevelZeroFiles; lower it, or raise that limit',
