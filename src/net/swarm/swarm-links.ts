@@ -218,6 +218,10 @@ class HyperswarmLinks implements SwarmLinks {
       if (!keys.has(publicKey) && !this.#sessions.withKey(publicKey))
         this.#contacts.remove(publicKey)
     }
+    const names = new Set(members.map(({ name }) => name))
+    for (const name of this.#records.keys()) {
+      if (!names.has(name) && !this.#sessions.get(name)) this.#records.delete(name)
+    }
     const known = new Map(this.#contacts.all().map((contact) => [contact.publicKey, contact]))
     for (const member of members) {
       const [address] = member.addresses
