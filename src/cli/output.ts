@@ -36,6 +36,12 @@ export class Output {
     return `${chars.slice(0, MAX_CELL_CHARS).join('')}… (${formatSize(bytes.length)})`
   }
 
+  /** Formats the keys in [from, to), where an empty bound is open. */
+  range(from: Uint8Array, to: Uint8Array): string {
+    const start = from.length === 0 ? '(start)' : this.format(from)
+    return `${start} .. ${to.length === 0 ? '(end)' : this.format(to)}`
+  }
+
   /** Prints `object` in JSON mode, and the table otherwise. */
   show(object: object, columns: readonly Column[], rows: readonly (readonly unknown[])[]): void {
     if (this.json) this.line(object)

@@ -4,6 +4,7 @@ import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
+  bool,
   count,
   extensible,
   list,
@@ -19,6 +20,7 @@ import type {
   MergeRecord,
   MoveRecord,
   NamespaceRecord,
+  RecoveryRecord,
   SafePointRecord,
   StateChange,
   StoreRecord,
@@ -113,6 +115,7 @@ const mergeRecord: RecordCodec<MergeRecord> = recordCodec(
   }),
 )
 const mergedRecord: RecordCodec<MergedRecord> = recordCodec(struct({ namespace: namespaceId }))
+const recoveryRecord: RecordCodec<RecoveryRecord> = recordCodec(struct({ recreate: bool }))
 const idsRecord: RecordCodec<IdsRecord> = recordCodec(struct({ next: count, nextNamespace: count }))
 const safePointRecord: RecordCodec<SafePointRecord> = recordCodec(
   struct({
@@ -143,6 +146,8 @@ export function encodeChange(change: StateChange): DriverRow {
       return row(`merge/${change.id}`, mergeRecord, change.value)
     case 'merged':
       return row(`merged/${change.id}`, mergedRecord, change.value)
+    case 'recovery':
+      return row('recovery', recoveryRecord, change.value)
     case 'ids':
       return row('ids', idsRecord, change.value)
     case 'safe-point':
@@ -168,6 +173,8 @@ export function decodeChange(key: string, value: Bytes): StateChange | undefined
       return { type, id: regionId(Number(id)), value: mergeRecord.decode(value) }
     case 'merged':
       return { type, id: regionId(Number(id)), value: mergedRecord.decode(value) }
+    case 'recovery':
+      return { type, value: recoveryRecord.decode(value) }
     case 'ids':
       return { type, value: idsRecord.decode(value) }
     case 'safe-point':

@@ -17,6 +17,7 @@ import {
   modeInfoOf,
   modeOf,
   namespaceOf,
+  recoveryRangeOf,
   regionOf,
   stateOf,
   storeOf,
@@ -165,6 +166,20 @@ export function adminService(flare: AsyncFlareRouter, gate: Gate): readonly Meth
       const error = checkEnum('state', state, StoreState)
       if (error) return error
       return emptyOrStatus(await routerFor(flare, call).setStore(nodeName(name), stateOf(state)))
+    },
+
+    async recover({ stores, force, recreate }, call) {
+      const action = !force ? 'plan' : recreate ? 'recreate' : 'force'
+      const result = await routerFor(flare, call).recover(stores.map(nodeName), action)
+      if (!result.ok) return statusOf(result.problem)
+      const { forced, forcedCount, lost, lostCount, running } = result.value
+      return {
+        recoverable: forced.map(recoveryRangeOf),
+        recoverableCount: BigInt(forcedCount),
+        lost: lost.map(recoveryRangeOf),
+        lostCount: BigInt(lostCount),
+        running,
+      }
     },
 
     async timestamps({ count: requested }, call) {

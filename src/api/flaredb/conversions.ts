@@ -178,3 +178,23 @@ function replicaOf({ peer, result }: ReplicaDigest): ReplicaDigestMessage {
 }
 
 const EMPTY_DIGEST = { rows: 0n, bytes: 0n, hash: 0n, text: '' }
+
+interface RangeInRecovery {
+  readonly namespace: number
+  readonly name: string
+  readonly from: Uint8Array
+  readonly to: Uint8Array
+  readonly region?: number
+  readonly store?: string
+  readonly lastIndex?: number
+}
+
+export const recoveryRangeOf = (range: RangeInRecovery) => ({
+  namespace: range.name,
+  namespaceId: range.namespace,
+  startKey: range.from,
+  endKey: range.to,
+  region: BigInt(range.region ?? 0),
+  store: range.store ?? '',
+  lastIndex: BigInt(range.lastIndex ?? 0),
+})

@@ -7,6 +7,7 @@ import { addFsckCommand } from './fsck.ts'
 import { addKeyCommands } from './kv.ts'
 import { addFileCommands } from './load.ts'
 import { addNamespaceCommands } from './namespaces.ts'
+import { addRecoverCommand } from './recover.ts'
 import { addRegionCommands } from './regions.ts'
 import { withSharedOptions } from './run.ts'
 import { addStoreCommands, addTimestampCommand } from './stores.ts'
@@ -25,5 +26,6 @@ export function addFlareCommands(flare: Command): void {
   addTimestampCommand(flare)
   addFileCommands(flare)
   addFsckCommand(flare)
+  addRecoverCommand(flare)
   addBenchCommand(flare)
 }

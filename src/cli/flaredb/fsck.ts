@@ -1,6 +1,6 @@
 /**
  * `flaredb fsck`: has each replica hash its data, and reports corrupt, divergent and unreachable
- * replicas.
+ * replicas, regions without a quorum, and key ranges without a replica.
  */
 
 import type { Command } from 'commander'
@@ -8,11 +8,14 @@ import { createLogUpdate } from 'log-update'
 import colors from 'picocolors'
 import {
   type FlareClient,
+  type RecoverResponse,
+  type RecoveryRange,
   type Region,
   type ReplicaDigest,
   ReplicaState,
 } from '../../client/flaredb/index.ts'
 import { EXIT, formatSize } from '../output.ts'
+import { findDamage, printDamage, summaryOf } from './recover.ts'
 import { type Session, withSession } from './run.ts'
 
 type ReplicaStatus = 'ok' | 'corrupt' | 'differs' | 'behind' | 'disturbed'
@@ -46,9 +49,12 @@ export function addFsckCommand(flare: Command): void {
 }
 
 async function fsck({ db, namespace, out, options }: Session) {
+  const name = options.all ? undefined : namespace.name
+  const found = await findDamage(db)
+  const damage = found && name !== undefined ? onlyIn(name, found) : found
   const regions: Region[] = []
-  for await (const region of db.admin.regions(options.all ? undefined : namespace.name)) {
-    regions.push(region)
+  for await (const region of db.admin.regions(name)) {
+    if (!isAffected(region, damage)) regions.push(region)
   }
   const render = process.stderr.isTTY && !out.json ? createLogUpdate(process.stderr) : undefined
   const rows: (readonly unknown[])[] = []
@@ -69,7 +75,31 @@ async function fsck({ db, namespace, out, options }: Session) {
     out.table(COLUMNS, rows)
     out.print(summary(regions.length, rows.length, bad, unknown))
   }
+  const losses = damage && summaryOf(damage)
+  if (damage !== undefined && losses !== undefined) {
+    printDamage(out, damage)
+    out.print(losses)
+    return EXIT.damaged
+  }
   return bad > 0 ? EXIT.damaged : unknown > 0 ? EXIT.unavailable : EXIT.ok
+}
+
+function onlyIn(name: string, damage: RecoverResponse): RecoverResponse {
+  const recoverable = damage.recoverable.filter(({ namespace }) => namespace === name)
+  const lost = damage.lost.filter(({ namespace }) => namespace === name)
+  const counts = { recoverableCount: BigInt(recoverable.length), lostCount: BigInt(lost.length) }
+  return { ...damage, recoverable, lost, ...counts }
+}
+
+/** Whether the region has no leader that could hash it. */
+function isAffected(region: Region, damage: RecoverResponse | undefined): boolean {
+  const precedes = (key: Uint8Array, end: Uint8Array): boolean =>
+    end.length === 0 || Buffer.compare(key, end) < 0
+  const overlaps = ({ namespaceId, startKey, endKey }: RecoveryRange): boolean =>
+    namespaceId === region.namespaceId &&
+    precedes(startKey, region.endKey) &&
+    precedes(region.startKey, endKey)
+  return damage !== undefined && (damage.recoverable.some(overlaps) || damage.lost.some(overlaps))
 }
 
 async function compare(

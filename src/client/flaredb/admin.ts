@@ -6,6 +6,7 @@ import {
   type ExplainResponse,
   NamespaceMode as Mode,
   type Namespace as NamespaceMessage,
+  type RecoverResponse,
   type Region,
   type Store,
   type StoreState,
@@ -15,6 +16,7 @@ import type { Calls } from './calls.ts'
 
 const { fullName: SERVICE, methods: METHODS } = AdminDefinition
 const REGIONS_PER_PAGE = 1024
+const RECOVER_TIMEOUT_MS = 10_000
 const DIGEST_TIMEOUT_MS = 20_000
 
 export type ModeName = 'strong' | 'eventual'
@@ -132,6 +134,19 @@ export class Admin {
       ...response,
       stores: response.stores.map((store) => ({ ...store, state: STATES[store.state] })),
     }
+  }
+
+  /**
+   * Lists the regions that have no quorum without the `lost` stores, and the key ranges that have no
+   * replica. With `force`, it also starts their recovery, which can lose acknowledged writes.
+   */
+  recover(
+    lost: readonly string[] = [],
+    { force = false, recreate = false } = {},
+  ): Promise<RecoverResponse> {
+    const request = { stores: [...lost], force, recreate }
+    const callOptions = { repeatable: true, tryMs: RECOVER_TIMEOUT_MS }
+    return this.#calls.write(SERVICE, METHODS.recover, request, callOptions)
   }
 
   async setStore(name: string, state: StoreStateName): Promise<void> {

@@ -4,6 +4,8 @@ export { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../core/flaredb/region/limits
 export { MAX_EXPIRY_MS } from '../../core/flaredb/region/timestamps.ts'
 export type {
   DigestResponse,
+  RecoverResponse,
+  RecoveryRange,
   Region,
   ReplicaDigest,
   Row,

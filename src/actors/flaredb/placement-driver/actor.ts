@@ -42,6 +42,7 @@ const MUTATIONS: ReadonlySet<string> = new Set<keyof DriverRequests>([
   'set-namespace-mode',
   'add-operator',
   'set-store-state',
+  'recover-regions',
 ])
 
 export function defineDriver(options: NodeActorOptions, deps: NodeActorDeps, flare: FlareOptions) {

@@ -24,6 +24,7 @@ import { Merges } from './merges.ts'
 import { ModeChanges } from './mode-changes.ts'
 import { Namespaces } from './namespaces.ts'
 import { type DriverRequests, MAX_REGIONS_PER_MESSAGE } from './protocol.ts'
+import { Recovery } from './recovery.ts'
 import { GcSafePoint } from './safe-point.ts'
 import { Scheduler } from './scheduler.ts'
 
@@ -46,6 +47,7 @@ export class Leader {
   readonly #modeChanges: ModeChanges
   readonly #namespaces: Namespaces
   readonly #admin: Admin
+  readonly #recovery: Recovery
   readonly #handlers: Handlers<DriverRequests>
   readonly #leadershipCheck: LeadershipCheck<PendingRequest>
   readonly #tickTimer: Timer
@@ -65,6 +67,7 @@ export class Leader {
     this.#modeChanges = new ModeChanges(state)
     this.#namespaces = new Namespaces(state, this.#modeChanges, expectedStores)
     this.#admin = new Admin(state, scheduleUrgentStep)
+    this.#recovery = new Recovery(state)
     const heartbeats = new StoreHeartbeats(state, this.#safePoint)
     this.#handlers = {
       ...this.#namespaces.handlers,
@@ -72,6 +75,7 @@ export class Leader {
       'store-heartbeat': (heartbeat, caller) => heartbeats.handle(heartbeat, caller),
       'update-service-safe-point': (request, caller) => this.#safePoint.update(request, caller),
       'resume-merge': (request, caller) => this.#merges.resume(request, caller),
+      'recover-regions': (request, caller) => this.#recovery.handle(request, caller),
       'scan-regions': (request, caller) => this.#scanRegions(request, caller),
       'ask-split': (request, caller) => this.#askSplit(request, caller),
     }
@@ -106,6 +110,7 @@ export class Leader {
     this.#state.stop()
     this.#safePoint.stop()
     this.#admin.stop()
+    this.#recovery.stop()
     for (const { caller } of this.#leadershipCheck.cancel()) rejectNotLeader(caller)
   }
 
@@ -133,6 +138,7 @@ export class Leader {
     this.#merges.advance(view)
     this.#merges.destroySources()
     this.#modeChanges.advance()
+    this.#recovery.tick()
     this.#safePoint.tick()
     const { stores, regions, moves } = this.#state.cluster
     this.#setGauges({ stores: stores.size, regions: regions.size, moves: moves.size })

@@ -9,6 +9,7 @@ import {
   type Fields,
   list,
   nothing,
+  oneOf,
   optional,
   type Schema,
   struct,
@@ -56,6 +57,8 @@ const driverRequest = <Body extends object, Reply>(fields: Fields<Body>, reply: 
   request(fields, { reply, error: driverError })
 
 const namespaceList = struct({ namespaces: list(namespaceView, MAX_NAMESPACES) })
+
+const namedRange = { namespace: namespaceId, name, from: key, to: key }
 
 export const driverRequests = {
   /** Sent by every store once a second. It carries the heartbeats of the regions that it leads. */
@@ -142,6 +145,24 @@ export const driverRequests = {
    * regions are left with fewer replicas. The reply is the number of replicas that it still has.
    */
   'remove-store': driverRequest({ name: node, incarnation: name }, count),
+  /**
+   * Lists the regions that have no quorum without `stores`, and the key ranges without any replica.
+   * `force` also marks the stores as gone and starts to recover those regions. `recreate` then gives
+   * those ranges empty regions. The lists may be shorter than their counts.
+   */
+  'recover-regions': driverRequest(
+    { stores: list(node, MAX_STORES), action: oneOf('plan', 'force', 'recreate') },
+    struct({
+      forced: list(
+        struct({ ...namedRange, region, store: node, lastIndex: count }),
+        MAX_REGIONS_PER_MESSAGE,
+      ),
+      forcedCount: count,
+      lost: list(struct(namedRange), MAX_REGIONS_PER_MESSAGE),
+      lostCount: count,
+      running: bool,
+    }),
+  ),
 }
 export type DriverRequests = typeof driverRequests
 

@@ -4,6 +4,8 @@
  */
 
 import { must } from '../../../base/assert.ts'
+import type { PeerId } from '../../../base/ids.ts'
+import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
 import { type RegionError, type RegionId, regionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
@@ -17,11 +19,12 @@ import {
   ScopedContext,
 } from '../../../runtime/index.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
-import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
+import { escalateCorruption, type RecoveredRaft, recoverRaft } from '../../raft-host/log-store.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
-import { type PeerMarker, peerMarkerKey, readPeerMarker } from '../rows/store.ts'
+import { peerMarkerKey, readPeerMarker } from '../rows/store.ts'
 import { destroyPeer, resumeDestroy } from './destroy.ts'
 import { rejectEventual } from './eventual/replica.ts'
+import { forceReplica } from './force.ts'
 import { type DestroyReason, isDropped, Peer } from './peer.ts'
 import {
   type RegionProtocol,
@@ -66,8 +69,10 @@ class RegionActor implements Actor<RegionProtocol> {
   handlers = DESTROYING
   readonly #context: Context<RegionProtocol>
   readonly #id: RegionId
+  readonly #options: NodeActorOptions
+  readonly #nodeDeps: NodeActorDeps
   /** Closing it drops the peer's continuations, so that none can write during the destruction. */
-  readonly #peerContext: ScopedContext<RegionProtocol>
+  #peerContext: ScopedContext<RegionProtocol>
   #peer: Peer | undefined
   #running = false
 
@@ -79,13 +84,15 @@ class RegionActor implements Actor<RegionProtocol> {
     const region = regionId(Number(context.self.key))
     this.#context = context
     this.#id = region
+    this.#options = options
+    this.#nodeDeps = nodeDeps
     this.#peerContext = new ScopedContext(context, () => this.#afterInput())
     const key = peerMarkerKey(region)
     const marker = readPeerMarker([
       key,
       must(context.read(key), 'a region on disk has a peer marker'),
     ])
-    if (marker.alive) this.#recover(marker, options, nodeDeps)
+    if (marker.alive) this.#recover(marker.peer)
     else {
       const descriptor = readMeta(region, (row) => context.read(row))?.descriptor
       resumeDestroy(context, {
@@ -101,9 +108,9 @@ class RegionActor implements Actor<RegionProtocol> {
     return this.#peer === undefined ? {} : inspectRegion(this.#peer)
   }
 
-  #recover({ peer: self }: PeerMarker, options: NodeActorOptions, nodeDeps: NodeActorDeps): void {
+  #recover(self: PeerId, campaign?: 'campaign' | 'campaignIfFirstCandidate'): void {
     const context = this.#peerContext
-    let campaign: 'campaign' | 'campaignIfFirstCandidate' | undefined
+    const options = this.#options
     this.handlers = {
       ...RECOVERING,
       campaign: () => {
@@ -113,17 +120,22 @@ class RegionActor implements Actor<RegionProtocol> {
         campaign ??= 'campaignIfFirstCandidate'
       },
     }
+    this.#load((recovered, state) => {
+      const diskStats = () => this.#nodeDeps.disk()
+      const peer = new Peer({ context, options, self, recovered, state, diskStats })
+      this.#run(peer)
+      if (campaign !== undefined) peer.replica.host[campaign]()
+    })
+  }
+
+  #load(onLoaded: (recovered: RecoveredRaft, state: RegionReplica) => void): void {
+    const context = this.#peerContext
     const planResumedInstall = () => {
       context.mark('region.install-resumed')
-      return planInstall(context, this.#id, options)
+      return planInstall(context, this.#id, this.#options)
     }
     recoverRaft(context, regionGroup(this.#id), planResumedInstall, (recovered) =>
-      loadAppliedState(context, this.#id, (state) => {
-        const diskStats = () => nodeDeps.disk()
-        const peer = new Peer({ context, options, self, recovered, state, diskStats })
-        this.#run(peer)
-        if (campaign !== undefined) peer.replica.host[campaign]()
-      }),
+      loadAppliedState(context, this.#id, (state) => onLoaded(recovered, state)),
     )
   }
 
@@ -143,6 +155,29 @@ class RegionActor implements Actor<RegionProtocol> {
     peer.afterInput()
     const reason = peer.destroyReason
     if (reason !== undefined) this.#stop(peer, reason)
+    else if (peer.forced !== undefined) this.#force(peer, peer.forced)
+  }
+
+  /** Stops the peer, rewrites its state, and starts it again as the region's only voter. */
+  #force(peer: Peer, { order, caller }: NonNullable<Peer['forced']>): void {
+    const context = this.#context
+    const { self, descriptor } = peer.replica
+    this.#running = false
+    peer.stop()
+    this.#peerContext.close()
+    this.#peerContext = new ScopedContext(context, () => this.#afterInput())
+    this.#peer = undefined
+    this.handlers = RECOVERING
+    const onForced = (): void => {
+      const before = descriptor.peers.map(({ store }) => store)
+      context.log.warn({ region: this.#id, before }, 'region forced onto its surviving replica')
+      caller.reply()
+      this.#recover(self, 'campaign')
+    }
+    // The new log base must not become durable before the rows of the entries that it replaces.
+    context.whenAllDurable(() =>
+      this.#load((recovered, state) => forceReplica(context, order, recovered, state, onForced)),
+    )
   }
 
   /** A removed eventual replica first hands off the rows that the remaining ones may lack. */

@@ -7,7 +7,13 @@ import type { AdminResult, AppliedEntry } from '../../../core/flaredb/region/rep
 import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
-import { dispatch, type Handlers, handleAll, shardOfKey } from '../../../runtime/index.ts'
+import {
+  type Caller,
+  dispatch,
+  type Handlers,
+  handleAll,
+  shardOfKey,
+} from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import type { StateMachine } from '../../raft-host/state-machine.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
@@ -19,6 +25,7 @@ import { ConsistencyCheck } from './consistency-check.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
 import { EventualReplica, rejectEventual } from './eventual/replica.ts'
 import { convertedStateOps } from './eventual/row-store.ts'
+import { canForce, type Force, replicaStatus } from './force.ts'
 import { GarbageCollector } from './garbage-collector.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { Leadership } from './leadership.ts'
@@ -54,6 +61,8 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   readonly handlers: Handlers<RegionProtocol>
   /** Defined in eventual mode. */
   eventual: EventualReplica | undefined
+  /** An accepted order, for which the actor must stop this peer. */
+  forced: { readonly order: Force; readonly caller: Caller<void> } | undefined
   readonly #admission: Admission
   readonly #commands: Commands
   readonly #reads: Reads
@@ -152,6 +161,15 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       'get-mode': (_, caller) =>
         caller.reply({ mode: this.replica.state.mode, clean: this.modeChange.cleaner.clean }),
       'confirm-prepare-merge': (request, caller) => this.merges.onConfirmRequest(request, caller),
+      survey: (_, caller) => {
+        const status = replicaStatus(this)
+        if (status === undefined) caller.rejectNow({ reason: 'not-ready' })
+        else caller.reply(status)
+      },
+      force: (order, caller) => {
+        if (canForce(this, order)) this.forced = { order, caller }
+        else caller.rejectNow({ reason: 'not-ready' })
+      },
       removed: ({ descriptor }) => {
         if (!this.membership.isRemovedBy(descriptor)) return
         this.#removal = isDropped(descriptor) ? 'dropped' : (this.#removal ?? 'removed')

@@ -19,6 +19,7 @@ import {
   text,
   union,
 } from '../../../base/schema.ts'
+import type { ReplicaStatus } from '../../../core/flaredb/placement/recovery.ts'
 import type { RegionError } from '../../../core/flaredb/region/types.ts'
 import {
   declareActor,
@@ -129,6 +130,17 @@ const digestResult = union('status', {
 
 export type DigestResult = Infer<typeof digestResult>
 
+const replicaStatus = struct<ReplicaStatus>({
+  descriptor,
+  peer,
+  voters: list(peer, MAX_PEERS),
+  outgoing: list(peer, MAX_PEERS),
+  commit: count,
+  lastIndex: count,
+  mode: regionMode,
+  synced: bool,
+})
+
 /** Administrative requests that share the region error. */
 export const regionAdminProtocol = {
   status: request({}, { reply: regionStatus, error: regionError, lane: 'system' }),
@@ -146,6 +158,16 @@ export const regionAdminProtocol = {
    * durably applied PrepareMerge under `epoch`.
    */
   'confirm-prepare-merge': request({ peer, epoch }, { reply: nothing, error: regionError }),
+  /** From the placement driver, if the region has no leader. */
+  survey: request({}, { reply: replicaStatus, error: regionError }),
+  /**
+   * From the placement driver, if the region has lost its quorum: this peer, whose epoch must be
+   * `epoch`, becomes the only one. `now` is a new timestamp.
+   */
+  force: request(
+    { driverEpoch: count, epoch, descriptor, mode: regionMode, now: timestamp },
+    { reply: nothing, error: regionError },
+  ),
 }
 
 export const regionProtocol = {

@@ -27,7 +27,7 @@ import { regionActor } from '../region/protocol.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
 import { StoreHeartbeat } from './heartbeat.ts'
 import { Inventory } from './inventory.ts'
-import { type StoreProtocol, storeActor, storeRequests } from './protocol.ts'
+import { type StoreProtocol, SURVEY_PAGE_PEERS, storeActor, storeRequests } from './protocol.ts'
 
 /** Requests that may wait for the inventory to be loaded. */
 const MAX_POSTPONED_REQUESTS = 1000
@@ -121,6 +121,14 @@ class Store {
           .filter(({ descriptor }) => descriptor.namespace === namespace)
           .map(({ descriptor, peer }) => ({ region: descriptor.id, peer })),
       ),
+    survey: ({ from }, caller) => {
+      const peers = this.inventory.peers
+        .filter(({ descriptor, leaving }) => !leaving && descriptor.id >= from)
+        .sort((a, b) => a.descriptor.id - b.descriptor.id)
+        .map(({ descriptor, report }) => ({ descriptor, leads: report?.leads === true }))
+      const next = peers[SURVEY_PAGE_PEERS]?.descriptor.id
+      caller.reply({ peers: peers.slice(0, SURVEY_PAGE_PEERS), next })
+    },
     'list-regions': ({ shard }, caller) => caller.reply(this.#regionsOn(shard)),
   }
 

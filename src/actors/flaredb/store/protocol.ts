@@ -24,6 +24,8 @@ import {
 /** The most regions that one store can list. */
 export const MAX_STORE_REGIONS = 1 << 20
 
+export const SURVEY_PAGE_PEERS = 512
+
 /** A rejection is a reason for the log. The sender retries later. */
 const error = text(200)
 const emptyReply = { reply: nothing, error }
@@ -55,6 +57,17 @@ export const storeRequests = {
   'destroy-merge-source': request({ source: descriptor, target: region }, emptyReply),
   /** Lists a namespace's peers on this store, including those that are being destroyed. */
   'list-peers': request({ namespace }, { reply: list(hostedPeer, MAX_STORE_REGIONS), error }),
+  /** Lists the peers that are not being destroyed, by region id. `next` is the next page's `from`. */
+  survey: request(
+    { from: region },
+    {
+      reply: struct({
+        peers: list(struct({ descriptor, leads: bool }), SURVEY_PAGE_PEERS),
+        next: optional(region),
+      }),
+      error,
+    },
+  ),
   /** From a region supervisor: lists the regions that its shard must run. */
   'list-regions': request({ shard: count }, { reply: list(region, MAX_STORE_REGIONS), error }),
 }

@@ -18,7 +18,7 @@ import type {
   RegionId,
   RegionPeer,
 } from '../../../core/flaredb/region/types.ts'
-import type { ReplyOf } from '../../../runtime/index.ts'
+import type { MessageOf, ReplyOf } from '../../../runtime/index.ts'
 import type { Clients } from './clients.ts'
 import { andThen, type Done, errorOutcome, runAll, success } from './outcome.ts'
 import { handleResponse } from './region-sender.ts'
@@ -134,6 +134,16 @@ export class AdminClient {
       this.#createBackoff(),
       done,
     )
+  }
+
+  /** Lists the regions without a quorum, and starts their recovery unless the action is `plan`. */
+  recover(
+    stores: readonly NodeName[],
+    action: MessageOf<DriverProtocol, 'recover-regions'>['action'],
+    done: Done<DriverReply<'recover-regions'>>,
+  ): void {
+    const request = { kind: 'recover-regions', stores, action } as const
+    this.#clients.driver.write(request, this.#createBackoff(), done)
   }
 
   /** A consistency check: every replica hashes the data on its own disk at the same log entry. */

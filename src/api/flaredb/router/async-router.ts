@@ -136,6 +136,10 @@ export class AsyncFlareRouter {
     return promisify(this.#router.admin, AdminClient.prototype.stores, args)
   }
 
+  recover(...args: Args<AdminClient['recover']>) {
+    return promisify(this.#router.admin, AdminClient.prototype.recover, args)
+  }
+
   setStore(...args: Args<AdminClient['setStore']>) {
     return promisify(this.#router.admin, AdminClient.prototype.setStore, args)
   }

@@ -100,6 +100,7 @@ export const FLARE_RULES = [
     digest: readRegions,
     stores: onSystem('flare:store:read'),
     setStore: onSystem('flare:store:update'),
+    recover: ({ force }) => onSystem(force ? 'flare:store:update' : 'flare:region:read')(force),
     timestamps: ({ count }) =>
       count > BULK_TIMESTAMPS_THRESHOLD ? onSystem('flare:timestamp:reserve')(count) : [],
   }),

@@ -13,6 +13,7 @@ import type {
   MergeRecord,
   MoveRecord,
   NamespaceRecord,
+  RecoveryRecord,
   SafePointRecord,
   StateChange,
   StoreRecord,
@@ -42,6 +43,7 @@ export class ClusterState {
   /** Keyed by the source region. */
   readonly #merges = new Map<RegionId, MergeRecord>()
   readonly #merged = new Map<RegionId, MergedRecord>()
+  #recovery: RecoveryRecord | undefined
   #ids = FIRST_IDS
   #safePoint = NO_SAFE_POINT
   #changes: StateChange[] = []
@@ -76,6 +78,10 @@ export class ClusterState {
   mergeOf(region: RegionId): MergeRecord | undefined {
     const asSource = this.#merges.get(region)
     return asSource ?? [...this.#merges.values()].find(({ target }) => target === region)
+  }
+
+  get recovery(): RecoveryRecord | undefined {
+    return this.#recovery
   }
 
   get ids(): IdsRecord {
@@ -122,6 +128,9 @@ export class ClusterState {
         return
       case 'merged':
         setOrDelete(this.#merged, change)
+        return
+      case 'recovery':
+        this.#recovery = change.value
         return
       case 'ids':
         this.#ids = change.value

@@ -89,7 +89,7 @@ interface MergeCleanup {
   readonly pending: readonly RegionPeer[]
 }
 
-/** A region that was merged away. Any peer of it that reappears is destroyed. */
+/** A region that was merged away, or that a recovery discarded. Any peer of it that reappears is destroyed. */
 export interface MergedRecord {
   readonly namespace: NamespaceId
 }
@@ -107,6 +107,12 @@ export interface SafePointRecord {
   readonly services: readonly ServiceSafePoint[]
 }
 
+/** An operator's request to recover the regions that have lost their quorum. */
+export interface RecoveryRecord {
+  /** Key ranges without a surviving replica get an empty region. */
+  readonly recreate: boolean
+}
+
 /** A write of one record. An undefined value deletes it. */
 export type StateChange =
   | { readonly type: 'store'; readonly id: NodeName; readonly value: StoreRecord | undefined }
@@ -120,5 +126,6 @@ export type StateChange =
   | { readonly type: 'move'; readonly id: RegionId; readonly value: MoveRecord | undefined }
   | { readonly type: 'merge'; readonly id: RegionId; readonly value: MergeRecord | undefined }
   | { readonly type: 'merged'; readonly id: RegionId; readonly value: MergedRecord | undefined }
+  | { readonly type: 'recovery'; readonly value: RecoveryRecord | undefined }
   | { readonly type: 'ids'; readonly value: IdsRecord }
   | { readonly type: 'safe-point'; readonly value: SafePointRecord }

@@ -60,7 +60,7 @@ const replaceLost: Rule = {
     const cause = describeLoss(lost, view)
     if (live * 2 <= voters.length) {
       return noOperator(
-        `${cause}, but a membership change needs a quorum and only ${live} of ${voters.length} voters are live`,
+        `${cause}, but a membership change needs a quorum and only ${live} of ${voters.length} voters are live; see plasma flare recover`,
       )
     }
     const to = bestStore(

@@ -233,7 +233,7 @@ const TABLE: readonly {
       cluster.nowMs += LIMITS.deadMs
     },
     rule: 'replace-lost',
-    reason: /needs a quorum and only 1 of 3 voters are live$/,
+    reason: /needs a quorum and only 1 of 3 voters are live; see plasma flare recover$/,
     finalStores: ['n1', 'n2', 'n3'],
   },
 ]

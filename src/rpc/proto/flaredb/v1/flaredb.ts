@@ -764,6 +764,37 @@ export interface SetStoreRequest {
 export interface SetStoreResponse {
 }
 
+export interface RecoverRequest {
+  /** The stores that are permanently lost, besides those that are gone already. */
+  readonly stores: readonly string[];
+  /** Marks these stores as gone, and forces each region without a quorum onto its newest surviving replica. */
+  readonly force: boolean;
+  /** With `force`: creates empty regions for the key ranges that have no replica. */
+  readonly recreate: boolean;
+}
+
+export interface RecoveryRange {
+  readonly namespace: string;
+  readonly startKey: Uint8Array;
+  /** Exclusive. Empty means unbounded. */
+  readonly endKey: Uint8Array;
+  /** The surviving replica and the last index of its log. Unset if the range is lost. */
+  readonly region: bigint;
+  readonly store: string;
+  readonly lastIndex: bigint;
+  readonly namespaceId: number;
+}
+
+/** The state before the request. Each list has at most 1024 entries. */
+export interface RecoverResponse {
+  readonly recoverable: readonly RecoveryRange[];
+  readonly recoverableCount: bigint;
+  readonly lost: readonly RecoveryRange[];
+  readonly lostCount: bigint;
+  /** A recovery is in progress. */
+  readonly running: boolean;
+}
+
 export interface TimestampsRequest {
   /** Default 1, maximum 1048576. More than 1024 requires the permission flare:timestamp:reserve. */
   readonly count: number;
@@ -7404,6 +7435,296 @@ export const SetStoreResponse: MessageFns<SetStoreResponse> = {
   },
 };
 
+function createBaseRecoverRequest(): RecoverRequest {
+  return { stores: [], force: false, recreate: false };
+}
+
+export const RecoverRequest: MessageFns<RecoverRequest> = {
+  encode(message: RecoverRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.stores) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.force !== false) {
+      writer.uint32(16).bool(message.force);
+    }
+    if (message.recreate !== false) {
+      writer.uint32(24).bool(message.recreate);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoverRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoverRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.stores.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.force = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.recreate = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRecoveryRange(): RecoveryRange {
+  return {
+    namespace: "",
+    startKey: NO_BYTES,
+    endKey: NO_BYTES,
+    region: 0n,
+    store: "",
+    lastIndex: 0n,
+    namespaceId: 0,
+  };
+}
+
+export const RecoveryRange: MessageFns<RecoveryRange> = {
+  encode(message: RecoveryRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.namespace !== "") {
+      writer.uint32(10).string(message.namespace);
+    }
+    if (message.startKey.length !== 0) {
+      writer.uint32(18).bytes(message.startKey);
+    }
+    if (message.endKey.length !== 0) {
+      writer.uint32(26).bytes(message.endKey);
+    }
+    if (message.region !== 0n) {
+      if (BigInt.asUintN(64, message.region) !== message.region) {
+        throw new globalThis.Error("value provided for field message.region of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.region);
+    }
+    if (message.store !== "") {
+      writer.uint32(42).string(message.store);
+    }
+    if (message.lastIndex !== 0n) {
+      if (BigInt.asUintN(64, message.lastIndex) !== message.lastIndex) {
+        throw new globalThis.Error("value provided for field message.lastIndex of type uint64 too large");
+      }
+      writer.uint32(48).uint64(message.lastIndex);
+    }
+    if (message.namespaceId !== 0) {
+      writer.uint32(56).uint32(message.namespaceId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoveryRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoveryRange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.namespace = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.startKey = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.endKey = reader.bytes();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.region = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.store = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.lastIndex = reader.uint64() as bigint;
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.namespaceId = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRecoverResponse(): RecoverResponse {
+  return { recoverable: [], recoverableCount: 0n, lost: [], lostCount: 0n, running: false };
+}
+
+export const RecoverResponse: MessageFns<RecoverResponse> = {
+  encode(message: RecoverResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.recoverable) {
+      RecoveryRange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.recoverableCount !== 0n) {
+      if (BigInt.asUintN(64, message.recoverableCount) !== message.recoverableCount) {
+        throw new globalThis.Error("value provided for field message.recoverableCount of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.recoverableCount);
+    }
+    for (const v of message.lost) {
+      RecoveryRange.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.lostCount !== 0n) {
+      if (BigInt.asUintN(64, message.lostCount) !== message.lostCount) {
+        throw new globalThis.Error("value provided for field message.lostCount of type uint64 too large");
+      }
+      writer.uint32(32).uint64(message.lostCount);
+    }
+    if (message.running !== false) {
+      writer.uint32(40).bool(message.running);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RecoverResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRecoverResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.recoverable.push(RecoveryRange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.recoverableCount = reader.uint64() as bigint;
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.lost.push(RecoveryRange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.lostCount = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.running = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseTimestampsRequest(): TimestampsRequest {
   return { count: 0 };
 }
@@ -7890,6 +8211,18 @@ export const AdminDefinition = {
       requestType: SetStoreRequest as typeof SetStoreRequest,
       requestStream: false,
       responseType: SetStoreResponse as typeof SetStoreResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Lists the regions that have lost their quorum and the key ranges that have no replica, and optionally starts to
+     * recover them. That can lose acknowledged writes.
+     */
+    recover: {
+      name: "Recover",
+      requestType: RecoverRequest as typeof RecoverRequest,
+      requestStream: false,
+      responseType: RecoverResponse as typeof RecoverResponse,
       responseStream: false,
       options: {},
     },

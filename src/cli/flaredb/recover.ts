@@ -1,0 +1,141 @@
+/** `flaredb recover`: lists and recovers the regions that have lost their quorum. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Command } from 'commander'
+import colors from 'picocolors'
+import {
+  type FlareClient,
+  FlareError,
+  type RecoverResponse,
+  type RecoveryRange,
+} from '../../client/flaredb/index.ts'
+import { confirm } from '../confirm.ts'
+import { EXIT, field, type Output } from '../output.ts'
+import { type Session, withSession } from './run.ts'
+
+const POLL_INTERVAL_MS = 500
+/** A survey fails while a replica is starting, splitting or being recovered. */
+const SURVEY_ATTEMPTS = 20
+const MAX_POLLS = 240
+
+const COLUMNS = [
+  ['namespace', 'left'],
+  ['keys', 'left'],
+  ['region', 'right'],
+  ['surviving replica', 'left'],
+] as const
+
+export function addRecoverCommand(flare: Command): void {
+  flare
+    .command('recover')
+    .description('Recover regions that have lost their quorum (see docs/guides/quorum-loss.md)')
+    .argument('[stores...]', 'the stores that are permanently lost')
+    .option('--dry-run', 'only list the regions and key ranges that are affected')
+    .option('--recreate', 'put key ranges without any replica back into service, empty')
+    .option('--yes', 'do not ask for confirmation')
+    .action(withSession(recover))
+}
+
+async function recover({ db, out, options }: Session, ...args: unknown[]) {
+  const stores = args[0] as string[]
+  const recreate = options.recreate === true
+  const before = await retry(() => db.admin.recover(stores))
+  printDamage(out, before)
+  const hasWork =
+    stores.length > 0 || before.recoverableCount > 0n || (recreate && before.lostCount > 0n)
+  if (options.dryRun || !hasWork) return report(out, before)
+  if (!options.yes) await confirm(questionOf(stores, before, recreate))
+  await retry(() => db.admin.recover(stores, { force: true, recreate }))
+  for (let polls = 0; polls < MAX_POLLS; polls++) {
+    await sleep(POLL_INTERVAL_MS)
+    const after = await retry(() => db.admin.recover())
+    if (!after.running) return report(out, after)
+  }
+  out.error('unavailable', "the recovery is still running; the placement driver's log says why")
+  return EXIT.unavailable
+}
+
+function questionOf(stores: readonly string[], damage: RecoverResponse, recreate: boolean): string {
+  const { recoverableCount, lostCount } = damage
+  return [
+    stores.length > 0 && `The data on ${stores.join(', ')} is given up.`,
+    recoverableCount > 0n &&
+      `${recoverableCount} regions lose the writes that did not reach their surviving replica, even acknowledged ones.`,
+    recreate && lostCount > 0n && `${lostCount} key ranges become empty.`,
+  ]
+    .filter((sentence) => sentence !== false)
+    .join('\n')
+}
+
+function report(out: Output, damage: RecoverResponse): number {
+  const { recoverableCount, lostCount, running } = damage
+  const summary = summaryOf(damage)
+  out.result({ recoverableCount, lostCount, running }, summary ?? 'all regions have a quorum')
+  return summary === undefined ? EXIT.ok : EXIT.damaged
+}
+
+/** Undefined if all keys are in service. */
+export function summaryOf(damage: RecoverResponse): string | undefined {
+  const { recoverableCount, lostCount, running } = damage
+  const fix = running ? 'their recovery is in progress' : 'plasma flare recover restores them'
+  const lines = [
+    recoverableCount > 0n && `${recoverableCount} regions have lost their quorum; ${fix}`,
+    lostCount > 0n &&
+      `${lostCount} key ranges have no replica; plasma flare recover --recreate puts them back into service, empty`,
+  ].filter((line) => line !== false)
+  return lines.length === 0 ? undefined : colors.red(lines.join('\n'))
+}
+
+export function printDamage(out: Output, { recoverable, lost }: RecoverResponse): void {
+  const ranges = [...recoverable, ...lost]
+  if (out.json) for (const range of ranges) out.line(objectOf(range))
+  else if (ranges.length > 0) {
+    out.table(
+      COLUMNS,
+      ranges.map(({ namespace, startKey, endKey, region, store, lastIndex }) => [
+        namespace,
+        out.range(startKey, endKey),
+        store === '' ? '' : region,
+        store === '' ? colors.red('none') : `${store}, up to index ${lastIndex}`,
+      ]),
+    )
+  }
+}
+
+const objectOf = ({
+  namespace,
+  startKey,
+  endKey,
+  region,
+  store,
+  lastIndex,
+}: RecoveryRange): object => ({
+  namespace,
+  ...field('startKey', startKey),
+  ...field('endKey', endKey),
+  ...(store === ''
+    ? { verdict: 'lost' }
+    : { region, replica: store, index: lastIndex, verdict: 'no-quorum' }),
+})
+
+/** Undefined if it cannot be determined, because a store that is not gone does not answer. */
+export async function findDamage(db: FlareClient): Promise<RecoverResponse | undefined> {
+  try {
+    return await retry(() => db.admin.recover(), 3)
+  } catch (error) {
+    if (error instanceof FlareError && ['invalid', 'busy'].includes(error.reason)) return undefined
+    throw error
+  }
+}
+
+async function retry<T>(call: () => Promise<T>, attempts = SURVEY_ATTEMPTS): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await call()
+    } catch (error) {
+      const isBusy = error instanceof FlareError && error.reason === 'busy'
+      if (!isBusy || attempt >= attempts) throw error
+    }
+    await sleep(POLL_INTERVAL_MS)
+  }
+}
