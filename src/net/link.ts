@@ -38,6 +38,8 @@ export interface LinkEvents {
   /** The connection has closed. Frames in flight may have been lost. */
   down(peer: PeerIdentity, reason: string): void
   frame(peer: PeerIdentity, lane: LinkLane, frame: Bytes): void
+  /** A large frame is arriving slowly on the raft lane. Repeated, at most four times a second. */
+  delayed?(peer: PeerIdentity): void
 }
 
 export interface Links {

@@ -70,6 +70,7 @@ export class NodeLinks {
             this.#events?.down(peer, reason)
           },
           frame: (peer, lane, frame) => this.#events?.frame(peer, lane, frame),
+          delayed: (peer) => this.#events?.delayed?.(peer),
         },
         greeting: () =>
           encodeGreeting({ profile: admission.profile(SYSTEM_CLOCK.monotonicMs()), tuning }),

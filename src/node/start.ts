@@ -1,6 +1,7 @@
 /** Starts and stops a node: data directory, ports, links, shards and servers. */
 
 import { join } from 'node:path'
+import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
@@ -101,6 +102,12 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     },
     down: (peer) => shards.down(peer),
     frame: (peer, lane, frame) => shards.frame(peer, lane, frame),
+    delayed: ({ name }) => {
+      for (let shard = 0; shard <= spec.tree.workers; shard++) {
+        const detector = failureDetectorActor.ref(spec.tree.node, String(shard))
+        shards.external.send(detector, { kind: 'link-delayed', node: name })
+      }
+    },
   })
   const access = startHttpAccessControl({ spec, thread, shards })
   const invites = new InviteStore(access.policy.store)

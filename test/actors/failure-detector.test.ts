@@ -100,6 +100,16 @@ test('each monitored node is pinged once a second, and the round trip is measure
   }
 })
 
+test('a slow frame postpones the silence of its node, for at most ten seconds', () => {
+  const { runSecond, receive, takeNotifications } = setUp()
+  receive({ kind: 'pong', workers: 1, sequence: 0 })
+  for (let second = 0; second < 15; second++) {
+    receive({ kind: 'link-delayed', node: n2 }, n1)
+    runSecond()
+  }
+  assert.deepEqual(takeNotifications(), [...Array(11).fill('n2 delayed'), 'n2 silent'])
+})
+
 test('a pong for an earlier ping is not measured', () => {
   const { runSecond, time, receive, roundTripSum } = setUp()
   const sequence = runSecond()

@@ -369,6 +369,7 @@ export function isAlive(pid: number): boolean {
 export interface GroupView {
   readonly group: string
   readonly role: string
+  readonly leader?: string
   readonly term: number
   readonly commitIndex: number
   readonly appliedIndex: number
@@ -396,6 +397,7 @@ export interface NodeStatus {
   readonly links: readonly {
     readonly name: string
     readonly connected: boolean
+    readonly rttMs?: number
     readonly sentBytes: number
     readonly receivedBytes: number
   }[]

@@ -71,6 +71,10 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
   readonly handlers: Handlers<FailureDetectorProtocol> = {
     subscribe: (subscription) => this.#subscribe(subscription),
     heartbeat: (heartbeat, from) => this.#onHeartbeat(heartbeat, from.node),
+    'link-delayed': ({ node }) => {
+      for (const change of this.#liveness.recordDelay(node, this.#context.nowMs))
+        this.#notify(change)
+    },
     ping: ({ sequence }, { node, key }) => {
       const sender = failureDetectorActor.ref(node, key)
       this.#context.sendNow(sender, { kind: 'pong', sequence, workers: this.#workers })

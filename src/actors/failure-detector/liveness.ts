@@ -1,7 +1,7 @@
 /** Tracks the liveness of remote shards from their heartbeats. */
 
 /** `restarted`: the shard's generation changed, whether or not it was silent in between. */
-export type Liveness = 'silent' | 'resumed' | 'restarted'
+export type Liveness = 'silent' | 'resumed' | 'restarted' | 'delayed'
 
 export interface LivenessChange {
   readonly node: string
@@ -15,8 +15,13 @@ interface ShardState {
   /** 0 until the first heartbeat. */
   generation: number
   lastHeartbeatMs: number
+  /** When a heartbeat was last known to be held up on the link. */
+  delayedMs: number
   silent: boolean
 }
+
+/** Another shard's frames must not hide a dead one for more than this many timeouts. */
+const MAX_DELAY_TIMEOUTS = 10
 
 export const shardId = (node: string, shard: number): string => `${node} ${shard}`
 
@@ -33,7 +38,14 @@ export class LivenessTracker {
     const id = shardId(node, shard)
     let state = this.#shards.get(id)
     if (state === undefined) {
-      state = { node, shard, generation: 0, lastHeartbeatMs: nowMs, silent: false }
+      state = {
+        node,
+        shard,
+        generation: 0,
+        lastHeartbeatMs: nowMs,
+        delayedMs: nowMs,
+        silent: false,
+      }
       this.#shards.set(id, state)
     }
     return state
@@ -54,11 +66,24 @@ export class LivenessTracker {
     return silent ? { node, shard, state: 'resumed' } : undefined
   }
 
+  /** Restarts the timeout of a node's live shards, and returns them. */
+  recordDelay(node: string, nowMs: number): readonly LivenessChange[] {
+    const changes: LivenessChange[] = []
+    for (const state of this.#shards.values()) {
+      if (state.node !== node || state.silent) continue
+      if (nowMs - state.lastHeartbeatMs > MAX_DELAY_TIMEOUTS * this.#timeoutMs) continue
+      state.delayedMs = nowMs
+      changes.push({ node, shard: state.shard, state: 'delayed' })
+    }
+    return changes
+  }
+
   /** Returns the shards that have become silent since the last call. */
   detectSilence(nowMs: number): readonly LivenessChange[] {
     const changes: LivenessChange[] = []
     for (const state of this.#shards.values()) {
-      if (state.silent || nowMs - state.lastHeartbeatMs <= this.#timeoutMs) continue
+      const sinceMs = Math.max(state.lastHeartbeatMs, state.delayedMs)
+      if (state.silent || nowMs - sinceMs <= this.#timeoutMs) continue
       state.silent = true
       changes.push({ node: state.node, shard: state.shard, state: 'silent' })
     }

@@ -16,9 +16,12 @@ export type ResubscribeProtocol = typeof resubscribeProtocol
 /** Messages that a subscriber accepts. */
 export const livenessProtocol = {
   ...resubscribeProtocol,
-  /** The shard of `node` that hosts the subscriber's key became silent, resumed or restarted. */
+  /**
+   * The shard of `node` that hosts the subscriber's key became silent, resumed or restarted. `delayed`
+   * is repeated while its messages wait behind a large frame.
+   */
   liveness: message(
-    { node: nodeNameSchema, state: oneOf('silent', 'resumed', 'restarted') },
+    { node: nodeNameSchema, state: oneOf('silent', 'resumed', 'restarted', 'delayed') },
     system,
   ),
 }
@@ -35,6 +38,8 @@ export const failureDetectorProtocol = {
   ),
   /** With `wantsHeartbeats`, the receiver sends heartbeats back even if it has no subscriber. */
   heartbeat: message({ shard: count, generation: count, wantsHeartbeats: bool }, system),
+  /** From this node's links: a large frame from `node` is arriving slowly, and heartbeats wait behind it. */
+  'link-delayed': message({ node: nodeNameSchema }, system),
   /** Sent to shard 0 of another node, to learn its worker count and measure the round trip. */
   ping: message({ sequence: count }, system),
   pong: message({ sequence: count, workers: count }, system),

@@ -96,6 +96,13 @@ export interface HostOptions<Header> {
 
 const FIRST_CAMPAIGN_RETRY_MS = 10
 
+const LIVENESS_INPUTS = {
+  silent: 'peer-down',
+  resumed: 'peer-up',
+  restarted: 'peer-up',
+  delayed: 'peer-delayed',
+} as const
+
 /** Coverage marks that an operator should also see in the log. */
 const WARNINGS: Partial<Record<RaftMark, string>> = {
   'raft.disk-stalled': 'leader steps down because its disk has stalled',
@@ -459,7 +466,7 @@ export class RaftHost<Header> {
   #onLiveness({ node, state }: MessageOf<LivenessProtocol, 'liveness'>): void {
     const { peers, fastFailover } = this.#options
     const affected = peers.members().filter((member) => member.node === node)
-    const type = state === 'silent' ? 'peer-down' : 'peer-up'
+    const type = LIVENESS_INPUTS[state]
     for (const { peer } of affected) this.raft.step({ type, peer })
     if (state === 'restarted') this.raft.step({ type: 'wake' })
     const lostLeader = state === 'silent' && affected.some(({ peer }) => peer === this.#leader)

@@ -47,6 +47,8 @@ interface Transfer<Header> {
 interface Window {
   limitBytes: number
   inFlightBytes: number
+  /** The quickest reply so far, which estimates the round trip without any queue. */
+  roundTripMs: number
   /** The sequence number of the next chunk to send. */
   next: number
 }
@@ -55,10 +57,12 @@ const ASK_OPTIONS = { timeoutMs: 3000 }
 const RETRY_MS = 500
 const MAX_FAILURES = 12
 /**
- * The window grows while chunks are acknowledged within this time, and shrinks otherwise. On a slow
- * link or disk, the queue in front of heartbeats thus stays short.
+ * The window grows while chunks are acknowledged within this time beyond the round trip, and shrinks
+ * otherwise. On a slow link or disk, the queue in front of heartbeats thus stays short.
  */
 const TARGET_DELAY_MS = 250
+/** If all replies take longer than this, the cause is a queue or a disk rather than distance. */
+const MAX_ROUND_TRIP_MS = 400
 
 export class SnapshotSender<Header> {
   readonly #deps: Deps<Header>
@@ -151,6 +155,8 @@ export class SnapshotSender<Header> {
 
   /** Starts an attempt. The reply tells which chunk the follower needs next. */
   #offer(transfer: Transfer<Header>): void {
+    const { context } = this.#deps
+    const sentMs = context.nowMs
     this.#ask(transfer, transfer.offer, (next) => {
       const { acknowledged, unacknowledged } = transfer
       // A follower that restarted has lost the chunks that it acknowledged.
@@ -158,7 +164,8 @@ export class SnapshotSender<Header> {
         this.#end(transfer, false)
         return
       }
-      transfer.window = { limitBytes: 1, inFlightBytes: 0, next }
+      const roundTripMs = Math.min(context.nowMs - sentMs, MAX_ROUND_TRIP_MS)
+      transfer.window = { limitBytes: 1, inFlightBytes: 0, roundTripMs, next }
       this.#onAcknowledged(transfer, next)
     })
   }
@@ -251,7 +258,9 @@ export class SnapshotSender<Header> {
         this.#retry(transfer)
         return
       }
-      const change = context.nowMs - sentMs <= TARGET_DELAY_MS ? bytes : -bytes
+      const elapsedMs = context.nowMs - sentMs
+      window.roundTripMs = Math.min(window.roundTripMs, elapsedMs)
+      const change = elapsedMs - window.roundTripMs <= TARGET_DELAY_MS ? bytes : -bytes
       window.limitBytes = Math.max(1, Math.min(window.limitBytes + change, MAX_WINDOW_BYTES))
       window.inFlightBytes -= bytes
       this.#onAcknowledged(transfer, chunk.sequence + 1)

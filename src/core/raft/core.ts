@@ -75,6 +75,8 @@ export class RaftCore {
    */
   electionElapsed = 0
   electionTimeout = 0
+  /** How often `peer-delayed` has restarted the election timer since the last leader contact. */
+  postponements = 0
   heartbeatElapsed = 0
   /** Consecutive ticks in which the leader had no work. */
   idleTicks = 0
@@ -282,4 +284,5 @@ export function recordLeaderContact(core: RaftCore, leader: PeerId): void {
   assert(core.leader === undefined || core.leader === leader, 'a term has one leader')
   core.leader = leader
   core.electionElapsed = 0
+  core.postponements = 0
 }

@@ -16,6 +16,9 @@ import type {
 /** Ticks after which a forwarded ReadIndex request is sent again. */
 const READ_RETRY_TICKS = 4
 
+/** The large messages may be another group's, and must not hide a dead leader for long. */
+const MAX_POSTPONEMENTS = 40
+
 /** Ticks a peer in any role other than leader. */
 export function tickFollower(core: RaftCore): void {
   const { retry, expired } = core.forwarded.tick(READ_RETRY_TICKS, core.config.electionTicks)
@@ -27,6 +30,14 @@ export function tickFollower(core: RaftCore): void {
   // A learner cannot campaign, but it must stop reporting a leader that has gone silent.
   if (core.isEligible) preCampaign(core)
   else if (core.leader !== undefined && !core.installing) becomeFollower(core, core.term, undefined)
+}
+
+/** Postpones the election, and responds unasked so that the leader does not fail its quorum check. */
+export function onLeaderDelayed(core: RaftCore): void {
+  if (core.quiescent || core.postponements >= MAX_POSTPONEMENTS) return
+  core.postponements++
+  core.electionElapsed = 0
+  acknowledge(core, core.commit)
 }
 
 export function onAppend(core: RaftCore, append: Append): void {

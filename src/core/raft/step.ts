@@ -19,6 +19,7 @@ import {
   onAppend,
   onCommit,
   onHeartbeat,
+  onLeaderDelayed,
   onReadIndexResponse,
   onTimeoutNow,
   tickFollower,
@@ -197,6 +198,11 @@ const INPUT_HANDLERS: InputHandlers = {
     core.down.delete(input.peer)
   },
   'peer-down': (core, input) => onPeerDown(core, input.peer),
+  'peer-delayed': (core, { peer }) => {
+    const progress = core.leadership?.progress.get(peer)
+    if (progress !== undefined) progress.active = true
+    else if (peer === core.leader && core.role === 'follower') onLeaderDelayed(core)
+  },
   /** `wakeIfNeeded` has already handled it. */
   wake: () => {},
   campaign: preCampaign,

@@ -184,6 +184,8 @@ export type RaftInput =
   | { readonly type: 'compact'; readonly index: number }
   | { readonly type: 'peer-up'; readonly peer: PeerId }
   | { readonly type: 'peer-down'; readonly peer: PeerId }
+  /** The peer's messages wait behind a large one that is still arriving, so its silence means nothing. */
+  | { readonly type: 'peer-delayed'; readonly peer: PeerId }
   /** Ends quiescence, for example because a node has restarted. */
   | { readonly type: 'wake' }
   /** Campaign now, as if the election timeout had passed. */

@@ -13,6 +13,8 @@ import type { Endpoint, SecretStream } from './hyperswarm-types.ts'
 export const KEEP_ALIVE_MS = 500
 export const IDLE_TIMEOUT_MS = 2_500
 const LINGER_MS = 500
+/** A message is slow while this many bytes keep arriving, and none is complete for this long. */
+const SLOW_MESSAGE = { bytes: 16 * 1024, ms: 250 }
 /** Maximum bytes accepted from a peer before it is authenticated. */
 const MAX_UNAUTHENTICATED_BYTES = 16 * 1024
 const TOO_MUCH_DATA = 'too much data before authentication'
@@ -121,6 +123,23 @@ export class Lane {
   onFrame(handler: (message: Bytes) => void): void {
     this.#handler = handler
     for (const message of this.#inbox.splice(0)) handler(message)
+  }
+
+  /** Calls `listener` repeatedly while a large message is arriving slowly. Keepalives are too small to count. */
+  onSlowMessage(listener: () => void): void {
+    let bytes = 0
+    let sinceMs = 0
+    const restart = (): void => {
+      bytes = 0
+      sinceMs = performance.now()
+    }
+    this.#stream.on('data', restart)
+    this.#stream.rawStream?.on('data', (chunk) => {
+      bytes += chunk.length
+      if (bytes < SLOW_MESSAGE.bytes || performance.now() - sinceMs < SLOW_MESSAGE.ms) return
+      restart()
+      listener()
+    })
   }
 
   /**

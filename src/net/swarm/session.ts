@@ -24,6 +24,8 @@ const BULK_LANE_TIMEOUT_MS = 15_000
 export interface SessionEvents {
   onUp(session: Session): void
   onFrame(session: Session, lane: LinkLane, frame: Bytes): void
+  /** See `LinkEvents.delayed`. */
+  onDelayed(session: Session): void
   /** Also fires for a session that never came up. */
   onEnd(session: Session, reason: string, wasUp: boolean): void
 }
@@ -60,6 +62,9 @@ export class Session {
       BULK_LANE_TIMEOUT_MS,
     )
     raft.onFrame((frame) => this.#receive('raft', frame))
+    raft.onSlowMessage(() => {
+      if (this.up && !this.#dropIncoming) events.onDelayed(this)
+    })
     raft.onClose((reason) => this.end(reason))
   }
 

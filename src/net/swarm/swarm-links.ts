@@ -400,6 +400,7 @@ class HyperswarmLinks implements SwarmLinks {
         this.#recordOf(peer.name).receivedBytes += frame.length
         events.frame(peer, lane, frame)
       },
+      onDelayed: ({ peer }) => events.delayed?.(peer),
       onEnd: (session, reason, wasUp) => this.#onSessionEnd(session, reason, wasUp),
     }
   }

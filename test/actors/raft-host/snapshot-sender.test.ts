@@ -81,6 +81,18 @@ test('the window shrinks to one chunk on a slow link', () => {
   assert.equal(requests.length, 1)
 })
 
+test('the window grows on a long link, but not if every reply is very late', () => {
+  const windowAfter = (roundTripMs: number): number => {
+    const { context, requests, reply } = startTransfer(100)
+    for (let round = 0; round < 6; round++) {
+      context.nowMs += roundTripMs
+      for (let left = requests.length; left > 0; left--) reply()
+    }
+    return requests.length
+  }
+  assert.deepEqual([windowAfter(300), windowAfter(700)], [MAX_WINDOW_BYTES / CHUNK_BYTES, 1])
+})
+
 test('after a lost chunk, the transfer continues from the one that the follower names', () => {
   const { requests, state, reply } = startTransfer(30)
   for (let i = 0; i < 11; i++) reply()

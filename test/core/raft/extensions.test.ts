@@ -150,6 +150,38 @@ test('a snapshot older than the compacted log is not installed', () => {
   assert.equal(follower.state.join(' '), 'noop a')
 })
 
+test('a leader whose messages are delayed stays in office, but not for ever', () => {
+  const network = new Network([1, 2, 3])
+  network.elect(1)
+  network.blockedLinks.add('1>2').add('1>3')
+  const delay = (times: number): void => {
+    for (let i = 0; i < times; i++) {
+      for (const id of [2, 3]) network.peer(id).step({ type: 'peer-delayed', peer: peerId(1) })
+      network.tickAll(3)
+    }
+  }
+  delay(30)
+  assert.deepEqual([network.leader?.id, network.peer(2).status.leader], [1, 1])
+  network.heal()
+  network.tickAll(1)
+  network.blockedLinks.add('1>2').add('1>3')
+  delay(30)
+  assert.equal(network.leader?.id, 1, 'contact renews the allowance')
+  delay(40)
+  assert.ok(network.leader !== undefined && network.leader.id !== 1)
+})
+
+test('a leader counts a follower whose responses are delayed towards its quorum', () => {
+  const network = new Network([1, 2, 3])
+  const leader = network.elect(1)
+  network.isolate(1)
+  for (let i = 0; i < 10; i++) {
+    leader.step({ type: 'peer-delayed', peer: peerId(2) })
+    network.tick(1, 3)
+  }
+  assert.ok(leader.isLeader)
+})
+
 test('a failed snapshot is retried', () => {
   const network = new Network([1, 2, 3], { catchUpEntries: 0 })
   const leader = network.elect(1)

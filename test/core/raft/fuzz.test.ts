@@ -90,6 +90,7 @@ class Fuzz {
     else if (roll < 973) peer.step({ type: 'compact', index: peer.status.applied })
     else if (roll < 993) this.#change(peer)
     else if (roll < 996) this.#transfer(peer)
+    else if (roll < 997) peer.step({ type: 'peer-delayed', peer: peerId(1 + this.#below(5)) })
     else
       peer.step({
         type: this.#below(2) ? 'peer-down' : 'peer-up',

@@ -92,6 +92,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       status: (_, caller) => caller.replyNow(this.#status()),
       liveness: (message, from) => {
         replica.host.handlers.liveness(message, from)
+        if (message.state === 'delayed') return
         for (const { peer, node } of replica.members()) {
           if (node !== message.node) continue
           if (message.state === 'silent') replica.connectivity.onSilent(peer)

@@ -144,6 +144,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       },
       liveness: (message, sender) => {
         host.handlers.liveness(message, sender)
+        if (message.state === 'delayed') return
         this.eventual?.onLiveness(message.node, message.state === 'silent')
       },
       read: (request, caller) => this.#reads.onRead(request, caller),
