@@ -4,18 +4,20 @@ import { monitoringTokenFor } from '../node/status-report.ts'
 import { type CredentialFlags, credentialsOf, credentialsOfNode } from './credentials.ts'
 import { loadNodeConfigs } from './node-configs.ts'
 import { fetchStatus, httpUrl } from './status-client.ts'
-import { type NodeStatus, nodesTable, shardsTable } from './tables.ts'
+import { linksTable, type NodeStatus, nodesTable, shardsTable } from './tables.ts'
 
 export interface StatusOptions extends CredentialFlags {
   readonly json: boolean
   readonly token?: string
 }
 
+const TABLES = [nodesTable, linksTable, shardsTable]
+
 /** Returns the exit code: 1 if a node did not respond. */
 export async function runStatus(location: string, options: StatusOptions): Promise<number> {
   const statuses = await Promise.all(fetchAll(location, options))
   if (options.json) console.log(JSON.stringify(statuses, null, 2))
-  else console.log(`${nodesTable(statuses)}\n\n${shardsTable(statuses)}`)
+  else console.log(TABLES.flatMap((table) => table(statuses) || []).join('\n\n'))
   return statuses.every(({ report }) => report !== undefined) ? 0 : 1
 }
 

@@ -2,6 +2,7 @@
 
 import Table, { type HorizontalAlignment } from 'cli-table3'
 import colors from 'picocolors'
+import { describePath, formatRtt } from '../node/link-text.ts'
 import type { GroupReport, ShardReport, StatusReport } from '../node/status-report.ts'
 import type { StatusResult } from './status-client.ts'
 
@@ -76,6 +77,31 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
   return [table.toString(), ...warnings, ...failures].join('\n')
 }
 
+const LINK_COLUMNS: readonly Column[] = [
+  ['node', 'left'],
+  ['peer', 'left'],
+  ['link', 'left'],
+  ['rtt', 'right'],
+  ['address', 'left'],
+]
+
+/** Empty if no node has a peer. */
+export function linksTable(statuses: readonly NodeStatus[]): string {
+  const table = plainTable(LINK_COLUMNS)
+  let isBroken = false
+  for (const { name, report } of statuses) {
+    for (const link of sortedLinks(report)) {
+      const state = link.connected
+        ? [describePath(link), formatRtt(link.rttMs)]
+        : [colors.red('down'), '']
+      table.push([name, link.name, ...state, link.address ?? ''])
+      isBroken ||= !link.connected
+    }
+  }
+  if (table.length === 0) return ''
+  return table.toString() + (isBroken ? '\n plasma doctor explains why a link is down' : '')
+}
+
 const SHARD_COLUMNS: readonly Column[] = [
   ['node', 'left'],
   ['shard', 'right'],
@@ -139,8 +165,11 @@ function roleText({ role, quiescent }: GroupReport): string {
 const changeText = (state: string | undefined): string =>
   state === 'joining' || state === 'leaving' ? colors.yellow(`, ${state}`) : ''
 
-function linksText({ links }: StatusReport): string {
-  const sorted = links.toSorted((a, b) => (a.name < b.name ? -1 : 1))
+const sortedLinks = (report: StatusReport | undefined): StatusReport['links'] =>
+  report?.links.toSorted((a, b) => (a.name < b.name ? -1 : 1)) ?? []
+
+function linksText(report: StatusReport): string {
+  const sorted = sortedLinks(report)
   return sorted.map(({ name, connected }) => (connected ? name : colors.red(`${name}✗`))).join(' ')
 }
 

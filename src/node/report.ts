@@ -5,7 +5,7 @@ import { regionActor } from '../actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../actors/flaredb/region/status.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import type { Roster } from '../core/membership/roster.ts'
-import type { Links } from '../net/link.ts'
+import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import type { ActorInfo, ShardInfo } from '../runtime/inspect.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
@@ -62,8 +62,8 @@ function groupReport({ key, detail }: ActorInfo): GroupReport[] {
 export interface ReportDeps {
   readonly spec: NodeSpec
   readonly shards: NodeShards
-  readonly links: Links
   readonly roster: () => Roster | undefined
+  readonly links: SwarmLinks
 }
 
 export async function shardReports(shards: NodeShards): Promise<ShardReport[]> {
@@ -97,6 +97,7 @@ export async function statusReport({
     })),
     shards: await shardReports(shards),
     links: links.peers(),
+    network: links.network(),
   }
 }
 

@@ -4,7 +4,7 @@ import type { AccessStats } from '../api/admin/metrics.ts'
 import type { GroupStatus } from '../api/chainfire/router/chainfire.ts'
 import { createMonitoringToken } from '../api/iam/rest/monitoring.ts'
 import type { Member } from '../core/membership/roster.ts'
-import type { LinkPeer } from '../net/link.ts'
+import type { LinkPeer, NetworkReport } from '../net/link.ts'
 import type { NodeConfig } from './config/schema.ts'
 
 export type { ClusterReport } from '../api/admin/cluster-report.ts'
@@ -52,6 +52,7 @@ export interface StatusReport {
   readonly members: readonly Pick<Member, 'id' | 'name' | 'role' | 'state'>[]
   readonly shards: readonly ShardReport[]
   readonly links: readonly LinkPeer[]
+  readonly network: NetworkReport
 }
 
 /**

@@ -52,6 +52,10 @@ export interface LinkStats {
   readonly sentBytes: number
   readonly receivedBytes: number
   readonly droppedFrames: number
+  /** These are absent while the link is down. */
+  readonly path?: string | undefined
+  readonly relay?: string | undefined
+  readonly rttMs?: number | undefined
 }
 
 type Sample = readonly [name: string, value: number]
@@ -174,7 +178,16 @@ function linkGauges({ node, links }: NodeStats): Sample[] {
   return links.flatMap((link): Sample[] => [
     [`etcd_network_known_peers{Local="${node}",Remote="${link.name}"}`, 1],
     [`etcd_network_active_peers{Local="${node}",Remote="${link.name}"}`, link.connected ? 1 : 0],
+    ...pathGauges(link),
   ])
+}
+
+function pathGauges({ name, connected, path, relay = '', rttMs = 0 }: LinkStats): Sample[] {
+  if (!connected) return []
+  return [
+    [`plasma_link_info{To="${name}",path="${path}",relay="${relay}"}`, 1],
+    [`plasma_link_round_trip_seconds{To="${name}"}`, rttMs / 1000],
+  ]
 }
 
 export const HELP: Readonly<Record<string, string>> = {
@@ -206,6 +219,9 @@ export const HELP: Readonly<Record<string, string>> = {
   etcd_network_peer_round_trip_time_seconds: 'Round-trip time to a peer, sampled once a second.',
   etcd_network_known_peers: 'Peers known to this node.',
   etcd_network_active_peers: '1 if this node is connected to the peer, otherwise 0.',
+  plasma_link_info:
+    'The path of a link that is up, as labels: direct, punched, or relayed by a member.',
+  plasma_link_round_trip_seconds: 'Smoothed round-trip time of the packets of a link that is up.',
   grpc_server_started_total: 'RPCs started.',
   grpc_server_handled_total: 'RPCs completed, by status code.',
   grpc_server_handling_seconds:

@@ -16,6 +16,7 @@ import {
 } from '../../../src/api/admin/dashboard/cluster.js'
 import {
   histogramQuantile,
+  linkTo,
   MetricHistory,
   parseMetrics,
 } from '../../../src/api/admin/dashboard/metrics.js'
@@ -187,6 +188,25 @@ plasma_batch_seconds_bucket{le="+Inf"} ${fastBatches + 10}
     // A restart resets the counters, so this scrape yields no point.
     scrape(14_000, 141, text(1, 0).replace('seconds 7', 'seconds 8'))
     assert.equal(history.points.length, 1)
+  })
+
+  it('a link has a path and a round trip while it is up', () => {
+    const metrics = parseMetrics(
+      [
+        'plasma_link_info{To="n2",path="punched",relay=""} 1',
+        'plasma_link_info{To="n3",path="relayed",relay="n2"} 1',
+        'plasma_link_round_trip_seconds{To="n2"} 0.02',
+        'plasma_link_round_trip_seconds{To="n3"} 0.05',
+      ].join('\n'),
+    )
+    assert.deepEqual(
+      ['n2', 'n3', 'n4'].map((peer) => linkTo(metrics, peer)),
+      [
+        { path: 'punched', rttSeconds: 0.02 },
+        { path: 'relayed through n2', rttSeconds: 0.05 },
+        undefined,
+      ],
+    )
   })
 
   it('quantiles are interpolated linearly within a bucket', () => {

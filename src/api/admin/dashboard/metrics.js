@@ -59,17 +59,30 @@ const select = (metrics, name, labels = {}) =>
 export const sum = (metrics, name, labels) =>
   select(metrics, name, labels).reduce((total, { value }) => total + value, 0)
 
+/**
+ * The link from the scraped node to a peer. Undefined while it is down.
+ * @param {Metrics} metrics @param {string} peer
+ */
+export function linkTo(metrics, peer) {
+  const { path, relay } = select(metrics, 'plasma_link_info', { To: peer })[0]?.labels ?? {}
+  if (path === undefined) return undefined
+  return {
+    path: relay ? `${path} through ${relay}` : path,
+    rttSeconds: sum(metrics, 'plasma_link_round_trip_seconds', { To: peer }),
+  }
+}
+
 /** Undefined if the metric has no samples. @param {Metrics} metrics @param {string} name */
 export function max(metrics, name) {
   const values = select(metrics, name).map(({ value }) => value)
   return values.length === 0 ? undefined : Math.max(...values)
 }
 
-/** @param {Metrics} metrics @param {string} name @param {Labels} [labels] @returns {Buckets} */
-function bucketsOf(metrics, name, labels) {
+/** @param {Metrics} metrics @param {string} name @returns {Buckets} */
+function bucketsOf(metrics, name) {
   /** @type {Map<number, number>} */
   const buckets = new Map()
-  for (const sample of select(metrics, `${name}_bucket`, labels)) {
+  for (const sample of select(metrics, `${name}_bucket`)) {
     const { le } = sample.labels
     const bound = le === '+Inf' ? Number.POSITIVE_INFINITY : Number(le)
     buckets.set(bound, (buckets.get(bound) ?? 0) + sample.value)
@@ -126,12 +139,12 @@ export class MetricHistory {
     return this.#rateOf(({ metrics }) => sum(metrics, name, labels))
   }
 
-  /** A histogram's quantile over the window. @param {number} quantile @param {string} name @param {Labels} [labels] */
-  quantile(quantile, name, labels) {
+  /** A histogram's quantile over the window. @param {number} quantile @param {string} name */
+  quantile(quantile, name) {
     const [first] = this.#window
     if (first === undefined || this.latest === undefined) return undefined
-    const before = bucketsOf(first.metrics, name, labels)
-    return histogramQuantile(quantile, before, bucketsOf(this.latest.metrics, name, labels))
+    const before = bucketsOf(first.metrics, name)
+    return histogramQuantile(quantile, before, bucketsOf(this.latest.metrics, name))
   }
 
   /** @param {number} timeMs @returns {Point} */

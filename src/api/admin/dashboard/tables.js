@@ -10,7 +10,7 @@ import {
   NO_VALUE,
   setChildren,
 } from './display.js'
-import { max, sum } from './metrics.js'
+import { linkTo, max, sum } from './metrics.js'
 
 /**
  * @typedef {import('./cluster.js').Report} Report
@@ -23,13 +23,13 @@ import { max, sum } from './metrics.js'
 
 /** Members report at slightly different times, so a smaller apply lag is normal under load. */
 const LAG_WARNING_ENTRIES = 1_000
-/** In both tables, the columns after these are numeric. */
-const TEXT_COLUMNS = 2
+/** In each table, the columns after these are numeric. */
+const TEXT_COLUMNS = { nodes: 3, groups: 2 }
 const EMPTY_CELL = { text: NO_VALUE, style: 'muted' }
 
 /** @param {Scrape} scrape @param {MetricHistory} history */
 export function renderTables(scrape, history) {
-  renderNodes(scrape.report, history)
+  renderNodes(scrape)
   renderGroups(scrape.report)
   renderSummary('chainfire-summary', chainfireSummary(scrape))
   renderSummary('flaredb-summary', flaredbSummary(scrape.report))
@@ -38,10 +38,10 @@ export function renderTables(scrape, history) {
   renderSummary('iam-summary', isOpen ? [] : iamSummary(scrape, history))
 }
 
-/** @param {string} id @param {readonly string[]} headings @param {readonly (readonly Cell[])[]} rows */
+/** @param {keyof typeof TEXT_COLUMNS} id @param {readonly string[]} headings @param {readonly (readonly Cell[])[]} rows */
 function renderTable(id, headings, rows) {
   const table = /** @type {HTMLTableElement} */ (byId(id))
-  const alignment = (/** @type {number} */ column) => (column < TEXT_COLUMNS ? '' : 'numeric')
+  const alignment = (/** @type {number} */ column) => (column < TEXT_COLUMNS[id] ? '' : 'numeric')
   const header = headings.map((text, column) =>
     element('th', { scope: 'col', class: alignment(column) }, text),
   )
@@ -62,22 +62,34 @@ function renderSummary(id, rows) {
   setChildren(byId(id), items)
 }
 
-/** Lists the members, then the nodes that only host a FlareDB store. @param {Report} report @param {MetricHistory} history */
-function renderNodes({ members, node, stores = [] }, history) {
+/** Lists the members, then the nodes that only host a FlareDB store. @param {Scrape} scrape */
+function renderNodes({ report, metrics }) {
+  const { members, node, stores = [] } = report
   const names = new Set([...members, ...stores].map(({ name }) => name))
   const rows = [...names].map((name) => {
     const member = members.find((each) => each.name === name)
     const store = stores.find((each) => each.name === name)
-    const rtt = history.quantile(0.5, 'etcd_network_peer_round_trip_time_seconds', { To: name })
     return [
       { text: name },
       statusCell(member, store),
-      rtt === undefined ? EMPTY_CELL : { text: formatDuration(rtt) },
+      ...(name === node ? [EMPTY_CELL, EMPTY_CELL] : linkCells(linkTo(metrics, name))),
       ...storeCells(store),
     ]
   })
   const storeHeadings = ['Region replicas', 'Region leaders', 'Region data', 'Free disk']
-  renderTable('nodes', ['Node', 'Status', `RTT from ${node} (p50)`, ...storeHeadings], rows)
+  renderTable(
+    'nodes',
+    ['Node', 'Status', `Link from ${node}`, 'Round trip', ...storeHeadings],
+    rows,
+  )
+}
+
+/** @param {ReturnType<typeof linkTo>} link @returns {readonly Cell[]} */
+function linkCells(link) {
+  if (link === undefined) return [{ text: 'down', style: 'error' }, EMPTY_CELL]
+  const { path, rttSeconds } = link
+  // The round trip is measured in whole milliseconds.
+  return [{ text: path }, { text: rttSeconds === 0 ? '<1 ms' : formatDuration(rttSeconds) }]
 }
 
 /** @param {import('./cluster.js').Member | undefined} member @param {Store | undefined} store @returns {Cell} */
