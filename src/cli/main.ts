@@ -110,6 +110,18 @@ withCredentialFlags(withTokenFlag(status)).action(async (target: string, options
   process.exitCode = await runStatus(target, { ...options, json: options.json === true })
 })
 
+const doctor = program
+  .command('doctor')
+  .description('Explain why a node does not start or cannot reach its peers')
+  .argument('[target]', 'config directory or config file', '.')
+  .option('--set <key=value>', 'override a config key (repeatable)', collect)
+  .option('--json', 'print JSON, which is the default for a pipe')
+
+withCredentialFlags(doctor).action(async (target: string, options) => {
+  const { runDoctor } = await import('./doctor.ts')
+  process.exitCode = await runDoctor(target, options)
+})
+
 addSkipEntryCommand(program)
 
 program

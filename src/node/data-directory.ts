@@ -8,7 +8,15 @@
  */
 
 import { createHash } from 'node:crypto'
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterConfig } from '../core/membership/identity.ts'
 import type { Roster } from '../core/membership/roster.ts'
@@ -71,9 +79,18 @@ export function openDataDirectory(options: DirectoryOptions): DataDirectory {
   const { path, node } = options
   return withDirectoryErrors(path, () => {
     lockDirectory(path, node)
-    if (existsSync(join(path, 'FORMAT'))) return readDirectory(options)
+    return inspectDataDirectory(options) ?? writeDirectory(newDirectory(options, false))
+  })
+}
+
+/** Reads and checks a directory without locking it. Undefined if it is empty. Throws `NodeError`. */
+export function inspectDataDirectory(options: DirectoryOptions): DataDirectory | undefined {
+  const { path } = options
+  return withDirectoryErrors(path, () => {
+    // Unlike `existsSync`, this reports a directory that may not be read.
+    if (statSync(join(path, 'FORMAT'), { throwIfNoEntry: false })) return readDirectory(options)
     if (hasData(path)) throw new NodeError(`${path} holds data but no FORMAT file; ${RESTORE_HINT}`)
-    return writeDirectory(newDirectory(options, false))
+    return undefined
   })
 }
 
@@ -274,15 +291,25 @@ interface Lock {
 function lockDirectory(path: string, node: string): void {
   if (existsSync(join(path, 'FORMAT'))) readFormat(path)
   mkdirSync(path, { recursive: true })
-  const file = join(path, 'lock')
-  const holder = existsSync(file) && (parseJson(readFileSync(file, 'utf8')) as Lock | undefined)
-  if (holder && Number.isInteger(holder.pid) && holder.pid !== process.pid && isRunning(holder)) {
+  const holder = lockHolder(path)
+  if (holder !== undefined) {
     throw new NodeError(
       `${path} is in use by process ${holder.pid} (node ${holder.node}); stop that process first`,
     )
   }
   const lock: Lock = { pid: process.pid, node, started: processStart(process.pid) }
-  writeAtomically(file, `${JSON.stringify(lock)}\n`)
+  writeAtomically(join(path, 'lock'), `${JSON.stringify(lock)}\n`)
+}
+
+/** The other process that is using the directory, if any. Throws `NodeError`. */
+export function lockHolder(path: string): Lock | undefined {
+  const file = join(path, 'lock')
+  if (!existsSync(file)) return undefined
+  const holder = parseJson(withDirectoryErrors(path, () => readFileSync(file, 'utf8'))) as
+    | Lock
+    | undefined
+  const isOther = holder && Number.isInteger(holder.pid) && holder.pid !== process.pid
+  return isOther && isRunning(holder) ? holder : undefined
 }
 
 function isRunning({ pid, started }: Lock): boolean {

@@ -40,7 +40,7 @@ export interface JoinOptions {
 }
 
 /** Settings that belong to the cluster: nodes that differ in one are not linked. */
-function clusterSettings({ access, flare, iam }: NodeConfig): Setting[] {
+export function clusterSettings({ access, flare, iam }: NodeConfig): Setting[] {
   return [
     ['access', access],
     ['flare.enabled', String(flare.enabled)],

@@ -33,6 +33,16 @@ export async function openEndpoint(host: string, port: number): Promise<OpenEndp
   }
 }
 
+/** Returns the message with which `openEndpoint` would reject, if any. The port is held only for a moment. */
+export async function checkEndpoint(host: string, port: number): Promise<string | undefined> {
+  try {
+    await probePort((await lookup(host, { family: 4 })).address, port)
+    return undefined
+  } catch (error) {
+    return describeBindError(error, host, port)
+  }
+}
+
 async function openDht(address: Endpoint): Promise<OpenEndpoint> {
   const udx = new RecordingUdx()
   const dht = new DHT({

@@ -101,6 +101,8 @@ export interface Dht {
   on(event: 'network-change', listener: (interfaces: readonly { host: string }[]) => void): this
   fullyBootstrapped(): Promise<void>
   address(): Endpoint
+  /** Rejects after four attempts. `to` is this node's address, as the other one saw it. */
+  ping(to: Endpoint): Promise<{ readonly to: Endpoint }>
   connect(publicKey: Buffer, options: ConnectOptions): SecretStream
   createServer(options?: ServerOptions, onConnection?: (stream: SecretStream) => void): DhtServer
   /** Creates a stream whose ID is unique among those of this node. `destroy` destroys it too. */

@@ -80,6 +80,9 @@ export function topicOf(secret: string, cluster: string): Buffer {
   return derive(secret, `topic ${cluster}`)
 }
 
+/** The well-known key pair of the endpoint that answers `plasma doctor`. */
+export const probeKeys = (): KeyPair => DHT.keyPair(derive('', 'probe'))
+
 function derive(key: string | Uint8Array, purpose: string): Buffer {
   return createHmac('sha256', key).update(`plasma links ${purpose}`).digest()
 }

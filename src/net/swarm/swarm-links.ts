@@ -39,6 +39,7 @@ import {
   bulkKeys,
   createDialKeys,
   joinKeys,
+  probeKeys,
   proveKey,
   raftKeys,
   rendezvousKeys,
@@ -47,6 +48,7 @@ import {
 import { Lane } from './lane.ts'
 import { WILDCARD_HOST } from './link-port.ts'
 import { OutsideDht } from './outside-dht.ts'
+import { ProbeServer } from './probe.ts'
 import { type Session, type SessionEvents, Sessions } from './session.ts'
 import type { CachedPeer, Rejection, SwarmOptions } from './swarm-options.ts'
 import { Traversal } from './traversal.ts'
@@ -183,6 +185,8 @@ class HyperswarmLinks implements SwarmLinks {
   start(bootstrap: readonly Endpoint[]): void {
     const { secrets, cluster, peerCache } = this.#options
     this.#servers.listen(this.#raftKeys, this.#bulkKeys, rendezvousKeys())
+    const probes = new ProbeServer(this.#options)
+    this.#servers.serve(probeKeys(), (stream) => void probes.accept(new Lane(stream, 'inbound')))
     for (const { name, publicKey, host, port } of peerCache?.known ?? []) {
       this.#recordOf(name)
       this.#contacts.add({ name, publicKey, addresses: [{ host, port }] })

@@ -1,0 +1,130 @@
+/**
+ * The probe with which `plasma doctor` asks the node at an address about itself. Unlike a handshake
+ * it names no sender, so it has no effect on that node. See docs/internals/links.md.
+ *
+ * The request and the reply must keep their format in all wire versions, so that a probe can report
+ * a version mismatch.
+ */
+
+import { createHmac, timingSafeEqual } from 'node:crypto'
+import type { Bytes } from '../../base/bytes.ts'
+import { pack, unpack } from '../../base/msgpack.ts'
+import { bytes, count, list, optional, struct, text } from '../../base/schema.ts'
+import { WIRE_VERSIONS } from '../frame.ts'
+import type { VersionRange } from './handshake.ts'
+import type { SecretStream } from './hyperswarm-types.ts'
+import { Lane } from './lane.ts'
+import type { SwarmOptions } from './swarm-options.ts'
+
+/** What a node tells those who know the cluster secret. A handshake reveals no less. */
+interface Description {
+  readonly cluster: string
+  /** The node's system time, as Unix time. */
+  readonly wallMs: number
+  /** See `SwarmOptions.greeting`. Its format depends on the wire version. */
+  readonly greeting: Bytes
+}
+
+interface Reply extends VersionRange {
+  /** Empty, like `description`, if the request proved no secret. */
+  readonly proofs: readonly Bytes[]
+  readonly description: Description | undefined
+}
+
+export interface ProbeAnswer {
+  readonly versions: VersionRange
+  /** Undefined if the two sides have no secret in common. */
+  readonly description: Description | undefined
+}
+
+/** The probes that a node serves at a time. */
+export const MAX_PROBES = 16
+const TIMEOUT_MS = 5_000
+const MAX_SECRETS = 8
+
+const proofs = list(bytes(32), MAX_SECRETS)
+const reply = struct<Reply>({
+  min: count,
+  max: count,
+  proofs,
+  description: optional(
+    struct<Description>({ cluster: text(256), wallMs: count, greeting: bytes(1024 * 1024) }),
+  ),
+})
+
+type Step = 'request' | 'reply'
+
+/** Each proof is bound to the connection and the direction, so it cannot be replayed or reflected. */
+function prove(secrets: readonly string[], step: Step, { handshakeHash }: Lane): Bytes[] {
+  const sign = (secret: string) =>
+    createHmac('sha256', secret).update(`plasma probe ${step}`).update(handshakeHash).digest()
+  return secrets.slice(0, MAX_SECRETS).map(sign)
+}
+
+const haveCommon = (ours: readonly Bytes[], theirs: readonly Bytes[]): boolean =>
+  ours.some((a) => theirs.some((b) => a.length === b.length && timingSafeEqual(a, b)))
+
+export type ProbeServerOptions = Pick<
+  SwarmOptions,
+  'cluster' | 'secrets' | 'versions' | 'greeting' | 'clock'
+>
+
+export class ProbeServer {
+  readonly #options: ProbeServerOptions
+  /** Oldest first. */
+  readonly #lanes = new Set<Lane>()
+
+  constructor(options: ProbeServerOptions) {
+    this.#options = options
+  }
+
+  /** Answers one request. The client closes the lane once it has the reply. Never rejects. */
+  async accept(lane: Lane): Promise<void> {
+    const [oldest] = this.#lanes
+    // Idle connections must not keep a probe out.
+    if (this.#lanes.size >= MAX_PROBES) oldest?.close('too many probes')
+    const timer = setTimeout(() => lane.close('probe timed out'), TIMEOUT_MS).unref()
+    this.#lanes.add(lane)
+    lane.onClose(() => {
+      clearTimeout(timer)
+      this.#lanes.delete(lane)
+    })
+    try {
+      const request = proofs.decode(unpack(await lane.readHandshake()))
+      lane.writeHandshake(pack(reply.encode(this.#reply(request, lane))))
+    } catch {
+      lane.close('invalid probe')
+    }
+  }
+
+  #reply(request: readonly Bytes[], lane: Lane): Reply {
+    const { cluster, secrets, versions = WIRE_VERSIONS, greeting, clock } = this.#options
+    if (!haveCommon(prove(secrets, 'request', lane), request)) {
+      return { ...versions, proofs: [], description: undefined }
+    }
+    const description = { cluster, wallMs: clock.wallMs(), greeting: greeting() }
+    return { ...versions, proofs: prove(secrets, 'reply', lane), description }
+  }
+}
+
+/** Sends a probe on a new outbound stream, and closes it. Undefined if no valid reply arrives in time. */
+export async function sendProbe(
+  stream: SecretStream,
+  secrets: readonly string[],
+): Promise<ProbeAnswer | undefined> {
+  const timer = setTimeout(() => stream.destroy(), TIMEOUT_MS)
+  const lane = new Lane(stream, 'outbound')
+  // A greeting can exceed the limit for unauthenticated peers, and only one message is read.
+  lane.markAuthenticated()
+  stream.on('open', () => lane.writeHandshake(pack(proofs.encode(prove(secrets, 'request', lane)))))
+  try {
+    const { min, max, description, ...rest } = reply.decode(unpack(await lane.readHandshake()))
+    const isProved = haveCommon(prove(secrets, 'reply', lane), rest.proofs)
+    return { versions: { min, max }, description: isProved ? description : undefined }
+  } catch {
+    return undefined
+  } finally {
+    clearTimeout(timer)
+    lane.close('probe finished')
+  }
+}

@@ -1,0 +1,116 @@
+/** Finds out what is at a UDP address, from a port of its own. Used by `plasma doctor`. */
+
+import { createSocket } from 'node:dgram'
+import { connect } from 'node:net'
+import DHT from 'hyperdht'
+import type { Bytes } from '../../base/bytes.ts'
+import type { VersionRange } from './handshake.ts'
+import type { Dht, Endpoint } from './hyperswarm-types.ts'
+import { probeKeys } from './identity.ts'
+import { sendProbe } from './probe.ts'
+
+/** The address did not answer a ping. */
+export interface NoReply {
+  readonly type: 'no-reply'
+  /** What the system or an ICMP message reported, such as `ECONNREFUSED`. */
+  readonly error: string | undefined
+  /** Whether the host accepted or refused a TCP connection, which shows that it is up. */
+  readonly answersTcp: boolean
+}
+
+export interface Pong {
+  readonly type: 'pong'
+  readonly rttMs: number
+  /** The prober's address, as the other side saw it. */
+  readonly observed: Endpoint
+}
+
+export interface NodeReply {
+  readonly versions: VersionRange
+  /** Undefined if the node has none of the secrets. */
+  readonly details:
+    | {
+        readonly cluster: string
+        readonly greeting: Bytes
+        /** How far its clock is ahead of this machine's, at least. Negative if it is behind. */
+        readonly clockOffsetMs: number
+      }
+    | undefined
+}
+
+const TCP_TIMEOUT_MS = 2_000
+
+export class Prober {
+  readonly #dht: Dht = new DHT({ bootstrap: [], ephemeral: true })
+
+  /** Takes up to 6 s. Without a reply, `tcpPorts` tell a filter from a dead host. Never rejects. */
+  async ping(target: Endpoint, tcpPorts: readonly number[]): Promise<Pong | NoReply> {
+    const finished = new AbortController()
+    const error = sendError(target, finished.signal)
+    const pong = await this.#ping(target)
+    // The first ping may have been repeated after a loss, or have waited for the socket.
+    const second = pong && (await this.#ping(target))
+    const tcp = pong ? [] : tcpPorts.map((port) => answersTcp(target.host, port))
+    finished.abort()
+    if (pong) return { ...pong, rttMs: Math.min(pong.rttMs, second?.rttMs ?? pong.rttMs) }
+    return {
+      type: 'no-reply',
+      error: await error,
+      answersTcp: (await Promise.all(tcp)).includes(true),
+    }
+  }
+
+  /** Undefined if the address does not answer probes. Never rejects. */
+  async probe(target: Endpoint, secrets: readonly string[]): Promise<NodeReply | undefined> {
+    const stream = this.#dht.connect(probeKeys().publicKey, { relayAddresses: [target] })
+    const sentMs = Date.now()
+    const answer = await sendProbe(stream, secrets)
+    if (answer?.description === undefined) return answer && { ...answer, details: undefined }
+    const { cluster, greeting, wallMs } = answer.description
+    // The node read its clock at some time between the request and the reply.
+    const clockOffsetMs = wallMs - Math.min(Math.max(wallMs, sentMs), Date.now())
+    return { versions: answer.versions, details: { cluster, greeting, clockOffsetMs } }
+  }
+
+  close(): Promise<void> {
+    return this.#dht.destroy({ force: true })
+  }
+
+  async #ping(target: Endpoint): Promise<Pong | undefined> {
+    const startMs = performance.now()
+    try {
+      const { host, port } = (await this.#dht.ping(target)).to
+      return {
+        type: 'pong',
+        rttMs: Math.round(performance.now() - startMs),
+        observed: { host, port },
+      }
+    } catch {
+      return undefined
+    }
+  }
+}
+
+/** Only a connected socket is told of ICMP errors, and the DHT's is not connected. */
+function sendError({ host, port }: Endpoint, signal: AbortSignal): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const socket = createSocket({ type: 'udp4', signal })
+    const report = (error: NodeJS.ErrnoException | null): void => {
+      if (error) resolve(error.code)
+    }
+    socket.on('error', report)
+    socket.on('close', () => resolve(undefined))
+    socket.on('connect', () => socket.send(Buffer.alloc(1), report))
+    socket.connect(port, host)
+  })
+}
+
+function answersTcp(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, signal: AbortSignal.timeout(TCP_TIMEOUT_MS) }, () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'ECONNREFUSED'))
+  })
+}
