@@ -177,11 +177,13 @@ ${options.tls ? tlsOf(name) : ''}`,
     return plasma(['invite', '--endpoints', this.node(via).endpoint, ...args], env)
   }
 
+  isRunning(i: number): boolean {
+    const child = this.#children.get(this.node(i).name)?.process
+    return child?.exitCode === null && child.signalCode === null
+  }
+
   #firstRunning(): number {
-    return this.nodes.findIndex(({ name }) => {
-      const child = this.#children.get(name)?.process
-      return child?.exitCode === null && child.signalCode === null
-    })
+    return this.nodes.findIndex((_, i) => this.isRunning(i))
   }
 
   /** Starts a node without waiting. */
