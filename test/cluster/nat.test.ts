@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
+import type { LinkPeer } from '../../src/net/link.ts'
 import { startLabDht } from '../net/lab-nodes.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { Lab, NEEDS_LAB } from '../support/lab.ts'
@@ -15,13 +16,7 @@ it('bootstraps and serves when only the last member is reachable', NEEDS_LAB, as
   // n1 bootstraps the cluster, so it must meet n2 through n3 before there is any link.
   const cluster = await TestCluster.start({ hosts, sets: ['shards=0'] })
   t.after(() => cluster.stop())
-  const linkToN2 = async () => (await cluster.status(0))?.links.find(({ name }) => name === 'n2')
-  await until(
-    30_000,
-    () => 'n1 has no link to n2',
-    async () => (await linkToN2())?.connected === true,
-  )
-  assert.partialDeepStrictEqual(await linkToN2(), { path: 'relayed', relay: 'n3' })
+  await relayed(cluster, 0, 'n2', 'n3')
   await assertShares(t, cluster)
 })
 
@@ -34,6 +29,30 @@ it('bootstraps through an outside DHT when no member is reachable', NEEDS_LAB, a
   t.after(() => cluster.stop())
   await assertShares(t, cluster)
 })
+
+it('nodes behind NAT join with tickets, also from each other', NEEDS_LAB, async (t) => {
+  const lab = await Lab.create()
+  t.after(() => lab.close())
+  const hosts = [await lab.addHost('public')]
+  const cluster = await TestCluster.start({ nodes: 1, hosts, sets: ['shards=0'] })
+  t.after(() => cluster.stop())
+  const n2 = await cluster.join({ host: await lab.addHost('symmetric') })
+  await assertShares(t, cluster)
+  const n3 = await cluster.join({ host: await lab.addHost('symmetric'), via: n2 })
+  await relayed(cluster, n3, 'n2', 'n1')
+})
+
+function relayed(cluster: TestCluster, from: number, to: string, relay: string): Promise<void> {
+  let link: Partial<LinkPeer> | undefined
+  return until(
+    30_000,
+    () => `the link to ${to} is not relayed by ${relay}: ${JSON.stringify(link)}`,
+    async () => {
+      link = (await cluster.status(from))?.links.find(({ name }) => name === to) as LinkPeer
+      return link?.path === 'relayed' && link.relay === relay
+    },
+  )
+}
 
 /** Writes at n1 and reads at n2. */
 async function assertShares(t: TestContext, cluster: TestCluster): Promise<void> {
