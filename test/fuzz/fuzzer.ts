@@ -17,6 +17,8 @@ export type Send = () => Promise<string | undefined>
 
 /** The target is replaced above this many entries, because its state is read for every request. */
 const MAX_ENTRIES = 150
+/** And above this many members, because a cluster has room for only a few more. */
+const MAX_MEMBERS = 16
 const MAX_FINDINGS = 10
 
 export class Fuzzer {
@@ -64,7 +66,8 @@ export class Fuzzer {
       const isInTransition = changed.some(
         (name) => name.startsWith('placement/') && before.has(name) && after.has(name),
       )
-      if (isInTransition || after.size > MAX_ENTRIES) await this.#stop(label)
+      const isFull = after.size > MAX_ENTRIES || target.members > MAX_MEMBERS
+      if (isInTransition || isFull) await this.#stop(label)
       else await target.removeGuardrails()
     } catch (error) {
       this.#findings.push(`${label}: ${(error as Error).message.slice(0, 300)}`)

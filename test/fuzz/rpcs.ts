@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import { after, describe, it } from 'node:test'
 import { type DescMethod, fromBinary } from '@bufbuild/protobuf'
+import { HEAD_KEY } from '../../src/actors/iam/rows.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
 import { Fuzzer, SEED } from './fuzzer.ts'
 import { encode, METHODS, sizeOf, type Tree, type Value } from './messages.ts'
@@ -63,6 +64,7 @@ async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
             `fix its entry in SEEDS: ${reply.text}`,
           )
         }
+        if (seed.audited) return HEAD_KEY
         if (reply.code !== Code.OK) return undefined
         const response: Record<string, unknown> =
           reply.message === undefined ? {} : fromBinary(method.output, reply.message)

@@ -19,6 +19,8 @@ export interface Seed {
   readonly writes?: string
   /** If set, the reason why even the unmodified request is rejected. */
   readonly rejected?: string
+  /** Even a rejected request may extend the chain of administrative changes. */
+  readonly audited?: true
   /** Returns the fields that override the defaults. `unique` differs in each call. */
   request?(target: Target, unique: number): Tree | Promise<Tree>
 }
@@ -116,6 +118,8 @@ const reads = (...requests: Tree[]): Seed[] =>
 const writes = (prefix: string, ...requests: NonNullable<Seed['request']>[]): Seed[] =>
   requests.map((request) => ({ writes: prefix, request }))
 
+const audited = (seed: Seed): Seed[] => [{ ...seed, audited: true }]
+
 const ISSUER = {
   id: 'corp',
   issuer: 'https://login.example',
@@ -185,37 +189,37 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   })),
   'etcdserverpb.Lease/LeaseKeepAlive': reads({ ID: LEASE }),
   'etcdserverpb.Lease/LeaseTimeToLive': reads({ ID: LEASE }),
-  'etcdserverpb.Cluster/MemberAdd': [{ request: (_, n) => peerUrls(n) }],
-  'etcdserverpb.Cluster/MemberUpdate': [
-    { request: async (target, n) => ({ ID: await newLearner(target, n), ...peerUrls(-n) }) },
-  ],
-  'etcdserverpb.Cluster/MemberRemove': [
-    { request: async (target, n) => ({ ID: await newLearner(target, n) }) },
-  ],
-  'etcdserverpb.Cluster/MemberPromote': [
-    {
-      rejected: 'the learner has not started',
-      request: async (target, n) => ({ ID: await newLearner(target, n) }),
-    },
-  ],
-  'plasma.v1.Membership/AddMember': [{ request: (_, n) => ({ name: `new${n}`, role: 'store' }) }],
-  'plasma.v1.Membership/PromoteMember': [
-    { rejected: 'it is a voter already', request: () => ({ member: 'n2' }) },
-  ],
-  'plasma.v1.Membership/RemoveMember': [
-    { request: async (target, n) => ({ member: (await newLearner(target, n)).toString(16) }) },
-  ],
-  'plasma.v1.Membership/CreateInvite': [
-    { request: () => ({ role: 'learner', lifetimeSeconds: 1 }) },
-  ],
-  'plasma.v1.Membership/RevokeInvite': [
-    {
-      request: async (target) => ({
-        id: (await callOk(target, 'plasma.v1.Membership/CreateInvite', { lifetimeSeconds: 1 }))
-          .invite.id,
-      }),
-    },
-  ],
+  'etcdserverpb.Cluster/MemberAdd': audited({ request: (_, n) => peerUrls(n) }),
+  'etcdserverpb.Cluster/MemberUpdate': audited({
+    request: async (target, n) => ({ ID: await newLearner(target, n), ...peerUrls(-n) }),
+  }),
+  'etcdserverpb.Cluster/MemberRemove': audited({
+    request: async (target, n) => ({ ID: await newLearner(target, n) }),
+  }),
+  'etcdserverpb.Cluster/MemberPromote': audited({
+    rejected: 'the learner has not started',
+    request: async (target, n) => ({ ID: await newLearner(target, n) }),
+  }),
+  'plasma.v1.Membership/AddMember': audited({
+    request: (_, n) => ({ name: `new${n}`, role: 'store' }),
+  }),
+  'plasma.v1.Membership/PromoteMember': audited({
+    rejected: 'it is a voter already',
+    request: () => ({ member: 'n2' }),
+  }),
+  'plasma.v1.Membership/RemoveMember': audited({
+    request: async (target, n) => ({ member: (await newLearner(target, n)).toString(16) }),
+  }),
+  'plasma.v1.Membership/CreateInvite': audited({
+    request: () => ({ role: 'learner', lifetime_seconds: 1 }),
+  }),
+  'plasma.v1.Membership/RevokeInvite': audited({
+    request: async (target) => ({
+      id: (await callOk(target, 'plasma.v1.Membership/CreateInvite', { lifetime_seconds: 1 }))
+        .invite.id,
+    }),
+  }),
+  'plasma.v1.Membership/ListInvites': audited({}),
   'etcdserverpb.Auth/Authenticate': [
     {
       rejected: 'with open access, authentication is not enabled',

@@ -136,6 +136,11 @@ export class Target {
     this.#connect()
   }
 
+  /** Including reserved places. */
+  get members(): number {
+    return this.#cluster.roster(N1).members.length
+  }
+
   #connect(): void {
     this.#session = connect(`http://127.0.0.1:${this.#server.port}`)
     this.#session.on('error', () => {})

@@ -3,6 +3,7 @@
 import { type Command, Option } from 'commander'
 import colors from 'picocolors'
 import { connect } from '../../client/connect.ts'
+import { CallFailed } from '../../client/failure.ts'
 import type { MemberChange, NewMember } from '../../client/membership/members.ts'
 import { credentialsOf } from '../credentials.ts'
 import { parseDurationMs, parseEndpoints } from '../flags.ts'
@@ -84,6 +85,9 @@ async function list({ client, out }: IamSession): Promise<void> {
 
 async function reserve(session: IamSession, flags: ChangeFlags, place: NewMember): Promise<void> {
   const { client, out } = session
+  // A script has to pass the ticket on before the node can join.
+  const waits = flags.wait ?? process.stdout.isTTY
+  const fallbacks = waits && place.replaces !== undefined ? await clientUrlsOf(session) : []
   const change = await client.members.add(place)
   const { member } = change
   for (const warning of change.warnings) warn(warning)
@@ -98,31 +102,35 @@ async function reserve(session: IamSession, flags: ChangeFlags, place: NewMember
     ...change,
     warnings: [...change.warnings, ...invite.warnings],
   })
-  // A script has to pass the ticket on before the node can join.
-  if (!(flags.wait ?? process.stdout.isTTY)) return
-  if (await complete(session, flags, change)) out.print(`${nameOf(member)} is a ${member.role}`)
+  if (waits && (await complete(flags, change, fallbacks)))
+    out.print(`${nameOf(member)} is a ${member.role}`)
 }
 
 async function promote(session: IamSession, flags: ChangeFlags, name: string): Promise<void> {
   const change = await session.client.members.promote(name)
-  await finish(session, flags, change, { done: 'is a voter', begun: 'is being promoted' })
+  await finish(session, flags, change, [], { done: 'is a voter', begun: 'is being promoted' })
 }
 
 async function remove(session: IamSession, flags: ChangeFlags, name: string): Promise<void> {
+  const fallbacks = flags.wait === false ? [] : await clientUrlsOf(session)
   const { member, ...rest } = await session.client.members.remove(name)
   const change = { ...rest, member: { ...member, state: 'leaving' } }
-  await finish(session, flags, change, { done: 'was removed', begun: 'is being removed' })
+  await finish(session, flags, change, fallbacks, {
+    done: 'was removed',
+    begun: 'is being removed',
+  })
 }
 
 async function finish(
   session: IamSession,
   flags: ChangeFlags,
   change: MemberChange,
+  fallbacks: readonly string[],
   texts: { readonly done: string; readonly begun: string },
 ): Promise<void> {
   const { member, warnings } = change
   for (const warning of warnings) warn(warning)
-  const isComplete = flags.wait !== false && (await complete(session, flags, change))
+  const isComplete = flags.wait !== false && (await complete(flags, change, fallbacks))
   const { id, name, role } = member
   session.out.result(
     { id, name, role, warnings, complete: isComplete },
@@ -130,27 +138,33 @@ async function finish(
   )
 }
 
-/** Also asks the other members, because the change may remove the only endpoint that was given. */
+/** Read before a removal, which may stop the only endpoint that was given. */
+function clientUrlsOf({ client }: IamSession): Promise<readonly string[]> {
+  return client.members.list().then(
+    ({ members }) => members.flatMap(({ clientUrls }) => clientUrls),
+    (error: unknown) => {
+      if (error instanceof CallFailed && error.outcome === 'refused') return []
+      throw error
+    },
+  )
+}
+
+/** Returns false, and says why, if the end of the change was not seen. */
 async function complete(
-  { client }: IamSession,
   flags: ChangeFlags,
   change: MemberChange,
+  fallbacks: readonly string[],
 ): Promise<boolean> {
-  const others = await client.members.list().then(
-    ({ members }) => members.flatMap(({ clientUrls }) => clientUrls),
-    () => [],
-  )
   const observer = connect({
-    endpoints: [...parseEndpoints(flags), ...others],
+    endpoints: [...parseEndpoints(flags), ...fallbacks],
     tls: credentialsOf(flags),
     token: await renewedTokenOf(flags),
   })
-  try {
-    if (await waitForChange(observer.members, change, flags.timeout)) return true
-  } finally {
-    observer.close()
-  }
-  printNotice('plasma: the change is not complete yet, and continues; see "plasma member list"')
+  const problem = await waitForChange(observer.members, change, flags.timeout).finally(() =>
+    observer.close(),
+  )
+  if (problem === undefined) return true
+  printNotice(`plasma: the change is recorded, but ${problem}; see "plasma member list"`)
   process.exitCode = EXIT.unavailable
   return false
 }

@@ -10,14 +10,14 @@ import { describeProgress, nameOf } from './format.ts'
 const POLL_INTERVAL_MS = 250
 
 /**
- * Resolves to false on a timeout. Throws `NodeError` if a new member is removed before it is
- * active, and `CallFailed` if listing is refused.
+ * Resolves to undefined once the change is complete, or else to the reason for giving up. Throws
+ * `NodeError` if a new member is removed before it is active.
  */
 export async function waitForChange(
   members: Pick<Members, 'list'>,
   change: MemberChange,
   timeoutMs: number,
-): Promise<boolean> {
+): Promise<string | undefined> {
   const render = process.stderr.isTTY ? createLogUpdate(process.stderr) : undefined
   const deadline = performance.now() + timeoutMs
   try {
@@ -30,10 +30,15 @@ export async function waitForChange(
           return `waiting for the cluster: ${error.message}`
         },
       )
-      if (pending === undefined) return true
+      if (pending === undefined) return undefined
       render?.(` ${pending}`)
     }
-    return false
+    return 'it is not complete yet'
+  } catch (error) {
+    if (!(error instanceof CallFailed)) throw error
+    return error.codeName === 'UNAUTHENTICATED'
+      ? 'your token is no longer valid (a completed removal ends all logins), so log in again'
+      : `its progress cannot be read (${error.message})`
   } finally {
     render?.clear()
     render?.done()

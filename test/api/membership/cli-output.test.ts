@@ -27,14 +27,14 @@ const listOf = (version: bigint, ...members: ClusterMember[]): MemberList => ({
   stale: false,
 })
 
-/** Returns the number of responses that were not needed. */
+/** Returns the reason for giving up, or else the number of responses that were not needed. */
 async function unusedOf(changed: ClusterMember, ...responses: (MemberList | CallFailed)[]) {
   const list = async () => {
     const next = responses.shift() ?? assert.fail('the wait did not end')
     return next instanceof CallFailed ? Promise.reject(next) : next
   }
-  assert.ok(await waitForChange({ list }, { member: changed, version: 5n, warnings: [] }, 60_000))
-  return responses.length
+  const change = { member: changed, version: 5n, warnings: [] }
+  return (await waitForChange({ list }, change, 60_000)) ?? responses.length
 }
 
 it('the table shows role, state and health', () => {
@@ -63,6 +63,11 @@ it('a promotion outlasts an older list and an election', async () => {
   const election = new CallFailed('', 14, 'no leader', 'not-done')
   const done = listOf(6n, member('a'))
   assert.equal(await unusedOf(joining, listOf(4n, member('a')), election, done), 0)
+})
+
+it('a token that a removal invalidates ends the wait with an explanation', async () => {
+  const invalid = new CallFailed('', 16, 'iam: invalid token', 'refused')
+  assert.match(`${await unusedOf(member('a', { state: 'leaving' }), invalid)}`, /log in again/)
 })
 
 it('a replacement is complete once the old member is gone', async () => {
