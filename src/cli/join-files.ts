@@ -141,9 +141,7 @@ export function writeJoinedFiles(
   withDirectoryErrors(directory, () => {
     const certs = join(directory, CERTIFICATES)
     if (certificates.size > 0) mkdirSync(certs, { recursive: true })
-    for (const [file, pem] of certificates) {
-      writeAtomically(join(certs, file), pem, file.endsWith('.key') ? 0o600 : 0o644)
-    }
+    for (const [file, pem] of certificates) writeAtomically(join(certs, file), pem)
     if (certificates.size > 0) syncDirectory(certs)
     writeAtomically(configPath(directory, config.node), text)
     syncDirectory(directory)

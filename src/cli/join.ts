@@ -21,6 +21,7 @@ import {
   type Ticket,
   UselessTicket,
 } from '../node/join/redeem.ts'
+import { createPrivateFiles } from '../node/permissions.ts'
 import { claimPort, resolveListenHost } from '../node/ports.ts'
 import { parseDurationMs } from './flags.ts'
 import {
@@ -51,6 +52,7 @@ export interface JoinFlags {
 /** Resolves with an exit code when the node has exited. Throws `NodeError` or `ConfigError`. */
 export async function runJoin(text: string, directory: string, flags: JoinFlags): Promise<number> {
   const ticket = readTicket(text)
+  createPrivateFiles()
   const pending = new PendingJoin(join(directory, 'data'), idOfTicket(ticket))
   const record = pending.open()
   const { name, dataBytes } =
@@ -114,7 +116,7 @@ async function setUpNode(
   createJoinedDirectory({ path: files.config.data, node: name, identity, cluster, peers: [] })
   writeJoinedFiles(directory, files)
   pending.save({ name })
-  console.error(`cluster ${cluster.name} has admitted this node as ${name}, a ${role}`)
+  console.error(`cluster ${cluster.name} has admitted this node as ${name}, in the role ${role}`)
   for (const warning of warnings) console.error(colors.yellow(`warning: ${warning}`))
   return { name, dataBytes }
 }

@@ -50,6 +50,7 @@ program
   .action(async (directory: string, options) => {
     for (const file of await initCluster(directory, options)) console.log(`wrote ${file}`)
     console.log(`start the cluster: plasma up ${directory}`)
+    if (!options.nodes.includes(',')) console.log('add a node: plasma invite, in that directory')
     if (options.access === 'open') return
     console.log('create the first administrator: plasma iam bootstrap NAME --token CREDENTIAL')
     console.log('CREDENTIAL is in the file bootstrap-credential in the data directory of one node')

@@ -16,8 +16,12 @@ export function chainfireLine(statuses: readonly NodeStatus[], putsPerSecond: nu
     const group = report && chainfireOf(report)
     return group === undefined ? [] : [{ name, ...group }]
   })
+  // The leader may be a node on another machine, which is known only from its followers.
+  const isElsewhere = (node: string | undefined) =>
+    node !== undefined && statuses.every(({ name }) => name !== node)
   const leader = groups
-    .filter(({ role }) => role === 'leader')
+    .filter(({ role, leader }) => role === 'leader' || isElsewhere(leader))
+    .map(({ name, leader = name, term }) => ({ name: leader, term }))
     .sort((a, b) => b.term - a.term)
     .at(0)
   const revision = Math.max(0, ...groups.map((group) => group.revision))

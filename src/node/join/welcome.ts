@@ -28,6 +28,9 @@ export interface WelcomeDeps {
   readonly thread: NodeThread
 }
 
+/** Refusals that are remembered, so that each is logged once. */
+const MAX_LOGGED = 1_024
+
 /** Returns the handler of joiners' connections. */
 export function serveJoiners(deps: WelcomeDeps): (lane: Lane) => void {
   const { membership, invites, external, spec, thread } = deps
@@ -40,7 +43,10 @@ export function serveJoiners(deps: WelcomeDeps): (lane: Lane) => void {
     nowMs: Date.now,
   }
   const signer = createSigner(Buffer.from(membership.directory.keySeed, 'hex'))
-  const server = new RedemptionServer(signer, (application) => reply(deps, redemption, application))
+  const logged = new Set<string>()
+  const server = new RedemptionServer(signer, (application) =>
+    reply(deps, redemption, application, logged),
+  )
   return (lane) => {
     server.accept(lane).catch((error: unknown) => thread.log.error({ error }, 'redemption failed'))
   }
@@ -50,6 +56,7 @@ async function reply(
   deps: WelcomeDeps,
   redemption: RedemptionDeps,
   application: ProvedApplication,
+  logged: Set<string>,
 ): Promise<JoinReply> {
   const { membership, spec, thread } = deps
   const { log } = thread
@@ -62,8 +69,12 @@ async function reply(
   const obstacle = () => tlsObstacle(issuer(), hasCertificate)
   const result = await redeem(redemption, { ...application, hash, obstacle })
   if ('code' in result) {
-    // Anybody can cause the other refusals, and must not be able to fill the log.
-    if (!['foreign', 'unknown', 'unavailable'].includes(result.code)) {
+    // Anybody can cause the other refusals, or repeat these, and must not be able to fill the log.
+    const isOfRealTicket = !['foreign', 'unknown', 'unavailable'].includes(result.code)
+    const event = `${hash} ${result.code}`
+    if (isOfRealTicket && !logged.has(event)) {
+      if (logged.size >= MAX_LOGGED) logged.clear()
+      logged.add(event)
       log.warn({ ...fields, reason: result.message }, 'ticket refused')
     }
     return { type: 'refusal', ...result }
