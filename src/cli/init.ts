@@ -39,6 +39,8 @@ interface NewCluster {
   readonly cluster: string
   readonly host: string
   readonly linksHost: string
+  /** A single node with the default host. It has nobody to dial. */
+  readonly awaitsJoiners: boolean
   readonly advertise: string | undefined
   readonly firstPort: number
   readonly secret: string
@@ -94,6 +96,7 @@ function newCluster(options: InitOptions): NewCluster {
     cluster: name,
     host,
     linksHost,
+    awaitsJoiners,
     advertise: given?.host,
     firstPort,
     secret,
@@ -110,7 +113,7 @@ async function certificatesOf(directory: string, cluster: NewCluster): Promise<N
 function configText(i: number, options: NewCluster): string {
   const { names, cluster, host, linksHost, advertise, firstPort, secret, access, tls } = options
   const ports = portsOf(firstPort, i)
-  const links = (names.length === 1 ? [] : names).map(
+  const links = (options.awaitsJoiners ? [] : names).map(
     (_, other) => `"${localAddress(linksHost, portsOf(firstPort, other).links)}"`,
   )
   const advertised = advertise === undefined ? '' : `, advertise: "${advertise}"`

@@ -10,7 +10,7 @@ export interface NodePorts {
   readonly links: number
 }
 
-export const DEFAULT_PORT = 2379
+const DEFAULT_PORT = 2379
 const HTTP_OFFSET = 5702
 const LINK_OFFSET = 22_412
 /** The distance between the ports of consecutive nodes. */

@@ -17,7 +17,7 @@ import {
 import type { Refusal } from '../core/membership/invites.ts'
 import { memberName, peerUrls, roster } from '../core/membership/schemas.ts'
 
-export const MAX_NAMES = 32
+const MAX_NAMES = 32
 
 const publicKey = bytes(32)
 const signature = bytes(64)
