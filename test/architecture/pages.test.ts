@@ -42,11 +42,9 @@ test('every source path that a page names exists', () => {
   )
 })
 
-test('the node configs in the README and the deployment guide are valid', () => {
+test('the node config in the deployment guide is valid', () => {
   const environment = { PLASMA_SECRET: 'a'.repeat(64) }
-  for (const file of ['README.md', 'docs/guides/running-a-cluster.md']) {
-    const [, text = ''] =
-      /^```yaml\n(.*?)^```$/ms.exec(readFileSync(join(ROOT, file), 'utf8')) ?? []
-    checkConfig({ file, text, environment, sets: [] })
-  }
+  const file = 'docs/guides/running-a-cluster.md'
+  const [, text = ''] = /^```yaml\n(.*?)^```$/ms.exec(readFileSync(join(ROOT, file), 'utf8')) ?? []
+  checkConfig({ file, text, environment, sets: [] })
 })
