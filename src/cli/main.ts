@@ -9,6 +9,7 @@ import type { Shell } from './completion.ts'
 import { withCredentialFlags } from './credentials.ts'
 import { collect, withTokenFlag } from './flags.ts'
 import { initCluster } from './init.ts'
+import { addRecoverCommand } from './recover.ts'
 import { addSkipEntryCommand } from './skip-entry.ts'
 
 // Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
@@ -123,6 +124,7 @@ withCredentialFlags(doctor).action(async (target: string, options) => {
   process.exitCode = await runDoctor(target, options)
 })
 
+addRecoverCommand(program)
 addSkipEntryCommand(program)
 
 program

@@ -3,7 +3,6 @@
  * ordinary entry, so members that lack the original, and members added later, receive it through Raft.
  */
 
-import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { announcementOf, commandOf, decodeCommands } from '../actors/chainfire/command.ts'
@@ -14,26 +13,17 @@ import { readApplied } from '../actors/flaredb/rows/region.ts'
 import { entryChecksum } from '../actors/raft-host/apply-failure.ts'
 import { type Bytes, EMPTY } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
-import { NOOP_LOG } from '../base/ports.ts'
 import type { Command, RequestOp } from '../core/chainfire/kv/types.ts'
 import type { RegionWrite } from '../core/flaredb/region/rows.ts'
 import type { Entry } from '../core/raft/types.ts'
 import { GroupKeys } from '../storage/keyspace.ts'
-import { StoreOpenError } from '../storage/level/level-store.ts'
-import { findLogDamage } from '../storage/level/log-check.ts'
-import { openWholeStore } from '../storage/level/open.ts'
 import { LogRows, readEntries } from '../storage/raft-log.ts'
-import { CorruptRecord, formatKey } from '../storage/record.ts'
+import { formatKey } from '../storage/record.ts'
 import type { Store } from '../storage/store.ts'
 import type { NodeConfig } from './config/schema.ts'
-import {
-  openDataDirectory,
-  releaseDataDirectory,
-  withDirectoryErrors,
-  writeAtomically,
-} from './data-directory.ts'
+import { withDirectoryErrors, writeAtomically } from './data-directory.ts'
 import { NodeError } from './error.ts'
-import { createPrivateFiles } from './permissions.ts'
+import { withStoppedNode } from './stopped-node.ts'
 
 const MAX_LINES = 200
 const MAX_KEY_BYTES = 100
@@ -115,32 +105,11 @@ export interface SkipRequest {
 }
 
 /** Skips an entry in the data directory of a stopped node. Returns lines to print. Throws `NodeError`. */
-export async function skipEntry(config: NodeConfig, request: SkipRequest): Promise<string[]> {
-  const { data: path, node, cluster } = config
-  const format = join(path, 'FORMAT')
-  if (!existsSync(format)) {
-    throw new NodeError(
-      `${path} is not an initialized data directory; use the config of a node that has run`,
-    )
-  }
-  // Opening LevelDB creates files, which the node could not use if another user owned them.
-  const { uid } = statSync(format)
-  if (uid !== (process.geteuid?.() ?? uid)) {
-    throw new NodeError(`${path} belongs to user ID ${uid}; run this command as that user`)
-  }
-  createPrivateFiles()
-  openDataDirectory({ path, clusterName: cluster.name, node })
-  try {
-    return await withStore(config, (store) =>
-      skipInStore(store, request, (entry) => saveEntry(path, request.group, entry)),
-    )
-  } catch (error) {
-    if (error instanceof StoreOpenError) throw new NodeError(error.message)
-    if (error instanceof CorruptRecord) throw corruptionError(error.message)
-    throw error
-  } finally {
-    releaseDataDirectory(path)
-  }
+export function skipEntry(config: NodeConfig, request: SkipRequest): Promise<string[]> {
+  const fix = 'skip the entry on the other members, and start this one with --rejoin'
+  return withStoppedNode(config, fix, (store) =>
+    skipInStore(store, request, (entry) => saveEntry(config.data, request.group, entry)),
+  )
 }
 
 /**
@@ -213,32 +182,9 @@ async function readLogRow(store: Store, keys: GroupKeys, index: number): Promise
   return page?.rows.flatMap((row) => readEntries(keys, row)) ?? []
 }
 
-async function withStore<T>(config: NodeConfig, use: (store: Store) => Promise<T>): Promise<T> {
-  const directory = join(config.data, 'store')
-  const damage = config.unsafe.noSync ? undefined : findLogDamage(directory)
-  if (damage?.acknowledged) {
-    throw corruptionError(
-      `${join(directory, damage.file)} has a damaged record at byte ${damage.offset}`,
-    )
-  }
-  const store = await openWholeStore({ directory, sync: true, log: NOOP_LOG })
-  try {
-    const result = await use(store)
-    // Flush to a table, because damage at the end of LevelDB's log would be dropped as a torn
-    // write.
-    await store.flush()
-    return result
-  } finally {
-    await store.close()
-  }
-}
-
 function saveEntry(directory: string, group: GroupId, { index, term, data }: Entry): string {
   const file = join(directory, `skipped-${group}-${index}.json`)
   const copy = { group, index, term, data: Buffer.from(data).toString('base64') }
   withDirectoryErrors(directory, () => writeAtomically(file, `${JSON.stringify(copy)}\n`, 0o600))
   return file
 }
-
-const corruptionError = (problem: string): NodeError =>
-  new NodeError(`${problem}; skip the entry on the other members, and start this one with --rejoin`)

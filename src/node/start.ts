@@ -29,6 +29,7 @@ import { serveJoiners } from './join/welcome.ts'
 import { transferGroupLeaders, transferRegionLeaders } from './leader-transfer.ts'
 import { NodeLinks } from './links.ts'
 import { type JoinOptions, NodeMembership } from './membership.ts'
+import { checkNotRecovering } from './new-cluster/marker.ts'
 import { createPrivateFiles, restrictDataDirectory } from './permissions.ts'
 import { claimPort, resolveListenHost } from './ports.ts'
 import { shareRoster } from './roster-channel.ts'
@@ -56,6 +57,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const { log } = telemetry
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership
+  if (!options.rejoin) checkNotRecovering(config.data)
   const clientAddress = await resolveListenHost('client', config.client.host)
   const httpAddress = await resolveListenHost('http', config.http.host)
   const clientPort = await claimPort('client', clientAddress, config.client.port)

@@ -146,6 +146,10 @@ export class InlineCluster {
     return this.#rosters.get(name) ?? this.#initialRoster
   }
 
+  setRoster(name: NodeName, roster: Roster): void {
+    this.#rosters.set(name, roster)
+  }
+
   /** Requests a change of the roster from the node `via`. Retries while there is no leader. */
   async change(via: NodeName, change: Change) {
     for (let attempt = 0; ; attempt++) {

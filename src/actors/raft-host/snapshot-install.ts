@@ -37,7 +37,10 @@ export function stagingForCopy(group: GroupId): Staging {
 export const readStaged = (disk: Pick<Disk, 'read'>, group: GroupId, key: Bytes) =>
   disk.read(concatBytes(stagingRange(group).from, key))
 
-export function interruptedInstall(disk: Disk, keys: GroupKeys): SnapshotMeta | undefined {
+export function interruptedInstall(
+  disk: Pick<Disk, 'read'>,
+  keys: GroupKeys,
+): SnapshotMeta | undefined {
   const marker = keys.installing()
   const record = disk.read(marker)
   return record && JSON.parse(new TextDecoder().decode(openRecord(marker, record)))

@@ -60,8 +60,8 @@ function questionOf(stores: readonly string[], damage: RecoverResponse, recreate
   return [
     stores.length > 0 && `The data on ${stores.join(', ')} is given up.`,
     recoverableCount > 0n &&
-      `${recoverableCount} regions lose the writes that did not reach their surviving replica, even acknowledged ones.`,
-    recreate && lostCount > 0n && `${lostCount} key ranges become empty.`,
+      'Writes that did not reach a surviving replica are lost, even acknowledged ones.',
+    recreate && lostCount > 0n && 'The key ranges without a replica become empty.',
   ]
     .filter((sentence) => sentence !== false)
     .join('\n')
@@ -79,9 +79,9 @@ export function summaryOf(damage: RecoverResponse): string | undefined {
   const { recoverableCount, lostCount, running } = damage
   const fix = running ? 'their recovery is in progress' : 'plasma flare recover restores them'
   const lines = [
-    recoverableCount > 0n && `${recoverableCount} regions have lost their quorum; ${fix}`,
+    recoverableCount > 0n && `regions without a quorum: ${recoverableCount}; ${fix}`,
     lostCount > 0n &&
-      `${lostCount} key ranges have no replica; plasma flare recover --recreate puts them back into service, empty`,
+      `key ranges without a replica: ${lostCount}; plasma flare recover --recreate puts them back into service, empty`,
   ].filter((line) => line !== false)
   return lines.length === 0 ? undefined : colors.red(lines.join('\n'))
 }

@@ -85,9 +85,10 @@ export function replicaWarnings(roster: Roster, { flare }: Observation): string[
 }
 
 /** The warning for the removal of a member that is down, if so many are that regions may lack a quorum. */
-export function regionWarnings(roster: Roster, { name }: Member, health: ClusterHealth): string[] {
+export function regionWarnings(roster: Roster, member: Member, health: ClusterHealth): string[] {
+  const { name } = member
   const { flare, up } = health
-  if (flare === undefined || up.has(name)) return []
+  if (flare === undefined || up.has(name) || storeOf(health, member)?.state === 'gone') return []
   const nodes = nodesOf(roster)
   const down = nodes.filter((node) => !up.has(node))
   if (down.length * 2 < Math.min(flare.replicas, nodes.length)) return []

@@ -1,0 +1,113 @@
+/** Creates a new cluster from the data directory of a stopped survivor. See docs/guides/quorum-loss.md. */
+
+import { randomBytes } from 'node:crypto'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
+import { nodeName } from '../../base/ids.ts'
+import { survivorRoster, wouldHaveQuorum } from '../../core/membership/new-cluster.ts'
+import { nodesOf, type Roster } from '../../core/membership/roster.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import { withDirectoryErrors, writeFormat } from '../data-directory.ts'
+import { collectFacts } from '../doctor/collect.ts'
+import { NodeError } from '../error.ts'
+import { withStoppedNode } from '../stopped-node.ts'
+import { isRecovering, setRecovering } from './marker.ts'
+import { planNewCluster, type StorePlan } from './plan.ts'
+
+export interface ForceOptions {
+  readonly bumpRevision: number
+  readonly bumpMs: number
+  readonly reason: string
+}
+
+/** What the new cluster would start from. */
+export interface Assessment extends Pick<StorePlan, 'groups' | 'namespaces'> {
+  readonly node: string
+  readonly oldClusterId: string
+  /** The other nodes of the old cluster. */
+  readonly abandoned: readonly string[]
+  /** Those of them that answered. */
+  readonly running: readonly string[]
+  /** Those that answered as members of another cluster, so they may have been recovered already. */
+  readonly elsewhere: readonly string[]
+}
+
+/**
+ * Changes nothing unless `confirm` resolves to true. Returns the new cluster's ID in that case. Throws
+ * `NodeError`.
+ */
+export async function forceNewCluster(
+  config: NodeConfig,
+  options: ForceOptions,
+  confirm: (assessment: Assessment) => Promise<boolean>,
+): Promise<string | undefined> {
+  if (options.reason.length > MAX_REASON_LENGTH) {
+    throw new NodeError(`--reason is too long; give at most ${MAX_REASON_LENGTH} characters`)
+  }
+  const fix = 'recover from another survivor, or restore a backup'
+  return await withStoppedNode(config, fix, async (store, { path, identity }) => {
+    const { cluster, incarnation, publicKey } = identity
+    if (cluster === undefined) {
+      throw new NodeError(`${path} has never joined a cluster; use the config of a survivor`)
+    }
+    const node = nodeName(config.node)
+    const old = cluster.roster
+    const plan = await planNewCluster(store, { node, incarnation })
+    const answers = await askOldMembers(config, old)
+    // After an interruption, this node can no longer return to the old cluster.
+    const survivor = isRecovering(path) ? '' : node
+    if (wouldHaveQuorum(old, survivor, answers.running)) {
+      throw new NodeError(
+        `cluster ${old.clusterId} has not lost its majority: ${answers.running.join(', ')} answered. ` +
+          `Start ${node}, and remove the lost nodes with plasma member remove. To force a new cluster anyway, stop all nodes first`,
+      )
+    }
+    const { groups, namespaces } = plan
+    const abandoned = nodesOf(old).filter((name) => name !== node)
+    const oldClusterId = old.clusterId
+    const assessment = { node, oldClusterId, abandoned, ...answers, groups, namespaces }
+    if (!(await confirm(assessment))) return undefined
+
+    const roster = survivorRoster(old, randomBytes(8).toString('hex'), node, publicKey)
+    const hasAudit = cluster.settings.some(([key, value]) => key === 'access' && value === 'iam')
+    const reason = hasAudit ? options.reason : undefined
+    const ops = plan.finish({ ...options, oldClusterId, roster, nowMs: Date.now(), reason })
+    setRecovering(path, true)
+    await promisify(store.commit.bind(store))(ops).catch((error: Error) => {
+      throw new NodeError(`${path} cannot be written (${error.message}); fix that, and try again`)
+    })
+    withDirectoryErrors(path, () => {
+      for (const name of ['peers.json', 'members.json']) rmSync(join(path, name), { force: true })
+    })
+    writeFormat(path, {
+      ...identity,
+      rejoined: false,
+      cluster: { ...cluster, members: [node], roster },
+    })
+    setRecovering(path, false)
+    return roster.clusterId
+  })
+}
+
+/** Probes the addresses that the config and the data directory name. */
+async function askOldMembers(
+  config: NodeConfig,
+  old: Roster,
+): Promise<Pick<Assessment, 'running' | 'elsewhere'>> {
+  const { addresses } = await collectFacts(config, { report: undefined })
+  const profiles = addresses.flatMap(({ result }) =>
+    result.type === 'pong' ? (result.node?.details?.profile ?? []) : [],
+  )
+  const answered = (isSame: boolean): string[] =>
+    nodesOf(old).filter((member) =>
+      profiles.some(
+        ({ name, roster }) =>
+          name === member &&
+          roster !== undefined &&
+          (roster.clusterId === old.clusterId) === isSame,
+      ),
+    )
+  return { running: answered(true), elsewhere: answered(false) }
+}

@@ -1,0 +1,175 @@
+/** A survivor's store becomes a cluster of its own, which then grows again. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { adminKey, decodeAdminRecord } from '../../src/actors/iam/rows.ts'
+import { type NodeName, nodeName } from '../../src/base/ids.ts'
+import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
+import { survivorRoster, wouldHaveQuorum } from '../../src/core/membership/new-cluster.ts'
+import { initialRoster, memberNamed, votersOf } from '../../src/core/membership/roster.ts'
+import { planNewCluster } from '../../src/node/new-cluster/plan.ts'
+import { GroupKeys } from '../../src/storage/keyspace.ts'
+import { FlareWorld } from '../support/flare-world.ts'
+import { CHAINFIRE, InlineCluster } from '../support/inline-cluster.ts'
+import { put, range, text } from '../support/requests.ts'
+
+const BUMP = 1000
+const N1 = nodeName('n1')
+
+/** Crashes all nodes, and rewrites the store of one. */
+async function force(cluster: InlineCluster, node: NodeName, nowMs = 0) {
+  for (const name of cluster.started) cluster.crash(name)
+  const { store } = cluster.node(node)
+  const old = cluster.roster(node)
+  const self = memberNamed(old, node)
+  const incarnation = self?.incarnation || `${node}-first`
+  const plan = await planNewCluster(store, { node, incarnation })
+  const roster = survivorRoster(old, 'fedcba0987654321', node, self?.key ?? '')
+  const options = { bumpRevision: BUMP, bumpMs: 10_000, nowMs, reason: 'a fire' }
+  await promisify(store.commit.bind(store))(
+    plan.finish({ ...options, oldClusterId: old.clusterId, roster }),
+  )
+  cluster.setRoster(node, roster)
+  return plan
+}
+
+const restart = (cluster: InlineCluster, node: NodeName): void =>
+  cluster.start(node, { initialMembers: [node] })
+
+async function keysAt(cluster: InlineCluster, node: NodeName): Promise<string[]> {
+  const all = range('\0', { rangeEnd: Uint8Array.of(0) })
+  const outcome = await cluster.resolve(cluster.router(node).range(all))
+  assert.ok(outcome.ok)
+  return outcome.value.kvs.map(({ key }) => text(key))
+}
+
+test('the whole log is kept, revisions and leases do not go back, and the recovery is audited', async () => {
+  const cluster = new InlineCluster({ nodes: 3 })
+  const node = await cluster.leader()
+  const write = (command: Parameters<ReturnType<InlineCluster['router']>['write']>[0]) =>
+    cluster.resolve(cluster.router(node).write(command))
+  await write({ op: 'lease-grant', id: 7n, ttl: 3600 })
+  await write(put('leased', 'v', { lease: 7n }))
+  const { kv, raft } = cluster.group(node)
+  const remaining = [{ id: 7n, grantIndex: kv.lease(7n)?.grantIndex ?? 0, seconds: 5 }]
+  await write({ op: 'lease-checkpoint', term: raft.status().term, remaining })
+  assert.equal(kv.lease(7n)?.remaining, 5)
+  const { revision } = kv
+  for (const name of cluster.names) if (name !== node) cluster.crash(name)
+  // It reads a value from the disk, and then one that only the log has.
+  await Promise.all([
+    write(put('leased', '', { ignoreValue: true, lease: 7n })),
+    write(put('unconfirmed', 'v')),
+    write(put('unconfirmed', '', { ignoreValue: true })),
+  ])
+
+  const { groups } = await force(cluster, node)
+  assert.partialDeepStrictEqual(groups[0], { group: CHAINFIRE, revision: revision + 3, leases: 1 })
+  assert.ok((groups[0]?.unconfirmed ?? 0) > 0)
+  // A repetition, as after a crash before the new roster is stored.
+  await force(cluster, node)
+  restart(cluster, node)
+  assert.deepEqual(await keysAt(cluster, node), ['leased', 'unconfirmed'])
+  const status = await cluster.status(node)
+  assert.partialDeepStrictEqual(status, { voters: [node], revision: revision + 3 + 2 * BUMP })
+  assert.partialDeepStrictEqual(cluster.group(node).kv.lease(7n), { ttl: 3600, remaining: 0 })
+  const old = await cluster.resolve(cluster.router(node).range(range('leased', { revision })))
+  assert.match(JSON.stringify(old), /compacted/)
+  const audit = await cluster.resolve(cluster.router(node, SYSTEM).range(range(adminKey(1))))
+  assert.ok(audit.ok && audit.value.kvs[0])
+  const record = decodeAdminRecord(audit.value.kvs[0].value)
+  assert.partialDeepStrictEqual(record, { action: 'chainfire:cluster:recover', reason: 'a fire' })
+  assert.match(record.rows[0]?.summary ?? '', /forced from cluster 1234567890abcdef/)
+})
+
+test('a learner recovers FlareDB, and the cluster grows again under the old names', async () => {
+  const world = new FlareWorld()
+  const { cluster } = world
+  const learner = nodeName('n4')
+  await cluster.leader()
+  await cluster.join(learner, 'learner')
+  await world.put('a', 'v')
+  await world.split('m')
+  await world.put('z', 'v')
+  const holds = async () => {
+    const { regions } = await world.value(world.flare().regions(undefined, 0 as never, 10))
+    return regions.filter(({ descriptor }) =>
+      descriptor.peers.some(({ store }) => store === learner),
+    )
+  }
+  while ((await holds()).length === 0) await cluster.world.advance(1000)
+  await cluster.world.advance(5000)
+  const held = await holds()
+  assert.equal(held.length, 1)
+  const [kept, lost] =
+    text(held[0]?.descriptor.from ?? new Uint8Array()) === 'm' ? ['z', 'a'] : ['a', 'z']
+  // The old cluster goes on without the learner.
+  cluster.crash(learner)
+  await cluster.world.advance(5000)
+  const latest = await world.timestamp()
+
+  const { namespaces } = await force(cluster, learner, physicalMs(latest))
+  assert.partialDeepStrictEqual(namespaces, [{ name: 'default', regions: 1, lost: [{}] }])
+  // Its clock is now behind.
+  cluster.skews.set(learner, -5000)
+  restart(cluster, learner)
+  const flare = world.flare(learner)
+  assert.ok((await world.value(flare.getTimestamps(1))).first > latest)
+  assert.deepEqual(await world.read([kept], undefined, learner), ['v'])
+  await cluster.world.advance(3000)
+  const plan = await world.value(flare.recover([], 'recreate'))
+  assert.partialDeepStrictEqual(plan, { forcedCount: 0, lostCount: 1 })
+  await world.put(lost, 'new', learner)
+
+  await cluster.join(N1, 'voter')
+  await cluster.until(() => votersOf(cluster.roster(learner)).length === 2, 'n1 is a voter')
+  const { id } = held[0]?.descriptor ?? assert.fail()
+  await cluster.until(() => cluster.peer(N1, id)?.status.role === 'follower', 'n1 has a replica')
+  assert.deepEqual((await cluster.status(N1, SYSTEM)).voters, [learner, N1])
+})
+
+test('an interrupted snapshot installation is completed', async () => {
+  const cluster = new InlineCluster({ nodes: 3, limits: { compactEntries: 5, keepEntries: 1 } })
+  const leader = await cluster.leader()
+  const node = cluster.names.find((name) => name !== leader) as NodeName
+  await cluster.world.advance(1000)
+  cluster.crash(node)
+  await cluster.world.advance(2000)
+  for (let i = 10; i < 40; i++)
+    await cluster.resolve(cluster.router(leader).write(put(`k${i}`, 'v')))
+  const marker = new GroupKeys(CHAINFIRE).installing()
+  const isInstalling = () => cluster.node(node).store.get(marker) !== undefined
+  cluster.onCommit = (name) => {
+    if (name !== node || !isInstalling()) return true
+    cluster.crash(node)
+    return false
+  }
+  cluster.start(node)
+  await cluster.world.advance(5000)
+  assert.ok(isInstalling())
+  cluster.onCommit = undefined
+
+  await force(cluster, node)
+  restart(cluster, node)
+  assert.equal((await keysAt(cluster, node)).length, 30)
+})
+
+test('a store cannot be the survivor', async () => {
+  const { cluster } = new FlareWorld()
+  await cluster.leader()
+  await cluster.join(nodeName('n4'), 'store')
+  await assert.rejects(force(cluster, nodeName('n4')), /n4 has no copy of group chainfire/)
+})
+
+test('the old cluster counts as alive if the nodes that answer form a majority with the survivor', () => {
+  const members = ['a', 'b', 'c', 'd', 'e'].map((name) => ({ name, key: name }))
+  const old = initialRoster('1234567890abcdef', members)
+  assert.equal(wouldHaveQuorum(old, 'a', ['b']), false)
+  assert.equal(wouldHaveQuorum(old, 'a', ['b', 'c']), true)
+  assert.equal(wouldHaveQuorum(old, 'learner', ['b', 'c', 'store']), false)
+  assert.equal(wouldHaveQuorum(initialRoster('1', members.slice(0, 1)), 'a', []), false)
+  const { removed, secretAdmits } = survivorRoster(old, '1', 'a', 'a')
+  assert.deepEqual([removed.map(({ key }) => key), secretAdmits], [['b', 'c', 'd', 'e'], false])
+})
