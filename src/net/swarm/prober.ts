@@ -39,6 +39,8 @@ export interface NodeReply {
 }
 
 const TCP_TIMEOUT_MS = 2_000
+/** A host sends about one ICMP error a second, and a running node's dials compete for it. */
+const RESEND_MS = 50
 
 export class Prober {
   readonly #dht: Dht = new DHT({ bootstrap: [], ephemeral: true })
@@ -100,7 +102,12 @@ function sendError({ host, port }: Endpoint, signal: AbortSignal): Promise<strin
     }
     socket.on('error', report)
     socket.on('close', () => resolve(undefined))
-    socket.on('connect', () => socket.send(Buffer.alloc(1), report))
+    socket.on('connect', () => {
+      const send = (): void => socket.send(Buffer.alloc(1), report)
+      const timer = setInterval(send, RESEND_MS)
+      signal.addEventListener('abort', () => clearInterval(timer))
+      send()
+    })
     socket.connect(port, host)
   })
 }

@@ -61,7 +61,11 @@ function noReply(address: string, reply: NoReply, { addresses }: Facts): Verdict
     : "no address answers, so look at this machine's firewall and network first"
   const allow = `allow UDP to that port, and its replies; ${where}`
   return reply.answersTcp
-    ? error('udp-blocked', `${address} does not answer UDP, but its host answers TCP`, allow)
+    ? error(
+        'udp-blocked',
+        `${address} does not answer UDP, but its host answers TCP`,
+        `if the node is running, ${allow}`,
+      )
     : error(
         'no-reply',
         `${address} answers neither UDP nor TCP: it is down, or behind a firewall or NAT`,
