@@ -1,0 +1,41 @@
+/** How a lane treats large messages on a slow link. */
+
+import assert from 'node:assert/strict'
+import { EventEmitter } from 'node:events'
+import { test } from 'node:test'
+import { Lane } from '../../src/net/swarm/lane.ts'
+
+test('a slow message is reported, but neither fast ones nor keepalives are', (t) => {
+  let nowMs = 0
+  t.mock.method(performance, 'now', () => nowMs)
+  const rawStream = new EventEmitter()
+  const stream = Object.assign(new EventEmitter(), {
+    rawStream,
+    setKeepAlive() {},
+    setTimeout() {},
+  })
+  let reports = 0
+  new Lane(stream as never, 'outbound').onSlowMessage(() => reports++)
+  /** Receives a chunk every 100 ms for three seconds, and returns the number of reports. */
+  const receive = (bytes: number, isComplete: boolean): number => {
+    reports = 0
+    for (let i = 0; i < 30; i++) {
+      nowMs += 100
+      rawStream.emit('data', new Uint8Array(bytes))
+      if (isComplete) stream.emit('data', new Uint8Array())
+    }
+    return reports
+  }
+  assert.deepEqual([receive(65_536, true), receive(65_536, false), receive(20, false)], [0, 10, 0])
+})
+
+test('one frame above the limit is queued without displacing others', () => {
+  const written: number[] = []
+  const write = ({ length }: Uint8Array): boolean => written.push(length) > 1
+  const stream = Object.assign(new EventEmitter(), { write, setKeepAlive() {}, setTimeout() {} })
+  const lane = new Lane(stream as never, 'outbound')
+  const accepted = [1, 60, 500, 40, 1, 600].filter((size) => lane.send(new Uint8Array(size), 100))
+  stream.emit('drain')
+  assert.deepEqual(accepted, [1, 60, 500, 40])
+  assert.deepEqual(written, accepted)
+})
