@@ -7,14 +7,16 @@ import type { Command } from 'commander'
 import { loadConfig } from '../../node/config/load.ts'
 import { requestRecovery } from '../../node/recovery.ts'
 import { collect } from '../flags.ts'
+import { useLocalNode } from '../local-node.ts'
 import { withClusterFlags, withIamSession } from './run.ts'
 
 export function addBootstrapCommand(iam: Command): void {
   const command = iam
     .command('bootstrap <user>')
     .description(
-      "Create the first administrator and print its API key (pass a node's bootstrap-credential as --token)",
+      "Create the first administrator and print its API key (run it in the node's directory, or pass its bootstrap-credential as --token)",
     )
+    .hook('preAction', useLocalNode)
   withClusterFlags(command).action(
     withIamSession(async ({ client, out }, _, id = '') => {
       const record = { id, title: '', disabled: false, deleted: false }
