@@ -20,6 +20,8 @@ interface LogRecord {
   readonly role?: string
   readonly term?: number
   readonly peer?: string
+  readonly member?: string
+  readonly state?: string
   readonly reason?: string
   readonly code?: number
 }
@@ -51,6 +53,14 @@ function summarize({ level, msg, ...record }: LogRecord): string | undefined {
       return `link to ${record.peer} is up`
     case 'link is down':
       return `link to ${record.peer} is down: ${record.reason}`
+    case 'ticket redeemed':
+      return `${record.peer} redeemed a ticket`
+    case 'member changed its state':
+      return `${record.role} ${record.member} is ${record.state}`
+    case 'member removed':
+      return `${record.member} was removed`
+    case 'membership step taken':
+      return undefined
     case 'ended':
       return `exited with code ${record.code}`
     default:

@@ -53,8 +53,7 @@ program
     console.log(`start the cluster: plasma up ${directory}`)
     if (!options.nodes.includes(',')) console.log('add a node: plasma invite, in that directory')
     if (options.access === 'open') return
-    console.log('create the first administrator: plasma iam bootstrap NAME --token CREDENTIAL')
-    console.log('CREDENTIAL is in the file bootstrap-credential in the data directory of one node')
+    console.log('then, in that directory, create an administrator: plasma iam bootstrap NAME')
   })
 
 program

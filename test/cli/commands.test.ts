@@ -27,7 +27,7 @@ describe('plasma init', () => {
     const accessOf = (name: string) =>
       /^access: (\S+)$/m.exec(readFileSync(join(directory, `${name}.yaml`), 'utf8'))?.[1]
     assert.equal(accessOf('a'), 'iam')
-    assert.match(result.stdout, /plasma iam bootstrap NAME --token CREDENTIAL/)
+    assert.match(result.stdout, /plasma iam bootstrap NAME/)
     const open = await plasma('init', directory, '--nodes', 'd', '--access', 'open')
     assert.equal(open.code, 0, open.stderr)
     assert.equal(accessOf('d'), 'open')
