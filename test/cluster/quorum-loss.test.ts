@@ -8,17 +8,15 @@ import { connect } from '../../src/client/connect.ts'
 import { connect as connectFlare, textOf } from '../../src/client/flaredb/index.ts'
 import { Child, runProgram } from '../support/child.ts'
 import { until } from '../support/cluster.ts'
+import { codeBlocks } from '../support/guide.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
-const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/quorum-loss.md'), 'utf8')
 const WAIT_MS = 60_000
 
 /** Runs command lines as the operator of the guide would. */
 class Operator {
-  readonly #remaining = [...GUIDE.matchAll(/^```sh\n(.*?)\n```$/gms)].flatMap(([, block = '']) =>
-    block.split('\n'),
-  )
+  readonly #remaining = codeBlocks('quorum-loss.md', 'sh').flatMap((block) => block.split('\n'))
   readonly #options: { cwd: string; env: Record<string, string>; timeoutMs: number }
   readonly #children: Child[] = []
 
