@@ -38,7 +38,7 @@ const NO_REPLY = refusal(
   'the cluster did not reply in time; check with "plasma member list" whether the change was made',
 )
 
-export function toOutcome<T>(result: AskResult<T, MembershipError>): MembershipOutcome<T> {
+function toOutcome<T>(result: AskResult<T, MembershipError>): MembershipOutcome<T> {
   if (result.ok) return result
   if (result.reason === 'rejected') return { ok: false, error: result.error }
   return result.reason === 'timeout' || result.reason === 'failed' ? NO_REPLY : NO_QUORUM
