@@ -125,6 +125,10 @@ export function generateMembership(
   const random = randomness.stream('fault', 'membership')
   const plan = new Plan(random, cluster)
   if (!enabled) return plan
+  // A sole member first grows to three voters.
+  while (cluster.nodes + plan.joiningNodes < 3) {
+    plan.add({ kind: 'join', node: plan.newcomer(), role: 'voter' })
+  }
   if (2 * cluster.nodes <= MAX_NODES && random.below(5) === 0) replaceAll(plan)
   else {
     for (let i = random.between(2, 3); i > 0; i--) {

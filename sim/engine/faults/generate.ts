@@ -29,8 +29,9 @@ type FaultGenerator = (
 export function generateSchedule(seed: number, operations = 2000): Schedule {
   const randomness = new Randomness(seed)
   const random = randomness.stream('shape', '')
-  const shape = generateCluster(random, seed)
   const isUndisturbed = seed % 20 === 13
+  const startsAlone = !isUndisturbed && hasMemberChanges(seed) && seed % 11 >= 9
+  const shape = { ...generateCluster(random, seed), ...(startsAlone && { nodes: 1 }) }
   const changes = generateMembership(randomness, shape, !isUndisturbed && hasMemberChanges(seed))
   const cluster = { ...shape, joiningNodes: changes.joiningNodes }
   const clients = random.between(5, 8)
