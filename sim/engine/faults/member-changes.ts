@@ -31,6 +31,7 @@ type InvalidChange = (typeof INVALID_CHANGES)[number]
 
 const TIMEOUT_MS = 3000
 const RETRY_US = 400_000
+const STRANDED_POLL_US = 2_000_000
 /** These refusals depend on the state of the nodes. */
 const TEMPORARY = ['would-lose-quorum', 'learner-behind']
 
@@ -76,6 +77,21 @@ export class MemberChanges {
 
   heal(): void {
     this.#healed = true
+    this.#removeStranded()
+  }
+
+  /** A member that knows none of the current members can never link again, and must be removed. */
+  #removeStranded(): void {
+    this.#after(STRANDED_POLL_US, () => this.#removeStranded())
+    if (this.#pending.size > 0) return
+    const node = strandedMembers(this.#world).find((each) => !this.#leaving.has(each))
+    if (node === undefined) return
+    this.#world.mark('member.stranded', node.name)
+    const request = this.#remove(node)
+    this.#lost = { request, key: node.key }
+    this.#leaving.add(node)
+    this.#lose(node, false)
+    this.#run(request)
   }
 
   pending(): string[] {
@@ -292,6 +308,24 @@ export class MemberChanges {
   #after(delayUs: number, run: () => void): void {
     this.#world.scheduler.after(delayUs, { node: 'operator', kind: 'member' }, run)
   }
+}
+
+/** The members that no chain of known members connects to the leader. */
+function strandedMembers(world: World): SimNode[] {
+  const { members } = world
+  const leader = world.leader(SYSTEM)
+  if (leader === undefined || !members.includes(leader)) return []
+  // A set's iterator also visits the elements that are added meanwhile.
+  const informed = new Set([leader])
+  for (const source of informed) {
+    for (const node of members) {
+      const { roster } = node.files
+      // Until the first removal, the secret admits a member that has rejoined with a new key.
+      if (roster === undefined || isMember(roster, source) || source.files.rejoined)
+        informed.add(node)
+    }
+  }
+  return members.filter((node) => !informed.has(node))
 }
 
 function joinChange(
