@@ -3,9 +3,8 @@
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
-import type { LinkPeer } from '../../src/net/link.ts'
 import { startLabDht } from '../net/lab-nodes.ts'
-import { TestCluster, until } from '../support/cluster.ts'
+import { type NodeStatus, TestCluster, until } from '../support/cluster.ts'
 import { Lab, NEEDS_LAB } from '../support/lab.ts'
 
 it('bootstraps and serves when only the last member is reachable', NEEDS_LAB, async (t) => {
@@ -43,12 +42,12 @@ it('nodes behind NAT join with tickets, also from each other', NEEDS_LAB, async 
 })
 
 function relayed(cluster: TestCluster, from: number, to: string, relay: string): Promise<void> {
-  let link: Partial<LinkPeer> | undefined
+  let link: NodeStatus['links'][number] | undefined
   return until(
     30_000,
     () => `the link to ${to} is not relayed by ${relay}: ${JSON.stringify(link)}`,
     async () => {
-      link = (await cluster.status(from))?.links.find(({ name }) => name === to) as LinkPeer
+      link = (await cluster.status(from))?.links.find(({ name }) => name === to)
       return link?.path === 'relayed' && link.relay === relay
     },
   )

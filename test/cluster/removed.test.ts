@@ -4,12 +4,10 @@ import assert from 'node:assert/strict'
 import { cpSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { must } from '../../src/base/assert.ts'
 import { connect } from '../../src/client/connect.ts'
-import { memberNamed, type Roster, withMember } from '../../src/core/membership/roster.ts'
-import { readIdentity, writeFormat } from '../../src/node/data-directory.ts'
 import type { Child } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
+import { forgeRoster, memberNamed, type Roster, storedRoster } from '../support/stored-roster.ts'
 
 const WAIT_MS = 60_000
 
@@ -22,8 +20,7 @@ describe('a cluster that removes its initial members', { timeout: 200_000 }, () 
   let cluster: TestCluster
   let copy: string
   const JOINED = [2, 3]
-  const rosterOn = (i: number): Roster =>
-    must(readIdentity(cluster.node(i).data).cluster, 'a cluster').roster
+  const rosterOn = (i: number): Roster => storedRoster(cluster.node(i).data)
 
   const waitForRosters = (description: string, condition: (roster: Roster) => boolean) =>
     until(
@@ -75,11 +72,7 @@ describe('a cluster that removes its initial members', { timeout: 200_000 }, () 
 
   it('the others find each other after a restart, and ignore a forged roster', async () => {
     const real = rosterOn(2)
-    const identity = readIdentity(copy)
-    const stored = must(identity.cluster, 'a cluster')
-    const self = must(memberNamed(stored.roster, 'n2'), 'n2')
-    const roster = { ...withMember(real, self), version: 1000, removed: [] }
-    writeFormat(copy, { ...identity, cluster: { ...stored, roster } })
+    forgeRoster(copy, 'n2', real)
     await Promise.all(JOINED.map((i) => cluster.kill(i)))
     await cluster.startNode(1, '--set', `data=${copy}`)
     const children = await Promise.all(

@@ -2,11 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { ClusterDefinition } from '../../src/rpc/proto/etcdserverpb/cluster.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { ETCD, ETCDCTL, startEtcd, unlessInstalled } from '../support/etcd.ts'
-import { GrpcCaller } from '../support/grpc-caller.ts'
+import { RawClient } from './grpc.ts'
 
 const PEER = 'http://127.0.0.1:1'
 
@@ -28,13 +27,12 @@ async function transcript(endpoint: string): Promise<readonly string[]> {
   assert.equal(status.leader, status.header.member_id)
 
   // etcdctl checks URLs itself, so only other clients see the server's error.
-  const caller = new GrpcCaller(endpoint)
-  const { fullName, methods } = ClusterDefinition
+  const client = new RawClient(endpoint)
   for (const peerURLs of [[], ['ftp://a:1'], ['http://a'], ['http://a:1/path'], [PEER, 'a:1']]) {
-    const call = caller.call(fullName, methods.memberAdd, { peerURLs, isLearner: true })
-    lines.push(JSON.stringify(await caller.failure(call)))
+    const failure = await client.call('Cluster/MemberAdd', { peerURLs, isLearner: true }, {})
+    lines.push(JSON.stringify(failure))
   }
-  caller.close()
+  client.close()
   const added = await member('add', 'b', `--peer-urls=${PEER}`, '--learner')
   const [, id = ''] = /^Member +(\w+) added/.exec(added) ?? []
   await member('list')

@@ -399,6 +399,8 @@ export interface NodeStatus {
   readonly links: readonly {
     readonly name: string
     readonly connected: boolean
+    readonly path?: string
+    readonly relay?: string
     readonly rttMs?: number
     readonly sentBytes: number
     readonly receivedBytes: number

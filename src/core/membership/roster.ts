@@ -4,8 +4,8 @@
  */
 
 import { keyBytes } from '../../base/bytes.ts'
-import { sha256 } from '../../base/crypto.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
+import { RollingHash } from '../../base/rolling-hash.ts'
 
 /** Voters and learners replicate the `chainfire` and `system` groups. A store hosts only regions. */
 export type Role = 'voter' | 'learner' | 'store'
@@ -86,13 +86,17 @@ export interface InitialMember {
   readonly peerUrls?: readonly string[]
 }
 
+function hash32(text: string): number {
+  const hash = new RollingHash()
+  hash.bytes(keyBytes(text))
+  return hash.value % 2 ** 32
+}
+
 /** Version 0, in which all initial members are voters. */
 export function initialRoster(clusterId: string, initial: readonly InitialMember[]): Roster {
   const members = initial.map(({ name, key, peerUrls = [] }): Member => {
-    const digest = sha256(keyBytes(`member ${clusterId} ${name}`))
-    const words = new DataView(digest.buffer, digest.byteOffset)
     return {
-      id: memberIdOf(words.getUint32(0), words.getUint32(4)),
+      id: memberIdOf(hash32(`${clusterId} ${name}`), hash32(`${name} ${clusterId}`)),
       name: nodeName(name),
       key,
       incarnation: '',
