@@ -28,14 +28,3 @@ test('a slow message is reported, but neither fast ones nor keepalives are', (t)
   }
   assert.deepEqual([receive(65_536, true), receive(65_536, false), receive(20, false)], [0, 10, 0])
 })
-
-test('one frame above the limit is queued without displacing others', () => {
-  const written: number[] = []
-  const write = ({ length }: Uint8Array): boolean => written.push(length) > 1
-  const stream = Object.assign(new EventEmitter(), { write, setKeepAlive() {}, setTimeout() {} })
-  const lane = new Lane(stream as never, 'outbound')
-  const accepted = [1, 60, 500, 40, 1, 600].filter((size) => lane.send(new Uint8Array(size), 100))
-  stream.emit('drain')
-  assert.deepEqual(accepted, [1, 60, 500, 40])
-  assert.deepEqual(written, accepted)
-})

@@ -40,7 +40,6 @@ export class Lane {
   readonly #queue: Bytes[] = []
   readonly #closeListeners: ((reason: string) => void)[] = []
   #queuedBytes = 0
-  #oversized: Bytes | undefined
   #handshakeBytes = 0
   #authenticated = false
   #congested = false
@@ -144,8 +143,8 @@ export class Lane {
   }
 
   /**
-   * Sends a frame, or returns false if the queue would exceed `limit` bytes. One frame above the limit may wait
-   * as well. It does not count, or all frames behind it would be dropped for as long as a slow link needs.
+   * Sends a frame, or returns false if the queue would exceed `limit` bytes. An empty queue accepts a frame of any
+   * size.
    */
   send(frame: Bytes, limit: number): boolean {
     if (this.#closed) return false
@@ -153,10 +152,9 @@ export class Lane {
       this.#congested = !this.#stream.write(frame)
       return true
     }
-    if (this.#queuedBytes + frame.length <= limit) this.#queuedBytes += frame.length
-    else if (frame.length > limit && this.#oversized === undefined) this.#oversized = frame
-    else return false
+    if (this.#queuedBytes > 0 && this.#queuedBytes + frame.length > limit) return false
     this.#queue.push(frame)
+    this.#queuedBytes += frame.length
     return true
   }
 
@@ -230,8 +228,7 @@ export class Lane {
     this.#congested = false
     while (!this.#congested && this.#queue.length > 0) {
       const frame = this.#queue.shift() as Bytes
-      if (frame === this.#oversized) this.#oversized = undefined
-      else this.#queuedBytes -= frame.length
+      this.#queuedBytes -= frame.length
       this.#congested = !this.#stream.write(frame)
     }
   }
@@ -240,7 +237,6 @@ export class Lane {
     if (this.#closed) return
     this.#closed = true
     this.#queue.length = 0
-    this.#oversized = undefined
     const reason = this.#reason ?? 'closed by the peer'
     this.#pendingRead?.reject(new Error(reason))
     for (const listener of this.#closeListeners.splice(0)) listener(reason)
