@@ -60,6 +60,9 @@ const PATTERNS: readonly (readonly [string, Stage])[] = [
   ['**/*.slow.test.ts', STAGES.slowUnits],
 ]
 
+/** These test startup and admission, which run on the main thread, so they are not repeated with workers. */
+const MAIN_THREAD_TESTS = 'test/cluster/{errors,identity,secret,wildcard}.test.ts'
+
 const ROOT = join(import.meta.dirname, '..')
 const CACHE = join(ROOT, 'node_modules/.cache')
 /** `PLASMA_LONG` makes some tests run much longer. */
@@ -157,7 +160,7 @@ async function runStage(stage: Stage, files: readonly string[], shards: number):
         [DEFAULT_SHARDS_MARKER]: marker,
       })
       durations.push({ file, seconds: secondsSince(start) })
-      if (existsSync(marker)) usedDefault.push(file)
+      if (existsSync(marker) && !matchesGlob(file, MAIN_THREAD_TESTS)) usedDefault.push(file)
       rmSync(marker, { force: true })
     }
   }
