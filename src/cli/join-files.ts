@@ -109,9 +109,11 @@ async function tlsOf(local: LocalSettings, { name, welcome, observedHost }: Join
   const { issueNodeCertificate, NODE_AUTHORITY } = await import('./certificates.ts')
   const hosts = [observedHost, ...clientHosts(draftConfig(local, name))]
   const own = issuer && !certificate ? await issueNodeCertificate(issuer, name, hosts) : undefined
+  // `ca.crt` and `ca.key` are the CA's. No node name has an underscore.
+  const stem = name === 'ca' ? 'ca_node' : name
   const section = {
     ...(own
-      ? { cert: add(`${name}.crt`, own.cert), key: add(`${name}.key`, own.key) }
+      ? { cert: add(`${stem}.crt`, own.cert), key: add(`${stem}.key`, own.key) }
       : certificate),
     ...(ca !== undefined && { ca: add('ca.crt', ca) }),
     ...(issuer && {

@@ -96,4 +96,15 @@ describe('redemption', { timeout: 60_000 }, () => {
     }
     assert.deepEqual(await apply(await connect(), APPLICATION, { ticket, node }), REPLY)
   })
+
+  it('connections that stay open after their reply do not keep a joiner out', async () => {
+    const linger = async () => {
+      const lane = await connect()
+      const close = lane.close.bind(lane)
+      lane.close = (reason) => (reason === 'redemption finished' ? undefined : close(reason))
+      assert.deepEqual(await apply(lane, APPLICATION, { ticket: newSigner(), node }), REPLY)
+    }
+    for (let i = 0; i < MAX_JOINERS + 5; i++) await linger()
+    assert.ok(accepted.filter(({ closed }) => !closed).length <= MAX_JOINERS)
+  })
 })

@@ -67,7 +67,9 @@ export async function redeem(
   const roster = await deps.readRoster()
   if (!roster.ok) return UNAVAILABLE
   // Only the reply was lost. The node is a member, so the ticket's expiry no longer matters.
-  if (isRepeated && roster.value.members.some((member) => member.key === key)) {
+  // One that is leaving must not learn a cluster secret that was rotated to lock it out.
+  const member = roster.value.members.find((each) => each.key === key)
+  if (isRepeated && member !== undefined && member.state !== 'leaving') {
     return { roster: roster.value, warnings: [] }
   }
   const name = nameFor(invite, request, roster.value)

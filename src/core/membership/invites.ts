@@ -4,7 +4,7 @@
  * released, so a ticket admits at most one key, and that key can repeat an interrupted attempt.
  */
 
-import type { NodeName } from '../../base/ids.ts'
+import { NAME_PATTERN, type NodeName } from '../../base/ids.ts'
 import type { Member, Role, Roster } from './roster.ts'
 
 export interface Invite {
@@ -105,7 +105,12 @@ export interface Applicant {
 /** The name under which a node that is not a member would join, or why it cannot. */
 export function nameFor(invite: Invite, applicant: Applicant, roster: Roster): NodeName | Refusal {
   const { key, names, acceptsOtherName } = applicant
-  const removed = roster.removed.find((each) => each.key === key)
+  // The claim puts the name into the invite and the audit log.
+  if (names.length === 0 || !names.every((name) => NAME_PATTERN.test(name))) {
+    return rejected('a node name has up to 32 lowercase letters, digits and inner hyphens')
+  }
+  const leaving = roster.members.filter(({ state }) => state === 'leaving')
+  const removed = [...roster.removed, ...leaving].find((each) => each.key === key)
   if (removed !== undefined) {
     const message = `the ticket was already used by node ${removed.name}, which was removed; ${NEW_TICKET}`
     return { code: 'used', message }

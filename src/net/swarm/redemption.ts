@@ -46,7 +46,7 @@ async function read(lane: Lane, timeoutMs: number): Promise<unknown> {
 export class RedemptionServer {
   readonly #signer: Signer
   readonly #redeem: (application: ProvedApplication) => Promise<JoinReply>
-  /** Connections that have not sent their request, oldest first. */
+  /** Connections that have not sent their request or have their reply, oldest first. */
   readonly #silent = new Set<Lane>()
   #redeeming = 0
 
@@ -72,11 +72,13 @@ export class RedemptionServer {
     }
     this.#redeeming++
     try {
-      lane.writeHandshake(pack(joinReply.encode(await this.#redeem(application))))
-      // The joiner closes the connection once it has the reply.
+      const reply = await this.#redeem(application).finally(() => this.#redeeming--)
+      lane.writeHandshake(pack(joinReply.encode(reply)))
+      // A joiner closes the connection once it has the reply. A stranger may keep it open.
+      this.#silent.add(lane)
       await read(lane, STEP_TIMEOUT_MS).catch(() => {})
     } finally {
-      this.#redeeming--
+      this.#silent.delete(lane)
       lane.close('redemption finished')
     }
   }

@@ -28,6 +28,7 @@ import {
   MAX_OPEN_INVITES,
   rejected,
 } from '../../../src/core/membership/invites.ts'
+import { type Member, withLeaving } from '../../../src/core/membership/roster.ts'
 import { type IamServer, startIamServer } from '../../support/iam-server.ts'
 import { account, binding, user } from '../../support/policy-requests.ts'
 
@@ -137,6 +138,23 @@ describe('invites', { timeout: 120_000 }, () => {
       'rejected',
     )
     assert.equal(await attempt(requestOf(ticket, 'n1', 'n1-2')), 'learner n1-2')
+  })
+
+  it('an invalid name is not stored, and does not use up the ticket', async () => {
+    const ticket = await invite()
+    assert.equal(await attempt(requestOf(ticket, '../\u001b[2J')), 'rejected')
+    assert.equal(await attempt(requestOf(ticket)), 'rejected')
+    assert.equal(await attempt(requestOf(ticket, 'valid')), 'learner valid')
+  })
+
+  it('a node that is leaving cannot fetch the settings again with its used ticket', async () => {
+    const request = requestOf(await invite(), 'leaver')
+    assert.equal(await attempt(request), 'learner leaver')
+    const read = await readRoster(server.membership)
+    assert.ok(read.ok)
+    const member = read.value.members.find(({ key }) => key === request.key) as Member
+    const value = withLeaving(read.value, member)
+    assert.equal(await attempt(request, { readRoster: async () => ({ ok: true, value }) }), 'used')
   })
 
   it('a ticket for a reserved place has its role and name', async () => {

@@ -103,6 +103,12 @@ it('a node that a joiner admits gets a certificate that the first node accepts',
   assert.ok(await isAccepted({ cert, key }))
 })
 
+it('a node named ca keeps its certificate apart from the CA', async () => {
+  const { files, problems } = readTlsFiles(tlsOf(await joinFrom(first, 'ca')))
+  assert.deepEqual(problems, [])
+  assert.ok(new X509Certificate(files.cert).checkHost('ca'))
+})
+
 it('the node CA cannot name a principal', async () => {
   const issuer = issuerOf(first)
   const authority = await Authority.load(issuer)
