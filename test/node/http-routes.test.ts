@@ -17,7 +17,7 @@ it('with access: iam, each HTTP route is listed as public or protected', () => {
   const telemetry = { log: NOOP_LOG, meter: new MetricsRegistry() }
   const node = {
     spec: testSpec({ access: 'iam' }),
-    thread: telemetry,
+    thread: { ...telemetry, roster: () => undefined },
     shards: { external: UNREACHABLE_CALLER },
     links: {},
   }

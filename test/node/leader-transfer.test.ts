@@ -22,7 +22,7 @@ async function requestsSent(polls: number, connected: boolean, rejections = 0): 
     const count = kinds.filter((other) => other === kind).length
     const value =
       kind === 'status'
-        ? { role: count > polls ? 'follower' : 'leader' }
+        ? { role: count > polls ? 'follower' : 'leader', voters: ['n1', 'n2'] }
         : { rejection: count <= rejections ? 'behind' : undefined }
     done({ ok: true, value })
   }
