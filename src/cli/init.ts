@@ -85,6 +85,10 @@ function newCluster(options: InitOptions): NewCluster {
     )
   }
   const names = nodes.split(',').map((each) => each.trim())
+  const reserved = names.find((each) => tls && ['ca', 'client'].includes(each))
+  if (reserved !== undefined) {
+    throw new NodeError(`--tls writes its own ${reserved}.crt; give node ${reserved} another name`)
+  }
   const firstPort = parseFirstPort(port, names.length)
   const awaitsJoiners = options.host === undefined && names.length === 1
   // Links use IPv4 only. The nodes share one host, so loopback connects them.

@@ -61,6 +61,8 @@ describe('plasma init', () => {
       assert.equal(certificate.checkIP('127.0.0.1') !== undefined, isServer)
       assert.equal(certificate.checkHost('localhost') !== undefined, isServer)
     }
+    const reserved = await plasma('init', join(directory, 'other'), '--nodes', 'ca', '--tls')
+    assert.match(reserved.stderr, /give node ca another name/)
     const rerun = await plasma('init', directory, '--nodes', 'c', '--tls')
     assert.equal(rerun.code, 1)
     assert.match(rerun.stderr, /ca\.crt already exists/)
