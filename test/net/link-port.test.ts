@@ -5,11 +5,18 @@ import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { it, type TestContext } from 'node:test'
 import DHT from 'hyperdht'
+import { NOOP_LOG } from '../../src/base/ports.ts'
 import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
-import type { Endpoint } from '../../src/net/swarm/hyperswarm-types.ts'
-import { createDialKeys } from '../../src/net/swarm/identity.ts'
+import { encodeHello } from '../../src/net/swarm/handshake.ts'
+import type { Endpoint, ServerOptions } from '../../src/net/swarm/hyperswarm-types.ts'
+import { createDialKeys, rendezvousKeys } from '../../src/net/swarm/identity.ts'
 import { Lane } from '../../src/net/swarm/lane.ts'
-import { MAX_REQUESTS_PER_SECOND } from '../../src/net/swarm/port-filter.ts'
+import {
+  MAX_REQUESTS_PER_HOST,
+  MAX_REQUESTS_PER_SECOND,
+  RequestBudget,
+} from '../../src/net/swarm/port-filter.ts'
+import { MAX_LOGGED_REJECTIONS } from '../../src/net/swarm/swarm-links.ts'
 import { until } from '../support/cluster.ts'
 import { freePorts } from '../support/ports.ts'
 import { HOST, openNode } from './swarm-nodes.ts'
@@ -84,23 +91,104 @@ it('5.1 limits the rate of requests, with a reserve for known hosts', async (t) 
     if (++asked === extra) exhausted.resolve()
     return asked > extra
   }
-  for (let i = 0; i < MAX_REQUESTS_PER_SECOND + extra; i++) {
+  for (let i = 0; i < MAX_REQUESTS_PER_HOST + extra; i++) {
     await new Promise((sent) => stranger.socket.send(PING, target.port, HOST, sent))
     await new Promise(setImmediate)
   }
   await exhausted.promise
   member.socket.send(PING, target.port, HOST)
   await once(member.socket, 'message')
-  assert.equal(stranger.got.length, MAX_REQUESTS_PER_SECOND)
+  assert.equal(stranger.got.length, MAX_REQUESTS_PER_HOST)
 })
 
-it('2.2 does not collect a long message before authentication', async (t) => {
+it('5.1 does not let one host use up the requests of all', () => {
+  const budget = new RequestBudget()
+  const granted = (nowMs: number, hostOf: (i: number) => string): number =>
+    Array.from({ length: 500 }, (_, i) => budget.take(nowMs, hostOf(i))).filter(Boolean).length
+  assert.equal(
+    granted(0, () => 'flood'),
+    MAX_REQUESTS_PER_HOST,
+  )
+  assert.equal(granted(999, String), MAX_REQUESTS_PER_SECOND - MAX_REQUESTS_PER_HOST)
+  assert.equal(
+    granted(1_000, () => 'flood'),
+    MAX_REQUESTS_PER_HOST,
+  )
+})
+
+it('5.1 does not dial the relay that a reply names', async (t) => {
+  const [rogue, node] = [await openEndpoint(HOST, 0), await openEndpoint(HOST, 0)]
+  const keys = createDialKeys()
+  let connections = 0
+  const listener = rogue.dht.createServer({ relayThrough: keys.publicKey } as ServerOptions)
+  t.after(() => Promise.all([rogue, node].map(({ dht }) => dht.destroy({ force: true }))))
+  t.after(() => listener.close())
+  listener.on('connection', (stream) => {
+    connections++
+    new Lane(stream, 'inbound').writeHandshake(Uint8Array.of(1))
+  })
+  await listener.listen(keys)
+  // After the first dial, hyperdht knows an address for the relay's key.
+  const dials = 4
+  for (let i = 0; i < dials; i++) {
+    const lane = await new Dialer(node.dht).dial(keys.publicKey, createDialKeys(), [rogue.address])
+    assert.ok(await lane?.readHandshake())
+  }
+  assert.equal(connections, dials)
+})
+
+it('does not dial a malformed key that a peer reported', async (t) => {
+  const { dht, address: own } = await openEndpoint(HOST, 0)
+  t.after(() => dht.destroy({ force: true }))
+  assert.equal(await new Dialer(dht).dial(Buffer.alloc(3), createDialKeys(), [own]), undefined)
+})
+
+it('2.3 does not let a stranger fill the log', async (t) => {
+  let warnings = 0
+  const { links, rejections } = await openNode('n1', 0, [], {
+    clock: { monotonicMs: () => 0, wallMs: Date.now },
+    log: { ...NOOP_LOG, warn: () => void warnings++ },
+  })
+  t.after(() => links.close())
+  const hello = encodeHello({
+    protocol: 'plasma link',
+    minVersion: 1,
+    maxVersion: 1,
+    purpose: 'rendezvous',
+    proofs: [],
+  })
+  for (let i = 0; i <= MAX_LOGGED_REJECTIONS; i++) {
+    const { dht } = await openEndpoint(HOST, 0)
+    t.after(() => dht.destroy({ force: true }))
+    const lane = await new Dialer(dht).dial(rendezvousKeys().publicKey, createDialKeys(), [
+      links.address,
+    ])
+    lane?.writeHandshake(hello)
+    await lane?.readHandshake()
+  }
+  assert.deepEqual(
+    [rejections.length, warnings],
+    [MAX_LOGGED_REJECTIONS + 1, MAX_LOGGED_REJECTIONS],
+  )
+})
+
+it('5.4 closes the port although a circuit is open', { timeout: 20_000 }, async () => {
+  const { dht, port, address: own } = await openEndpoint(HOST, 0)
+  port.connect(port.createStream({ framed: false }), 1, own)
+  port.destroyStreams()
+  await dht.destroy({ force: true })
+})
+
+/** Sends a message of 15 MiB. Returns why the listener closed the lane, and how many bytes it had received. */
+async function sendLongMessage(t: TestContext, authenticated: boolean): Promise<[string, number]> {
   const [server, client] = [await openEndpoint(HOST, 0), await openEndpoint(HOST, 0)]
   t.after(() => Promise.all([server, client].map(({ dht }) => dht.destroy({ force: true }))))
   const closed = Promise.withResolvers<string>()
   let received = 0
   const listener = server.dht.createServer().on('connection', (stream) => {
-    new Lane(stream, 'inbound').onClose(closed.resolve)
+    const lane = new Lane(stream, 'inbound')
+    if (authenticated) lane.markAuthenticated()
+    lane.onClose(closed.resolve)
     stream.rawStream?.on('data', (chunk) => {
       received += chunk.length
     })
@@ -109,7 +197,18 @@ it('2.2 does not collect a long message before authentication', async (t) => {
   t.after(() => listener.close())
   await listener.listen(keys)
   const lane = await new Dialer(client.dht).dial(keys.publicKey, createDialKeys(), [server.address])
-  lane?.writeHandshake(new Uint8Array(8 * 2 ** 20))
-  assert.equal(await closed.promise, 'too much data before authentication')
+  lane?.writeHandshake(new Uint8Array(15 * 2 ** 20))
+  return [await closed.promise, received]
+}
+
+it('2.2 does not collect a long message before authentication', async (t) => {
+  const [reason, received] = await sendLongMessage(t, false)
+  assert.equal(reason, 'too much data before authentication')
   assert.ok(received < 2 ** 20, `received ${received} bytes`)
+})
+
+it('2.6 does not collect a long message before admission', { timeout: 20_000 }, async (t) => {
+  const [reason, received] = await sendLongMessage(t, true)
+  assert.equal(reason, 'too much data before admission')
+  assert.ok(received < 9 * 2 ** 20, `received ${received} bytes`)
 })

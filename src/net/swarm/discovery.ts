@@ -7,7 +7,8 @@ import type { Random } from '../../base/ports.ts'
 import type { BootstrapReport, LinkFailure } from '../link.ts'
 import type { Contact } from './contacts.ts'
 import { formatEndpoint, sameEndpoint } from './endpoint.ts'
-import type { Discovery, Endpoint, Swarm } from './hyperswarm-types.ts'
+import type { Endpoint, Swarm } from './hyperswarm-types.ts'
+import type { OutsideDht } from './outside-dht.ts'
 
 export interface DiscoveryDeps {
   /** This node's bound address, which is not probed. */
@@ -23,8 +24,6 @@ export interface DiscoveryDeps {
 
 const PROBE_INTERVALS_MS = [250, 500, 1_000, 2_000]
 const LOOKUP_INTERVALS_MS = [500, 500, 1_000, 1_000, 2_000, 2_000, 5_000, 5_000, 15_000, 60_000]
-/** Anyone who stores the topic's records can add keys to it. */
-const MAX_KEYS_PER_LOOKUP = 64
 const JITTER_MS = 100
 
 export class PeerDiscovery {
@@ -68,15 +67,14 @@ export class PeerDiscovery {
   }
 
   /** Announces this node under the topic and periodically looks up other members. */
-  announce(swarm: Swarm, topic: Buffer): void {
-    const discovery: Discovery = swarm.join(topic, { client: true, server: true })
-    void this.#repeat(`topic ${topic.toString('hex')}`, LOOKUP_INTERVALS_MS, async () => {
-      // Inbound peers are listed too, under dial keys that accept no connections.
-      const found = [...swarm.peers.values()].filter(({ topics }) => topics.length > 0)
-      for (const { publicKey } of found.slice(-MAX_KEYS_PER_LOOKUP)) {
-        this.#deps.onContact({ publicKey: publicKey.toString('hex'), addresses: [] })
-      }
-      discovery.refresh().catch(() => {})
+  announce(outside: OutsideDht, swarm: Swarm, topic: Buffer): void {
+    // Not as a client, because `Contacts` schedules all dials.
+    const announcement = swarm.join(topic, { client: false, server: true })
+    void this.#repeat(`topic ${topic.toString('hex')}`, LOOKUP_INTERVALS_MS, () => {
+      announcement.refresh().catch(() => {})
+      return outside.lookup(topic, (publicKey) =>
+        this.#deps.onContact({ publicKey, addresses: [] }),
+      )
     })
   }
 

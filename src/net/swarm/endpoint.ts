@@ -6,8 +6,8 @@
 import { createSocket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { isIPv6 } from 'node:net'
-import DHT from 'hyperdht'
 import Hyperswarm from 'hyperswarm'
+import { GuardedDht } from './guarded-dht.ts'
 import type { Purpose } from './handshake.ts'
 import type { Dht, DhtServer, Endpoint, KeyPair, SecretStream, Swarm } from './hyperswarm-types.ts'
 import { BETWEEN_PORTS, KEEP_ALIVE_MS, Lane, type Route } from './lane.ts'
@@ -45,7 +45,7 @@ export async function checkEndpoint(host: string, port: number): Promise<string 
 
 async function openDht(address: Endpoint): Promise<OpenEndpoint> {
   const udx = new RecordingUdx()
-  const dht = new DHT({
+  const dht = new GuardedDht({
     ...address,
     udx,
     bootstrap: [],
@@ -129,6 +129,7 @@ export function openLane(
 }
 
 const DIAL_TIMEOUT_MS = 1_500
+const KEY_BYTES = 32
 
 /** Opens outbound lanes. */
 export class Dialer {
@@ -153,7 +154,8 @@ export class Dialer {
     keyPair: KeyPair,
     addresses: readonly Endpoint[],
   ): Promise<Lane | undefined> {
-    if (this.#closed) return undefined
+    // hyperdht throws for a key of another length, and keys come from other nodes.
+    if (this.#closed || publicKey.length !== KEY_BYTES) return undefined
     const stream = this.#dht.connect(publicKey, { keyPair, relayAddresses: addresses })
     this.#pending.add(stream)
     const lane = await openLane(stream, 'outbound', this.#route, this.#timeoutMs)
@@ -168,9 +170,6 @@ export class Dialer {
 }
 
 type StreamHandler = (stream: SecretStream, purpose: Purpose) => void
-
-/** `Contacts` schedules all dials, so hyperswarm must not connect to the peers that it discovers. */
-const MAX_OUTBOUND_PEERS = 0
 
 /** Accepts inbound streams. */
 export class Servers {
@@ -217,7 +216,7 @@ export class Servers {
   }
 
   #openSwarm(keyPair: KeyPair, purpose: Purpose): Swarm {
-    const swarm = new Hyperswarm({ dht: this.#dht, keyPair, maxPeers: MAX_OUTBOUND_PEERS })
+    const swarm = new Hyperswarm({ dht: this.#dht, keyPair })
     swarm.on('connection', (stream) => this.#onStream(stream, purpose))
     this.#swarms.push(swarm)
     return swarm

@@ -13,6 +13,8 @@ export interface Endpoint {
 type DatagramListener = (datagram: Buffer, from: Endpoint) => void
 
 export interface UdxSocket {
+  /** Null until it is bound. */
+  address(): Endpoint | null
   trySend(datagram: Buffer, port: number, host: string): void
   on(event: 'message', listener: DatagramListener): this
   listeners(event: 'message'): DatagramListener[]
@@ -21,6 +23,7 @@ export interface UdxSocket {
 
 export interface Udx {
   createSocket(): UdxSocket
+  createStream(id: number, options: { readonly framed: boolean }): RawStream
   networkInterfaces(): readonly { host: string; family: number; internal: boolean }[]
 }
 
@@ -105,8 +108,7 @@ export interface Dht {
   ping(to: Endpoint): Promise<{ readonly to: Endpoint }>
   connect(publicKey: Buffer, options: ConnectOptions): SecretStream
   createServer(options?: ServerOptions, onConnection?: (stream: SecretStream) => void): DhtServer
-  /** Creates a stream whose ID is unique among those of this node. `destroy` destroys it too. */
-  createRawStream(options?: { readonly framed: boolean }): RawStream
+  lookup(topic: Buffer): AsyncIterable<{ readonly peers: readonly { publicKey: Buffer }[] }>
   destroy(options?: { force?: boolean }): Promise<void>
 }
 
@@ -114,14 +116,7 @@ export interface Discovery {
   refresh(): Promise<unknown>
 }
 
-export interface PeerInfo {
-  readonly publicKey: Buffer
-  readonly topics: readonly Buffer[]
-}
-
 export interface Swarm {
-  /** All discovered or connected peers, by public key in hex. */
-  readonly peers: ReadonlyMap<string, PeerInfo>
   join(topic: Buffer, options: { client: boolean; server: boolean }): Discovery
   listen(): Promise<void>
   destroy(): Promise<void>
@@ -133,8 +128,4 @@ export interface DhtClass {
   keyPair(seed: Uint8Array): KeyPair
 }
 
-export type SwarmClass = new (options: {
-  readonly dht: Dht
-  readonly keyPair: KeyPair
-  readonly maxPeers: number
-}) => Swarm
+export type SwarmClass = new (options: { readonly dht: Dht; readonly keyPair: KeyPair }) => Swarm

@@ -18,6 +18,8 @@ const SLOW_MESSAGE = { bytes: 16 * 1024, ms: 250 }
 /** Maximum bytes accepted from a peer before it is authenticated. */
 const MAX_UNAUTHENTICATED_BYTES = 16 * 1024
 const TOO_MUCH_DATA = 'too much data before authentication'
+/** The same before `onFrame`. A removed node can authenticate, but is never admitted. */
+const MAX_HANDSHAKE_BYTES = 4 * 1024 * 1024
 
 /** How a lane's packets travel: from link port to link port, through a relay, or between the outside DHT's ports. */
 export type Route =
@@ -110,7 +112,7 @@ export class Lane {
     })
   }
 
-  /** Lifts the size limit for unauthenticated peers. */
+  /** Raises the size limit of the handshake. */
   markAuthenticated(): void {
     this.#authenticated = true
   }
@@ -199,10 +201,16 @@ export class Lane {
     let received = 0
     const count = (chunk: Bytes): void => {
       received += chunk.length
-      if (this.#authenticated) raw?.off('data', count)
-      else if (received > 2 * MAX_UNAUTHENTICATED_BYTES) this.close(TOO_MUCH_DATA)
+      if (this.#handler !== undefined) raw?.off('data', count)
+      // Half of the raw bytes, which leaves room for the encryption's overhead.
+      else this.#closeIfOverLimit(received / 2)
     }
     raw?.on('data', count)
+  }
+
+  #closeIfOverLimit(bytes: number): void {
+    if (!this.#authenticated && bytes > MAX_UNAUTHENTICATED_BYTES) this.close(TOO_MUCH_DATA)
+    else if (bytes > MAX_HANDSHAKE_BYTES) this.close('too much data before admission')
   }
 
   #receive(message: Bytes): void {
@@ -214,9 +222,9 @@ export class Lane {
   #receiveHandshake(message: Bytes): void {
     const pendingRead = this.#pendingRead
     this.#handshakeBytes += message.length
-    if (this.#handshakeBytes > MAX_UNAUTHENTICATED_BYTES && !this.#authenticated) {
-      this.close(TOO_MUCH_DATA)
-    } else if (pendingRead !== undefined) {
+    this.#closeIfOverLimit(this.#handshakeBytes)
+    if (this.#closed) return
+    if (pendingRead !== undefined) {
       this.#pendingRead = undefined
       pendingRead.resolve(message)
     } else {

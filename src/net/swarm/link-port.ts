@@ -1,6 +1,8 @@
 /** The UDP sockets under hyperdht: the link port, and a second port from which only probes are sent. */
 
+import { randomInt } from 'node:crypto'
 import UDX from 'udx-native'
+import { must } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Endpoint, RawStream, UdxSocket } from './hyperswarm-types.ts'
 import { classifyDatagram, RequestBudget } from './port-filter.ts'
@@ -31,12 +33,18 @@ export class LinkPort {
   readonly #address: Endpoint
   readonly #socket: UdxSocket
   readonly #probeSocket: UdxSocket
+  readonly #streams = new Set<RawStream>()
   readonly #anyHost = new RequestBudget()
   readonly #knownHosts = new RequestBudget()
 
   /** Installs the filter. Call it as soon as hyperdht has bound its two sockets. */
   constructor(udx: RecordingUdx, address: Endpoint) {
-    const [socket, probeSocket] = udx.created as [UdxSocket, UdxSocket]
+    const isLinkPort = (each: UdxSocket): boolean => each.address()?.port === address.port
+    const socket = must(udx.created.find(isLinkPort), 'hyperdht has bound the link port')
+    const probeSocket = must(
+      udx.created.find((each) => each !== socket),
+      'hyperdht has a second socket',
+    )
     this.#udx = udx
     this.#address = address
     this.#socket = socket
@@ -64,6 +72,18 @@ export class LinkPort {
     this.#probeSocket.trySend(Buffer.from([PROBE, ...nonce]), port, host)
   }
 
+  /** Creates a stream for a circuit. UDX accepts a packet from anyone who knows the ID, so it is random. */
+  createStream({ framed }: { readonly framed: boolean }): RawStream {
+    const stream = this.#udx.createStream(randomInt(2 ** 32), { framed })
+    this.#streams.add(stream)
+    return stream.on('error', () => {}).on('close', () => this.#streams.delete(stream))
+  }
+
+  /** Destroys the streams from `createStream`. The socket cannot close while one is connected. */
+  destroyStreams(): void {
+    for (const stream of this.#streams) stream.destroy()
+  }
+
   /** Connects a stream to the one with `remoteId` at that address. It sends nothing by itself. */
   connect(stream: RawStream, remoteId: number, { host, port }: Endpoint): void {
     stream.connect(this.#socket, remoteId, port, host)
@@ -73,6 +93,8 @@ export class LinkPort {
     const kind = classifyDatagram(datagram)
     if (kind !== 'request') return kind === 'reply'
     const nowMs = performance.now()
-    return this.#anyHost.take(nowMs) || (this.isKnownHost(host) && this.#knownHosts.take(nowMs))
+    return (
+      this.#anyHost.take(nowMs, host) || (this.isKnownHost(host) && this.#knownHosts.take(nowMs))
+    )
   }
 }

@@ -3,17 +3,19 @@
  * (docs/internals/links.md 5.5). It has sockets of its own, and hyperdht punches the holes. It stores no records.
  */
 
-import DHT from 'hyperdht'
 import { Dialer, Servers } from './endpoint.ts'
-import type { DhtServer, KeyPair, SecretStream, ServerOptions } from './hyperswarm-types.ts'
+import { GuardedDht } from './guarded-dht.ts'
+import type { Dht, DhtServer, KeyPair, SecretStream, ServerOptions } from './hyperswarm-types.ts'
 import type { Lane } from './lane.ts'
 import { RequestBudget } from './port-filter.ts'
 
 /** A lookup and a hole punch. */
 const DIAL_TIMEOUT_MS = 10_000
+/** Anyone who stores a topic's records can add keys to it. */
+const MAX_KEYS_PER_LOOKUP = 64
 
-/** Limits the rate of handshakes, and refuses those that would make the server dial a relay (hyperdht issue 296). */
-class GuardedDht extends DHT {
+/** Limits the rate of handshakes, and refuses those that name a relay: hyperdht would never free their streams. */
+class ClientDht extends GuardedDht {
   readonly #budget = new RequestBudget()
 
   // hyperswarm's own `firewall` option would remember every refused key.
@@ -31,6 +33,7 @@ class GuardedDht extends DHT {
 
 export class OutsideDht {
   readonly servers: Servers
+  readonly #dht: Dht
   readonly #dialer: Dialer
 
   /** `bootstrap` has `host:port` entries. `host` is the address to bind. */
@@ -39,11 +42,12 @@ export class OutsideDht {
     host: string,
     onStream: ConstructorParameters<typeof Servers>[1],
   ) {
-    const dht = new GuardedDht({
+    const dht = new ClientDht({
       host,
       ephemeral: true,
       ...(bootstrap !== 'public' && { bootstrap }),
     })
+    this.#dht = dht
     this.servers = new Servers(dht, onStream)
     this.#dialer = new Dialer(dht, { type: 'dht' }, DIAL_TIMEOUT_MS)
   }
@@ -51,6 +55,22 @@ export class OutsideDht {
   /** Resolves to undefined on failure; never rejects. */
   dial(publicKey: Buffer, keyPair: KeyPair): Promise<Lane | undefined> {
     return this.#dialer.dial(publicKey, keyPair, [])
+  }
+
+  /** Reports each key that is announced under the topic, in hex. Never rejects. */
+  async lookup(topic: Buffer, onKey: (publicKey: string) => void): Promise<void> {
+    const found = new Set<string>()
+    try {
+      for await (const { peers } of this.#dht.lookup(topic)) {
+        for (const key of peers.map(({ publicKey }) => publicKey.toString('hex'))) {
+          if (found.size === MAX_KEYS_PER_LOOKUP) return
+          if (!found.has(key)) onKey(key)
+          found.add(key)
+        }
+      }
+    } catch {
+      // The node is closing, or the next lookup tries again.
+    }
   }
 
   async close(): Promise<void> {

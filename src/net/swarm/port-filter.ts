@@ -50,17 +50,29 @@ function isDirectHandshake(datagram: Bytes, offset: number, mode: number): boole
 
 /** hyperdht remembers a handshake for 10 s, so this also bounds memory. */
 export const MAX_REQUESTS_PER_SECOND = 100
+/** So that one host cannot keep out joiners, and members whose address has changed. */
+export const MAX_REQUESTS_PER_HOST = 25
 
 /** Counts requests in windows of one second. */
 export class RequestBudget {
   #windowStartMs = Number.NEGATIVE_INFINITY
   #used = 0
+  readonly #usedByHost = new Map<string, number>()
 
-  take(nowMs: number): boolean {
+  /** Without `host`, only the total is limited. */
+  take(nowMs: number, host?: string): boolean {
     if (nowMs - this.#windowStartMs >= 1_000) {
       this.#windowStartMs = nowMs
       this.#used = 0
+      this.#usedByHost.clear()
     }
-    return ++this.#used <= MAX_REQUESTS_PER_SECOND
+    if (this.#used === MAX_REQUESTS_PER_SECOND) return false
+    if (host !== undefined) {
+      const used = this.#usedByHost.get(host) ?? 0
+      if (used === MAX_REQUESTS_PER_HOST) return false
+      this.#usedByHost.set(host, used + 1)
+    }
+    this.#used++
+    return true
   }
 }

@@ -2,8 +2,8 @@
 
 import { createSocket } from 'node:dgram'
 import { connect } from 'node:net'
-import DHT from 'hyperdht'
 import type { Bytes } from '../../base/bytes.ts'
+import { GuardedDht } from './guarded-dht.ts'
 import type { VersionRange } from './handshake.ts'
 import type { Dht, Endpoint } from './hyperswarm-types.ts'
 import { probeKeys } from './identity.ts'
@@ -43,7 +43,7 @@ const TCP_TIMEOUT_MS = 2_000
 const RESEND_MS = 50
 
 export class Prober {
-  readonly #dht: Dht = new DHT({ bootstrap: [], ephemeral: true })
+  readonly #dht: Dht = new GuardedDht({ bootstrap: [], ephemeral: true })
 
   /** Takes up to 6 s. Without a reply, `tcpPorts` tell a filter from a dead host. Never rejects. */
   async ping(target: Endpoint, tcpPorts: readonly number[]): Promise<Pong | NoReply> {

@@ -4,7 +4,7 @@
  * holds no stream data, and one lane cannot delay another here.
  */
 
-import type { Dht, RawStream } from './hyperswarm-types.ts'
+import type { RawStream } from './hyperswarm-types.ts'
 import type { LinkPort } from './link-port.ts'
 import type { CircuitReply, CircuitRequest, Neighbor } from './neighbors.ts'
 
@@ -21,13 +21,11 @@ interface Circuit {
 }
 
 export class Relay {
-  readonly #dht: Dht
   readonly #port: LinkPort
   /** One for each dialer, listener and lane. A new request replaces it, so a failed attempt needs no timer. */
   readonly #circuits = new Map<string, Circuit>()
 
-  constructor(dht: Dht, port: LinkPort) {
-    this.#dht = dht
+  constructor(port: LinkPort) {
     this.#port = port
   }
 
@@ -35,11 +33,11 @@ export class Relay {
     const slot = `${dialer.key} ${listener.key} ${lane}`
     this.#close(slot)
     if (this.#circuits.size >= MAX_CIRCUITS) return
-    const [toDialer, toListener] = [this.#dht.createRawStream(), this.#dht.createRawStream()]
+    const toDialer = this.#port.createStream({ framed: false })
+    const toListener = this.#port.createStream({ framed: false })
     const circuit: Circuit = { dialer, listener, dialerId: id, toDialer, toListener }
     this.#circuits.set(slot, circuit)
     for (const stream of [toDialer, toListener]) {
-      stream.on('error', () => {})
       stream.on('close', () => {
         if (this.#circuits.get(slot) === circuit) this.#close(slot)
       })

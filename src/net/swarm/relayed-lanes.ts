@@ -6,7 +6,7 @@
 import NoiseStream from '@hyperswarm/secret-stream'
 import type { LinkLane } from '../link.ts'
 import { openLane } from './endpoint.ts'
-import type { Dht, KeyPair, RawStream } from './hyperswarm-types.ts'
+import type { KeyPair, RawStream } from './hyperswarm-types.ts'
 import type { Lane } from './lane.ts'
 import type { LinkPort } from './link-port.ts'
 import type { CircuitReply, CircuitRequest, Neighbor } from './neighbors.ts'
@@ -17,13 +17,11 @@ const CIRCUIT_TIMEOUT_MS = 1_500
 const NOISE_TIMEOUT_MS = 3_000
 
 export class RelayedLanes {
-  readonly #dht: Dht
   readonly #port: LinkPort
   /** By the relay's key and this node's stream ID. */
   readonly #waiting = new Map<string, (relayId: number) => void>()
 
-  constructor(dht: Dht, port: LinkPort) {
-    this.#dht = dht
+  constructor(port: LinkPort) {
     this.#port = port
   }
 
@@ -34,7 +32,7 @@ export class RelayedLanes {
     lane: LinkLane,
     keyPair: KeyPair,
   ): Promise<Lane | undefined> {
-    const raw = this.#createStream()
+    const raw = this.#port.createStream({ framed: true })
     const request = `${relay.key} ${raw.id}`
     const relayId = await new Promise<number | undefined>((resolve) => {
       this.#waiting.set(request, resolve)
@@ -53,13 +51,9 @@ export class RelayedLanes {
 
   /** Accepts an offer. Resolves to undefined if the dialer does not follow; never rejects. */
   accept(relay: Neighbor, { id }: CircuitRequest, keyPair: KeyPair): Promise<Lane | undefined> {
-    const raw = this.#createStream()
+    const raw = this.#port.createStream({ framed: true })
     relay.send({ type: 'accept', request: id, id: raw.id })
     return this.#open(relay, raw, id, 'inbound', keyPair)
-  }
-
-  #createStream(): RawStream {
-    return this.#dht.createRawStream({ framed: true }).on('error', () => {})
   }
 
   #open(

@@ -46,7 +46,7 @@ import {
   topicOf,
 } from './identity.ts'
 import { Lane } from './lane.ts'
-import { WILDCARD_HOST } from './link-port.ts'
+import { type LinkPort, WILDCARD_HOST } from './link-port.ts'
 import { OutsideDht } from './outside-dht.ts'
 import { ProbeServer } from './probe.ts'
 import { type Session, type SessionEvents, Sessions } from './session.ts'
@@ -110,12 +110,15 @@ const NO_ANSWER = {
 const WAITING_NEIGHBOR_MS = 3_000
 /** Links that close sooner are redialed with backoff, so that a repeatedly rejected peer does not spin. */
 const STABLE_LINK_MS = 1_000
+/** In 5 s. A stranger can dial from any number of ports. */
+export const MAX_LOGGED_REJECTIONS = 16
 
 class HyperswarmLinks implements SwarmLinks {
   readonly address: Endpoint
   readonly faults: Faults
   readonly #options: SwarmOptions
   readonly #addresses: BootstrapAddresses
+  readonly #port: LinkPort
   readonly #dialer: Dialer
   readonly #servers: Servers
   readonly #sessions: Sessions
@@ -140,6 +143,7 @@ class HyperswarmLinks implements SwarmLinks {
     this.address = address
     this.#raftKeys = raftKeys(options.identity.seed)
     this.#bulkKeys = bulkKeys(options.identity.seed)
+    this.#port = endpoint.port
     this.#dialer = new Dialer(dht)
     this.#servers = new Servers(dht, (stream, purpose) => {
       void this.#connector.accept(new Lane(stream, 'inbound'), purpose)
@@ -192,9 +196,10 @@ class HyperswarmLinks implements SwarmLinks {
       this.#contacts.add({ name, publicKey, addresses: [{ host, port }] })
     }
     this.probed = this.#discovery.probeAll(bootstrap)
-    const swarm = this.#outside?.servers.listen(this.#raftKeys, this.#bulkKeys)
-    if (swarm === undefined) return
-    for (const secret of secrets) this.#discovery.announce(swarm, topicOf(secret, cluster))
+    const outside = this.#outside
+    if (outside === undefined) return
+    const swarm = outside.servers.listen(this.#raftKeys, this.#bulkKeys)
+    for (const secret of secrets) this.#discovery.announce(outside, swarm, topicOf(secret, cluster))
   }
 
   send(to: NodeName, lane: LinkLane, frame: Bytes): boolean {
@@ -273,6 +278,7 @@ class HyperswarmLinks implements SwarmLinks {
     this.#contacts.close()
     this.#sessions.close()
     this.#dialer.close()
+    this.#port.destroyStreams()
     await Promise.all([this.#servers.close(), this.#outside?.close()])
   }
 
@@ -436,6 +442,7 @@ class HyperswarmLinks implements SwarmLinks {
     const { host, port } = rejection.address ?? {}
     const source = `${host}:${port}`
     if (this.#lastLoggedMs.has(source)) return
+    if (!rejection.outbound && this.#lastLoggedMs.size >= MAX_LOGGED_REJECTIONS) return
     this.#lastLoggedMs.set(source, now)
     this.#options.log.warn(rejection, 'no link to this node')
   }

@@ -50,10 +50,10 @@ export class Traversal {
   readonly #searches = new Map<string, (by: Neighbor, addresses: readonly Endpoint[]) => void>()
 
   constructor(deps: TraversalDeps) {
-    const { dht, port } = deps.endpoint
+    const { port } = deps.endpoint
     this.#deps = deps
-    this.#relay = new Relay(dht, port)
-    this.#relayed = new RelayedLanes(dht, port)
+    this.#relay = new Relay(port)
+    this.#relayed = new RelayedLanes(port)
     this.reachability = new Reachability(port, deps.onPeerVerdict)
     this.neighbors = new Neighbors({
       onAdd: (neighbor) => this.reachability.start(neighbor),
