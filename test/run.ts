@@ -38,7 +38,7 @@ const STAGES = {
   units: { ...UNITS, suite: 'quick' },
   sim: { ...SIM, suite: 'quick' },
   quickCluster: { ...PROCESSES, name: 'cluster', suite: 'quick', variesShards: true },
-  slowUnits: { ...UNITS, suite: 'full' },
+  slowUnits: { ...UNITS, suite: 'full', timeoutMinutes: 4 },
   slowSim: { ...SIM, suite: 'full' },
   cli: { ...PROCESSES, name: 'cli', suite: 'full' },
   cluster: { ...PROCESSES, name: 'cluster', suite: 'full', variesShards: true },
