@@ -33,6 +33,7 @@ interface LogRecord {
   readonly msg: string
   readonly role?: string
   readonly actor?: string
+  readonly leader?: number
 }
 
 const isPreVote = ({ msg, role }: LogRecord) => msg === 'role' && role === 'pre-candidate'
@@ -79,7 +80,7 @@ describe('a cluster on a network with 1 % loss', NEEDS_LAB, () => {
       const startMs = performance.now()
       await cluster.child(lagging).waitForLine(SNAPSHOT_INSTALLED, 120_000)
       const snapshotMs = Math.round(performance.now() - startMs)
-      const timeouts = logged(lagging).filter(isPreVote)
+      const timeouts = leaderTimeouts(cluster.child(lagging).lines.map((line) => JSON.parse(line)))
       await sleep(Math.max(0, LOAD_MS - snapshotMs))
 
       const records = NODES.flatMap(logged)
@@ -189,6 +190,18 @@ function elections(records: readonly LogRecord[]): LogRecord[] {
     const previous = roles.get(actor)
     roles.set(actor, role)
     return role === 'candidate' && (previous === 'pre-candidate' || actor.includes('raft-group'))
+  })
+}
+
+/**
+ * The pre-votes of peers that had a leader. A peer of a node that has just started may also time out
+ * before its first heartbeat, while the links come up.
+ */
+function leaderTimeouts(records: readonly LogRecord[]): LogRecord[] {
+  const hadLeader = new Set<string | undefined>()
+  return records.filter((record) => {
+    if (record.msg === 'role' && record.leader !== undefined) hadLeader.add(record.actor)
+    return isPreVote(record) && hadLeader.has(record.actor)
   })
 }
 
