@@ -80,6 +80,13 @@ describe('one of two shards crashes while 16 groups are written to', () => {
   let results: readonly GroupLoad[]
   let ticks: { readonly before: number[]; readonly after: number[] }
 
+  /** The load leaves out the system group. */
+  const loadedShards = async () =>
+    ((await cluster.status(0))?.shards ?? []).map(({ shard, groups }) => ({
+      shard,
+      groups: groups.filter(({ group }) => group !== 'system'),
+    }))
+
   before(async () => {
     const sets = [
       'shards=2',
@@ -90,7 +97,7 @@ describe('one of two shards crashes while 16 groups are written to', () => {
     cluster = await TestCluster.start({ sets })
     await cluster.leader()
     await cluster.post(0, '/debug/groups?puts=20&at_once=1')
-    const shards = (await cluster.status(0))?.shards ?? []
+    const shards = await loadedShards()
     crashed = shards.find(({ shard }) => shard === 1)?.groups.map(({ group }) => group) ?? []
     const { pid } = cluster.child(0)
     const ticksBefore = workerTicks(pid)
@@ -99,7 +106,7 @@ describe('one of two shards crashes while 16 groups are written to', () => {
       20_000,
       () => 'the load did not start',
       async () => {
-        const views = (await cluster.status(0))?.shards.flatMap(({ groups }) => groups) ?? []
+        const views = (await loadedShards()).flatMap(({ groups }) => groups)
         return views.length === GROUPS && views.every(({ revision }) => revision > 60)
       },
     )
