@@ -194,15 +194,14 @@ function elections(records: readonly LogRecord[]): LogRecord[] {
 }
 
 /**
- * The pre-votes of peers that had a leader. A peer of a node that has just started may also time out
- * before its first heartbeat, while the links come up.
+ * The election timeouts of a node's Chainfire peer, whose leader sends the snapshot. One before the
+ * first heartbeat does not count, because the links are still coming up then.
  */
 function leaderTimeouts(records: readonly LogRecord[]): LogRecord[] {
-  const hadLeader = new Set<string | undefined>()
-  return records.filter((record) => {
-    if (record.msg === 'role' && record.leader !== undefined) hadLeader.add(record.actor)
-    return isPreVote(record) && hadLeader.has(record.actor)
-  })
+  const roles = records.filter(({ msg, actor }) => msg === 'role' && actor?.endsWith('/chainfire'))
+  const firstHeartbeat = roles.findIndex(({ leader }) => leader !== undefined)
+  assert.ok(firstHeartbeat >= 0, 'the peer has logged its leader')
+  return roles.slice(firstHeartbeat).filter(isPreVote)
 }
 
 function summary({ acknowledged, failures }: Load) {
