@@ -31,7 +31,7 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'stranger-roster-adopted',
+    name: 'non-member-roster-adopted',
     breaks: 'only a member can present a newer roster',
     edits: [
       edit(

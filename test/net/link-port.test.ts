@@ -83,7 +83,7 @@ it('5.1 limits the rate of requests, with a reserve for known hosts', async (t) 
   const { dht, port, address: target } = await openEndpoint(HOST, 0)
   t.after(() => dht.destroy({ force: true }))
   t.mock.method(performance, 'now', () => 0)
-  const [stranger, member] = [await listen(t), await listen(t)]
+  const [flooder, member] = [await listen(t), await listen(t)]
   let asked = 0
   const extra = 20
   const exhausted = Promise.withResolvers<void>()
@@ -92,13 +92,13 @@ it('5.1 limits the rate of requests, with a reserve for known hosts', async (t) 
     return asked > extra
   }
   for (let i = 0; i < MAX_REQUESTS_PER_HOST + extra; i++) {
-    await new Promise((sent) => stranger.socket.send(PING, target.port, HOST, sent))
+    await new Promise((sent) => flooder.socket.send(PING, target.port, HOST, sent))
     await new Promise(setImmediate)
   }
   await exhausted.promise
   member.socket.send(PING, target.port, HOST)
   await once(member.socket, 'message')
-  assert.equal(stranger.got.length, MAX_REQUESTS_PER_HOST)
+  assert.equal(flooder.got.length, MAX_REQUESTS_PER_HOST)
 })
 
 it('5.1 does not let one host use up the requests of all', () => {
@@ -143,7 +143,7 @@ it('does not dial a malformed key that a peer reported', async (t) => {
   assert.equal(await new Dialer(dht).dial(Buffer.alloc(3), createDialKeys(), [own]), undefined)
 })
 
-it('2.3 does not let a stranger fill the log', async (t) => {
+it('2.3 does not let an unauthenticated client fill the log', async (t) => {
   let warnings = 0
   const { links, rejections } = await openNode('n1', 0, [], {
     clock: { monotonicMs: () => 0, wallMs: Date.now },

@@ -62,8 +62,8 @@ describe('redemption', { timeout: 60_000 }, () => {
     return contact.lane
   }
 
-  it("a node without one of the ticket's keys is a stranger", async () => {
-    assert.equal((await client.contact(address, [node.publicKey])).type, 'stranger')
+  it("a node without one of the ticket's keys is foreign", async () => {
+    assert.equal((await client.contact(address, [node.publicKey])).type, 'foreign')
   })
 
   it('neither a public key nor a proof from another connection is accepted', async () => {

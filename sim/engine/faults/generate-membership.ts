@@ -58,7 +58,7 @@ class Plan {
     this.#atUs += us
   }
 
-  newcomer(): string {
+  joiningNode(): string {
     return `n${this.cluster.nodes + ++this.joiningNodes}`
   }
 
@@ -72,17 +72,17 @@ class Plan {
 type Scenario = (plan: Plan) => void
 
 const join: Scenario = (plan) =>
-  plan.add({ kind: 'join', node: plan.newcomer(), role: plan.random.pick(MEMBER_ROLES) })
+  plan.add({ kind: 'join', node: plan.joiningNode(), role: plan.random.pick(MEMBER_ROLES) })
 
 const joinAndPromote: Scenario = (plan) => {
-  const node = plan.newcomer()
+  const node = plan.joiningNode()
   plan.add({ kind: 'join', node, role: 'learner' })
   plan.add({ kind: 'promote', node })
 }
 
 const replace: Scenario = (plan) => {
   const node = plan.anyNode()
-  plan.add({ kind: 'replace', node, by: plan.newcomer(), dead: plan.random.below(3) === 0 })
+  plan.add({ kind: 'replace', node, by: plan.joiningNode(), dead: plan.random.below(3) === 0 })
 }
 
 const remove: Scenario = (plan) =>
@@ -103,7 +103,7 @@ const removeDuringOutage: Scenario = (plan) => {
 
 function replaceAll(plan: Plan): void {
   for (let i = 1; i <= plan.cluster.nodes; i++) {
-    const [node, by] = [`n${i}`, plan.newcomer()]
+    const [node, by] = [`n${i}`, plan.joiningNode()]
     if (plan.random.below(2) === 0) {
       plan.add({ kind: 'replace', node, by, dead: false })
     } else {
@@ -127,7 +127,7 @@ export function generateMembership(
   if (!enabled) return plan
   // A sole member first grows to three voters.
   while (cluster.nodes + plan.joiningNodes < 3) {
-    plan.add({ kind: 'join', node: plan.newcomer(), role: 'voter' })
+    plan.add({ kind: 'join', node: plan.joiningNode(), role: 'voter' })
   }
   if (2 * cluster.nodes <= MAX_NODES && random.below(5) === 0) replaceAll(plan)
   else {

@@ -343,7 +343,7 @@ function invalidChange(
   roster: Roster,
   takenName: string | undefined,
 ): Change | undefined {
-  const stranger = emptyFiles('stranger'.padEnd(32, '0'))
+  const outsider = emptyFiles('outsider'.padEnd(32, '0'))
   switch (kind) {
     case 'remove-unknown':
       return { type: 'remove', id: 'ffffffffffffffff' }
@@ -354,11 +354,11 @@ function invalidChange(
     case 'join-taken-name':
       return takenName === undefined
         ? undefined
-        : joinChange(takenName, stranger, 'learner', undefined)
+        : joinChange(takenName, outsider, 'learner', undefined)
     case 'join-removed-key': {
       const key = roster.removed.find((member) => member.key !== '')?.key
       if (key === undefined) return undefined
-      return joinChange('stranger', { ...stranger, key }, 'learner', undefined)
+      return joinChange('outsider', { ...outsider, key }, 'learner', undefined)
     }
   }
 }

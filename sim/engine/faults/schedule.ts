@@ -251,7 +251,7 @@ export type MemberChange =
   | { readonly kind: 'join'; readonly node: Target; readonly role: Role }
   | { readonly kind: 'promote'; readonly node: Target }
   | { readonly kind: 'remove'; readonly node: Target; readonly dead: boolean }
-  /** `by` is a newcomer. If it is undefined, the node is wiped and joins under its old name. */
+  /** `by` is a new node. If it is undefined, the node is wiped and joins under its old name. */
   | {
       readonly kind: 'replace'
       readonly node: Target

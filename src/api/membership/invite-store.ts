@@ -58,7 +58,7 @@ export class InviteStore {
 
   /**
    * A linearizable read, oldest invite first. Concurrent callers share a read and reads are spaced out,
-   * so strangers cannot put load on the system group.
+   * so unauthenticated clients cannot put load on the system group.
    */
   async list(clusterId: string): Promise<Outcome<readonly Invite[]>> {
     this.#nextRead ??= this.#mayRead.then(() => {

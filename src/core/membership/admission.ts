@@ -33,8 +33,8 @@ import {
 
 export type Decision =
   | { readonly type: 'accept' }
-  /** Nothing is wrong, but one side is not ready. Try again soon. A `stranger` is not trusted yet. */
-  | { readonly type: 'wait'; readonly reason: string; readonly stranger?: true }
+  /** Nothing is wrong, but one side is not ready. Try again soon. An `untrusted` peer is not in the roster. */
+  | { readonly type: 'wait'; readonly reason: string; readonly untrusted?: true }
   | { readonly type: 'reject'; readonly reason: string }
   /** This node is at fault. The reason ends with the fix. */
   | { readonly type: 'exit'; readonly reason: string }
@@ -276,7 +276,7 @@ export class PeerAdmission {
       return reject(refusalOf(roster, peer))
     }
     const reason = `${this.#options.self.name} has not yet heard from a member that ${peer.name} has joined`
-    return { type: 'wait', reason, stranger: true }
+    return { type: 'wait', reason, untrusted: true }
   }
 
   #checkSameName(peer: NodeProfile, nowMs: number): Decision {

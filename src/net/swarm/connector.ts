@@ -134,7 +134,7 @@ export class Connector {
       return { ok: false, cause: 'identity', reason }
     }
     const admission = this.#deps.admit(peer)
-    if (admission.type === 'wait' && admission.stranger) return auth
+    if (admission.type === 'wait' && admission.untrusted) return auth
     if (admission.type !== 'reject') {
       this.#deps.onContact(contactOf(lane, auth.remote))
       for (const knownPeer of auth.remote.introduction.peers) this.#deps.onSuggestion(knownPeer)

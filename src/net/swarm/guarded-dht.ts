@@ -1,5 +1,5 @@
 /**
- * A hyperdht node that never dials on a stranger's word. hyperdht connects to any relay that the other side of a Noise
+ * A hyperdht node that never dials for an unauthenticated peer. hyperdht connects to any relay that the other side of a Noise
  * handshake names (hyperdht issue 296), and the reply from that relay can name the next one.
  */
 

@@ -74,7 +74,7 @@ export class RedemptionServer {
     try {
       const reply = await this.#redeem(application).finally(() => this.#redeeming--)
       lane.writeHandshake(pack(joinReply.encode(reply)))
-      // A joiner closes the connection once it has the reply. A stranger may keep it open.
+      // A joiner closes the connection once it has the reply. A hostile client may keep it open.
       this.#silent.add(lane)
       await read(lane, STEP_TIMEOUT_MS).catch(() => {})
     } finally {
@@ -104,10 +104,10 @@ export class RedemptionServer {
   }
 }
 
-/** What answered at an address. A `stranger` has none of the expected keys. */
+/** What answered at an address. A `foreign` node has none of the expected keys. */
 export type Contact =
   | { readonly type: 'member'; readonly lane: Lane; readonly observedHost: string }
-  | { readonly type: 'silent' | 'unresolved' | 'stranger' | 'incompatible' }
+  | { readonly type: 'silent' | 'unresolved' | 'foreign' | 'incompatible' }
 
 /** The joiner's side. It has a UDP socket of its own, and only dials, so it works behind NAT. */
 export class RedemptionClient {
@@ -129,7 +129,7 @@ export class RedemptionClient {
       if (isMember && isCompatible)
         return { type: 'member', lane, observedHost: hello.observedHost }
       lane.close('unusable node')
-      return { type: isMember ? 'incompatible' : 'stranger' }
+      return { type: isMember ? 'incompatible' : 'foreign' }
     } catch {
       return { type: 'silent' }
     }

@@ -110,7 +110,7 @@ const NO_ANSWER = {
 const WAITING_NEIGHBOR_MS = 3_000
 /** Links that close sooner are redialed with backoff, so that a repeatedly rejected peer does not spin. */
 const STABLE_LINK_MS = 1_000
-/** In 5 s. A stranger can dial from any number of ports. */
+/** In 5 s. An unauthenticated client can dial from any number of ports. */
 export const MAX_LOGGED_REJECTIONS = 16
 
 class HyperswarmLinks implements SwarmLinks {
@@ -330,7 +330,7 @@ class HyperswarmLinks implements SwarmLinks {
     const { isBootstrapping, admit } = this.#options
     if (isBootstrapping?.() !== true || lane.remoteAddress === undefined) return false
     const admission = admit(peer)
-    if (admission.type !== 'wait' || admission.stranger) return false
+    if (admission.type !== 'wait' || admission.untrusted) return false
     this.#traversal.neighbors.add(peer.name, peer.publicKey, lane)
     setTimeout(() => lane.close('still waiting'), WAITING_NEIGHBOR_MS).unref()
     return true

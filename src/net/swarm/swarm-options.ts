@@ -49,10 +49,10 @@ export interface SwarmOptions {
   readonly log: Log
 }
 
-/** After `wait` the peer is redialed soon. After `reject` it is logged and removed from the contacts. Nothing is learned from a `stranger`. */
+/** After `wait` the peer is redialed soon. After `reject` it is logged and removed from the contacts. Nothing is learned from an `untrusted` peer. */
 export type Admission =
   | { readonly type: 'accept' }
-  | { readonly type: 'wait' | 'reject'; readonly reason: string; readonly stranger?: true }
+  | { readonly type: 'wait' | 'reject'; readonly reason: string; readonly untrusted?: true }
 
 /** A handshake failure that an immediate retry will not fix. */
 export interface Rejection {

@@ -135,7 +135,7 @@ function explainFailures(failures: ReadonlyMap<string, Contact['type']>, ticket:
   if (at('silent') === '' && at('unresolved') === '') throw new NodeError(FOREIGN_TICKET.message)
   if (Date.now() >= ticket.expiresMs) throw new NodeError(expiredTicket(ticket.expiresMs).message)
   return [
-    at('stranger') && `the node at ${at('stranger')} belongs to another cluster`,
+    at('foreign') && `the node at ${at('foreign')} belongs to another cluster`,
     at('unresolved') && `cannot resolve ${at('unresolved')}; check DNS`,
     at('silent') &&
       `no answer from ${at('silent')}; check that the member is running and that its firewall allows UDP to that port`,

@@ -49,5 +49,5 @@ it("IAM's keys are replaced once for each removal", { timeout: 120_000 }, async 
   await learn(rosterAfter(5, '', 'a', 'b'))
   assert.ok(await isAccepted(current), 'neither a stale roster nor another change replaces them')
   await learn({ ...rosterAfter(0, 'c'), clusterId: '2'.repeat(16) })
-  assert.ok(!(await isAccepted(current)), 'a recovered cluster counts versions anew')
+  assert.ok(!(await isAccepted(current)), 'a recovered cluster restarts its version numbers')
 })

@@ -53,7 +53,7 @@ describe('a node that joined with a ticket', () => {
     const [n1, n2, n3] = bootstrapCluster()
     const n4 = join('n4', [n1, n2])
     const decision = n3.admission.admit(n4.admission.profile(0), 0)
-    assert.ok(decision.type === 'wait' && decision.stranger)
+    assert.ok(decision.type === 'wait' && decision.untrusted)
     assert.equal(rosterOf(n3).version, 0)
     assert.ok(handshake(n3, n1))
     assert.ok(handshake(n3, n4))

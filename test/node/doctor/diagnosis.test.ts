@@ -141,7 +141,7 @@ describe('the diagnosis of a peer', () => {
       /^error unknown-key: .*--rejoin/,
       { key: '', roster: undefined },
     ],
-    ['a rejoin under way', answer('b'), /^ok reachable/, { key: 'f'.repeat(64), rejoined: true }],
+    ['a rejoin in progress', answer('b'), /^ok reachable/, { key: 'f'.repeat(64), rejoined: true }],
     [
       'a lost directory after a removal',
       answer('b', { roster: without('c') }),
