@@ -1,21 +1,27 @@
-/** What unauthenticated packets can do at the link port: docs/internals/links.md 5.1. */
+/** What unauthenticated packets can do at the UDP ports: docs/internals/links.md 5.1. */
 
 import assert from 'node:assert/strict'
 import { createSocket, type Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { it, type TestContext } from 'node:test'
 import DHT from 'hyperdht'
+import UDX from 'udx-native'
 import { NOOP_LOG } from '../../src/base/ports.ts'
 import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
+import { GuardedUdx } from '../../src/net/swarm/guarded-udx.ts'
 import { encodeHello } from '../../src/net/swarm/handshake.ts'
-import type { Endpoint, ServerOptions } from '../../src/net/swarm/hyperswarm-types.ts'
+import type { Endpoint, RawStream, ServerOptions } from '../../src/net/swarm/hyperswarm-types.ts'
 import { createDialKeys, rendezvousKeys } from '../../src/net/swarm/identity.ts'
 import { Lane } from '../../src/net/swarm/lane.ts'
+import { OutsideDht } from '../../src/net/swarm/outside-dht.ts'
 import {
   MAX_REQUESTS_PER_HOST,
   MAX_REQUESTS_PER_SECOND,
   RequestBudget,
 } from '../../src/net/swarm/port-filter.ts'
+import { Prober } from '../../src/net/swarm/prober.ts'
+import { MAX_UNAUTHENTICATED_STREAMS } from '../../src/net/swarm/receive-limits.ts'
+import { RedemptionClient } from '../../src/net/swarm/redemption.ts'
 import { MAX_LOGGED_REJECTIONS } from '../../src/net/swarm/swarm-links.ts'
 import { until } from '../support/cluster.ts'
 import { freePorts } from '../support/ports.ts'
@@ -37,6 +43,8 @@ const attacksOn = (victim: number): Buffer[] => [
   withValue(0, [1, 1, 1, 0xaa, ...address(victim)]),
   // A hole punch message to forward.
   withValue(1, [1, 0, 0, 1, 0xaa, ...address(victim)]),
+  // A hole punch message to answer elsewhere.
+  withValue(1, [1, 1, 0, 1, 0xaa, ...address(victim)]),
 ]
 
 async function listen(t: TestContext, host = HOST): Promise<{ socket: Socket; got: Buffer[] }> {
@@ -78,6 +86,31 @@ it('5.1 forwards none of the packets that a DHT node would', async (t) => {
   assert.equal(await reflectedBy(t, plain.address()), attacksOn(1).length)
   assert.equal(await reflectedBy(t, await openTarget(t)), 0)
 })
+
+const CLIENTS = {
+  'plasma join': () => new RedemptionClient(),
+  'plasma doctor': () => new Prober(),
+  'links.dht': () => new OutsideDht([], HOST, () => {}),
+}
+
+for (const [name, open] of Object.entries(CLIENTS)) {
+  it(`5.1 forwards nothing at the ports of ${name}`, async (t) => {
+    const created = t.mock.method(UDX.prototype, 'createSocket')
+    const client = open()
+    t.after(() => client.close())
+    await new Promise(setImmediate)
+    assert.equal(created.mock.callCount(), 2)
+    for (const { result: socket } of created.mock.calls) {
+      assert.ok(socket)
+      const sent = t.mock.method(socket, 'trySend', () => {})
+      for (const packet of attacksOn(2)) socket.emit('message', packet, { host: HOST, port: 1 })
+      await new Promise(setImmediate)
+      assert.equal(sent.mock.callCount(), 0)
+      socket.emit('message', PING, { host: HOST, port: 1 })
+      assert.equal(sent.mock.callCount(), name === 'links.dht' ? 1 : 0)
+    }
+  })
+}
 
 it('5.1 limits the rate of requests, with a reserve for known hosts', async (t) => {
   const { dht, port, address: target } = await openEndpoint(HOST, 0)
@@ -197,6 +230,8 @@ async function sendLongMessage(t: TestContext, authenticated: boolean): Promise<
   t.after(() => listener.close())
   await listener.listen(keys)
   const lane = await new Dialer(client.dht).dial(keys.publicKey, createDialKeys(), [server.address])
+  // Otherwise the acknowledgements would exceed the dialer's own limit.
+  lane?.markAuthenticated()
   lane?.writeHandshake(new Uint8Array(15 * 2 ** 20))
   return [await closed.promise, received]
 }
@@ -204,11 +239,48 @@ async function sendLongMessage(t: TestContext, authenticated: boolean): Promise<
 it('2.2 does not collect a long message before authentication', async (t) => {
   const [reason, received] = await sendLongMessage(t, false)
   assert.equal(reason, 'too much data before authentication')
-  assert.ok(received < 2 ** 20, `received ${received} bytes`)
+  assert.ok(received < 8 * 2 ** 20, `received ${received} bytes`)
 })
 
 it('2.6 does not collect a long message before admission', { timeout: 20_000 }, async (t) => {
   const [reason, received] = await sendLongMessage(t, true)
   assert.equal(reason, 'too much data before admission')
-  assert.ok(received < 9 * 2 ** 20, `received ${received} bytes`)
+  assert.ok(received < 15 * 2 ** 20, `received ${received} bytes`)
+})
+
+it('2.2 counts packets that follow a gap', { timeout: 20_000 }, async (t) => {
+  const { dht, port } = await openEndpoint(HOST, 0)
+  const stream = port.createStream({ framed: true })
+  t.after(() => {
+    port.destroyStreams()
+    return dht.destroy({ force: true })
+  })
+  const { socket } = await listen(t)
+  port.connect(stream, 1, { host: HOST, port: socket.address().port })
+  const closed = new Promise((resolve) => stream.on('error', resolve))
+  // The packet with sequence number 0 is missing.
+  for (let seq = 1; seq <= 40; seq++) {
+    const packet = Buffer.alloc(1_000)
+    packet.set([0xff, 1, 0x01])
+    packet.writeUInt32LE(stream.id, 4)
+    packet.writeUInt32LE(seq, 12)
+    await new Promise((sent) => socket.send(packet, dht.address().port, HOST, sent))
+  }
+  assert.deepEqual(await closed, new Error('too much data before authentication'))
+})
+
+it('2.2 ends the oldest of too many unauthenticated connections', async (t) => {
+  const udx = new GuardedUdx(() => false)
+  const streams: RawStream[] = []
+  const closed: number[] = []
+  t.after(() => {
+    for (const stream of streams) stream.destroy()
+  })
+  for (let id = 0; id < MAX_UNAUTHENTICATED_STREAMS + 2; id++) {
+    const stream = udx.createStream(id, { framed: true }).on('close', () => closed.push(id))
+    if (id === 0) stream.userData?.markAuthenticated(stream)
+    streams.push(stream)
+  }
+  await new Promise(setImmediate)
+  assert.deepEqual(closed, [1])
 })

@@ -8,10 +8,11 @@ import { lookup } from 'node:dns/promises'
 import { isIPv6 } from 'node:net'
 import Hyperswarm from 'hyperswarm'
 import { GuardedDht } from './guarded-dht.ts'
+import { GuardedUdx } from './guarded-udx.ts'
 import type { Purpose } from './handshake.ts'
 import type { Dht, DhtServer, Endpoint, KeyPair, SecretStream, Swarm } from './hyperswarm-types.ts'
 import { BETWEEN_PORTS, KEEP_ALIVE_MS, Lane, type Route } from './lane.ts'
-import { LinkPort, RecordingUdx } from './link-port.ts'
+import { LinkPort } from './link-port.ts'
 
 export interface OpenEndpoint {
   readonly dht: Dht
@@ -44,7 +45,7 @@ export async function checkEndpoint(host: string, port: number): Promise<string 
 }
 
 async function openDht(address: Endpoint): Promise<OpenEndpoint> {
-  const udx = new RecordingUdx()
+  const udx = new GuardedUdx(() => false)
   const dht = new GuardedDht({
     ...address,
     udx,
@@ -54,8 +55,7 @@ async function openDht(address: Endpoint): Promise<OpenEndpoint> {
     firewalled: false,
     connectionKeepAlive: KEEP_ALIVE_MS,
   })
-  // Only `fullyBootstrapped` reports a failure to bind. With no bootstrap nodes it waits for no I/O, so no packet
-  // is read before the filter is in place.
+  // Only `fullyBootstrapped` reports a failure to bind.
   await dht.fullyBootstrapped()
   if (dht.address().port === address.port) return { dht, port: new LinkPort(udx, address), address }
   // hyperdht falls back to another port if a process took ours after the probe.

@@ -4,7 +4,9 @@
  */
 
 import DHT from 'hyperdht'
-import type { ConnectOptions, SecretStream } from './hyperswarm-types.ts'
+import { GuardedUdx } from './guarded-udx.ts'
+import type { ConnectOptions, Dht, SecretStream } from './hyperswarm-types.ts'
+import { admitsAtDialer } from './port-filter.ts'
 
 export class GuardedDht extends DHT {
   /** Plasma's own calls have options. hyperdht's calls for a relay have none, and end before they send a packet. */
@@ -14,3 +16,7 @@ export class GuardedDht extends DHT {
     return stream
   }
 }
+
+/** For a command that only dials and pings, from a port of its own. It answers no request. */
+export const createDialingDht = (): Dht =>
+  new GuardedDht({ bootstrap: [], ephemeral: true, udx: new GuardedUdx(admitsAtDialer) })

@@ -10,21 +10,25 @@ export interface Endpoint {
   readonly port: number
 }
 
-type DatagramListener = (datagram: Buffer, from: Endpoint) => void
-
 export interface UdxSocket {
   /** Null until it is bound. */
   address(): Endpoint | null
   trySend(datagram: Buffer, port: number, host: string): void
-  on(event: 'message', listener: DatagramListener): this
-  listeners(event: 'message'): DatagramListener[]
-  removeAllListeners(event: 'message'): this
+  /** Only `message` has arguments. */
+  emit(event: string, datagram: Buffer, from: Endpoint): boolean
+  on(event: 'close', listener: () => void): this
 }
 
 export interface Udx {
   createSocket(): UdxSocket
   createStream(id: number, options: { readonly framed: boolean }): RawStream
   networkInterfaces(): readonly { host: string; family: number; internal: boolean }[]
+}
+
+/** See `ReceiveLimits`. */
+interface StreamLimits {
+  markAuthenticated(stream: RawStream): void
+  remove(stream: RawStream): void
 }
 
 /** A UDX stream: reliable and congestion-controlled, but not encrypted. */
@@ -35,13 +39,15 @@ export interface RawStream {
   readonly remotePort: number
   /** The smoothed round-trip time in milliseconds. */
   readonly rtt: number
+  /** Counts all packets with their headers, in order or not. */
+  readonly bytesReceived: number
+  userData: StreamLimits | null
   connect(socket: UdxSocket, remoteId: number, port: number, host: string): void
   /** Forwards this stream's packets to the remote end of `destination`. */
   relayTo(destination: RawStream): void
-  destroy(): void
-  on(event: 'error' | 'close', listener: () => void): this
+  destroy(error?: Error): void
+  on(event: 'error' | 'close', listener: (error?: Error) => void): this
   on(event: 'data', listener: (chunk: Buffer) => void): this
-  off(event: 'data', listener: (chunk: Buffer) => void): this
 }
 
 /** An encrypted stream in which every write arrives as one `data`. */

@@ -9,17 +9,13 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Endpoint, SecretStream } from './hyperswarm-types.ts'
+import { excessBefore, type Step } from './receive-limits.ts'
 
 export const KEEP_ALIVE_MS = 500
 export const IDLE_TIMEOUT_MS = 2_500
 const LINGER_MS = 500
 /** A message is slow while this many bytes keep arriving, and none is complete for this long. */
 const SLOW_MESSAGE = { bytes: 16 * 1024, ms: 250 }
-/** Maximum bytes accepted from a peer before it is authenticated. */
-const MAX_UNAUTHENTICATED_BYTES = 16 * 1024
-const TOO_MUCH_DATA = 'too much data before authentication'
-/** The same before `onFrame`. A removed node can authenticate, but is never admitted. */
-const MAX_HANDSHAKE_BYTES = 4 * 1024 * 1024
 
 /** How a lane's packets travel: from link port to link port, through a relay, or between the outside DHT's ports. */
 export type Route =
@@ -43,7 +39,7 @@ export class Lane {
   readonly #closeListeners: ((reason: string) => void)[] = []
   #queuedBytes = 0
   #handshakeBytes = 0
-  #authenticated = false
+  #nextStep: Step = 'authentication'
   #congested = false
   #pendingRead: PendingRead | undefined
   #handler: ((message: Bytes) => void) | undefined
@@ -62,7 +58,6 @@ export class Lane {
     stream.on('close', () => this.#close())
     stream.on('data', (message) => this.#receive(message))
     stream.on('drain', () => this.#drain())
-    if (!this.initiator) this.#limitIncompleteMessages()
   }
 
   /** Public key of the other end, hex. */
@@ -112,9 +107,11 @@ export class Lane {
     })
   }
 
-  /** Raises the size limit of the handshake. */
+  /** Raises the size limit of the handshake. Call it only after the stream has opened. */
   markAuthenticated(): void {
-    this.#authenticated = true
+    this.#nextStep = 'admission'
+    const raw = this.#stream.rawStream
+    raw?.userData?.markAuthenticated(raw)
   }
 
   writeHandshake(message: Bytes): void {
@@ -124,6 +121,8 @@ export class Lane {
   /** Ends the handshake phase and passes all further messages to `handler`. */
   onFrame(handler: (message: Bytes) => void): void {
     this.#handler = handler
+    const raw = this.#stream.rawStream
+    raw?.userData?.remove(raw)
     for (const message of this.#inbox.splice(0)) handler(message)
   }
 
@@ -195,24 +194,6 @@ export class Lane {
     this.#close()
   }
 
-  /** The stream would otherwise collect a message of up to 16 MiB before `#receiveHandshake` sees it. */
-  #limitIncompleteMessages(): void {
-    const raw = this.#stream.rawStream
-    let received = 0
-    const count = (chunk: Bytes): void => {
-      received += chunk.length
-      if (this.#handler !== undefined) raw?.off('data', count)
-      // Half of the raw bytes, which leaves room for the encryption's overhead.
-      else this.#closeIfOverLimit(received / 2)
-    }
-    raw?.on('data', count)
-  }
-
-  #closeIfOverLimit(bytes: number): void {
-    if (!this.#authenticated && bytes > MAX_UNAUTHENTICATED_BYTES) this.close(TOO_MUCH_DATA)
-    else if (bytes > MAX_HANDSHAKE_BYTES) this.close('too much data before admission')
-  }
-
   #receive(message: Bytes): void {
     if (this.#closed) return
     if (this.#handler !== undefined) this.#handler(message)
@@ -222,9 +203,10 @@ export class Lane {
   #receiveHandshake(message: Bytes): void {
     const pendingRead = this.#pendingRead
     this.#handshakeBytes += message.length
-    this.#closeIfOverLimit(this.#handshakeBytes)
-    if (this.#closed) return
-    if (pendingRead !== undefined) {
+    const excess = excessBefore(this.#nextStep, this.#handshakeBytes)
+    if (excess !== undefined) {
+      this.close(excess)
+    } else if (pendingRead !== undefined) {
       this.#pendingRead = undefined
       pendingRead.resolve(message)
     } else {

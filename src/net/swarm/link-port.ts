@@ -1,9 +1,9 @@
 /** The UDP sockets under hyperdht: the link port, and a second port from which only probes are sent. */
 
 import { randomInt } from 'node:crypto'
-import UDX from 'udx-native'
 import { must } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
+import type { GuardedUdx } from './guarded-udx.ts'
 import type { Endpoint, RawStream, UdxSocket } from './hyperswarm-types.ts'
 import { classifyDatagram, RequestBudget } from './port-filter.ts'
 
@@ -13,23 +13,12 @@ export const NONCE_BYTES = 16
 /** The first byte of a probe. Neither dht-rpc nor UDX uses it. */
 const PROBE = 0x50
 
-/** Remembers the sockets that hyperdht creates. */
-export class RecordingUdx extends UDX {
-  readonly created: UdxSocket[] = []
-
-  override createSocket(): UdxSocket {
-    const socket = super.createSocket()
-    this.created.push(socket)
-    return socket
-  }
-}
-
 export class LinkPort {
   /** Called for each probe that arrives, from any sender. */
   onProbe: (nonce: Bytes) => void = () => {}
   /** Known hosts have a budget of their own, so that a flood from elsewhere does not lock them out. */
   isKnownHost: (host: string) => boolean = () => false
-  readonly #udx: RecordingUdx
+  readonly #udx: GuardedUdx
   readonly #address: Endpoint
   readonly #socket: UdxSocket
   readonly #probeSocket: UdxSocket
@@ -38,24 +27,24 @@ export class LinkPort {
   readonly #knownHosts = new RequestBudget()
 
   /** Installs the filter. Call it as soon as hyperdht has bound its two sockets. */
-  constructor(udx: RecordingUdx, address: Endpoint) {
+  constructor(udx: GuardedUdx, address: Endpoint) {
     const isLinkPort = (each: UdxSocket): boolean => each.address()?.port === address.port
-    const socket = must(udx.created.find(isLinkPort), 'hyperdht has bound the link port')
+    const sockets = [...udx.sockets]
+    const socket = must(sockets.find(isLinkPort), 'hyperdht has bound the link port')
     const probeSocket = must(
-      udx.created.find((each) => each !== socket),
+      sockets.find((each) => each !== socket),
       'hyperdht has a second socket',
     )
     this.#udx = udx
     this.#address = address
     this.#socket = socket
     this.#probeSocket = probeSocket
-    const listeners = socket.listeners('message')
-    probeSocket.removeAllListeners('message')
-    socket.removeAllListeners('message')
-    socket.on('message', (datagram, from) => {
-      if (datagram[0] === PROBE) this.onProbe(datagram.subarray(1, 1 + NONCE_BYTES))
-      else if (this.#admits(datagram, from)) for (const pass of listeners) pass(datagram, from)
-    })
+    udx.admits = (datagram, from, at) => {
+      if (at !== socket) return false
+      if (datagram[0] !== PROBE) return this.#admits(datagram, from)
+      this.onProbe(datagram.subarray(1, 1 + NONCE_BYTES))
+      return false
+    }
   }
 
   /** The link port's addresses on this machine's own interfaces. */
@@ -76,7 +65,7 @@ export class LinkPort {
   createStream({ framed }: { readonly framed: boolean }): RawStream {
     const stream = this.#udx.createStream(randomInt(2 ** 32), { framed })
     this.#streams.add(stream)
-    return stream.on('error', () => {}).on('close', () => this.#streams.delete(stream))
+    return stream.on('close', () => this.#streams.delete(stream))
   }
 
   /** Destroys the streams from `createStream`. The socket cannot close while one is connected. */

@@ -5,28 +5,25 @@
 
 import { Dialer, Servers } from './endpoint.ts'
 import { GuardedDht } from './guarded-dht.ts'
+import { GuardedUdx } from './guarded-udx.ts'
 import type { Dht, DhtServer, KeyPair, SecretStream, ServerOptions } from './hyperswarm-types.ts'
 import type { Lane } from './lane.ts'
-import { RequestBudget } from './port-filter.ts'
+import { createDhtClientFilter } from './port-filter.ts'
 
 /** A lookup and a hole punch. */
 const DIAL_TIMEOUT_MS = 10_000
 /** Anyone who stores a topic's records can add keys to it. */
 const MAX_KEYS_PER_LOOKUP = 64
 
-/** Limits the rate of handshakes, and refuses those that name a relay: hyperdht would never free their streams. */
+/** Refuses handshakes that name a relay: hyperdht would never free their streams. */
 class ClientDht extends GuardedDht {
-  readonly #budget = new RequestBudget()
-
   // hyperswarm's own `firewall` option would remember every refused key.
   override createServer(
     options?: ServerOptions,
     onConnection?: (stream: SecretStream) => void,
   ): DhtServer {
     const firewall: ServerOptions['firewall'] = (key, payload) =>
-      Boolean(payload.relayThrough) ||
-      !this.#budget.take(performance.now()) ||
-      options?.firewall?.(key, payload) === true
+      Boolean(payload.relayThrough) || options?.firewall?.(key, payload) === true
     return super.createServer({ ...options, firewall }, onConnection)
   }
 }
@@ -45,6 +42,7 @@ export class OutsideDht {
     const dht = new ClientDht({
       host,
       ephemeral: true,
+      udx: new GuardedUdx(createDhtClientFilter()),
       ...(bootstrap !== 'public' && { bootstrap }),
     })
     this.#dht = dht

@@ -102,6 +102,8 @@ export class ProbeServer {
     if (!haveCommon(prove(secrets, 'request', lane), request)) {
       return { ...versions, proofs: [], description: undefined }
     }
+    // The acknowledgements of a long reply count as received data.
+    lane.markAuthenticated()
     const description = { cluster, wallMs: clock.wallMs(), greeting: greeting() }
     return { ...versions, proofs: prove(secrets, 'reply', lane), description }
   }
@@ -114,9 +116,11 @@ export async function sendProbe(
 ): Promise<ProbeAnswer | undefined> {
   const timer = setTimeout(() => stream.destroy(), TIMEOUT_MS)
   const lane = new Lane(stream, 'outbound')
-  // A greeting can exceed the limit for unauthenticated peers, and only one message is read.
-  lane.markAuthenticated()
-  stream.on('open', () => lane.writeHandshake(pack(proofs.encode(prove(secrets, 'request', lane)))))
+  stream.on('open', () => {
+    // A greeting can exceed the limit for unauthenticated peers, and only one message is read.
+    lane.markAuthenticated()
+    lane.writeHandshake(pack(proofs.encode(prove(secrets, 'request', lane))))
+  })
   try {
     const { min, max, description, ...rest } = reply.decode(unpack(await lane.readHandshake()))
     const isProved = haveCommon(prove(secrets, 'reply', lane), rest.proofs)

@@ -3,9 +3,9 @@
 import { createSocket } from 'node:dgram'
 import { connect } from 'node:net'
 import type { Bytes } from '../../base/bytes.ts'
-import { GuardedDht } from './guarded-dht.ts'
+import { createDialingDht } from './guarded-dht.ts'
 import type { VersionRange } from './handshake.ts'
-import type { Dht, Endpoint } from './hyperswarm-types.ts'
+import type { Endpoint } from './hyperswarm-types.ts'
 import { probeKeys } from './identity.ts'
 import { sendProbe } from './probe.ts'
 
@@ -43,7 +43,7 @@ const TCP_TIMEOUT_MS = 2_000
 const RESEND_MS = 50
 
 export class Prober {
-  readonly #dht: Dht = new GuardedDht({ bootstrap: [], ephemeral: true })
+  readonly #dht = createDialingDht()
 
   /** Takes up to 6 s. Without a reply, `tcpPorts` tell a filter from a dead host. Never rejects. */
   async ping(target: Endpoint, tcpPorts: readonly number[]): Promise<Pong | NoReply> {

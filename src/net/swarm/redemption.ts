@@ -18,8 +18,8 @@ import {
   memberHello,
   type ProvedApplication,
 } from '../join-messages.ts'
-import { GuardedDht } from './guarded-dht.ts'
-import type { Dht, Endpoint } from './hyperswarm-types.ts'
+import { createDialingDht } from './guarded-dht.ts'
+import type { Endpoint } from './hyperswarm-types.ts'
 import { joinKeys } from './identity.ts'
 import { Lane } from './lane.ts'
 
@@ -111,7 +111,7 @@ export type Contact =
 
 /** The joiner's side. It has a UDP socket of its own, and only dials, so it works behind NAT. */
 export class RedemptionClient {
-  readonly #dht: Dht = new GuardedDht({ bootstrap: [], ephemeral: true, port: 0 })
+  readonly #dht = createDialingDht()
 
   /** Connects to `address`, and checks that the node there has one of `keys`. Never rejects. */
   async contact({ host, port }: Endpoint, keys: readonly Bytes[]): Promise<Contact> {

@@ -38,6 +38,8 @@ export class Relay {
     const circuit: Circuit = { dialer, listener, dialerId: id, toDialer, toListener }
     this.#circuits.set(slot, circuit)
     for (const stream of [toDialer, toListener]) {
+      // It holds no data, so it needs no limit.
+      stream.userData?.remove(stream)
       stream.on('close', () => {
         if (this.#circuits.get(slot) === circuit) this.#close(slot)
       })
