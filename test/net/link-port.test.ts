@@ -11,7 +11,7 @@ import { Dialer, openEndpoint } from '../../src/net/swarm/endpoint.ts'
 import { GuardedUdx } from '../../src/net/swarm/guarded-udx.ts'
 import { encodeHello } from '../../src/net/swarm/handshake.ts'
 import type { Endpoint, RawStream, ServerOptions } from '../../src/net/swarm/hyperswarm-types.ts'
-import { createDialKeys, rendezvousKeys } from '../../src/net/swarm/identity.ts'
+import { createDialKeys, outsideDialKeys, rendezvousKeys } from '../../src/net/swarm/identity.ts'
 import { Lane } from '../../src/net/swarm/lane.ts'
 import { OutsideDht } from '../../src/net/swarm/outside-dht.ts'
 import {
@@ -90,7 +90,7 @@ it('5.1 forwards none of the packets that a DHT node would', async (t) => {
 const CLIENTS = {
   'plasma join': () => new RedemptionClient(),
   'plasma doctor': () => new Prober(),
-  'links.dht': () => new OutsideDht([], HOST, () => {}),
+  'links.dht': () => new OutsideDht([], HOST, ['secret']),
 }
 
 for (const [name, open] of Object.entries(CLIENTS)) {
@@ -111,6 +111,20 @@ for (const [name, open] of Object.entries(CLIENTS)) {
     }
   })
 }
+
+it('5.5 accepts a handshake through the outside DHT only from a node that knows a secret', (t) => {
+  const keys = { raft: createDialKeys(), bulk: createDialKeys() }
+  const member = new OutsideDht([], HOST, ['current', 'next'])
+  t.after(() => member.close())
+  const created = t.mock.method(DHT.prototype, 'createServer')
+  member.listen(keys, (stream) => new Lane(stream, 'inbound'))
+  const firewall = created.mock.calls[0]?.arguments[0]?.firewall
+  assert.ok(firewall)
+  const refuses = (secret: string): boolean => firewall(outsideDialKeys(secret).publicKey, {})
+  assert.deepEqual(['current', 'next', 'other'].map(refuses), [false, false, true])
+  assert.equal(firewall(createDialKeys().publicKey, {}), true)
+  assert.equal(firewall(outsideDialKeys('current').publicKey, { relayThrough: {} }), true)
+})
 
 it('5.1 limits the rate of requests, with a reserve for known hosts', async (t) => {
   const { dht, port, address: target } = await openEndpoint(HOST, 0)

@@ -7,7 +7,7 @@ import type { Random } from '../../base/ports.ts'
 import type { BootstrapReport, LinkFailure } from '../link.ts'
 import type { Contact } from './contacts.ts'
 import { formatEndpoint, sameEndpoint } from './endpoint.ts'
-import type { Endpoint, Swarm } from './hyperswarm-types.ts'
+import type { Endpoint, KeyPair } from './hyperswarm-types.ts'
 import type { OutsideDht } from './outside-dht.ts'
 
 export interface DiscoveryDeps {
@@ -67,11 +67,9 @@ export class PeerDiscovery {
   }
 
   /** Announces this node under the topic and periodically looks up other members. */
-  announce(outside: OutsideDht, swarm: Swarm, topic: Buffer): void {
-    // Not as a client, because `Contacts` schedules all dials.
-    const announcement = swarm.join(topic, { client: false, server: true })
+  announce(outside: OutsideDht, keyPair: KeyPair, topic: Buffer): void {
     void this.#repeat(`topic ${topic.toString('hex')}`, LOOKUP_INTERVALS_MS, () => {
-      announcement.refresh().catch(() => {})
+      void outside.announce(topic, keyPair)
       return outside.lookup(topic, (publicKey) =>
         this.#deps.onContact({ publicKey, addresses: [] }),
       )

@@ -176,49 +176,39 @@ export class Servers {
   readonly #dht: Dht
   readonly #onStream: StreamHandler
   readonly #swarms: Swarm[] = []
-  readonly #rendezvousServers: DhtServer[] = []
+  readonly #servers: DhtServer[] = []
 
   constructor(dht: Dht, onStream: StreamHandler) {
     this.#dht = dht
     this.#onStream = onStream
   }
 
-  /**
-   * Starts one swarm per lane, so that bulk data never delays consensus, and the rendezvous endpoint if it has
-   * a key. Returns the raft swarm. Does not wait for announcements in an outside DHT.
-   */
-  listen(raft: KeyPair, bulk: KeyPair, rendezvous?: KeyPair): Swarm {
-    const swarm = this.#openSwarm(raft, 'raft')
-    const listening = [swarm.listen(), this.#openSwarm(bulk, 'bulk').listen()]
-    if (rendezvous !== undefined) {
-      const server = this.#dht.createServer()
-      server.on('connection', (stream) => this.#onStream(stream, 'rendezvous'))
-      this.#rendezvousServers.push(server)
-      listening.push(server.listen(rendezvous))
-    }
-    for (const announced of listening) announced.catch(() => {})
-    return swarm
+  /** Starts one swarm per lane, so that bulk data never delays consensus, and the rendezvous endpoint. */
+  listen(raft: KeyPair, bulk: KeyPair, rendezvous: KeyPair): void {
+    this.#openSwarm(raft, 'raft')
+    this.#openSwarm(bulk, 'bulk')
+    this.serve(rendezvous, (stream) => this.#onStream(stream, 'rendezvous'))
   }
 
   /** Accepts streams under a well-known key. */
   serve(keyPair: KeyPair, onStream: (stream: SecretStream) => void): void {
     const server = this.#dht.createServer().on('connection', onStream)
-    this.#rendezvousServers.push(server)
+    this.#servers.push(server)
     server.listen(keyPair).catch(() => {})
   }
 
   /** Destroys the socket first, so that closing does not wait to unannounce at DHT nodes that are down. */
   async close(): Promise<void> {
     await this.#dht.destroy({ force: true })
-    const closing = this.#rendezvousServers.map((server) => server.close())
+    const closing = this.#servers.map((server) => server.close())
     for (const swarm of this.#swarms) closing.push(swarm.destroy())
     await Promise.allSettled(closing)
   }
 
-  #openSwarm(keyPair: KeyPair, purpose: Purpose): Swarm {
+  #openSwarm(keyPair: KeyPair, purpose: Purpose): void {
     const swarm = new Hyperswarm({ dht: this.#dht, keyPair })
     swarm.on('connection', (stream) => this.#onStream(stream, purpose))
     this.#swarms.push(swarm)
-    return swarm
+    swarm.listen().catch(() => {})
   }
 }

@@ -114,16 +114,12 @@ export interface Dht {
   ping(to: Endpoint): Promise<{ readonly to: Endpoint }>
   connect(publicKey: Buffer, options: ConnectOptions): SecretStream
   createServer(options?: ServerOptions, onConnection?: (stream: SecretStream) => void): DhtServer
+  announce(topic: Buffer, keyPair: KeyPair): AsyncIterable<unknown>
   lookup(topic: Buffer): AsyncIterable<{ readonly peers: readonly { publicKey: Buffer }[] }>
   destroy(options?: { force?: boolean }): Promise<void>
 }
 
-export interface Discovery {
-  refresh(): Promise<unknown>
-}
-
 export interface Swarm {
-  join(topic: Buffer, options: { client: boolean; server: boolean }): Discovery
   listen(): Promise<void>
   destroy(): Promise<void>
   on(event: 'connection', listener: (stream: SecretStream) => void): this

@@ -80,6 +80,10 @@ export function topicOf(secret: string, cluster: string): Buffer {
   return derive(secret, `topic ${cluster}`)
 }
 
+/** The key pair with which members dial through an outside DHT. It proves the secret before any hole is punched. */
+export const outsideDialKeys = (secret: string): KeyPair =>
+  DHT.keyPair(derive(secret, 'outside dial'))
+
 /** The well-known key pair of the endpoint that answers `plasma doctor`. */
 export const probeKeys = (): KeyPair => DHT.keyPair(derive('', 'probe'))
 

@@ -3,10 +3,13 @@
  * (docs/internals/links.md 5.5). It has sockets of its own, and hyperdht punches the holes. It stores no records.
  */
 
-import { Dialer, Servers } from './endpoint.ts'
+import { must } from '../../base/assert.ts'
+import type { LinkLane } from '../link.ts'
+import { Dialer } from './endpoint.ts'
 import { GuardedDht } from './guarded-dht.ts'
 import { GuardedUdx } from './guarded-udx.ts'
 import type { Dht, DhtServer, KeyPair, SecretStream, ServerOptions } from './hyperswarm-types.ts'
+import { outsideDialKeys } from './identity.ts'
 import type { Lane } from './lane.ts'
 import { createDhtClientFilter } from './port-filter.ts'
 
@@ -15,44 +18,53 @@ const DIAL_TIMEOUT_MS = 10_000
 /** Anyone who stores a topic's records can add keys to it. */
 const MAX_KEYS_PER_LOOKUP = 64
 
-/** Refuses handshakes that name a relay: hyperdht would never free their streams. */
-class ClientDht extends GuardedDht {
-  // hyperswarm's own `firewall` option would remember every refused key.
-  override createServer(
-    options?: ServerOptions,
-    onConnection?: (stream: SecretStream) => void,
-  ): DhtServer {
-    const firewall: ServerOptions['firewall'] = (key, payload) =>
-      Boolean(payload.relayThrough) || options?.firewall?.(key, payload) === true
-    return super.createServer({ ...options, firewall }, onConnection)
-  }
-}
-
 export class OutsideDht {
-  readonly servers: Servers
   readonly #dht: Dht
   readonly #dialer: Dialer
+  readonly #servers: DhtServer[] = []
+  /** One for each secret, the current one first. */
+  readonly #dialKeys: readonly KeyPair[]
 
   /** `bootstrap` has `host:port` entries. `host` is the address to bind. */
-  constructor(
-    bootstrap: 'public' | readonly string[],
-    host: string,
-    onStream: ConstructorParameters<typeof Servers>[1],
-  ) {
-    const dht = new ClientDht({
+  constructor(bootstrap: 'public' | readonly string[], host: string, secrets: readonly string[]) {
+    this.#dht = new GuardedDht({
       host,
       ephemeral: true,
       udx: new GuardedUdx(createDhtClientFilter()),
       ...(bootstrap !== 'public' && { bootstrap }),
     })
-    this.#dht = dht
-    this.servers = new Servers(dht, onStream)
-    this.#dialer = new Dialer(dht, { type: 'dht' }, DIAL_TIMEOUT_MS)
+    this.#dialer = new Dialer(this.#dht, { type: 'dht' }, DIAL_TIMEOUT_MS)
+    this.#dialKeys = secrets.map(outsideDialKeys)
+  }
+
+  /** Accepts streams from nodes that know a secret. Does not wait for the announcements. */
+  listen(
+    keys: Readonly<Record<LinkLane, KeyPair>>,
+    onStream: (stream: SecretStream, lane: LinkLane) => void,
+  ): void {
+    // hyperdht punches a hole towards any address that an accepted handshake names.
+    const firewall: ServerOptions['firewall'] = (remoteKey, payload) =>
+      Boolean(payload.relayThrough) ||
+      !this.#dialKeys.some(({ publicKey }) => remoteKey.equals(publicKey))
+    for (const lane of ['raft', 'bulk'] as const) {
+      const server = this.#dht.createServer({ firewall }, (stream) => onStream(stream, lane))
+      this.#servers.push(server)
+      server.listen(keys[lane]).catch(() => {})
+    }
   }
 
   /** Resolves to undefined on failure; never rejects. */
-  dial(publicKey: Buffer, keyPair: KeyPair): Promise<Lane | undefined> {
-    return this.#dialer.dial(publicKey, keyPair, [])
+  dial(publicKey: Buffer): Promise<Lane | undefined> {
+    return this.#dialer.dial(publicKey, must(this.#dialKeys[0], 'a node has a secret'), [])
+  }
+
+  /** Publishes the key under the topic. The DHT forgets it unless this is repeated. Never rejects. */
+  async announce(topic: Buffer, keyPair: KeyPair): Promise<void> {
+    try {
+      for await (const _ of this.#dht.announce(topic, keyPair));
+    } catch {
+      // The node is closing, or the next announcement tries again.
+    }
   }
 
   /** Reports each key that is announced under the topic, in hex. Never rejects. */
@@ -73,6 +85,7 @@ export class OutsideDht {
 
   async close(): Promise<void> {
     this.#dialer.close()
-    await this.servers.close()
+    await this.#dht.destroy({ force: true })
+    await Promise.allSettled(this.#servers.map((server) => server.close()))
   }
 }

@@ -149,9 +149,7 @@ class HyperswarmLinks implements SwarmLinks {
       void this.#connector.accept(new Lane(stream, 'inbound'), purpose)
     })
     this.#outside = options.dht
-      ? new OutsideDht(options.dht, address.host, (stream, purpose) => {
-          void this.#connector.accept(new Lane(stream, 'inbound', { type: 'dht' }), purpose)
-        })
+      ? new OutsideDht(options.dht, address.host, options.secrets)
       : undefined
     this.#traversal = new Traversal({
       endpoint,
@@ -198,8 +196,12 @@ class HyperswarmLinks implements SwarmLinks {
     this.probed = this.#discovery.probeAll(bootstrap)
     const outside = this.#outside
     if (outside === undefined) return
-    const swarm = outside.servers.listen(this.#raftKeys, this.#bulkKeys)
-    for (const secret of secrets) this.#discovery.announce(outside, swarm, topicOf(secret, cluster))
+    outside.listen({ raft: this.#raftKeys, bulk: this.#bulkKeys }, (stream, lane) => {
+      void this.#connector.accept(new Lane(stream, 'inbound', { type: 'dht' }), lane)
+    })
+    for (const secret of secrets) {
+      this.#discovery.announce(outside, this.#raftKeys, topicOf(secret, cluster))
+    }
   }
 
   send(to: NodeName, lane: LinkLane, frame: Bytes): boolean {

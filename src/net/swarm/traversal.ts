@@ -77,7 +77,7 @@ export class Traversal {
     const relay = relays.length > 0 ? relays[random.below(relays.length)] : undefined
     const relayed = relay && (await this.#dialThrough(relay, key, 'raft'))
     if (relayed !== undefined || isConnected(key)) return relayed
-    const punched = await outside?.dial(Buffer.from(key, 'hex'), createDialKeys())
+    const punched = await outside?.dial(Buffer.from(key, 'hex'))
     if (!isConnected(key)) return punched
     punched?.close('the peer connected first')
     return undefined
@@ -90,7 +90,7 @@ export class Traversal {
     const serverKey = Buffer.from(bulkKey, 'hex')
     if (remoteAddress !== undefined)
       return dialer.dial(serverKey, createDialKeys(), [remoteAddress])
-    if (route.type !== 'relay') return outside?.dial(serverKey, createDialKeys())
+    if (route.type !== 'relay') return outside?.dial(serverKey)
     const relay = this.neighbors.all().find(({ name }) => name === route.name)
     return relay && this.#dialThrough(relay, key, 'bulk')
   }
