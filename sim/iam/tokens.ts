@@ -108,7 +108,7 @@ export class TokenWorkload {
   async #bootstrap(endpoint: Endpoint): Promise<void> {
     await this.#call(
       endpoint,
-      endpoint.bootstrap.create((text) => this.#bootstrapSecrets.push(text) > 0),
+      endpoint.bootstrap.create('', (text) => this.#bootstrapSecrets.push(text) > 0),
     )
     for (const text of this.#bootstrapSecrets) {
       const client = await this.#call(endpoint, endpoint.tokens.clients.bySecret(text))

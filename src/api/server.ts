@@ -107,7 +107,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
     meter,
     log,
   }
-  const flare = flareServices(deps.flare, deps.gate, meter)
+  const flare = flareServices(deps.flare, deps.gate, meter, deps.membership.audit)
   const health = healthService(flareHealthChecks(deps.flare, flare), deps.hasSpace)
   const etcd = chainfireServices({ ...deps, leaders })
   const services = [

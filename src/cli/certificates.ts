@@ -244,6 +244,8 @@ export interface CertifiedCluster {
   /** Address that the nodes listen on. */
   readonly host: string
   readonly advertise?: string | undefined
+  /** Where to write the CA's key. Default: it is discarded, because it can sign for any principal. */
+  readonly caKey?: string | undefined
 }
 
 /** The name of the node CA's files. No node can have it. */
@@ -252,7 +254,7 @@ export const NODE_AUTHORITY = 'node_ca'
 /** Generates a CA, the node CA, a certificate for each node, and one for a client. */
 export async function newCertificates(
   directory: string,
-  { names, cluster, host, advertise }: CertifiedCluster,
+  { names, cluster, host, advertise, caKey }: CertifiedCluster,
 ): Promise<NewFile[]> {
   const authority = await Authority.create(`${cluster} CA`, AUTHORITY_DAYS)
   const pair = (name: string, { cert, key }: CertificateWithKey): NewFile[] => [
@@ -275,7 +277,8 @@ export async function newCertificates(
   const client = await authority.issue({ name: 'client', hosts: [], uri, days: CERTIFICATE_DAYS })
   const issuer = await authority.issueNodeAuthority(`${cluster} node CA`, AUTHORITY_DAYS)
   return [
-    ...pair('ca', authority.issued),
+    { path: join(directory, 'ca.crt'), text: authority.issued.cert, secret: false },
+    ...(caKey === undefined ? [] : [{ path: caKey, text: authority.issued.key, secret: true }]),
     ...pair(NODE_AUTHORITY, issuer),
     ...nodes.flat(),
     ...pair('client', client),

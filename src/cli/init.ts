@@ -5,7 +5,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import {
   canonicalHost,
   isWildcard,
@@ -32,6 +32,8 @@ export interface InitOptions {
   readonly access: NodeConfig['access']
   /** Whether to generate a CA, node certificates and a client certificate. */
   readonly tls?: boolean
+  /** Where to write the CA's key. Default: it is discarded. */
+  readonly caKey?: string
 }
 
 interface NewCluster {
@@ -46,6 +48,7 @@ interface NewCluster {
   readonly secret: string
   readonly access: NodeConfig['access']
   readonly tls: boolean
+  readonly caKey: string | undefined
 }
 
 /** The certificate directory, relative to the config files. */
@@ -65,6 +68,11 @@ export async function initCluster(directory: string, options: InitOptions): Prom
   if (existing !== undefined) {
     throw new NodeError(`${existing.path} already exists; remove it or choose another directory`)
   }
+  if (new Set(files.map(({ path }) => resolve(path))).size < files.length) {
+    throw new NodeError(
+      `--ca-key ${cluster.caKey} is another file of the cluster; choose another path`,
+    )
+  }
   for (const { path, text, secret } of files) {
     mkdirSync(dirname(path), { recursive: true })
     writeFileSync(path, text, { mode: secret ? 0o600 : 0o644 })
@@ -73,7 +81,8 @@ export async function initCluster(directory: string, options: InitOptions): Prom
 }
 
 function newCluster(options: InitOptions): NewCluster {
-  const { nodes, name, port, access, tls = false } = options
+  const { nodes, name, port, access, tls = false, caKey } = options
+  if (caKey !== undefined && !tls) throw new NodeError('--ca-key needs --tls')
   const host = canonicalHost(options.host ?? '127.0.0.1')
   if (host === undefined) {
     throw new NodeError(`--host ${options.host} is not an IP address or a host name`)
@@ -106,6 +115,7 @@ function newCluster(options: InitOptions): NewCluster {
     secret,
     access,
     tls,
+    caKey,
   }
 }
 

@@ -109,7 +109,7 @@ async function tlsOf(local: LocalSettings, { name, welcome, observedHost }: Join
   const { issueNodeCertificate, NODE_AUTHORITY } = await import('./certificates.ts')
   const hosts = [observedHost, ...clientHosts(draftConfig(local, name))]
   const own = issuer && !certificate ? await issueNodeCertificate(issuer, name, hosts) : undefined
-  // `ca.crt` and `ca.key` are the CA's. No node name has an underscore.
+  // `ca.crt` is the CA's. No node name has an underscore.
   const stem = name === 'ca' ? 'ca_node' : name
   const section = {
     ...(own

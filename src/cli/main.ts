@@ -48,10 +48,16 @@ program
       .default('iam'),
   )
   .option('--tls', 'generate a CA, node certificates and a client certificate')
+  .option(
+    '--ca-key <file>',
+    "save the CA's key, to issue more client certificates (default: discard it)",
+  )
   .action(async (directory: string, options) => {
     for (const file of await initCluster(directory, options)) console.log(`wrote ${file}`)
     console.log(`start the cluster: plasma up ${directory}`)
     if (!options.nodes.includes(',')) console.log('add a node: plasma invite, in that directory')
+    if (options.tls && options.access === 'open')
+      console.log("certs/client.key can add nodes, so keep it off the nodes' machines")
     if (options.access === 'open') return
     console.log('then, in that directory, create an administrator: plasma iam bootstrap NAME')
   })

@@ -114,7 +114,7 @@ const BOOTSTRAP_RETRY_MS = 5_000
  */
 export async function writeBootstrapCredential(
   bootstrap: Bootstrap,
-  data: string,
+  { data, tree }: NodeSpec,
   log: Log,
 ): Promise<void> {
   const file = join(data, BOOTSTRAP_FILE)
@@ -137,7 +137,7 @@ export async function writeBootstrapCredential(
       pauseMs = done ? BOOTSTRAP_POLL_MS : BOOTSTRAP_RETRY_MS
       return done
     }
-    const created = await bootstrap.create((text) =>
+    const created = await bootstrap.create(tree.node, (text) =>
       attempt(() => writeAtomically(tempFile, `${text}\n`, 0o600)),
     )
     await pause(pauseMs, undefined, { ref: false })

@@ -12,6 +12,7 @@ import {
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { type Gate, OPEN_GATE } from '../api/gate/gate.ts'
+import { NODE_CERTIFICATE_GATE } from '../api/gate/node-certificates.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, openClientServer } from '../api/server.ts'
 import type { Roster } from '../core/membership/roster.ts'
@@ -23,9 +24,9 @@ import {
   accessChecks,
   closeAudit,
   createAccessControl,
-  writeBootstrapCredential,
 } from './access-control.ts'
 import type { ClientUrls } from './client-urls.ts'
+import { clientAuthOf } from './config/tls-files.ts'
 import { ticketContacts } from './join/contacts.ts'
 import { requestMetrics } from './metrics-channel.ts'
 import { applyPendingRecovery } from './recovery.ts'
@@ -74,19 +75,17 @@ function startGate(
   spec: NodeSpec,
   shard: number,
   access: AccessControl,
-  { host, log }: ReadyShard,
+  { log }: ReadyShard,
 ): Gate {
-  const { policy, bootstrap, gate, tokens } = access
-  if (gate === undefined) return OPEN_GATE
+  const { policy, gate } = access
+  if (gate === undefined) {
+    const { tls } = spec.inviter
+    const hasNodeAuthority = tls?.issuerCert !== undefined && clientAuthOf(tls) === 'required'
+    return hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE
+  }
   policy.poller.ensurePolling()
   // One thread per node is enough.
-  if (shard <= 1) {
-    // Create the signing keys ahead of the first login, which etcdctl allows only two seconds.
-    void writeBootstrapCredential(bootstrap, spec.data, log).then(() =>
-      tokens.keyring.signingError(host.clock.wallMs()),
-    )
-    void applyPendingRecovery(access, spec, log)
-  }
+  if (shard <= 1) void applyPendingRecovery(access, spec, log)
   return gate
 }
 

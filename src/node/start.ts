@@ -20,11 +20,11 @@ import { ClientUrlStore } from './client-urls.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { packageFile } from './config/own-files.ts'
 import type { NodeConfig } from './config/schema.ts'
+import { maintainCredentials } from './credentials.ts'
 import { releaseDataDirectory, writeAtomically } from './data-directory.ts'
 import { EXIT_FATAL, EXIT_MISCONFIGURED, logAndExit, NodeError } from './error.ts'
 import { connectionLimits, openFileLimit } from './file-limit.ts'
 import { nodeRoutes, startHttpAccessControl } from './http-routes.ts'
-import { replaceKeysOnRemovals } from './join/removals.ts'
 import { serveJoiners } from './join/welcome.ts'
 import { transferGroupLeaders, transferRegionLeaders } from './leader-transfer.ts'
 import { NodeLinks } from './links.ts'
@@ -116,7 +116,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   links.acceptJoiners(
     serveJoiners({ membership, invites, spec, thread, external: shards.external }),
   )
-  replaceKeysOnRemovals(membership, access)
+  maintainCredentials(membership, access, spec, thread.log)
   const httpHandler = serve(nodeRoutes({ spec, thread, shards, links }, access), thread.log)
   const http = await Listener.open({
     host: httpAddress,

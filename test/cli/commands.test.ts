@@ -50,7 +50,7 @@ describe('plasma init', () => {
     const read = (name: string): string => readFileSync(join(certs, name), 'utf8')
     assert.deepEqual(
       readdirSync(certs).filter((name) => (statSync(join(certs, name)).mode & 0o077) === 0),
-      ['a.key', 'b.key', 'ca.key', 'client.key', 'node_ca.key'],
+      ['a.key', 'b.key', 'client.key', 'node_ca.key'],
     )
     const ca = new X509Certificate(read('ca.crt'))
     for (const name of ['a', 'b', 'client']) {
@@ -63,6 +63,11 @@ describe('plasma init', () => {
     }
     const reserved = await plasma('init', join(directory, 'other'), '--nodes', 'ca', '--tls')
     assert.match(reserved.stderr, /give node ca another name/)
+    const caKey = join(directory, 'saved.key')
+    await plasma('init', join(directory, 'other'), '--tls', '--ca-key', caKey)
+    const otherCa = new X509Certificate(readFileSync(join(directory, 'other/certs/ca.crt')))
+    assert.ok(otherCa.checkPrivateKey(createPrivateKey(readFileSync(caKey))))
+    assert.equal(statSync(caKey).mode & 0o077, 0)
     const rerun = await plasma('init', directory, '--nodes', 'c', '--tls')
     assert.equal(rerun.code, 1)
     assert.match(rerun.stderr, /ca\.crt already exists/)

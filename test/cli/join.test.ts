@@ -1,7 +1,15 @@
 /** `plasma init`, `up`, `invite` and `join` as a user types them, with TLS and IAM. */
 
 import assert from 'node:assert/strict'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
@@ -56,6 +64,14 @@ describe('a cluster that grows by invites', { timeout: 240_000 }, () => {
     return stderr
   }
 
+  /** The flags for the node in the working directory. */
+  function addressOf(node: string): string[] {
+    const config = readFileSync(join(root, node, `${node}.yaml`), 'utf8')
+    const [, port] = /client:.*?port: (\d+)/s.exec(config) ?? []
+    const tls = `--cacert certs/ca.crt --cert certs/${node}.crt --key certs/${node}.key`
+    return ['-e', `127.0.0.1:${port}`, ...tls.split(' ')]
+  }
+
   let first: Child
   let ticket: string
   it('a node joins a new cluster and becomes a voter', async () => {
@@ -98,23 +114,30 @@ describe('a cluster that grows by invites', { timeout: 240_000 }, () => {
     assert.deepEqual(readdirSync(join(root, 'refused'), { recursive: true }), ['data'])
   })
 
-  it('a node joins after the first is removed, and resumes with its key after a crash', async () => {
-    const bootstrap = readFileSync(join(root, 'a/data/a/bootstrap-credential'), 'utf8').trim()
-    const [, port] =
-      /client: .* port: (\d+)/.exec(readFileSync(join(root, 'a/a.yaml'), 'utf8')) ?? []
-    const flags = [
-      '-e',
-      `127.0.0.1:${port}`,
-      '--cacert',
-      'certs/ca.crt',
-      '--cert',
-      'certs/a.crt',
-      '--key',
-      'certs/a.key',
-    ]
-    token = await output('a', 'iam', 'bootstrap', 'root', '--token', bootstrap, ...flags)
-    await output('b', 'member', 'remove', 'a')
+  it("a removal invalidates the node's bootstrap credential and tickets", async () => {
+    const stale = await output('a', 'invite')
+    const file = join(root, 'a/data/a/bootstrap-credential')
+    const atB = addressOf('b')
+    await output('b', 'iam', 'login', '--secret-file', file, ...atB)
+    assert.equal(JSON.parse(await output('b', 'member', 'remove', 'a', ...atB)).complete, true)
     await first.exit
+    await until(
+      30_000,
+      () => 'b has no bootstrap credential',
+      () => existsSync(join(root, 'b/data/b/bootstrap-credential')),
+    )
+    const old = await run('b', 'invite', '--token', readFileSync(file, 'utf8').trim())
+    assert.match(old.stderr, /invalid auth token/)
+    rmSync(join(root, 'b/plasma'), { recursive: true })
+    token = await output('b', 'iam', 'bootstrap', 'root')
+    assert.match(await refusal(stale), /names a node that was removed/)
+    assert.equal(
+      JSON.parse(await output('b', 'invite', 'list', '--json')).invites.at(-1).state,
+      'revoked',
+    )
+  })
+
+  it('a node joins after the first is removed, and resumes with its key after a crash', async () => {
     const next = await output('b', 'invite', '--role', 'learner')
     const sets = await freeListeners()
     // A file in place of the certificates' directory makes the command fail after the redemption.
@@ -127,20 +150,8 @@ describe('a cluster that grows by invites', { timeout: 240_000 }, () => {
       members.map(({ role }: { role: string }) => role),
       ['voter', 'learner'],
     )
-    const [, portB] =
-      /client:.*?port: (\d+)/s.exec(readFileSync(join(root, 'b/b.yaml'), 'utf8')) ?? []
-    const atB = [
-      '-e',
-      `127.0.0.1:${portB}`,
-      '--cacert',
-      'certs/ca.crt',
-      '--cert',
-      'certs/b.crt',
-      '--key',
-      'certs/b.key',
-    ]
     assert.match(
-      await output('b', 'iam', 'audit', 'list', '--node', 'admin', ...atB),
+      await output('b', 'iam', 'audit', 'list', '--node', 'admin', ...addressOf('b')),
       /iam:keyring:replace/,
     )
   })

@@ -21,6 +21,7 @@ const PUBLIC_RPCS: Readonly<Record<string, string>> = {
   'etcdserverpb.Auth/Authenticate': 'etcd clients log in with it',
   'iam.v1.IamToken/IssueToken': 'the request carries its own credential',
   'iam.v1.IamToken/RevokeToken': 'the holder of a token may revoke it',
+  'plasma.v1.Membership/CheckRemoval': 'a removal invalidates the token of its caller',
 }
 const UNAUTHENTICATED = '16'
 /** etcd's error for an anonymous call. */

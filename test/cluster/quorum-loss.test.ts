@@ -88,6 +88,12 @@ test('the guide recovers a cluster, and then a region', { timeout: 300_000 }, as
   await db.namespace().put('key', 'kept')
   await client.kv.put('key', 'kept')
   const oldTicket = (await operator.run('plasma invite --role store')).trim()
+  const { accessToken } = await client.tokens.issue({
+    proof: { $case: 'secret', value: token },
+    scope: '',
+  })
+  const list = `plasma member list --token ${accessToken}`
+  await operator.run(list)
   const oldId = (await cluster.status(0))?.clusterId
   await cluster.waitForCatchUp()
 
@@ -135,10 +141,11 @@ test('the guide recovers a cluster, and then a region', { timeout: 300_000 }, as
   )
   assert.ok(current > revision && (await db.timestamps(1)).first > timestamp)
   await operator.run(operator.next(/fsck/))
-  const audit = await operator.run(
-    'plasma iam audit export --node admin --action chainfire:cluster:*',
-  )
-  assert.match(audit, new RegExp(`forced from cluster ${oldId}`))
+  const audit = (action: string) =>
+    operator.run(`plasma iam audit export --node admin --action ${action}`)
+  assert.match(await audit('chainfire:cluster:*'), new RegExp(`forced from cluster ${oldId}`))
+  assert.match(await audit('iam:keyring:replace'), /node n3 was removed/)
+  assert.match(await operator.run(list, 1), /invalid auth token/)
   assert.match(await operator.run(`plasma join ${oldTicket} old`, 1), /cluster/)
 
   const ticket = (await operator.run(operator.next(/^plasma invite/))).trim()
@@ -173,6 +180,7 @@ test('the guide recovers a cluster, and then a region', { timeout: 300_000 }, as
   assert.match(await operator.run(recover, 1), /nothing was changed; .* confirm with --yes/)
   assert.match(await operator.run(recover, 1, 'no\n'), /nothing was changed/)
   assert.match(await operator.run(recover, 0, 'yes\n'), /all regions have a quorum/)
+  assert.match(await audit('flare:region:recover'), /user\/root.*stores=n4/)
   await operator.run(operator.next(/^plasma member remove/))
   await operator.run(operator.next(/fsck/))
   await operator.run(operator.next(/--recreate$/))

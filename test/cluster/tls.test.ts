@@ -95,6 +95,16 @@ describe('three nodes with TLS', () => {
     }
   })
 
+  it("a node's certificate reads the membership, but cannot change it", async () => {
+    const { endpoint } = cluster.node(0)
+    const asNode = flags(ownCerts()).map((flag) => flag.replace(/client\.(\w+)$/, 'n2.$1'))
+    const add = await etcdctl(endpoint, ...asNode, 'member', 'add', 'x', '--peer-urls=http://x:1')
+    assert.match(add.stderr, /needs a client certificate with a SPIFFE ID/)
+    assert.equal((await etcdctl(endpoint, ...asNode, 'member', 'list')).code, 0)
+    assert.match((await plasma('invite', '-e', endpoint, ...asNode)).stderr, /SPIFFE ID/)
+    assert.equal((await plasma('invite', '-e', endpoint, ...flags(ownCerts()))).code, 0)
+  })
+
   it('plasma status connects using the config files, or an address and TLS flags', async () => {
     const all = await plasma('status', cluster.directory)
     assert.equal(all.code, 0, all.stdout + all.stderr)

@@ -10,10 +10,10 @@ const IS_HUNT = process.env.PLASMA_HUNT === '1'
 export const SEED = Number(process.env.PLASMA_SEED ?? (IS_HUNT ? Date.now() % 2 ** 31 : 1))
 
 /**
- * Sends one request, and throws if the reply is wrong. Returns the prefix of the `State` entries
+ * Sends one request, and throws if the reply is wrong. Returns the prefixes of the `State` entries
  * that the request is allowed to change.
  */
-export type Send = () => Promise<string | undefined>
+export type Send = () => Promise<string | readonly string[] | undefined>
 
 /** The target is replaced above this many entries, because its state is read for every request. */
 const MAX_ENTRIES = 150
@@ -53,12 +53,12 @@ export class Fuzzer {
       const target = this.#target ?? (await this.#start())
       const send = await prepare(target, ++this.#unique)
       const before = await target.state()
-      const allowed = await send()
+      const allowed = [(await send()) ?? []].flat()
       const after = await target.state()
       const changed = changesOf(before, after)
       this.#hasWritten ||= changed.length > 0
       const [unintended] = changed.filter(
-        (name) => allowed === undefined || !name.startsWith(allowed),
+        (name) => !allowed.some((prefix) => name.startsWith(prefix)),
       )
       if (unintended !== undefined) throw new Error(`unintended write: ${unintended.slice(0, 80)}`)
       if (target.errors.length > 0) throw new Error('an error was logged')

@@ -64,7 +64,8 @@ async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
             `fix its entry in SEEDS: ${reply.text}`,
           )
         }
-        if (seed.audited) return HEAD_KEY
+        if (seed.audited)
+          return [HEAD_KEY, ...(seed.writes && reply.code === Code.OK ? [seed.writes] : [])]
         if (reply.code !== Code.OK) return undefined
         const response: Record<string, unknown> =
           reply.message === undefined ? {} : fromBinary(method.output, reply.message)

@@ -290,7 +290,10 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   ],
   'flaredb.v1.Admin/Explain': [{ request: region }],
   'flaredb.v1.Admin/Digest': [{ request: region }],
-  'flaredb.v1.Admin/Recover': writes('placement/', () => ({ stores: [], force: true })),
+  'flaredb.v1.Admin/Recover': audited({
+    writes: 'placement/',
+    request: () => ({ stores: [], force: true }),
+  }),
   'flaredb.v1.Admin/SetStore': writes('placement/', () => ({ name: 'n3' })),
 
   'iam.v1.IamAuthz/Authorize': reads(AUTHZ_REQUEST),

@@ -1,5 +1,6 @@
 /** `flaredb.v1.Admin`: manages namespaces, regions and stores, and allocates timestamps. */
 
+import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
 import { nodeName } from '../../base/ids.ts'
 import { MAX_TIMESTAMPS_PER_REQUEST } from '../../core/flaredb/oracle/allocator.ts'
 import { DEFAULT_NAMESPACE } from '../../core/flaredb/placement/namespaces.ts'
@@ -10,6 +11,8 @@ import type { Status } from '../../rpc/grpc/status.ts'
 import { AdminDefinition, NamespaceMode, StoreState } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { Gate } from '../gate/gate.ts'
 import { SET_LIMITS } from '../gate/rules/flaredb.ts'
+import { auditInfoOf } from '../iam/handler-support.ts'
+import type { RecordStore } from '../iam/state/record-store.ts'
 import { toNumber } from '../limits.ts'
 import { invalid, routerFor, statusOf } from './calls.ts'
 import {
@@ -61,7 +64,20 @@ export class TimestampRequests {
   }
 }
 
-export function adminService(flare: AsyncFlareRouter, gate: Gate): readonly Method[] {
+/** The replicated chain of administrative changes. */
+export type AdminAudit = Pick<RecordStore, 'record'>
+
+const NOT_AUDITED = errorOutcome(
+  'unavailable',
+  'the request cannot be audited; a majority of the voters must be running',
+)
+
+/** `audit` is undefined with `access: open`. */
+export function adminService(
+  flare: AsyncFlareRouter,
+  gate: Gate,
+  audit: AdminAudit | undefined,
+): readonly Method[] {
   const timestamps = new TimestampRequests()
   return service(AdminDefinition, {
     async namespaces({ name }, call) {
@@ -170,6 +186,12 @@ export function adminService(flare: AsyncFlareRouter, gate: Gate): readonly Meth
 
     async recover({ stores, force, recreate }, call) {
       const action = !force ? 'plan' : recreate ? 'recreate' : 'force'
+      if (force && audit !== undefined) {
+        // Recorded first, so that no loss of data lacks a record. A character takes up to three bytes.
+        const reason = `recreate=${recreate} stores=${stores}`.slice(0, MAX_REASON_LENGTH / 3)
+        const info = auditInfoOf('flare:region:recover', 'system/cluster', call)
+        if (!(await audit.record({ ...info, reason })).ok) return statusOf(NOT_AUDITED.problem)
+      }
       const result = await routerFor(flare, call).recover(stores.map(nodeName), action)
       if (!result.ok) return statusOf(result.problem)
       const { forced, forcedCount, lost, lostCount, running } = result.value

@@ -6,7 +6,7 @@ import type { HealthChecks } from '../../rpc/grpc/health-service.ts'
 import type { Method } from '../../rpc/grpc/service.ts'
 import { Code } from '../../rpc/grpc/status.ts'
 import type { Gate } from '../gate/gate.ts'
-import { adminService } from './admin-service.ts'
+import { type AdminAudit, adminService } from './admin-service.ts'
 import { casService } from './cas-service.ts'
 import { kvService } from './kv-service.ts'
 import { rawService } from './raw-service.ts'
@@ -17,12 +17,13 @@ export const flareServices = (
   flare: AsyncFlareRouter,
   gate: Gate,
   meter: Meter,
+  audit: AdminAudit | undefined,
 ): readonly (readonly Method[])[] => [
   rawService(flare),
   casService(flare),
   kvService(flare),
   txnService(flare, meter),
-  adminService(flare, gate),
+  adminService(flare, gate, audit),
 ]
 
 /** The name under which the health service reports all FlareDB services together. */

@@ -1,7 +1,7 @@
 /**
  * The bootstrap credential gives access to a cluster that has no administrator yet. One node
- * generates it and writes it to a file. It expires after a day, or as soon as another system
- * administrator exists.
+ * generates it and writes it to a file. It expires after a day, when that node is removed, or as
+ * soon as another system administrator exists.
  */
 
 import { hash, timingSafeEqual } from 'node:crypto'
@@ -58,20 +58,20 @@ export class Bootstrap {
   }
 
   /**
-   * Creates the credential. The result is false if an administrator exists or another node already
+   * Creates the credential for the node `holder`. The result is false if an administrator exists or another node already
    * created one.
    *
    * `save` receives the text before the credential becomes valid, so that text is useless if the
    * change then fails. If `save` returns false, nothing is changed.
    */
-  async create(save: (credential: string) => boolean): Promise<Outcome<boolean>> {
+  async create(holder: string, save: (credential: string) => boolean): Promise<Outcome<boolean>> {
     const { policy, clock, randomBytes } = this.#deps
     const latest = await policy.newest()
     if (!latest.ok) return latest
     if (this.#hasAdministrator()) return success(false)
     const credential = `bootstrap-${Buffer.from(randomBytes(32)).toString('base64url')}`
     const nowMs = clock.wallMs()
-    const record = { hash: hashOf(credential), expiresMs: nowMs + LIFETIME_MS }
+    const record = { hash: hashOf(credential), expiresMs: nowMs + LIFETIME_MS, holder }
     const result = await policy.store.change([BOOTSTRAP_KEY], (found) => {
       const row = found.get(BOOTSTRAP_KEY)
       const isValid = row !== undefined && bootstrapRecord.decode(row.value).expiresMs > nowMs

@@ -10,6 +10,7 @@ import {
   MAX_LIFETIME_SECONDS,
   MAX_OPEN_INVITES,
   stateOf,
+  withRemovals,
 } from '../../core/membership/invites.ts'
 import { ROLES, type Roster } from '../../core/membership/roster.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
@@ -42,11 +43,12 @@ export function inviteHandlers(deps: MembershipDeps) {
     async listInvites(_: unknown, call: Call): Promise<wire.ListInvitesResponse | Status> {
       const roster = await currentRoster(deps)
       if (roster instanceof Status) return roster
-      const listed = await audited(deps, call, 'chainfire:invite:list', {}, async () => {
+      const listed = await audited(deps, call, 'cluster:invite:list', {}, async () => {
         const invites = await deps.invites.list(roster.clusterId)
         return invites.ok ? invites : { ok: false, error: errorOf(invites.problem) }
       })
-      return listed.ok ? { invites: listed.value.map(wireInvite) } : statusOf(listed.error)
+      if (!listed.ok) return statusOf(listed.error)
+      return { invites: withRemovals(listed.value, roster, Date.now()).map(wireInvite) }
     },
 
     async revokeInvite(
@@ -55,7 +57,7 @@ export function inviteHandlers(deps: MembershipDeps) {
     ): Promise<wire.RevokeInviteResponse | Status> {
       const roster = await currentRoster(deps)
       if (roster instanceof Status) return roster
-      const audit = auditInfoOf('chainfire:invite:revoke', '', call)
+      const audit = auditInfoOf('cluster:invite:revoke', '', call)
       const revoked = await deps.invites.change(roster.clusterId, audit, (invites) =>
         planRevoke(invites, id, roster),
       )
@@ -84,12 +86,15 @@ async function create(
   }
   const contacts = deps.ticketContacts(roster, request.addresses)
   if (typeof contacts === 'string') return statusOf({ code: 'invalid', message: contacts })
+  const { keys, addresses, warnings } = contacts
+  const named = keys.map((key) => Buffer.from(key).toString('hex'))
   const secret = randomBytes(SECRET_BYTES)
-  const audit = auditInfoOf('chainfire:invite:create', '', call)
+  const audit = auditInfoOf('cluster:invite:create', '', call)
   const expiresMs = audit.atMs + 1000 * seconds
   const invite: Invite = {
     ...place.value,
     hash: inviteHash(ticketSigner(secret).publicKey),
+    contacts: roster.members.filter(({ key }) => named.includes(key)).map(({ id }) => id),
     createdBy: audit.actor,
     createdMs: audit.atMs,
     expiresMs,
@@ -103,7 +108,6 @@ async function create(
       : success({ value: invite, write: { invites, changed: invite } })
   })
   if (!stored.ok) return statusOf(errorOf(stored.problem))
-  const { keys, addresses, warnings } = contacts
   const clusterId = Buffer.from(roster.clusterId, 'hex')
   const ticket = formatTicket({ clusterId, secret, expiresMs, keys, addresses })
   return { ticket, invite: wireInvite(invite), addresses, warnings }

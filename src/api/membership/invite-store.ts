@@ -11,6 +11,7 @@ import { type Outcome, success } from '../../core/iam/outcome.ts'
 import { type Claim, type Invite, inviteId, MAX_INVITES } from '../../core/membership/invites.ts'
 import { memberId, memberKey, memberName, role } from '../../core/membership/schemas.ts'
 import type { RecordStore, StoredRows } from '../iam/state/record-store.ts'
+import { MAX_TICKET_KEYS } from './ticket.ts'
 
 const KEY = 'invites'
 /** The minimum time between two reads for unauthenticated callers. */
@@ -24,6 +25,7 @@ const record = recordCodec(
         hash: text(64),
         role,
         member: optional(memberId),
+        contacts: list(memberId, MAX_TICKET_KEYS),
         createdBy: text(512),
         createdMs: count,
         expiresMs: count,

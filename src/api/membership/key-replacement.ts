@@ -1,14 +1,21 @@
 /**
  * Replaces IAM's keys after every removal. The removed node's disk holds the old ones and the secret that
  * decrypts them. With those, anybody could sign an administrator's token, and create a ticket with it.
+ * The same change invalidates the bootstrap credential if the removed node has it.
  */
 
+import type { RowWrite } from '../../actors/iam/rows.ts'
 import { recordCodec } from '../../base/record-codec.ts'
 import { count, struct, text } from '../../base/schema.ts'
 import { success } from '../../core/iam/outcome.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { memberKey } from '../../core/membership/schemas.ts'
-import { encodeTokenChange, KEYRING_ID } from '../iam/formats/tokens/records.ts'
+import {
+  BOOTSTRAP_KEY,
+  bootstrapRecord,
+  encodeTokenChange,
+  KEYRING_ID,
+} from '../iam/formats/tokens/records.ts'
 import type { RecordStore } from '../iam/state/record-store.ts'
 import type { Keyring } from '../iam/tokens/keyring.ts'
 
@@ -34,16 +41,20 @@ export async function replaceKeysAfterRemoval(
   const last = removed.findLast(({ key }) => key !== '')
   if (last === undefined) return true
   const ring = await keyring.replacement(nowMs)
-  const result = await store.change([KEY], (found) => {
+  const result = await store.change([KEY, BOOTSTRAP_KEY], (found) => {
     const row = found.get(KEY)
     const done = row && record.decode(row.value)
     if (done?.clusterId === clusterId && (done.key === last.key || done.version >= version)) {
       return success({ rows: [], value: undefined })
     }
-    const rows = [
+    const rows: RowWrite[] = [
       encodeTokenChange({ kind: 'keyring', id: KEYRING_ID, record: ring }),
       { key: KEY, value: record.encode({ clusterId, version, key: last.key }) },
     ]
+    const credential = found.get(BOOTSTRAP_KEY)
+    const holder = credential && bootstrapRecord.decode(credential.value).holder
+    if (removed.some(({ name }) => name === holder))
+      rows.push({ key: BOOTSTRAP_KEY, value: undefined })
     const auditInfo = {
       atMs: nowMs,
       actor: 'system/membership',

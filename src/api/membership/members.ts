@@ -26,7 +26,7 @@ export async function changeMembers(
   if (!roster.ok) return roster
   const change = plan(roster.value)
   if (!change.ok) return change
-  const action = `chainfire:member:${change.value.type}`
+  const action = `cluster:member:${change.value.type}`
   const details = detailsOf(roster.value, change.value)
   return audited(deps, call, action, details, () => changeRoster(deps, change.value))
 }

@@ -83,7 +83,7 @@ async function claim(
   name: NodeName,
 ): Promise<Refusal | undefined> {
   const atMs = deps.nowMs()
-  const audit = { atMs, actor: `node/${name}`, action: 'chainfire:invite:redeem', source }
+  const audit = { atMs, actor: `node/${name}`, action: 'cluster:invite:redeem', source }
   const claimed = await deps.invites.change<Refusal | undefined>(clusterId, audit, (invites) => {
     const invite = invites.find((each) => each.hash === hash)
     if (invite === undefined) return success({ value: UNKNOWN_TICKET })

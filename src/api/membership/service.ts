@@ -62,6 +62,9 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
     addMember: (request, call) => change(call, (roster) => planAdd(deps, roster, request)),
     promoteMember: ({ member }, call) => changeOne('promote', member, call),
     removeMember: ({ member }, call) => changeOne('remove', member, call),
+    checkRemoval: async ({ id }) => ({
+      removed: deps.roster()?.removed.some((member) => member.id === id) ?? false,
+    }),
     ...inviteHandlers(deps),
   })
 }

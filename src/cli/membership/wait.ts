@@ -9,12 +9,14 @@ import { describeProgress, nameOf } from './format.ts'
 
 const POLL_INTERVAL_MS = 250
 
+type ObservedMembers = Pick<Members, 'list' | 'isRemoved'>
+
 /**
  * Resolves to undefined once the change is complete, or else to the reason for giving up. Throws
  * `NodeError` if a new member is removed before it is active.
  */
 export async function waitForChange(
-  members: Pick<Members, 'list'>,
+  members: ObservedMembers,
   change: MemberChange,
   timeoutMs: number,
 ): Promise<string | undefined> {
@@ -22,14 +24,11 @@ export async function waitForChange(
   const deadline = performance.now() + timeoutMs
   try {
     for (; performance.now() < deadline; await sleep(POLL_INTERVAL_MS)) {
-      const pending = await members.list().then(
-        (list) => pendingStep(change, list),
-        (error: unknown) => {
-          // The change itself may cause an election, or stop the node that was asked.
-          if (!(error instanceof CallFailed) || error.outcome === 'refused') throw error
-          return `waiting for the cluster: ${error.message}`
-        },
-      )
+      const pending = await poll(members, change).catch((error: unknown) => {
+        // The change itself may cause an election, or stop the node that was asked.
+        if (!(error instanceof CallFailed) || error.outcome === 'refused') throw error
+        return `waiting for the cluster: ${error.message}`
+      })
       if (pending === undefined) return undefined
       render?.(` ${pending}`)
     }
@@ -42,6 +41,21 @@ export async function waitForChange(
   } finally {
     render?.clear()
     render?.done()
+  }
+}
+
+/** A removal invalidates the caller's access token, so its end is confirmed without one. */
+async function poll(members: ObservedMembers, change: MemberChange): Promise<string | undefined> {
+  try {
+    return pendingStep(change, await members.list())
+  } catch (error) {
+    const { id, state, replaces } = change.member
+    const leaving = state === 'leaving' ? id : replaces
+    const isLoggedOut = error instanceof CallFailed && error.codeName === 'UNAUTHENTICATED'
+    if (!isLoggedOut || leaving === '') throw error
+    return (await members.isRemoved(leaving))
+      ? undefined
+      : 'waiting for the removal; your token is no longer valid'
   }
 }
 

@@ -53,6 +53,11 @@ export class Members {
     return this.#change(methods.removeMember, { member }, options)
   }
 
+  /** Whether the endpoint knows that the removal of this ID is complete. It needs no valid token. */
+  async isRemoved(id: string, options: CallOptions = {}): Promise<boolean> {
+    return (await this.#endpoints.read(fullName, methods.checkRemoval, { id }, options)).removed
+  }
+
   async #change<Request>(
     method: UnaryMethod<Request, WireChange>,
     request: Request,

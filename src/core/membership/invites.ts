@@ -13,6 +13,8 @@ export interface Invite {
   readonly role: Role
   /** The ID of the reserved place that the node takes. Undefined for a new place. */
   readonly member: string | undefined
+  /** The IDs of the members whose keys are in the ticket. */
+  readonly contacts: readonly string[]
   /** For example `user/ada`. */
   readonly createdBy: string
   /** Unix milliseconds, like `expiresMs`. */
@@ -51,6 +53,22 @@ export function stateOf({ revoked, claim, expiresMs }: Invite, nowMs: number): I
   if (claim !== undefined) return 'used'
   return nowMs >= expiresMs ? 'expired' : 'open'
 }
+
+/** Whether the ticket names a node that is no longer a member. That node could pose as the cluster. */
+const namesRemovedNode = ({ contacts }: Invite, { members }: Roster): boolean =>
+  contacts.some((contact) => !members.some(({ id }) => id === contact))
+
+/** Revokes the open invites whose tickets name a removed node. */
+export const withRemovals = (
+  invites: readonly Invite[],
+  roster: Roster,
+  nowMs: number,
+): readonly Invite[] =>
+  invites.map((each) =>
+    stateOf(each, nowMs) === 'open' && namesRemovedNode(each, roster)
+      ? { ...each, revoked: true }
+      : each,
+  )
 
 /** Appends an invite. Returns undefined if too many are open. */
 export function addInvite(
@@ -114,6 +132,10 @@ export function nameFor(invite: Invite, applicant: Applicant, roster: Roster): N
   if (removed !== undefined) {
     const message = `the ticket was already used by node ${removed.name}, which was removed; ${NEW_TICKET}`
     return { code: 'used', message }
+  }
+  if (namesRemovedNode(invite, roster)) {
+    const message = `the ticket was revoked, because it names a node that was removed; ${NEW_TICKET}`
+    return { code: 'revoked', message }
   }
   const place = roster.members.find(({ id }) => id === invite.member)
   if (invite.member !== undefined && place?.state !== 'added') {

@@ -33,8 +33,9 @@ async function unusedOf(changed: ClusterMember, ...responses: (MemberList | Call
     const next = responses.shift() ?? assert.fail('the wait did not end')
     return next instanceof CallFailed ? Promise.reject(next) : next
   }
+  const isRemoved = async (id: string) => id === 'id-a' && responses.length === 0
   const change = { member: changed, version: 5n, warnings: [] }
-  return (await waitForChange({ list }, change, 60_000)) ?? responses.length
+  return (await waitForChange({ list, isRemoved }, change, 60_000)) ?? responses.length
 }
 
 it('the table shows role, state and health', () => {
@@ -65,9 +66,11 @@ it('a promotion outlasts an older list and an election', async () => {
   assert.equal(await unusedOf(joining, listOf(4n, member('a')), election, done), 0)
 })
 
-it('a token that a removal invalidates ends the wait with an explanation', async () => {
+it('a removal is followed to its end without a valid token', async () => {
   const invalid = new CallFailed('', 16, 'iam: invalid token', 'refused')
-  assert.match(`${await unusedOf(member('a', { state: 'leaving' }), invalid)}`, /log in again/)
+  assert.equal(await unusedOf(member('a', { state: 'leaving' }), invalid, invalid), 0)
+  assert.equal(await unusedOf(member('b', { state: 'added', replaces: 'id-a' }), invalid), 0)
+  assert.match(`${await unusedOf(member('a', { state: 'joining' }), invalid)}`, /log in again/)
 })
 
 it('a replacement is complete once the old member is gone', async () => {

@@ -30,7 +30,7 @@ import {
 } from '../../../src/core/membership/invites.ts'
 import { type Member, withLeaving } from '../../../src/core/membership/roster.ts'
 import { type IamServer, startIamServer } from '../../support/iam-server.ts'
-import { account, binding, user } from '../../support/policy-requests.ts'
+import { account, binding, role, user } from '../../support/policy-requests.ts'
 
 const HOUR_MS = 3_600_000
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
@@ -43,6 +43,8 @@ describe('invites', { timeout: 120_000 }, () => {
       ...['root', 'viewer'].map(account),
       binding('root', user('root'), 'SystemAdmin'),
       binding('viewer', user('viewer'), 'ProjectViewer'),
+      role('data', { actions: ['chainfire:*', 'flare:*'], resources: ['*'] }),
+      binding('data', user('viewer'), 'data'),
     )
     root = server.clientAs('root')
   })
@@ -108,8 +110,12 @@ describe('invites', { timeout: 120_000 }, () => {
   it('a removed node gets nothing with its key, whatever the ticket', async () => {
     const request = requestOf(await invite(), 'removed')
     assert.equal(await attempt(request), 'learner removed')
+    const anonymous = server.clientAs().members
+    const { id = '' } =
+      (await root.members.list()).members.find(({ name }) => name === 'removed') ?? {}
+    assert.equal(await anonymous.isRemoved(id), false)
     await root.members.remove('removed')
-    while ((await root.members.list()).members.some(({ name }) => name === 'removed'));
+    while (!(await anonymous.isRemoved(id)));
     assert.equal(await attempt(request), 'used')
     assert.equal(await attempt({ ...requestOf(await invite(), 'again'), key: request.key }), 'used')
   })
@@ -173,11 +179,12 @@ describe('invites', { timeout: 120_000 }, () => {
     await assert.rejects(invite({ member: member.id }), /has already joined/)
   })
 
-  it('every use needs a permission and is audited', async () => {
-    const { invites } = server.clientAs('viewer')
-    await assert.rejects(invites.create(), /may not chainfire:invite:create/)
-    await assert.rejects(invites.list(), /may not chainfire:invite:list/)
-    await assert.rejects(invites.revoke('x'), /may not chainfire:invite:revoke/)
+  it('every use is audited, and needs a permission that no wildcard for data includes', async () => {
+    const { invites, members } = server.clientAs('viewer')
+    await assert.rejects(members.add(), /may not cluster:member:write/)
+    await assert.rejects(invites.create(), /may not cluster:invite:create/)
+    await assert.rejects(invites.list(), /may not cluster:invite:list/)
+    await assert.rejects(invites.revoke('x'), /may not cluster:invite:revoke/)
     const [used, revoked] = [await invite(), await invite()]
     await attempt(requestOf(used, 'audited'))
     await root.invites.revoke(revoked.id)
@@ -194,10 +201,10 @@ describe('invites', { timeout: 120_000 }, () => {
     assert.deepEqual(
       records.map(({ principal, action, source }) => `${principal} ${action} ${source}`),
       [
-        'user/root chainfire:invite:list 127.0.0.1',
-        'user/root chainfire:invite:revoke 127.0.0.1',
-        ' chainfire:invite:redeem 10.0.0.2',
-        'user/root chainfire:invite:create 127.0.0.1',
+        'user/root cluster:invite:list 127.0.0.1',
+        'user/root cluster:invite:revoke 127.0.0.1',
+        ' cluster:invite:redeem 10.0.0.2',
+        'user/root cluster:invite:create 127.0.0.1',
       ],
     )
     await assert.rejects(invite({ lifetimeSeconds: 8 * 86_400 }), /at most 7 days/)
@@ -220,7 +227,7 @@ it('lookups share one read, and get one that started after them', async () => {
 
 it('the number of invites is bounded, and no open one is dropped', () => {
   const at = (createdMs: number, expiresMs: number): Invite => ({
-    ...{ hash: String(createdMs), role: 'voter', member: undefined, createdBy: '' },
+    ...{ hash: String(createdMs), role: 'voter', member: undefined, contacts: [], createdBy: '' },
     ...{ createdMs, expiresMs, revoked: false, claim: undefined },
   })
   const lasting = at(0, HOUR_MS)

@@ -40,7 +40,7 @@ describe('the membership service', { timeout: 120_000 }, () => {
       () => members.promote('n1'),
       () => members.remove('n1'),
     ])
-      await assert.rejects(change, /may not chainfire:member:write/)
+      await assert.rejects(change, /may not cluster:member:write/)
   })
 
   it('changes and their failures are in the administrative chain', async (t) => {
@@ -53,10 +53,10 @@ describe('the membership service', { timeout: 120_000 }, () => {
     await caller.call(fullName, methods.memberRemove, request, { authorization: 'Bearer root' })
     const subject = `name=n2 id=${member.id}`
     assert.deepEqual(await newestRecords(4), [
-      `user/root chainfire:member:remove ${subject}`,
-      `user/root chainfire:member:promote failed (learner-behind): ${subject}`,
-      `user/root chainfire:member:promote ${subject}`,
-      'user/root chainfire:member:add name=n2 role=learner',
+      `user/root cluster:member:remove ${subject}`,
+      `user/root cluster:member:promote failed (learner-behind): ${subject}`,
+      `user/root cluster:member:promote ${subject}`,
+      'user/root cluster:member:add name=n2 role=learner',
     ])
   })
 

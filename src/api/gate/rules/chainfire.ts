@@ -113,7 +113,7 @@ function operation({ request }: RequestOp): readonly RequiredAccess[] {
   }
 }
 
-const writeMembers = onSystem('chainfire:member:write')
+const writeMembers = onSystem('cluster:member:write')
 const operate = onSystem('chainfire:server:operate')
 const writeAuth = onSystem('chainfire:auth:write')
 const election: Rule<object> = (request) => {

@@ -4,6 +4,7 @@
  */
 
 import type { X509Certificate } from 'node:crypto'
+import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import { type AccessClaims, parseSubject, streamEndMs } from '../../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../../core/iam/token/records.ts'
 import { parseScope } from '../../../core/iam/token/scope.ts'
@@ -16,6 +17,7 @@ import { looksLikeApiKey, parseApiKey } from '../formats/tokens/opaque-tokens.ts
 import type { TokenVerifier } from './access-tokens.ts'
 import type { Credentials } from './credentials.ts'
 import type { TokenDeps } from './deps.ts'
+import type { Keyring } from './keyring.ts'
 
 /** etcd clients match on this text and then log in again. */
 const INVALID_TOKEN = new Status(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token')
@@ -46,12 +48,19 @@ interface Verified {
   readonly caller: Caller
 }
 
+/** What an open stream depends on. Its signing key may be retired, but not replaced. */
+interface StreamToken {
+  readonly claims: AccessClaims
+  readonly rootId: Bytes
+}
+
 export interface AuthenticatorDeps
   extends Pick<
     TokenDeps,
     'bootstrap' | 'catchUp' | 'clock' | 'issuer' | 'meter' | 'policy' | 'trustDomain'
   > {
   readonly verifier: TokenVerifier
+  readonly keyring: Pick<Keyring, 'rootId'>
   readonly credentials: Credentials
 }
 
@@ -59,7 +68,7 @@ export class TokenAuthenticator implements Authenticator {
   readonly #deps: AuthenticatorDeps
   readonly #verified = new Map<string, Verified>()
   /** The token of each caller, for as long as a stream holds the caller. */
-  readonly #claims = new WeakMap<Caller, AccessClaims>()
+  readonly #streamTokens = new WeakMap<Caller, StreamToken>()
   /** Reusing one `Caller` per credential lets its scope be compiled only once. */
   readonly #byRecord = new WeakMap<CredentialRecord, Caller>()
   readonly #byCertificate = new WeakMap<X509Certificate, Caller>()
@@ -76,9 +85,10 @@ export class TokenAuthenticator implements Authenticator {
     if (!this.#deps.policy.isFresh) return STALE_POLICY_STATUS
     // A client cannot replace the token of an open stream, so the stream lasts as long as the
     // credential for which the token was issued.
-    const claims = established && this.#claims.get(established)
-    if (established !== undefined && claims !== undefined) {
-      return this.#deps.verifier.isStreamValid(claims)
+    const token = established && this.#streamTokens.get(established)
+    if (established !== undefined && token !== undefined) {
+      const { verifier, keyring } = this.#deps
+      return verifier.isStreamValid(token.claims) && equalBytes(token.rootId, keyring.rootId)
         ? established
         : this.#countFailure(INVALID_TOKEN)
     }
@@ -120,11 +130,14 @@ export class TokenAuthenticator implements Authenticator {
   }
 
   async #verify(token: string): Promise<Caller | Status> {
-    const { verifier, issuer, meter } = this.#deps
+    const { verifier, keyring, issuer, meter } = this.#deps
     meter.count(SIGNATURE_CHECKS)
     const claims = await verifier.verify(token, issuer)
     const principal = claims && parseSubject(claims.sub)
     if (claims === undefined || principal === undefined) return INVALID_TOKEN
+    // The keys may have been replaced during the verification.
+    const kid = headerOf(token, MAX_TOKEN_LENGTH)?.kid
+    if (!verifier.hasKey(kid)) return INVALID_TOKEN
     const caller: Caller = {
       principal,
       ceiling: ceilingOf(claims.scope ?? ''),
@@ -134,8 +147,8 @@ export class TokenAuthenticator implements Authenticator {
       method: 'token',
     }
     if (this.#verified.size >= MAX_CACHED_TOKENS) this.#verified.clear()
-    this.#verified.set(token, { kid: headerOf(token, MAX_TOKEN_LENGTH)?.kid, claims, caller })
-    this.#claims.set(caller, claims)
+    this.#verified.set(token, { kid, claims, caller })
+    this.#streamTokens.set(caller, { claims, rootId: keyring.rootId })
     return caller
   }
 

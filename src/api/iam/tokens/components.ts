@@ -52,7 +52,7 @@ export class TokenComponents {
     this.keyring = keyring
     this.credentials = credentials
     this.revoker = revoker
-    this.authenticator = new TokenAuthenticator({ ...deps, verifier, credentials })
+    this.authenticator = new TokenAuthenticator({ ...deps, verifier, keyring, credentials })
     this.clients = new ClientAuthenticator({
       ...deps,
       credentials,

@@ -3,7 +3,7 @@
  * is checked whenever a token is issued, so no timer is needed.
  */
 
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { planRotation } from '../../../core/iam/token/key-rotation.ts'
 import type { KeyringRecord, SigningKeyRecord } from '../../../core/iam/token/records.ts'
@@ -66,6 +66,11 @@ export class Keyring {
 
   get published(): readonly SigningKeyRecord[] {
     return this.#deps.cache.keyring?.keys ?? []
+  }
+
+  /** Identifies the root key. A replacement changes it, and a rotation does not. */
+  get rootId(): Bytes {
+    return this.#deps.cache.keyring?.roots[0]?.sealed ?? EMPTY
   }
 
   /** Returns the current signing key, rotating keys if that is due. */

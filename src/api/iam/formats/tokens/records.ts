@@ -132,8 +132,10 @@ export interface BootstrapRecord {
   readonly hash: Bytes
   /** Unix time in milliseconds. */
   readonly expiresMs: number
+  /** The name of the node that has the credential on its disk. */
+  readonly holder: string
 }
 
 export const bootstrapRecord: RecordCodec<BootstrapRecord> = recordCodec(
-  struct({ hash: bytes(32), expiresMs: count }),
+  struct({ hash: bytes(32), expiresMs: count, holder: text(64) }),
 )

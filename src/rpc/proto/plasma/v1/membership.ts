@@ -81,6 +81,16 @@ export interface RemoveMemberRequest {
   readonly member: string;
 }
 
+export interface CheckRemovalRequest {
+  /** The member's ID, as in ClusterMember. */
+  readonly id: string;
+}
+
+export interface CheckRemovalResponse {
+  /** Whether the serving node knows the ID as one of the most recent removals. */
+  readonly removed: boolean;
+}
+
 /** The change is recorded, and the cluster will complete it. ListMembers shows its progress. */
 export interface MemberChange {
   readonly member:
@@ -711,6 +721,98 @@ export const RemoveMemberRequest: MessageFns<RemoveMemberRequest> = {
   },
 };
 
+function createBaseCheckRemovalRequest(): CheckRemovalRequest {
+  return { id: "" };
+}
+
+export const CheckRemovalRequest: MessageFns<CheckRemovalRequest> = {
+  encode(message: CheckRemovalRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckRemovalRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckRemovalRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCheckRemovalResponse(): CheckRemovalResponse {
+  return { removed: false };
+}
+
+export const CheckRemovalResponse: MessageFns<CheckRemovalResponse> = {
+  encode(message: CheckRemovalResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.removed !== false) {
+      writer.uint32(8).bool(message.removed);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckRemovalResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckRemovalResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.removed = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseMemberChange(): MemberChange {
   return { member: undefined, version: 0n, warnings: [] };
 }
@@ -1280,6 +1382,15 @@ export const MembershipDefinition = {
       requestType: RemoveMemberRequest as typeof RemoveMemberRequest,
       requestStream: false,
       responseType: MemberChange as typeof MemberChange,
+      responseStream: false,
+      options: {},
+    },
+    /** Reports whether a removal is complete. It needs no authentication, because a removal invalidates all tokens. */
+    checkRemoval: {
+      name: "CheckRemoval",
+      requestType: CheckRemovalRequest as typeof CheckRemovalRequest,
+      requestStream: false,
+      responseType: CheckRemovalResponse as typeof CheckRemovalResponse,
       responseStream: false,
       options: {},
     },
