@@ -42,6 +42,24 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'provisional-roster-passed-on',
+    breaks: 'a node shows its peers only a confirmed roster',
+    edits: [
+      edit('core/membership/admission.ts', 'roster: this.confirmedRoster', 'roster: this.roster'),
+    ],
+  },
+  {
+    name: 'forged-roster-kept',
+    breaks: 'a node drops a provisional roster whose source was removed',
+    edits: [
+      edit(
+        'core/membership/roster-cache.ts',
+        '!other.members.some(({ key }) => key === source.key)',
+        'false',
+      ),
+    ],
+  },
+  {
     name: 'revoked-link-kept',
     breaks: 'a removal closes the links of the removed node',
     edits: [edit('core/membership/admission.ts', '.map(({ name }) => name)', '.flatMap(() => [])')],

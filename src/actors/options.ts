@@ -32,8 +32,13 @@ export interface NodeActorDeps {
   disk(): StoreStats
   /** This thread's copy of the cached roster. It may be stale; undefined before the node has a cluster. */
   roster(): Roster | undefined
-  /** Caches a committed roster, unless a newer one is known. `roster` may return it only later. */
-  saveRoster(roster: Roster): void
+  /** Like `roster`, but never a provisional one. Only this may be passed on. */
+  confirmedRoster(): Roster | undefined
+  /**
+   * Offers a roster to the cache: the word of the peer `from`, or else one that this node's own `system`
+   * replica has committed. `roster` may return it only later.
+   */
+  saveRoster(roster: Roster, from?: NodeName): void
 }
 
 export interface GroupLimits {

@@ -20,6 +20,7 @@ import {
 import { join } from 'node:path'
 import type { ClusterConfig } from '../core/membership/identity.ts'
 import type { Roster } from '../core/membership/roster.ts'
+import type { RosterCache } from '../core/membership/roster-cache.ts'
 import { roster as rosterSchema } from '../core/membership/schemas.ts'
 import { createIdentity, type NodeIdentity, publicKeyOf } from '../net/swarm/identity.ts'
 import { openPeerCache } from '../net/swarm/peers-file.ts'
@@ -50,10 +51,8 @@ export interface Identity {
   readonly cluster?: StoredCluster
 }
 
-export interface StoredCluster extends ClusterConfig {
+export interface StoredCluster extends ClusterConfig, RosterCache {
   readonly name: string
-  /** The newest committed roster that the node knows. It has the cluster ID. */
-  readonly roster: Roster
 }
 
 /** The checksum keeps a damaged or edited roster from spreading to other nodes. */
@@ -166,7 +165,7 @@ export function writeFormat(path: string, identity: Identity): void {
   const { cluster } = identity
   const format: Format = {
     ...identity,
-    ...(cluster && { rosterChecksum: checksumOf(cluster.roster) }),
+    ...(cluster && { rosterChecksum: checksumOf(cluster) }),
   }
   withDirectoryErrors(path, () => {
     writeAtomically(join(path, 'FORMAT'), `${JSON.stringify(format, null, 2)}\n`)
@@ -231,24 +230,29 @@ export function readIdentity(path: string): Identity {
   if (format?.diskVersion !== DISK_VERSION || !isComplete(format)) throw damaged
   const { rosterChecksum, cluster, ...identity } = format
   if (cluster === undefined) return identity
-  const roster = parseRoster(cluster.roster)
-  if (roster === undefined || checksumOf(roster) !== rosterChecksum) throw damaged
-  return { ...identity, cluster: { ...cluster, roster } }
+  const cache = parseCache(cluster)
+  if (cache === undefined || checksumOf(cache) !== rosterChecksum) throw damaged
+  return { ...identity, cluster: { ...cluster, ...cache } }
 }
 
 /** Also restores the undefined fields, which JSON omits. */
-function parseRoster(stored: Roster): Roster | undefined {
+function parseCache({ roster, provisional }: RosterCache): RosterCache | undefined {
+  const parse = (stored: Roster): Roster => rosterSchema.decode(rosterSchema.encode(stored))
   try {
-    return rosterSchema.decode(rosterSchema.encode(stored))
+    if (provisional === undefined) return { roster: parse(roster) }
+    const confirmed = parse(provisional.confirmed)
+    return { roster: parse(roster), provisional: { ...provisional, confirmed } }
   } catch {
     return undefined
   }
 }
 
-const checksumOf = (roster: Roster): string =>
-  createHash('sha256')
-    .update(JSON.stringify(rosterSchema.encode(roster)))
+function checksumOf({ roster, provisional }: RosterCache): string {
+  const basis = provisional && [rosterSchema.encode(provisional.confirmed), provisional.sources]
+  return createHash('sha256')
+    .update(JSON.stringify([rosterSchema.encode(roster), basis]))
     .digest('hex')
+}
 
 /** Parses `FORMAT` without validating it. Throws `NodeError` if it names another version. */
 function readFormat(path: string): Format | undefined {

@@ -14,6 +14,7 @@ import {
   sortedMembers,
 } from '../core/membership/identity.ts'
 import type { Roster } from '../core/membership/roster.ts'
+import { cacheAtStart, type RosterCache } from '../core/membership/roster-cache.ts'
 import { removalOf } from '../core/membership/standing.ts'
 import { SYSTEM_CLOCK } from '../runtime/threads/system.ts'
 import type { NodeConfig } from './config/schema.ts'
@@ -95,7 +96,7 @@ export class NodeMembership {
     this.directory = rejoin ? prepareRejoin(expected) : openDataDirectory(expected)
     const { cluster: stored, publicKey } = this.directory.identity
     const self = { name: node, key: publicKey, start: this.#start, address }
-    const removal = stored && removalOf(stored.roster, self)
+    const removal = stored && removalOf(cacheAtStart(stored, self).roster, self)
     if (removal !== undefined) throw new NodeError(removal)
     if (stored === undefined && !configuredMembers.includes(node)) {
       throw new NodeError(
@@ -114,29 +115,34 @@ export class NodeMembership {
       isBootstrapNode: links.bootstrap.includes(address),
       config: this.#clusterConfig,
       configuredMembers,
-      roster: stored?.roster,
+      cache: stored,
       rejoin,
       starts: new Set([...(rejoin ? [] : readStarts(data)), this.#start]),
       lastStarts: rejoin ? [] : withDirectoryErrors(data, () => readPeerStarts(data)),
       proposedId: randomBytes(8).toString('hex'),
-      saveRoster: (roster) => this.#onAdopted(roster),
+      saveCache: (cache) => this.#onAdopted(cache),
       saveLastStarts: (starts) =>
         tryUpdateFile('PEER-STARTS', log, () => writePeerStarts(data, starts)),
     })
   }
 
-  /** The newest committed roster that this node knows. Undefined until it has a cluster. */
+  /** The newest roster that this node knows. Undefined until it has a cluster. */
   get roster(): Roster | undefined {
     return this.admission.roster
   }
 
-  /** Adopts a committed roster if it is newer. Exits the process if it lacks this node. */
-  saveRoster(roster: Roster): void {
-    const reason = this.admission.update(roster, SYSTEM_CLOCK.monotonicMs())
+  /** The newest roster that is certainly committed. */
+  get confirmedRoster(): Roster | undefined {
+    return this.admission.confirmedRoster
+  }
+
+  /** See `PeerAdmission.update`. Exits the process if the roster lacks this node. */
+  saveRoster(roster: Roster, from?: string): void {
+    const reason = this.admission.update(roster, SYSTEM_CLOCK.monotonicMs(), from)
     if (reason !== undefined) logAndExit(this.#log, reason, EXIT_MISCONFIGURED)
   }
 
-  /** Calls `listener` with every roster that the node adopts from now on. */
+  /** Calls `listener` with the newest roster after every change of the cache. */
   onRoster(listener: (roster: Roster) => void): void {
     this.#listeners.push(listener)
   }
@@ -169,14 +175,15 @@ export class NodeMembership {
           'change it back, or stop all nodes, change it on each and start them once with --update-settings',
       )
     }
-    this.#setCluster(stored.roster)
+    this.#setCluster(stored)
     writeFormat(this.directory.path, this.directory.identity)
     this.#log.warn({ keys: changed.map(({ key }) => key) }, 'cluster settings updated')
   }
 
-  #onAdopted(roster: Roster): void {
+  #onAdopted(cache: RosterCache): void {
+    const { roster } = cache
     const isFirst = this.directory.identity.cluster === undefined
-    this.#setCluster(roster)
+    this.#setCluster(cache)
     if (isFirst) this.#initialize(roster)
     else this.#writeRoster()
     for (const listener of this.#listeners) listener(roster)
@@ -197,8 +204,9 @@ export class NodeMembership {
     this.#writeRetry = setTimeout(() => this.#writeRoster(), WRITE_RETRY_MS).unref()
   }
 
-  #setCluster(roster: Roster): void {
-    const cluster = { name: this.config.cluster.name, ...this.#clusterConfig, roster }
+  #setCluster({ roster, provisional }: RosterCache): void {
+    const { name } = this.config.cluster
+    const cluster = { name, ...this.#clusterConfig, roster, ...(provisional && { provisional }) }
     this.directory = { ...this.directory, identity: { ...this.directory.identity, cluster } }
   }
 }

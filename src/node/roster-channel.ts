@@ -4,6 +4,7 @@
  */
 
 import { BroadcastChannel } from 'node:worker_threads'
+import type { NodeName } from '../base/ids.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { NodeMembership } from './membership.ts'
 import type { NodeSpec } from './spec.ts'
@@ -11,47 +12,52 @@ import type { NodeSpec } from './spec.ts'
 export interface RosterAccess {
   /** This thread's copy, which may be stale. Undefined until the node has a cluster. */
   readonly roster: () => Roster | undefined
-  /** Offers a committed roster to the node, which ignores it unless it is newer. */
-  readonly saveRoster: (roster: Roster) => void
+  /** Like `roster`, but never a provisional one. */
+  readonly confirmedRoster: () => Roster | undefined
+  /** See `PeerAdmission.update`. */
+  readonly saveRoster: (roster: Roster, from?: NodeName) => void
 }
 
 type Message =
   | { readonly type: 'ask' }
-  | { readonly type: 'save' | 'current'; readonly roster: Roster }
+  | { readonly type: 'save'; readonly roster: Roster; readonly from: NodeName | undefined }
+  | { readonly type: 'current'; readonly rosters: NodeSpec['roster'] }
 
 type Spec = Pick<NodeSpec, 'storeDirectory' | 'roster'>
-type Owner = Pick<NodeMembership, 'roster' | 'saveRoster' | 'onRoster'>
+type Owner = Pick<NodeMembership, 'roster' | 'confirmedRoster' | 'saveRoster' | 'onRoster'>
 
 /** Serves the workers until the process exits. Main thread only. */
 export function shareRoster(spec: Spec, owner: Owner): RosterAccess {
   const publish = (): void => {
-    const { roster } = owner
-    spec.roster.current = roster
-    if (roster !== undefined) post({ type: 'current', roster })
+    spec.roster.current = owner.roster
+    spec.roster.confirmed = owner.confirmedRoster
+    post({ type: 'current', rosters: spec.roster })
   }
   const post = open(spec, (message) => {
     if (message.type === 'ask') publish()
-    if (message.type === 'save') owner.saveRoster(message.roster)
+    if (message.type === 'save') owner.saveRoster(message.roster, message.from)
   })
   owner.onRoster(publish)
   publish()
-  return { roster: () => owner.roster, saveRoster: (roster) => owner.saveRoster(roster) }
+  return {
+    roster: () => owner.roster,
+    confirmedRoster: () => owner.confirmedRoster,
+    saveRoster: (roster, from) => owner.saveRoster(roster, from),
+  }
 }
 
 /** For a worker thread. */
 export function followRoster(spec: Spec): RosterAccess {
-  let { current } = spec.roster
-  const isNewer = ({ version }: Roster): boolean => version > (current?.version ?? -1)
+  let rosters = spec.roster
   const post = open(spec, (message) => {
-    if (message.type === 'current' && isNewer(message.roster)) current = message.roster
+    if (message.type === 'current') rosters = message.rosters
   })
   // The roster may have changed while this thread was starting.
   post({ type: 'ask' })
   return {
-    roster: () => current,
-    saveRoster: (roster) => {
-      if (isNewer(roster)) post({ type: 'save', roster })
-    },
+    roster: () => rosters.current,
+    confirmedRoster: () => rosters.confirmed,
+    saveRoster: (roster, from) => post({ type: 'save', roster, from }),
   }
 }
 

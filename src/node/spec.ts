@@ -12,6 +12,7 @@ import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
+import { confirmedOf } from '../core/membership/roster-cache.ts'
 import type { CurrentTls } from './certificates.ts'
 import type { ClientUrls } from './client-urls.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
@@ -33,7 +34,7 @@ export interface NodeSpec {
   /** One element, shared by all threads: the cluster ID, or 0 until it is known. */
   readonly clusterId: BigUint64Array
   /** Updated in place, so that a restarted worker starts with the newest. Read it through `RosterAccess`. */
-  readonly roster: { current: Roster | undefined }
+  readonly roster: { current: Roster | undefined; confirmed: Roster | undefined }
   readonly version: string
   readonly tree: NodeActorOptions
   readonly data: string
@@ -83,15 +84,16 @@ export interface NodeSpecInput {
 
 export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
   const { config, identity, clientPort, httpPort, clientUrls, tls, version } = input
+  const confirmed = identity.cluster && confirmedOf(identity.cluster)
   return {
     cluster: config.cluster.name,
     clusterId: input.clusterId,
-    roster: { current: identity.cluster?.roster },
+    roster: { current: identity.cluster?.roster, confirmed },
     version,
     tree: {
       node: nodeName(config.node),
       initialMembers: config.cluster.nodes.map(nodeName),
-      groups: hostedGroups(config, identity.cluster?.roster),
+      groups: hostedGroups(config, confirmed),
       workers: config.shards,
       incarnation: identity.incarnation,
       publicKey: identity.publicKey,

@@ -45,7 +45,7 @@ export function openTelemetry(
 export function setUpThread(
   spec: NodeSpec,
   shard: number,
-  { roster, saveRoster }: RosterAccess,
+  rosterAccess: RosterAccess,
   { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
 ): NodeThread {
   const { tree } = spec
@@ -53,13 +53,12 @@ export function setUpThread(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   return {
-    program: { actors: defineActors(tree, { disk, roster, saveRoster }), ports: PORTS },
+    program: { actors: defineActors(tree, { disk, ...rosterAccess }), ports: PORTS },
     frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,
     disk,
-    roster,
-    saveRoster,
+    ...rosterAccess,
     openStore: async () => {
       const { storeDirectory: directory, sync } = spec
       const opened = await openShardStore({ directory, sync, shard, log })
@@ -71,7 +70,9 @@ export function setUpThread(
       if (faulty !== undefined) serveDiskFaults(ready, faulty)
       // Workers serve the clients. The main thread does so only if there are no workers.
       const servesClients = shard > 0 || tree.workers === 0
-      const server = servesClients ? await startClientServer(spec, shard, ready, roster) : undefined
+      const server = servesClients
+        ? await startClientServer(spec, shard, ready, rosterAccess.roster)
+        : undefined
       ready.serve(REPORT, () => shardReport(ready, server))
       ready.serve(DRAIN_METRICS, () => meter.drain())
       ready.serve(CERTIFICATES, (identity) => server?.renew(identity as TlsIdentity))

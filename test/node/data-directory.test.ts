@@ -193,6 +193,18 @@ describe('the roster cache', () => {
     assert.deepEqual(open(data).roster, second)
   })
 
+  it('keeps a roster provisional across restarts', () => {
+    const data = initializedDirectory()
+    const { admission } = open(data)
+    const confirmed = afterJoin(must(admission.roster, 'a roster'), 'n2', 'key')
+    const claimed = afterJoin(confirmed, 'n3', 'other')
+    admission.update(confirmed, 0)
+    admission.linkUp({ name: 'n2', key: 'key', start: 'start', address: '' }, 0)
+    admission.update(claimed, 0, 'n2')
+    const reopened = open(data)
+    assert.deepEqual([reopened.roster, reopened.confirmedRoster], [claimed, confirmed])
+  })
+
   it('is written later if the disk refuses it', (t) => {
     t.mock.timers.enable({ apis: ['setTimeout'] })
     const data = initializedDirectory()

@@ -13,13 +13,16 @@ it('a roster that one worker saves reaches all threads, and those that start lat
   const listeners: ((roster: Roster) => void)[] = []
   const owner = {
     roster: first,
+    confirmedRoster: first,
+    from: '',
     onRoster: (listener: (roster: Roster) => void) => void listeners.push(listener),
-    saveRoster(roster: Roster) {
+    saveRoster(roster: Roster, from = '') {
+      owner.from = from
       owner.roster = roster
       for (const listener of listeners) listener(roster)
     },
   }
-  const spec = { storeDirectory: 'store', roster: { current: undefined } }
+  const spec = { storeDirectory: 'store', roster: { current: undefined, confirmed: undefined } }
   const main = shareRoster(spec, owner)
   const staleSpec = structuredClone(spec)
   const workers = [followRoster(structuredClone(spec)), followRoster(structuredClone(spec))]
@@ -29,8 +32,9 @@ it('a roster that one worker saves reaches all threads, and those that start lat
       () => 'a thread has an old roster',
       () => [main, ...workers].every(({ roster }) => roster()?.version === 1),
     )
-  workers[0]?.saveRoster(afterJoin(first, 'n2', 'other'))
+  workers[0]?.saveRoster(afterJoin(first, 'n2', 'other'), nodeName('n3'))
   await agree()
+  assert.deepEqual([owner.from, workers[1]?.confirmedRoster()], ['n3', first])
   assert.equal(followRoster(structuredClone(spec)).roster()?.version, 1)
   // On a channel without traffic, only its own question brings this one up to date.
   await new Promise((resolve) => setTimeout(resolve, 50))

@@ -42,7 +42,7 @@ test('large link frames are compressed unless links.compress is false', () => {
     const { frames } = setUpThread(
       testSpec({ links: { host: '127.0.0.1', port: 0, compress } }),
       0,
-      { roster: () => undefined, saveRoster: () => {} },
+      { roster: () => undefined, confirmedRoster: () => undefined, saveRoster: () => {} },
     )
     const [frame] = frames.encodeFrames(0, 'raft', [['v'.repeat(10_000)]])
     assert.equal((frame?.length ?? 0) < 1000, compress)

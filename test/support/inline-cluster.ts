@@ -119,6 +119,7 @@ export class InlineCluster {
     const definitions = defineActors(options, {
       disk: () => store.stats(),
       roster: () => this.roster(name),
+      confirmedRoster: () => this.roster(name),
       saveRoster: (roster) => this.#rosters.set(name, roster),
     })
     const actors = definitions.map(this.#options.wrapActor ?? ((definition) => definition))

@@ -5,4 +5,9 @@ import type { NodeActorDeps } from '../../src/actors/options.ts'
 
 const notRun = (): never => assert.fail('these actors are not run')
 
-export const UNUSED_DEPS: NodeActorDeps = { disk: notRun, roster: notRun, saveRoster: notRun }
+export const UNUSED_DEPS: NodeActorDeps = {
+  disk: notRun,
+  roster: notRun,
+  confirmedRoster: notRun,
+  saveRoster: notRun,
+}

@@ -15,5 +15,5 @@ export function forgeRoster(directory: string, name: string, real: Roster): void
   const stored = must(identity.cluster, 'a cluster')
   const self = must(memberNamed(stored.roster, name), name)
   const roster = { ...withMember(real, self), version: 1000, removed: [] }
-  writeFormat(directory, { ...identity, cluster: { ...stored, roster } })
+  writeFormat(directory, { ...identity, cluster: { ...stored, roster, provisional: undefined } })
 }

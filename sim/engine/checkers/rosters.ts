@@ -2,6 +2,7 @@
  * Checks every roster that a node caches, a reply contains or the system group stores:
  * - rosters with the same version are equal;
  * - versions never go back, in the system group or in a node's cache;
+ * - a forged roster stays with the nodes that the forger reached;
  * - a node that knows of a removal gets no link or message from the removed key.
  *
  * It reports each step of a change as a coverage mark, on the node where it was first seen.
@@ -28,13 +29,24 @@ export class RosterChecker {
   readonly #seen = new Map<number, { readonly json: unknown; readonly node: string }>()
   /** The version that each revision of the system group stored. */
   readonly #stored = new Map<number, number>()
+  /** The nodes that were shown each forged version. */
+  readonly #deceived = new Map<number, Set<string>>()
 
   constructor(events: RosterEvents) {
     this.#events = events
   }
 
+  /** Call before a removed node shows `node` a forged roster, whose version no real one will have. */
+  onForged({ version }: Roster, node: string): void {
+    this.#deceived.set(version, (this.#deceived.get(version) ?? new Set<string>()).add(node))
+  }
+
   /** Observes a roster that `node` regards as committed. */
   observe(roster: Roster, node: string): void {
+    if (this.#deceived.has(roster.version)) {
+      this.#events.report('roster.forged', `a forged roster has spread to ${node}`)
+      return
+    }
     const json: unknown = JSON.parse(JSON.stringify(roster))
     const seen = this.#seen.get(roster.version)
     if (seen === undefined) this.#seen.set(roster.version, { json, node })
@@ -52,8 +64,12 @@ export class RosterChecker {
 
   /** Call before the roster replaces the one in the node's cache. */
   onCached(roster: Roster, { name, files }: CachingNode): void {
-    this.observe(roster, name)
+    if (!this.#deceived.get(roster.version)?.has(name)) this.observe(roster, name)
     if (files.roster === undefined || files.roster.version <= roster.version) return
+    if (this.#deceived.has(files.roster.version)) {
+      this.#events.mark('roster.forgery-dropped', name)
+      return
+    }
     const message = `the cached roster of ${name} went from version ${files.roster.version} to ${roster.version}`
     this.#events.report('roster.version', message)
   }

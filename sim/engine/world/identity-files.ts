@@ -5,6 +5,7 @@ import { sha256 } from '../../../src/base/crypto.ts'
 import { type AdmissionOptions, PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { ClusterConfig, NodeStart } from '../../../src/core/membership/identity.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
+import type { RosterCache } from '../../../src/core/membership/roster-cache.ts'
 
 /** A real node keeps these next to its store, and replaces each of them atomically. */
 export interface IdentityFiles {
@@ -13,6 +14,7 @@ export interface IdentityFiles {
   readonly key: string
   /** The cached roster. Undefined until the node has a cluster. */
   roster: Roster | undefined
+  provisional?: RosterCache['provisional']
   /** The directory was created by `--rejoin`. */
   rejoined: boolean
   readonly starts: string[]
@@ -43,14 +45,15 @@ export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerA
     isBootstrapNode: address === name,
     config,
     configuredMembers: config.members,
-    roster: files.roster,
+    cache: files.roster && { roster: files.roster, provisional: files.provisional },
     rejoin,
     starts: new Set(files.starts),
     lastStarts: files.lastStarts,
     proposedId: Buffer.from(sha256(keyBytes(start))).toString('hex', 0, 8),
-    saveRoster: (roster) => {
+    saveCache: ({ roster, provisional }) => {
       setup.onRoster?.(roster)
       files.roster = roster
+      files.provisional = provisional
     },
     saveLastStarts: (starts) => {
       files.lastStarts = starts

@@ -306,12 +306,13 @@ export class SimNode {
     return this.setup.program({
       disk: () => store.stats(),
       roster: () => admission.roster,
-      saveRoster: (roster) => {
+      confirmedRoster: () => admission.confirmedRoster,
+      saveRoster: (roster, from) => {
         events.onRosterSeen(roster)
         // A worker posts the roster to the main thread.
         scheduler.after(this.#random.longTailed(10, 300), { node: this.name, kind: 'roster' }, () =>
           this.#run(number, 'roster', () =>
-            this.#obeyAdmission(admission.update(roster, clock.monotonicMs())),
+            this.#obeyAdmission(admission.update(roster, clock.monotonicMs(), from)),
           ),
         )
       },

@@ -59,8 +59,11 @@ class Membership implements Actor<MembershipProtocol> {
       this.#leaderNode = leader
       this.#setTerm(isReadyLeader ? term : undefined)
     },
-    'get-version': (_, caller) => caller.reply(this.#nodeDeps.roster()?.version),
-    'save-roster': ({ roster }) => this.#distributor.save(roster),
+    'get-version': (_, caller) => caller.reply(this.#nodeDeps.confirmedRoster()?.version),
+    'save-roster': ({ roster }, caller) => {
+      this.#distributor.receive(roster, caller.address.node)
+      caller.reply(undefined)
+    },
   }
 
   constructor(
@@ -71,7 +74,7 @@ class Membership implements Actor<MembershipProtocol> {
     this.#context = context
     this.#options = options
     this.#nodeDeps = nodeDeps
-    this.#distributor = new Distributor(context, nodeDeps)
+    this.#distributor = new Distributor(context, nodeDeps, options.groups.includes(SYSTEM))
     this.#rejoinTimer = context.createTimer(() => this.#rejoin())
     if (options.rejoin) this.#rejoinTimer.start(0)
     if (options.groups.includes(SYSTEM)) subscribeToLeadership(context)
@@ -146,10 +149,8 @@ class Membership implements Actor<MembershipProtocol> {
     const change = { type: 'rejoin', name, key, incarnation } as const
     const options = { timeoutMs: limits.requestTimeoutMs }
     this.#context.ask(this.#context.self, { kind: 'change', change }, options, (result) => {
-      if (result.ok) {
-        this.#context.mark('membership.rejoined')
-        this.#distributor.save(result.value.roster)
-      } else if (result.reason !== 'rejected' || isTransient(result.error.code)) {
+      if (result.ok) this.#context.mark('membership.rejoined')
+      else if (result.reason !== 'rejected' || isTransient(result.error.code)) {
         this.#rejoinTimer.start(REJOIN_RETRY_MS)
       } else this.#context.fatal(`${name} cannot rejoin: ${result.error.message}`)
     })

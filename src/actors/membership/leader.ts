@@ -148,7 +148,7 @@ export class Leader {
   /** A linearizable read. Yields undefined if it failed, or the node has no cluster yet. */
   #read(onRead: (stored: StoredRoster | undefined) => void): void {
     this.#system.read([rangeOf(ROSTER_KEY)], (rows) => {
-      const cached = this.#nodeDeps.roster()
+      const cached = this.#nodeDeps.confirmedRoster()
       if (rows === undefined || cached === undefined) return onRead(undefined)
       const row = rows[0]?.[0]
       const roster = row && rosterRecord.decode(row.value)

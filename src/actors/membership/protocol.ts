@@ -6,6 +6,7 @@
 import {
   count,
   list,
+  nothing,
   oneOf,
   optional,
   type Schema,
@@ -26,7 +27,7 @@ import {
   role,
   roster,
 } from '../../core/membership/schemas.ts'
-import { declareActor, message, request } from '../../runtime/index.ts'
+import { declareActor, request } from '../../runtime/index.ts'
 import { leadershipProtocol } from '../chainfire/group/protocol.ts'
 
 const identity = { name: memberName, key: memberKey, incarnation }
@@ -98,10 +99,10 @@ export type MembershipRequests = typeof membershipRequests
 export const membershipProtocol = {
   ...leadershipProtocol,
   ...membershipRequests,
-  /** The version of the roster that the receiver's node has cached. It also shows that the node is up. */
+  /** The version of the receiver's confirmed roster. It also shows that the node is up. */
   'get-version': request({}, { reply: optional(count), lane: 'system' }),
-  /** A committed roster, for the receiver's node to cache. */
-  'save-roster': message({ roster }),
+  /** The sender's confirmed roster, for the receiver's node to cache. */
+  'save-roster': request({ roster }, { reply: nothing }),
 }
 export type MembershipProtocol = typeof membershipProtocol
 

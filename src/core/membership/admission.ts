@@ -15,11 +15,20 @@ import {
   type ClusterConfig,
   configDifference,
   majorityOf,
+  type NodeKey,
   type NodeProcess,
   type NodeProfile,
   type NodeStart,
 } from './identity.ts'
 import { initialRoster, MAX_MEMBERS, type Roster, votersOf } from './roster.ts'
+import {
+  cacheAtStart,
+  confirmedOf,
+  type RosterCache,
+  Witnesses,
+  withClaimed,
+  withConfirmed,
+} from './roster-cache.ts'
 import {
   isMember,
   isRejoining,
@@ -47,8 +56,8 @@ export interface AdmissionOptions {
   readonly config: ClusterConfig
   /** The current value of `cluster.nodes` in the config file. */
   readonly configuredMembers: readonly string[]
-  /** The cached roster. Undefined if the data directory belongs to no cluster. */
-  readonly roster: Roster | undefined
+  /** Undefined if the data directory belongs to no cluster. */
+  readonly cache: RosterCache | undefined
   /** The data directory replaces one that was lost. */
   readonly rejoin: boolean
   /** Every start that ran on this data directory, the current one included. */
@@ -56,8 +65,8 @@ export interface AdmissionOptions {
   readonly lastStarts: readonly NodeStart[]
   /** Becomes the cluster ID if this node bootstraps the cluster. */
   readonly proposedId: string
-  /** Called with every roster that the node adopts. The first must be durable when it returns. */
-  saveRoster(roster: Roster): void
+  /** Called with every change of the cache. The first must be durable when it returns. */
+  saveCache(cache: RosterCache): void
   /** Best effort: losing it only weakens the detection of outdated data directories. */
   saveLastStarts(starts: readonly NodeStart[]): void
 }
@@ -94,7 +103,8 @@ export class PeerAdmission {
    * which that was first seen.
    */
   readonly #duplicates = new Map<string, { readonly start: string; readonly sinceMs: number }>()
-  #roster: Roster | undefined
+  readonly #witnesses = new Witnesses()
+  #cache: RosterCache | undefined
   #running = false
   #established = false
   #majoritySinceMs: number | undefined
@@ -104,17 +114,23 @@ export class PeerAdmission {
 
   constructor(options: AdmissionOptions) {
     this.#options = options
-    this.#roster = options.roster
+    this.#cache = options.cache && cacheAtStart(options.cache, options.self)
     this.#lastStarts = new Map(options.lastStarts.map((start) => [start.name, start]))
   }
 
+  /** The newest roster that the node knows, which may be provisional. */
   get roster(): Roster | undefined {
-    return this.#roster
+    return this.#cache?.roster
+  }
+
+  /** The newest roster that is certainly committed. */
+  get confirmedRoster(): Roster | undefined {
+    return this.#cache && confirmedOf(this.#cache)
   }
 
   /** The roster's voters, or the initial members until there is a roster. */
   get voters(): readonly string[] {
-    return this.#roster === undefined ? this.#options.config.members : votersOf(this.#roster)
+    return this.roster === undefined ? this.#options.config.members : votersOf(this.roster)
   }
 
   /** Whether this node needs no peer to serve. It must contact its bootstrap addresses before `run`. */
@@ -129,14 +145,14 @@ export class PeerAdmission {
     this.#running = true
     if (!this.isSoleMember) return
     this.#established = true
-    if (this.#roster === undefined) this.#bootstrap([])
+    if (this.roster === undefined) this.#bootstrap([])
   }
 
   profile(nowMs: number): NodeProfile {
     return {
       ...this.#options.self,
       config: this.#options.config,
-      roster: this.#roster,
+      roster: this.confirmedRoster,
       running: this.#running,
       established: this.#isEstablished(nowMs),
       isBootstrapNode: this.#options.isBootstrapNode,
@@ -152,29 +168,20 @@ export class PeerAdmission {
   }
 
   /**
-   * Adopts a committed roster if it is newer. Returns the reason to exit if it lacks this node.
-   * Afterwards the caller closes the links that are `revoked`.
+   * Offers a roster: the word of the linked peer `from`, or else one from this node's own `system`
+   * replica. Returns the reason to exit if it lacks this node. Afterwards the caller closes the
+   * links that are `revoked`.
    */
-  update(next: Roster, nowMs: number): string | undefined {
-    const { config, self } = this.#options
-    const current = this.#roster
-    if (current === undefined || !supersedes(next, current)) return undefined
-    const removal = removalOf(next, self)
-    if (removal === undefined && !isMember(next, self)) {
-      // Not saved: with that roster, the next start would pass for a rejoin.
-      if (!mayRejoin(next, config.members, self.name)) return needsTicket(next, self.name)
-      if (isMember(current, self)) {
-        return `the cluster knows ${self.name} by another data directory, which has replaced this one; set data to that directory, or if it is lost, ${replacementFix(true, self.name)}`
-      }
-    }
-    this.#adopt(next)
-    this.#countMajority(nowMs)
-    return removal
+  update(next: Roster, nowMs: number, from?: string): string | undefined {
+    const cache = this.#cache
+    if (from === undefined) return cache && this.#replace(cache, withConfirmed(cache, next), nowMs)
+    const peer = this.#linked.get(from)
+    return peer && this.#hear(peer, !this.revoked().includes(from), next, nowMs)
   }
 
   /** The linked peers that the roster no longer admits. */
   revoked(): string[] {
-    const roster = this.#roster
+    const roster = this.roster
     const { members } = this.#options.config
     return [...this.#linked.values()]
       .filter((peer) => roster && !isMember(roster, peer) && !mayRejoin(roster, members, peer.name))
@@ -186,11 +193,11 @@ export class PeerAdmission {
    * cluster, or `update` the roster.
    */
   admit(peer: NodeProfile, nowMs: number): Decision {
-    const roster = this.#roster
-    if (roster !== undefined && isMember(roster, peer)) {
-      const reason = peer.roster && this.update(peer.roster, nowMs)
-      if (reason !== undefined) return exit(reason)
-    } else if (roster?.secretAdmits === false) return this.#refuse(roster, peer)
+    const roster = this.roster
+    const isTrusted = roster !== undefined && isMember(roster, peer)
+    const reason = peer.roster && this.#hear(peer, isTrusted, peer.roster, nowMs)
+    if (reason !== undefined) return exit(reason)
+    if (!isTrusted && roster?.secretAdmits === false) return this.#refuse(roster, peer)
     const split = this.#checkSoleMember(peer)
     if (split !== undefined) return split
     const decision = this.#decide(peer, nowMs)
@@ -216,6 +223,32 @@ export class PeerAdmission {
     this.#countMajority(nowMs)
   }
 
+  /** A peer that only the confirmed roster lists is still a witness: a forgery may have removed it. */
+  #hear(peer: NodeKey, isTrusted: boolean, next: Roster, nowMs: number): string | undefined {
+    const cache = this.#cache
+    if (cache === undefined) return undefined
+    if (this.#witnesses.confirms(confirmedOf(cache), peer, next)) return this.update(next, nowMs)
+    return isTrusted ? this.#replace(cache, withClaimed(cache, next, peer.key), nowMs) : undefined
+  }
+
+  /** Returns the reason to exit if the new roster lacks this node. */
+  #replace(current: RosterCache, next: RosterCache, nowMs: number): string | undefined {
+    if (next === current) return undefined
+    const { config, self } = this.#options
+    const { roster } = next
+    const removal = removalOf(roster, self)
+    if (removal === undefined && !isMember(roster, self)) {
+      // Not saved: with that roster, the next start would pass for a rejoin.
+      if (!mayRejoin(roster, config.members, self.name)) return needsTicket(roster, self.name)
+      if (isMember(current.roster, self)) {
+        return `the cluster knows ${self.name} by another data directory, which has replaced this one; set data to that directory, or if it is lost, ${replacementFix(true, self.name)}`
+      }
+    }
+    this.#adopt(next)
+    this.#countMajority(nowMs)
+    return removal
+  }
+
   /**
    * Detects a sole member whose `cluster.nodes` was edited to list nodes of another cluster; it
    * would serve divergent data next to them. One such peer prevents it from starting. Once it runs,
@@ -239,7 +272,7 @@ export class PeerAdmission {
 
   #decide(peer: NodeProfile, nowMs: number): Decision {
     const { config, self } = this.#options
-    const roster = this.#roster
+    const roster = this.roster
     if (peer.name === self.name) return this.#checkSameName(peer, nowMs)
     if (
       roster === undefined &&
@@ -286,19 +319,19 @@ export class PeerAdmission {
     // A member will tell this node that the peer has replaced it.
     const removed = peer.roster && removalOf(peer.roster, this.#options.self)
     const takesPrecedence =
-      peer.established || (peer.roster !== undefined && this.#roster === undefined)
+      peer.established || (peer.roster !== undefined && this.roster === undefined)
     if (takesPrecedence && !unrelated && !removed) return exitAsDuplicate(peer)
     // Break the tie, or each process could link with some of the peers.
     const { self, isBootstrapNode } = this.#options
     const hasPriority =
       peer.isBootstrapNode === isBootstrapNode ? peer.start < self.start : peer.isBootstrapNode
-    if (hasPriority && peer.roster?.clusterId === this.#roster?.clusterId)
+    if (hasPriority && peer.roster?.clusterId === this.roster?.clusterId)
       this.#yieldsUntilMs = nowMs + PROFILE_TTL_MS
     return reject(`another process is also named ${peer.name}`)
   }
 
   #otherCluster({ name, roster }: NodeProfile): Disagreement | undefined {
-    const [ours, theirs] = [this.#roster?.clusterId, roster?.clusterId]
+    const [ours, theirs] = [this.roster?.clusterId, roster?.clusterId]
     if (ours === undefined || theirs === undefined || ours === theirs) return undefined
     return {
       problem: `this node's data directory belongs to cluster ${ours}, but ${name} belongs to cluster ${theirs}`,
@@ -313,7 +346,7 @@ export class PeerAdmission {
   #disagreement(peer: NodeProfile): Disagreement | undefined {
     const foreign = this.#otherCluster(peer)
     if (foreign !== undefined) return foreign
-    const ours = this.#roster
+    const ours = this.roster
     const difference = configDifference(this.#options.config, peer.config)
     if (difference === undefined) return undefined
     const { key, theirs } = difference
@@ -332,11 +365,11 @@ export class PeerAdmission {
     const { configuredMembers, self } = this.#options
     const yields = exit(`${problem}; ${fix}`)
     this.#seenMembers.delete(peer.name)
-    if (peer.roster === undefined && this.#roster !== undefined) return reject(problem)
-    if (peer.roster !== undefined && this.#roster === undefined) return yields
+    if (peer.roster === undefined && this.roster !== undefined) return reject(problem)
+    if (peer.roster !== undefined && this.roster === undefined) return yields
     // It would bootstrap alone, although the peer expects to bootstrap with it.
     const expected = [self, peer].every(({ name }) => peer.config.members.includes(name))
-    if (this.isSoleMember && this.#roster === undefined && expected) return yields
+    if (this.isSoleMember && this.roster === undefined && expected) return yields
     // If the data directory is the wrong one, only the config names the right nodes.
     const judges = this.#otherCluster(peer) === undefined ? this.voters : configuredMembers
     if (judges.includes(peer.name)) this.#disagreeing.add(peer.name)
@@ -363,7 +396,7 @@ export class PeerAdmission {
     const sinceMs = known?.start === otherProcess.start ? known.sinceMs : nowMs
     this.#duplicates.set(peer.name, { start: otherProcess.start, sinceMs })
     // If the roster lists this key, the peer is behind, and will drop the node that this one replaced.
-    const replaced = otherProcess.key !== self.key && this.#roster && isMember(this.#roster, self)
+    const replaced = otherProcess.key !== self.key && this.roster && isMember(this.roster, self)
     if (nowMs - sinceMs >= DUPLICATE_TIMEOUT_MS && !replaced) return exitAsDuplicate(otherProcess)
     return wait(`${peer.name} is still connected to another process named ${self.name}`)
   }
@@ -378,7 +411,7 @@ export class PeerAdmission {
     // If this node is established, the other copy is the stray one.
     if (last === undefined || starts.has(last.start) || this.#isEstablished(nowMs)) return undefined
     const canRejoin =
-      !this.#roster || mayRejoin(this.#roster, this.#options.config.members, self.name)
+      !this.roster || mayRejoin(this.roster, this.#options.config.members, self.name)
     return exit(
       `the data directory is an outdated copy: ${peer.name} has seen ${self.name} run on a newer one, whose votes ` +
         `and writes are missing here; put the newer directory back, or ${replacementFix(canRejoin, self.name)}`,
@@ -419,7 +452,7 @@ export class PeerAdmission {
         `the data directory is empty, but ${peer} knows ${self.name} by another data directory; set data to that directory, or if it is lost, ${replacementFix(true, self.name)}`,
       )
     }
-    this.#adopt(roster)
+    this.#adopt({ roster })
     return ACCEPT
   }
 
@@ -430,14 +463,14 @@ export class PeerAdmission {
       key,
       peerUrls: address === '' ? [] : [`udp://${address}`],
     }))
-    this.#adopt(initialRoster(proposedId, members))
+    this.#adopt({ roster: initialRoster(proposedId, members) })
   }
 
-  #adopt(roster: Roster): void {
-    this.#roster = roster
+  #adopt(cache: RosterCache): void {
+    this.#cache = cache
     this.#seenMembers.clear()
     this.#disagreeing.clear()
-    this.#options.saveRoster(roster)
+    this.#options.saveCache(cache)
   }
 
   #recentProfile(name: string, nowMs: number): NodeProfile | undefined {

@@ -33,7 +33,7 @@ export interface NodeProcess extends NodeStart {
 /** Exchanged by two nodes before they are linked. */
 export interface NodeProfile extends NodeProcess {
   readonly config: ClusterConfig
-  /** Undefined until the node has bootstrapped or joined a cluster. */
+  /** Its confirmed roster. Undefined until the node has bootstrapped or joined a cluster. */
   readonly roster: Roster | undefined
   /** Whether its actors are running. */
   readonly running: boolean

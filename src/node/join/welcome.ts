@@ -80,14 +80,12 @@ async function reply(
     return { type: 'refusal', ...result }
   }
   const { roster, warnings } = result
-  // The joiner dials this node next.
-  membership.saveRoster(roster)
   const peer = roster.members.find((member) => member.key === key)?.name
   log.info({ ...fields, peer }, 'ticket redeemed')
   const cluster = must(membership.directory.identity.cluster, 'a member has a cluster')
   const found = issuer()
   const welcome: Welcome = {
-    cluster: { ...cluster, roster },
+    cluster: { name: cluster.name, members: cluster.members, settings: cluster.settings, roster },
     config: sharedConfig(config),
     exposed: exposedPorts(config),
     tls:

@@ -84,7 +84,7 @@ export async function forceNewCluster(
     writeFormat(path, {
       ...identity,
       rejoined: false,
-      cluster: { ...cluster, members: [node], roster },
+      cluster: { ...cluster, members: [node], roster, provisional: undefined },
     })
     setRecovering(path, false)
     return roster.clusterId

@@ -234,3 +234,79 @@ describe('a removed node', () => {
     )
   })
 })
+
+describe('a member that missed a removal', () => {
+  /** n3 is removed, and the store s1 does not know. */
+  function missRemoval() {
+    const [n1, n2, n3] = bootstrapCluster()
+    const stale = join('s1', [n1, n2, n3], 'store')
+    const old = rosterOf(n1)
+    const real = afterRemoval(old, 'n3')
+    commit(real, [n1, n2])
+    const present = (to: Process, name: string, key: string, roster: Roster): void => {
+      const decision = to.admission.admit({ ...n3.admission.profile(0), name, key, roster }, 0)
+      if (decision.type === 'exit') to.exit = decision.reason
+    }
+    return { n1, n2, n3, stale, old, real, present }
+  }
+
+  it('passes no forgery on, and has the real roster once it has met the others', () => {
+    const forgery = fc.record({
+      byNewKey: fc.boolean(),
+      removes: fc.subarray(['n1', 'n2', 'n3', 's1']),
+      ahead: fc.constantFrom(1, 2, 3, 1000),
+      restarts: fc.boolean(),
+    })
+    fc.assert(
+      fc.property(fc.array(forgery, { minLength: 1, maxLength: 4 }), (forgeries) => {
+        const { n1, n2, n3, old, real, present, ...others } = missRemoval()
+        let { stale } = others
+        for (const { byNewKey, removes, ahead, restarts } of forgeries) {
+          const version = rosterOf(stale).version + ahead
+          const forged = { ...removes.reduce(afterRemoval, afterJoin(old, 'x', 'new')), version }
+          present(stale, byNewKey ? 'x' : 'n3', byNewKey ? 'new' : n3.disk.key, forged)
+          if (restarts || stale.exit !== undefined) stale = restart(stale)
+        }
+        for (const member of [n1, n2]) {
+          const isLinked = handshake(stale, member)
+          assert.deepEqual([member.exit, member.disk.roster], [undefined, real])
+          // Otherwise the forger's requests could reach the leader through it.
+          if (isLinked) assert.deepEqual(rosterOf(stale), real)
+        }
+        assert.deepEqual([stale.disk.roster, stale.disk.provisional], [real, undefined])
+        assert.ok(handshake(stale, n1))
+      }),
+    )
+  })
+
+  it('does not believe the removed node again after one member has told it', () => {
+    const { n1, n3, stale, old, real, present } = missRemoval()
+    assert.ok(handshake(stale, n1))
+    const restarted = restart(stale)
+    for (const version of [old.version + 1, real.version, 1000]) {
+      present(restarted, 'n3', n3.disk.key, { ...afterRemoval(old, 'n1'), version })
+      assert.deepEqual(rosterOf(restarted), real)
+    }
+  })
+
+  it('treats a message like a handshake, and ignores one without a link', () => {
+    const { n1, n3, stale, old } = missRemoval()
+    const forged = { ...afterJoin(old, 'x', 'new'), version: 1000 }
+    stale.admission.update(forged, 0, 'n1')
+    assert.deepEqual(rosterOf(stale), old)
+    assert.ok(handshake(stale, n3))
+    for (let i = 0; i < 2; i++) stale.admission.update(forged, 0, 'n3')
+    assert.deepEqual([rosterOf(stale), stale.admission.confirmedRoster], [forged, old])
+    handshake(stale, n1)
+    assert.deepEqual(stale.admission.revoked(), ['n3'])
+  })
+
+  it('keeps a newer provisional roster when a member presents an older one', () => {
+    const { n1, n2, stale, real } = missRemoval()
+    const newer = afterJoin(real, 'n4', 'k4')
+    commit(newer, [n1])
+    for (const member of [n1, n2]) assert.ok(handshake(stale, member))
+    commit(real, [stale])
+    assert.deepEqual([rosterOf(stale), stale.admission.confirmedRoster], [newer, real])
+  })
+})

@@ -3,12 +3,14 @@
 import { type Decision, PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { NodeStart } from '../../../src/core/membership/identity.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
+import type { RosterCache } from '../../../src/core/membership/roster-cache.ts'
 
 export const MEMBERS = ['n1', 'n2', 'n3']
 
 interface Disk {
   readonly key: string
   roster?: Roster
+  provisional?: RosterCache['provisional']
   starts: string[]
   lastStarts: readonly NodeStart[]
 }
@@ -43,12 +45,12 @@ export class Process {
       isBootstrapNode: address === name,
       config: { members, settings: [['access', access]] },
       configuredMembers: setup.configured ?? members,
-      roster: disk.roster,
+      cache: disk.roster && { roster: disk.roster, provisional: disk.provisional },
       rejoin,
       starts: new Set(disk.starts),
       lastStarts: disk.lastStarts,
       proposedId: `id-${start}`,
-      saveRoster: (roster) => Object.assign(disk, { roster }),
+      saveCache: ({ roster, provisional }) => Object.assign(disk, { roster, provisional }),
       saveLastStarts: (lastStarts) => Object.assign(disk, { lastStarts }),
     })
   }
