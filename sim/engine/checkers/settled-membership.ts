@@ -26,15 +26,17 @@ export function unsettledMembership(world: World): string[] {
           `${name} ${up ? 'runs' : 'is down'} with version ${files.roster?.version} of ${roster.version} of the roster`,
       ),
     ...nodes
-      .filter((node) => node.up && !isMember(roster, node) && canLearn(node, roster))
+      .filter((node) => node.up && !isMember(roster, node) && canLearn(world, node, roster))
       .map(({ name }) => `${name} runs with a key that is not in the roster`),
     ...GROUPS.flatMap((group) => checkGroup(world, roster, group)),
   ]
 }
 
 /** A node believes only the members that it knows. */
-const canLearn = ({ files }: SimNode, roster: Roster): boolean =>
-  files.roster?.members.some((member) => isMember(roster, member)) ?? true
+const canLearn = (world: World, { files }: SimNode, roster: Roster): boolean =>
+  files.roster?.members.some(
+    (member) => isMember(roster, member) && world.node(member.name).spreadsRoster,
+  ) ?? true
 
 function checkGroup(world: World, roster: Roster, group: GroupId): string[] {
   const leader = world.leader(group)

@@ -318,6 +318,7 @@ function strandedMembers(world: World): SimNode[] {
   // A set's iterator also visits the elements that are added meanwhile.
   const informed = new Set([leader])
   for (const source of informed) {
+    if (!source.spreadsRoster) continue
     for (const node of members) {
       const { roster } = node.files
       // Until the first removal, the secret admits a member that has rejoined with a new key.

@@ -198,6 +198,11 @@ export class SimNode {
     })
   }
 
+  /** A store that cannot confirm its roster does not pass it on. A replica confirms it from its log. */
+  get spreadsRoster(): boolean {
+    return !this.isStore || this.files.provisional === undefined
+  }
+
   /** Returns the running process's handshake message. */
   greeting(): Bytes {
     const { admission } = must(this.#running, 'a handshake requires a running node')
