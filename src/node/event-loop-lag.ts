@@ -6,8 +6,11 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { Meter } from '../base/ports.ts'
 
-/** The interval between probes. A measured lag can be too short by this much. */
-const RESOLUTION_MS = 10
+/**
+ * The interval between probes. A measured lag can be too short by this much. At 10 ms, the probes alone take
+ * 0.4 % of a core per thread.
+ */
+const RESOLUTION_MS = 50
 const REPORT_INTERVAL_MS = 1000
 
 /**

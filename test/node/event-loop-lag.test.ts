@@ -10,12 +10,12 @@ test('a blocked thread reports its lag under its shard number', { timeout: 30_00
   const meter = new MetricsRegistry()
   t.after(monitorEventLoopLag(meter, 2))
   // The first probe only starts the measurement.
-  await sleep(50)
+  await sleep(150)
   block(300)
   while (meter.snapshot().gauges.length === 0) await sleep(50)
 
   const { gauges, histograms } = meter.snapshot()
   const seconds = new Map(gauges).get('plasma_event_loop_lag_max_seconds{shard="2"}') ?? 0
-  assert.ok(seconds >= 0.28 && seconds < 30, `${seconds} s`)
+  assert.ok(seconds >= 0.24 && seconds < 30, `${seconds} s`)
   assert.equal(new Map(histograms).get('plasma_event_loop_lag_seconds{shard="2"}')?.sum, seconds)
 })
