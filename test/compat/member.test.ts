@@ -3,17 +3,21 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { runProgram } from '../support/child.ts'
-import { TestCluster } from '../support/cluster.ts'
+import { TestCluster, until } from '../support/cluster.ts'
 import { ETCD, ETCDCTL, startEtcd, unlessInstalled } from '../support/etcd.ts'
 import { RawClient } from './grpc.ts'
 
 const PEER = 'http://127.0.0.1:1'
 
+const etcdctlAt =
+  (endpoint: string) =>
+  (...args: string[]) =>
+    runProgram(ETCDCTL, [`--endpoints=${endpoint}`, ...args], { env: { ETCDCTL_API: '3' } })
+
 /** Returns each command's exit code, its first line or error, and the gRPC code of the error. */
 async function transcript(endpoint: string): Promise<readonly string[]> {
   const lines: string[] = []
-  const etcdctl = (...args: string[]) =>
-    runProgram(ETCDCTL, [`--endpoints=${endpoint}`, ...args], { env: { ETCDCTL_API: '3' } })
+  const etcdctl = etcdctlAt(endpoint)
   const member = async (...args: string[]): Promise<string> => {
     const { code, stdout, stderr } = await etcdctl('member', ...args)
     const text = args[0] === 'list' ? stdout.match(/^.*unstarted.*$/m) : stdout.match(/^.+/)
@@ -53,6 +57,41 @@ async function transcript(endpoint: string): Promise<readonly string[]> {
   return lines
 }
 
+async function addAndRemove(cluster: TestCluster): Promise<void> {
+  const etcdctl = async (node: number, ...args: string[]): Promise<string> => {
+    const { code, stdout, stderr } = await etcdctlAt(cluster.node(node).endpoint)(...args)
+    assert.equal(code, 0, stderr)
+    return stdout
+  }
+  const statusOf = async (path: string) =>
+    (await fetch(`http://${cluster.node(1).http}${path}`)).status
+  const expectStatus = (path: string) =>
+    until(
+      30_000,
+      () => `${path} does not pass`,
+      async () => (await statusOf(path)) === 200,
+    )
+
+  await etcdctl(0, 'put', 'key', 'value')
+  const added = await etcdctl(0, 'member', 'add', 'n2', `--peer-urls=${PEER}`, '--learner')
+  const [, id = ''] = /^Member +(\w+) added/.exec(added) ?? []
+  await cluster.join({ member: id })
+  await cluster.child(0).waitForLine(/"member":"n2".*"state":"active"/, 30_000)
+  await expectStatus('/ready')
+  assert.equal(await statusOf('/readyz'), 503)
+  assert.equal(await etcdctl(1, 'get', 'key'), 'key\nvalue\n')
+  assert.match(await etcdctl(0, 'member', 'list'), new RegExp(`^${id}, started, n2, .*true$`, 'm'))
+
+  assert.match(await etcdctl(0, 'member', 'promote', id), /promoted in cluster/)
+  await expectStatus('/readyz')
+  assert.match(await etcdctl(1, 'member', 'list'), new RegExp(`^${id}, started, n2, .*false$`, 'm'))
+
+  assert.match(await etcdctl(0, 'member', 'remove', id), /removed from cluster/)
+  await cluster.child(1).exit
+  assert.doesNotMatch(await etcdctl(0, 'member', 'list'), /n2/)
+  await etcdctl(0, 'put', 'key', 'alone')
+}
+
 const skip = unlessInstalled(ETCD, ETCDCTL)
 
 it('etcdctl member behaves as against etcd', { skip, timeout: 120_000 }, async (t) => {
@@ -64,4 +103,5 @@ it('etcdctl member behaves as against etcd', { skip, timeout: 120_000 }, async (
   const expected = await transcript(etcd.endpoint)
   assert.match(expected.join('\n'), /ID, unstarted, , http:\/\/127.0.0.1:1, , true/)
   assert.deepEqual(await transcript(cluster.node(0).endpoint), expected)
+  await t.test('a learner joins, is promoted and is removed', () => addAndRemove(cluster))
 })

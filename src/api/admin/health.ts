@@ -64,13 +64,15 @@ const serializableRead = (chainfire: Chainfire): Check => ({
 
 const livezChecks = (chainfire: Chainfire): readonly Check[] => [serializableRead(chainfire)]
 
+const NON_LEARNER = 'non_learner'
+
 const readyzChecks = (chainfire: Chainfire): readonly Check[] => [
   // There is no background corruption check: a read of a corrupt record fails by itself.
   { name: 'data_corruption', run: async () => undefined },
   serializableRead(chainfire),
   { name: 'linearizable_read', run: () => readFailure(chainfire, false) },
   {
-    name: 'non_learner',
+    name: NON_LEARNER,
     async run() {
       const { role } = await chainfire.status()
       return role === 'learner' ? 'not supported for learner' : undefined
@@ -108,11 +110,13 @@ export interface HealthDeps {
 export function healthPages(deps: HealthDeps): HttpRoutes {
   const { chainfire, versions, space, storeOnly, checks = [] } = deps
   const readyz = [...(storeOnly ? [storeOnly] : readyzChecks(chainfire)), ...(space ? [space] : [])]
+  // Unlike in etcd, a learner serves all requests.
+  const ready = [...readyz.filter(({ name }) => name !== NON_LEARNER), ...checks]
   return {
     '/health': onlyMethod('GET', healthPage(deps)),
     ...checkPages('/livez', storeOnly ? [] : livezChecks(chainfire)),
     ...checkPages('/readyz', readyz),
-    '/ready': onlyMethod('GET', checksPage([...readyz, ...checks])),
+    '/ready': onlyMethod('GET', checksPage(ready)),
     '/version': onlyMethod('GET', versionPage(chainfire, versions)),
   }
 }
