@@ -31,6 +31,9 @@ import { startNode } from '../../src/node/start.ts'
 import { verifyAudits } from '../../src/node/verify-audit.ts'
 import { afterJoin, afterRemoval } from '../support/rosters.ts'
 
+// A process normally starts one node, whose logger adds exit listeners. These tests start many.
+process.setMaxListeners(0)
+
 const root = mkdtempSync(join(tmpdir(), 'plasma-directory-'))
 after(() => rmSync(root, { recursive: true }))
 
