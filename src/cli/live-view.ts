@@ -146,7 +146,8 @@ export class LiveView {
     )
     if (this.#stopped) return
     this.#recordSample()
-    this.#render(colors.dim('press Ctrl-C to stop the cluster'))
+    const nodes = this.#nodes.length === 1 ? 'this node' : 'these nodes'
+    this.#render(colors.dim(`press Ctrl-C to stop ${nodes}`))
     this.#timer = setTimeout(() => this.#poll(), POLL_INTERVAL_MS)
   }
 

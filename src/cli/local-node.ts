@@ -49,7 +49,9 @@ async function bootstrapCredential(nodes: readonly ConfiguredNode[]): Promise<st
   const startedMs = nodes.map(
     ({ file, config }) => modifiedMs(join(config.data, 'ready.json')) || modifiedMs(file),
   )
-  const deadlineMs = Math.min(Date.now(), Math.max(...startedMs)) + STARTUP_MS
+  // A node that has joined lists no initial members, and its cluster is not new.
+  const mayBeNew = nodes.some(({ config }) => config.cluster.nodes.length > 0)
+  const deadlineMs = mayBeNew ? Math.min(Date.now(), Math.max(...startedMs)) + STARTUP_MS : 0
   for (; ; await pause(100)) {
     const [newest] = files.filter(modifiedMs).sort((a, b) => modifiedMs(b) - modifiedMs(a))
     if (newest !== undefined) return readFileSync(newest, 'utf8').trim()

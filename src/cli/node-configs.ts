@@ -33,9 +33,15 @@ export function loadNodeConfigs(path: string, sets: readonly string[]): Configur
   return nodes
 }
 
-/** The valid node configs in a directory, which may hold other YAML files or not exist. */
+/** The valid node configs in a directory, which may hold other YAML files, be unreadable or not exist. */
 export function findNodeConfigs(directory: string): ConfiguredNode[] {
-  return (isDirectory(directory) ? yamlFilesIn(directory) : []).flatMap((file) => {
+  let files: string[]
+  try {
+    files = yamlFilesIn(directory)
+  } catch {
+    return []
+  }
+  return files.flatMap((file) => {
     try {
       return [{ file, config: loadConfig({ file, environment: process.env, sets: [] }) }]
     } catch (error) {

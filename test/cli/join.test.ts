@@ -91,6 +91,10 @@ describe('a cluster that grows by invites', { timeout: 240_000 }, () => {
     const joiner = start('b', 'join', ticket, '--name', 'b', ...(await freeListeners()))
     await joiner.waitForLine(/"role":"voter","msg":"joined"/, 60_000)
     assert.match(joiner.output, /warning: .*voters/)
+    await output('a', 'flare', 'put', 'key', 'value')
+    const anonymous = await run('b', 'flare', 'get', 'key')
+    assert.equal(anonymous.code, 1)
+    assert.match(anonymous.stderr, /--token, PLASMA_TOKEN/)
     await joiner.stop('SIGKILL')
   })
 

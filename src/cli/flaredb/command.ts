@@ -1,6 +1,7 @@
 /** `plasma flare`, also installed as `flaredb`: registers the FlareDB commands. */
 
 import type { Command } from 'commander'
+import { useLocalNode } from '../local-node.ts'
 import { addBatchCommand } from './batch.ts'
 import { addBenchCommand } from './bench.ts'
 import { addFsckCommand } from './fsck.ts'
@@ -15,7 +16,7 @@ import { addTxnCommand } from './txn.ts'
 import { addWatchCommand } from './watch.ts'
 
 export function addFlareCommands(flare: Command): void {
-  withSharedOptions(flare)
+  withSharedOptions(flare).hook('preAction', useLocalNode)
   addKeyCommands(flare)
   addWatchCommand(flare)
   addBatchCommand(flare)

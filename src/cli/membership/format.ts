@@ -2,6 +2,7 @@
 
 import colors from 'picocolors'
 import type { ClusterMember } from '../../client/membership/members.ts'
+import { isLoopback } from '../../node/config/addresses.ts'
 import { type Column, plainTable } from '../tables.ts'
 
 const COLUMNS: readonly Column[] = [
@@ -31,10 +32,16 @@ export function membersTable(members: readonly ClusterMember[]): string {
       healthText(member),
       member.health?.replicas,
       member.peerUrls.join(' '),
-      member.clientUrls.join(' '),
+      member.clientUrls.map(clientText).join(' '),
     ])
   }
   return table.toString()
+}
+
+/** By default, all machines have the same loopback URL. */
+function clientText(url: string): string {
+  const host = URL.parse(url)?.hostname.replace(/^\[|\]$/g, '') ?? ''
+  return isLoopback(host) ? `${url} ${colors.dim('(local only)')}` : url
 }
 
 function stateText(member: ClusterMember, members: readonly ClusterMember[]): string {
@@ -59,7 +66,9 @@ export function describeProgress({ state, progress }: ClusterMember): string {
   if (state === 'added') return 'added: waiting for plasma join'
   if (progress === undefined) return state
   const { phase, done, total } = progress
-  if (phase === 'draining') return `${state}: draining, ${total} replicas left`
+  if (phase === 'draining') {
+    return `${state}: draining, ${total} ${total === 1n ? 'replica' : 'replicas'} left`
+  }
   const counts = phase === 'catching-up' ? `, ${done} of ${total} entries` : ''
   return `${state}: ${phase.replace('-', ' ')}${counts}`
 }

@@ -50,6 +50,12 @@ const CLASSES: Readonly<Record<string, typeof FlareError>> = {
   undetermined: Undetermined,
   'namespace-mode': NamespaceMode,
 }
+/** For rejections that come before FlareDB sees the request, and so have no reason of their own. */
+const REASONS_BY_CODE: Readonly<Record<string, string>> = {
+  INVALID_ARGUMENT: 'invalid',
+  UNAUTHENTICATED: 'unauthenticated',
+  PERMISSION_DENIED: 'denied',
+}
 
 /**
  * Maps a failure by the reason in its message. A write with an unknown outcome is always
@@ -57,7 +63,7 @@ const CLASSES: Readonly<Record<string, typeof FlareError>> = {
  */
 export function flareErrorOf(error: unknown, write: boolean): unknown {
   if (!(error instanceof CallFailed)) return error
-  const other = error.codeName === 'INVALID_ARGUMENT' ? 'invalid' : 'failed'
+  const other = REASONS_BY_CODE[error.codeName] ?? 'failed'
   const fallback = error.outcome === 'not-done' ? 'unavailable' : other
   const [, reason = fallback, text = error.message] = TEXT.exec(error.message) ?? []
   const undetermined = write && error.outcome === 'unknown'

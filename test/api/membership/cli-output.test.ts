@@ -38,6 +38,15 @@ async function unusedOf(changed: ClusterMember, ...responses: (MemberList | Call
   return (await waitForChange({ list, isRemoved }, change, 60_000)) ?? responses.length
 }
 
+it('the table marks client URLs that other machines cannot use', () => {
+  const urls = ['http://127.0.0.1:2379', 'https://[::1]:2379', 'http://10.0.0.1:2379']
+  const rows = membersTable(urls.map((url) => member('a', { clientUrls: [url] }))).split('\n')
+  assert.deepEqual(
+    rows.slice(1).map((row) => row.includes('(local only)')),
+    [true, true, false],
+  )
+})
+
 it('the table shows role, state and health', () => {
   const table = membersTable([
     member('a', { health: { reachable: true, leader: true, lag: 0, replicas: 7 } }),

@@ -24,7 +24,7 @@ const INVALID_TOKEN = new Status(Code.UNAUTHENTICATED, 'etcdserver: invalid auth
 const ETCD_NO_CREDENTIAL = new Status(Code.INVALID_ARGUMENT, 'etcdserver: user name is empty')
 const NO_CREDENTIAL = new Status(
   Code.UNAUTHENTICATED,
-  'authentication required: send `authorization: Bearer` with an access token or API key (see `plasma iam login`)',
+  'authentication required: send an API key or access token as `authorization: Bearer`; with the plasma command, use --token, PLASMA_TOKEN or `plasma iam login`',
 )
 
 const STALE_POLICY_STATUS = new Status(
