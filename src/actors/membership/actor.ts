@@ -132,7 +132,7 @@ class Membership implements Actor<MembershipProtocol> {
     const options = { timeoutMs: this.#options.limits.requestTimeoutMs }
     this.#context.ask<MembershipRequests, K>(to, request, options, (result) => {
       if (result.ok) caller.reply(result.value)
-      else if (result.reason === 'rejected' && result.error.code !== 'no-leader') {
+      else if (result.reason === 'rejected' && result.error.message !== NO_LEADER.message) {
         caller.reject(result.error)
       } else if (result.reason === 'timeout' || result.reason === 'failed') {
         this.#timeouts++

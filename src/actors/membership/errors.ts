@@ -16,3 +16,11 @@ export const UNDETERMINED: MembershipError = {
   code: 'timeout',
   message: 'the change may or may not have been made; check with plasma member list',
 }
+
+const WRITE_REFUSED: MembershipError = {
+  code: 'no-leader',
+  message: 'the leader is overloaded or low on disk space; check with plasma status, and try again',
+}
+
+/** By the outcome of the roster's write. */
+export const WRITE_ERRORS = { fenced: NO_LEADER, refused: WRITE_REFUSED, unknown: UNDETERMINED }

@@ -31,7 +31,7 @@ import {
 import { driverActor } from '../flaredb/placement-driver/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
 import type { Distributor } from './distributor.ts'
-import { BUSY, NO_LEADER, UNDETERMINED } from './errors.ts'
+import { BUSY, NO_LEADER, UNDETERMINED, WRITE_ERRORS } from './errors.ts'
 import { ASK_OPTIONS, observe } from './observe.ts'
 import type { MembershipError, MembershipRequests } from './protocol.ts'
 import { ROSTER_KEY, rosterRecord } from './rows.ts'
@@ -52,8 +52,8 @@ interface StoredRoster {
   readonly roster: Roster
   /** Of the record, or 0 if there is none. */
   readonly revision: number
-  /** False if `roster` is the cached one, because the record is missing or another cluster's. */
-  readonly isStored: boolean
+  /** Even if nothing changes: for example, because the record is missing or another cluster's. */
+  readonly needsWrite: boolean
 }
 
 export class Leader {
@@ -69,6 +69,11 @@ export class Leader {
   readonly #callers = new Map<AnyCaller, MembershipError>()
   #isInRound = false
   #isStopped = false
+  /**
+   * A write of an earlier leader, or one that timed out, could still take effect after the rounds
+   * have stopped. Writing the record again makes its comparison fail.
+   */
+  #hasPendingWrite = true
   #pauseMs = MIN_PAUSE_MS
   #progress: readonly Progress[] = []
   /** The replicas left on each draining store, by member ID. */
@@ -153,19 +158,25 @@ export class Leader {
       const row = rows[0]?.[0]
       const roster = row && rosterRecord.decode(row.value)
       const isStored = roster?.clusterId === cached.clusterId
-      onRead({ roster: isStored ? roster : cached, revision: row?.modRevision ?? 0, isStored })
+      onRead({
+        roster: isStored ? roster : cached,
+        revision: row?.modRevision ?? 0,
+        needsWrite: !isStored,
+      })
     })
   }
 
   /** Replaces the record by compare-and-swap. Calls back at once if there is nothing to write. */
   #commit(stored: StoredRoster, roster: Roster, onOutcome: (outcome: WriteOutcome) => void): void {
-    if (stored.isStored && roster === stored.roster) {
+    if (!stored.needsWrite && roster === stored.roster) {
       onOutcome('written')
       return
     }
     const unchanged = hasModRevision(ROSTER_KEY, stored.revision)
     this.#system.write([unchanged], [putOf(ROSTER_KEY, rosterRecord.encode(roster))], (outcome) => {
+      if (outcome === 'unknown') this.#hasPendingWrite = true
       if (outcome === 'written') {
+        this.#hasPendingWrite = false
         this.#pauseMs = MIN_PAUSE_MS
         this.#report(stored.roster, roster)
         this.#distributor.publish(roster)
@@ -236,7 +247,7 @@ export class Leader {
     this.#commit(stored, roster, (written) => {
       for (const { caller, outcome } of outcomes) {
         this.#callers.delete(caller)
-        if (written !== 'written') caller.reject(written === 'unknown' ? UNDETERMINED : NO_LEADER)
+        if (written !== 'written') caller.reject(WRITE_ERRORS[written])
         else if ('roster' in outcome) caller.reply({ ...outcome, roster })
         else caller.reject(outcome)
       }
@@ -254,7 +265,8 @@ export class Leader {
     }
     for (const member of drain) this.#drain(member)
     if (steps.length > 0) this.#pauseMs = MIN_PAUSE_MS
-    this.#commit(stored, roster, (outcome) => this.#endRound(isSettled && outcome === 'written'))
+    const base = { ...stored, needsWrite: stored.needsWrite || this.#hasPendingWrite }
+    this.#commit(base, roster, (outcome) => this.#endRound(isSettled && outcome === 'written'))
   }
 
   /** The next round sees the result. */

@@ -6,6 +6,7 @@ import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { membershipActor } from '../../../src/actors/membership/protocol.ts'
 import { type NodeName, nodeName, peerId } from '../../../src/base/ids.ts'
+import { askAsync } from '../../../src/runtime/index.ts'
 import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
 import { rejectionOf, replyOf } from '../../support/region-cluster.ts'
 import { ChangingCluster } from './changing-cluster.ts'
@@ -15,6 +16,13 @@ const N2 = nodeName('n2')
 const N3 = nodeName('n3')
 const N4 = nodeName('n4')
 const N5 = nodeName('n5')
+const RESERVATION = {
+  type: 'add',
+  name: nodeName(''),
+  role: 'store',
+  peerUrls: [],
+  replaces: undefined,
+} as const
 
 test('a cluster grows from one node to five, and shrinks to one that it did not start with', async () => {
   const cluster = await ChangingCluster.start(1)
@@ -120,14 +128,7 @@ test('a node that was down gets the roster from any member, even without a leade
   await cluster.leader(20_000, SYSTEM)
   cluster.crash(N5)
   await cluster.leader(20_000, SYSTEM)
-  const change = {
-    type: 'add',
-    name: nodeName(''),
-    role: 'store',
-    peerUrls: [],
-    replaces: undefined,
-  } as const
-  const { roster } = replyOf(await cluster.change(N1, change))
+  const { roster } = replyOf(await cluster.change(N1, RESERVATION))
   await cluster.world.advance(100)
   for (const name of [N1, N2, N3]) cluster.crash(name)
   cluster.start(N5)
@@ -157,4 +158,34 @@ test('a step that was planned for an earlier configuration is rejected', async (
   const step = { type: 'add-learner', peer: peerId(2) } as const
   await cluster.ask(N1, group, { kind: 'reconfigure', step, configurationIndex })
   assert.deepEqual((await cluster.status(N1)).voters, [N1, N2])
+})
+
+test('a change that a deposed leader forwards late is not left unnoticed', async () => {
+  const cluster = new InlineCluster({ nodes: 3, workers: 0 })
+  // The transfer begins at each point of the change in turn.
+  for (let tasks = 0; tasks < 40; tasks += 2) {
+    const leader = await cluster.leader(20_000, SYSTEM)
+    await cluster.world.advance(500)
+    const actor = membershipActor.ref(leader, SYSTEM)
+    const external = cluster.node(leader).external(0)
+    void askAsync(external, actor, { kind: 'change', change: RESERVATION }, 5000)
+    for (let i = 0; i < tasks; i++) cluster.world.step()
+    const transfer = { kind: 'transfer-leader', node: undefined } as const
+    void askAsync(external, groupActor.ref(leader, SYSTEM), transfer, 5000)
+    const resume = cluster.stallDisk(leader)
+    await cluster.world.advance(500)
+    resume()
+    await cluster.world.advance(3000)
+    const roster = replyOf(await cluster.ask(leader, actor, { kind: 'get-roster' }))
+    assert.equal(cluster.roster(leader).version, roster.version, `after ${tasks} tasks`)
+  }
+})
+
+test('a change that the disk of the leader has no room for says so on every node', async () => {
+  const limits = { minFreeBytes: Number.POSITIVE_INFINITY }
+  const cluster = new InlineCluster({ nodes: 3, workers: 0, limits })
+  await cluster.leader(20_000, SYSTEM)
+  for (const name of cluster.names) {
+    assert.match(rejectionOf(await cluster.change(name, RESERVATION))?.message ?? '', /disk space/)
+  }
 })
