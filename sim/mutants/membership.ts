@@ -78,6 +78,8 @@ export const MEMBERSHIP_MUTANTS: readonly Mutant[] = [
   {
     name: 'store-not-drained',
     breaks: 'a member leaves the roster only after its replicas have moved',
-    edits: [edit('core/membership/plan.ts', "storeOf(observed, member)?.state === 'gone'", 'true')],
+    edits: [
+      edit('core/membership/plan.ts', "ownStoreOf(observed, member)?.state === 'gone'", 'true'),
+    ],
   },
 ]

@@ -84,7 +84,7 @@ export function replicaWarnings(roster: Roster, { flare }: Observation): string[
   ]
 }
 
-/** The warning for the removal of a member that is down, if so many are that regions may lack a quorum. */
+/** The warning for giving up a member that is down, if so many are that regions may lack a quorum. */
 export function regionWarnings(roster: Roster, member: Member, health: ClusterHealth): string[] {
   const { name } = member
   const { flare, up } = health

@@ -100,9 +100,9 @@ const accept = (roster: Roster, member: Member, warnings: readonly string[] = []
   warnings,
 })
 
-function acceptWithWarnings(roster: Roster, member: Member): Accepted {
+function acceptWithWarnings(roster: Roster, member: Member, others: string[] = []): Accepted {
   const next = withMember(roster, member)
-  return accept(next, member, voterWarnings(next, member))
+  return accept(next, member, [...voterWarnings(next, member), ...others])
 }
 
 function placeOf({ name, role, peerUrls, replaces }: Place, id: string): Member {
@@ -110,12 +110,13 @@ function placeOf({ name, role, peerUrls, replaces }: Place, id: string): Member 
 }
 
 function add(roster: Roster, place: Member, health: ClusterHealth): ChangeOutcome {
+  const replaced = memberWithId(roster, place.replaces)
   return (
     checkRoom(roster, place) ??
     checkReplacement(roster, place) ??
     (place.name === '' ? undefined : checkName(roster, place, health)) ??
     checkUrls(roster, place) ??
-    acceptWithWarnings(roster, place)
+    acceptWithWarnings(roster, place, replaced && regionWarnings(roster, replaced, health))
   )
 }
 

@@ -77,7 +77,7 @@ export interface Plan {
  */
 export function plan(roster: Roster, observed: Observation): Plan {
   const isDrained = (member: Member): boolean =>
-    observed.flare === undefined || storeOf(observed, member)?.state === 'gone'
+    observed.flare === undefined || ownStoreOf(observed, member)?.state === 'gone'
   const steps = [...observed.groups].flatMap(([group, view]) => {
     const step = view && planGroup(roster, view, isDrained)
     return step ? [{ group, step }] : []
@@ -164,8 +164,11 @@ const isStable = (member: Member, observed: Observation): boolean =>
 export const storeOf = ({ flare }: Observation, { name }: Member): StoreStatus | undefined =>
   flare?.stores?.find((store) => store.name === name)
 
-function isRegistered(member: Member, observed: Observation): boolean {
-  if (observed.flare === undefined) return true
+/** Undefined if the store of that name is an earlier data directory's. */
+function ownStoreOf(observed: Observation, member: Member): StoreStatus | undefined {
   const store = storeOf(observed, member)
-  return store !== undefined && [store.incarnation, ''].includes(member.incarnation)
+  return [store?.incarnation, ''].includes(member.incarnation) ? store : undefined
 }
+
+const isRegistered = (member: Member, observed: Observation): boolean =>
+  observed.flare === undefined || ownStoreOf(observed, member) !== undefined

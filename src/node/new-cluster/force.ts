@@ -57,11 +57,14 @@ export async function forceNewCluster(
     const plan = await planNewCluster(store, { node, incarnation })
     const answers = await askOldMembers(config, old)
     // After an interruption, this node can no longer return to the old cluster.
-    const survivor = isRecovering(path) ? '' : node
-    if (wouldHaveQuorum(old, survivor, answers.running)) {
+    const isInterrupted = isRecovering(path)
+    if (wouldHaveQuorum(old, isInterrupted ? '' : node, answers.running)) {
+      const advice = isInterrupted
+        ? `${node} can no longer return to it, so use plasma member replace ${node}`
+        : `Start ${node}, and remove the lost nodes with plasma member remove`
       throw new NodeError(
         `cluster ${old.clusterId} has not lost its majority: ${answers.running.join(', ')} answered. ` +
-          `Start ${node}, and remove the lost nodes with plasma member remove. To force a new cluster anyway, stop all nodes first`,
+          `${advice}. To force a new cluster anyway, stop all nodes first`,
       )
     }
     const { groups, namespaces } = plan

@@ -148,3 +148,11 @@ test('a replacement takes the name of the old member only while that is down', (
   assert.deepEqual(roster.removed, [{ id: 'c', name: 'c', key: 'key-c' }])
   assert.equal(roster.secretAdmits, false)
 })
+
+test('the replacement of a dead node points to recovery if regions may have lost their quorum', () => {
+  const warnings = (roster: Roster, role: Role) =>
+    accepted(roster, add('c', 'c', role), healthOf(roster, 'c')).warnings.join()
+  assert.equal(warnings(THREE, 'voter'), '')
+  const two = rosterOf({ a: {}, c: { role: 'store' } })
+  assert.match(warnings(two, 'store'), /on c may have no quorum.*plasma flare recover/)
+})

@@ -91,3 +91,10 @@ test('a member is dropped only when its removal is committed in all groups, and 
   assert.equal(planFor(roster, [done, { ...done, isChanging: true }], gone).b, 'removing')
   assert.equal(planFor(roster, [done, done], gone).b, 'removed')
 })
+
+test('the tombstone of an earlier store with the same name does not count', () => {
+  const roster = rosterOf({ a: {}, b: { ...LEAVING, incarnation: 'i' } })
+  const views = [groupOf({ a: {} })]
+  assert.equal(planFor(roster, views, { state: 'gone', incarnation: 'earlier' }).b, 'draining')
+  assert.equal(planFor(roster, views, { state: 'gone', incarnation: 'i' }).b, 'removed')
+})

@@ -25,6 +25,12 @@ type HeartbeatError = 'former-incarnation' | 'gone'
 /** The number of earlier incarnations that are remembered per store. */
 const MAX_FORMER_INCARNATIONS = 8
 
+/** The former incarnations of a store once `incarnation` is its current one. */
+export function incarnationsBefore(known: StoreRecord | undefined, incarnation: string): string[] {
+  const all = known === undefined ? [] : [...known.formerIncarnations, known.incarnation]
+  return all.filter((other) => other !== incarnation).slice(-MAX_FORMER_INCARNATIONS)
+}
+
 /** Registers or updates a store. Returns an error if its heartbeat is rejected. */
 export function applyStoreHeartbeat(
   cluster: ClusterState,
@@ -37,11 +43,7 @@ export function applyStoreHeartbeat(
   const isNew = known?.incarnation !== incarnation
   if (known?.state === 'gone' && !isNew) return 'gone'
   if (isNew || !sameLabels(known.labels, labels)) {
-    const before =
-      known === undefined
-        ? []
-        : [...known.formerIncarnations, known.incarnation].slice(-MAX_FORMER_INCARNATIONS)
-    const formerIncarnations = isNew ? before : (known?.formerIncarnations ?? [])
+    const formerIncarnations = incarnationsBefore(known, incarnation)
     const state = known?.state === 'draining' ? 'draining' : 'up'
     const value: StoreRecord = { name, incarnation, formerIncarnations, state, labels }
     cluster.put({ type: 'store', id: name, value })

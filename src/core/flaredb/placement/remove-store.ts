@@ -2,25 +2,41 @@
 
 import type { NodeName } from '../../../base/ids.ts'
 import type { ClusterView } from './cluster-view.ts'
+import { incarnationsBefore } from './heartbeats.ts'
 
 /**
- * Advances the removal, and returns the number of replicas that the store still has. A store that
- * never registered gets a tombstone for `incarnation`, so that it cannot register later.
+ * Advances the removal, and returns the number of replicas that the store still has. The tombstone
+ * is for `incarnation`, so that it cannot register later. Empty stands for the registered one.
  */
 export function removeStore(view: ClusterView, name: NodeName, incarnation: string): number {
   const { cluster } = view
   const known = cluster.stores.get(name)
-  if (known?.state === 'gone') return 0
-  const replicas = replicasOn(view, name)
-  const isEmpty = replicas === 0 && (known === undefined || hasDestroyedPeers(view, name))
-  const state = isEmpty ? 'gone' : 'draining'
-  if (isEmpty) cluster.leaving.delete(name)
-  else cluster.leaving.add(name)
-  if (known?.state !== state) {
-    const store = known ?? { name, incarnation, formerIncarnations: [], labels: [] }
-    cluster.put({ type: 'store', id: name, value: { ...store, state } })
+  const replicas = known?.state === 'gone' ? 0 : replicasOn(view, name)
+  if (
+    known !== undefined &&
+    known.state !== 'gone' &&
+    !(replicas === 0 && hasDestroyedPeers(view, name))
+  ) {
+    cluster.leaving.add(name)
+    if (known.state === 'up') {
+      cluster.put({ type: 'store', id: name, value: { ...known, state: 'draining' } })
+    }
+    return replicas
   }
-  return replicas
+  cluster.leaving.delete(name)
+  const last = incarnation || (known?.incarnation ?? '')
+  if (known?.state !== 'gone' || known.incarnation !== last) {
+    const formerIncarnations = incarnationsBefore(known, last)
+    const value = {
+      name,
+      incarnation: last,
+      formerIncarnations,
+      labels: [],
+      state: 'gone',
+    } as const
+    cluster.put({ type: 'store', id: name, value })
+  }
+  return 0
 }
 
 /** Includes the replicas that moves are about to add. */

@@ -68,3 +68,13 @@ test('a store that is removed before it has registered cannot register later', (
   const heartbeat = { name, incarnation: 'n4-1', labels: [], load: LOAD }
   assert.equal(applyStoreHeartbeat(cluster.state, heartbeat, cluster.nowMs), 'gone')
 })
+
+test('the tombstone of an earlier data directory does not let a removed store register', () => {
+  const { cluster, removeN3 } = setUp(3)
+  removeN3()
+  const former = cluster.state.stores.get(N3)?.incarnation as string
+  removeStore(cluster.view, N3, 'n3-2')
+  const register = (incarnation: string) =>
+    applyStoreHeartbeat(cluster.state, { name: N3, incarnation, labels: [], load: LOAD }, 0)
+  assert.deepEqual([register('n3-2'), register(former)], ['gone', 'former-incarnation'])
+})
