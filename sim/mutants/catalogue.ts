@@ -272,7 +272,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'outdated-directory-linked',
     breaks: 'an outdated copy of a data directory is not linked',
-    edits: [edit('core/membership/admission.ts', 'starts.has(last.start)', 'true')],
+    edits: [edit('core/membership/admission.ts', 'starts.has(start)', 'true')],
   },
   {
     name: 'watch-splits-revision',

@@ -2,6 +2,7 @@
 
 import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
+import { tryUpdateFile } from '../base/best-effort.ts'
 import { type NodeName, nodeName } from '../base/ids.ts'
 import type { Log } from '../base/ports.ts'
 import { MalformedMessage } from '../base/schema.ts'
@@ -17,6 +18,7 @@ import type { Admission, Rejection } from '../net/swarm/swarm-options.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../runtime/threads/system.ts'
 import { NodeError } from './error.ts'
 import { type NodeMembership, tuningSettings } from './membership.ts'
+import { markSuperseded } from './start-history.ts'
 
 export interface LinksOptions {
   readonly membership: NodeMembership
@@ -118,7 +120,13 @@ export class NodeLinks {
 
   #admit(peer: PeerIdentity): Admission {
     const decision = this.#decide(peer)
-    return decision.type === 'exit' ? this.#options.exit(decision.reason) : decision
+    if (decision.type !== 'exit') return decision
+    const { membership, log, exit } = this.#options
+    const { reason, permanent } = decision
+    if (permanent) {
+      tryUpdateFile('SUPERSEDED', log, () => markSuperseded(membership.directory.path, reason))
+    }
+    return exit(reason)
   }
 
   #decide(peer: PeerIdentity): Decision {

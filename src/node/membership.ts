@@ -28,7 +28,14 @@ import {
   writeFormat,
 } from './data-directory.ts'
 import { EXIT_MISCONFIGURED, logAndExit, NodeError } from './error.ts'
-import { readPeerStarts, readStarts, recordStart, writePeerStarts } from './start-history.ts'
+import {
+  readPeerStarts,
+  readStarts,
+  recordStart,
+  supersededFile,
+  whySuperseded,
+  writePeerStarts,
+} from './start-history.ts'
 
 export interface JoinOptions {
   /**
@@ -98,6 +105,7 @@ export class NodeMembership {
     const self = { name: node, key: publicKey, start: this.#start, address }
     const removal = stored && removalOf(cacheAtStart(stored, self).roster, self)
     if (removal !== undefined) throw new NodeError(removal)
+    if (!rejoin) checkNotSuperseded(data)
     if (stored === undefined && !configuredMembers.includes(node)) {
       throw new NodeError(
         `${data} belongs to no cluster, and ${node} is not in cluster.nodes; to add this node to a cluster, run ` +
@@ -211,6 +219,12 @@ export class NodeMembership {
   }
 }
 
+function checkNotSuperseded(data: string): void {
+  const reason = withDirectoryErrors(data, () => whySuperseded(data))
+  if (reason === undefined) return
+  throw new NodeError(`${reason}. To run on this directory anyway, delete ${supersededFile(data)}`)
+}
+
 /** What the config alone rules out. The cluster may have grown, so a peer's roster decides the rest. */
 function checkRejoin({ cluster, node, links }: NodeConfig, address: string): void {
   if (!cluster.nodes.includes(node)) {
@@ -220,6 +234,6 @@ function checkRejoin({ cluster, node, links }: NodeConfig, address: string): voi
   }
   const obstacle = rejoinObstacle(cluster.nodes, node)
   if (obstacle !== undefined && links.bootstrap.every((entry) => entry === address)) {
-    throw new NodeError(obstacle)
+    throw new NodeError(`${obstacle}. If the cluster has grown, add a member to links.bootstrap`)
   }
 }

@@ -4,7 +4,8 @@
  *
  * `STARTS` holds the directory's incarnation, then one line for each start of the node.
  * `PEER-STARTS` holds the last start of each peer. A node whose `STARTS` lacks the start that a
- * peer remembers runs on an outdated copy.
+ * peer remembers runs on an outdated copy. `SUPERSEDED` holds the reason why the node must not run on
+ * this directory again.
  */
 
 import {
@@ -25,6 +26,7 @@ import { MAX_MEMBERS } from '../core/membership/roster.ts'
 const storeOf = (data: string): string => join(data, 'store')
 const startsOf = (data: string): string => join(data, 'store', 'STARTS')
 const peerStartsOf = (data: string): string => join(data, 'store', 'PEER-STARTS')
+export const supersededFile = (data: string): string => join(data, 'store', 'SUPERSEDED')
 
 /** Creates an empty store that belongs to this incarnation. */
 export function claimStore(data: string, incarnation: string): void {
@@ -71,6 +73,17 @@ export function readPeerStarts(data: string): NodeStart[] {
 export function writePeerStarts(data: string, starts: readonly NodeStart[]): void {
   const lines = starts.map(({ name, key, start }) => `${name} ${key} ${start}\n`)
   writeFileSync(peerStartsOf(data), lines.join(''))
+}
+
+/** Undefined unless `markSuperseded` was called. */
+export function whySuperseded(data: string): string | undefined {
+  const file = supersededFile(data)
+  return existsSync(file) ? readFileSync(file, 'utf8') : undefined
+}
+
+export function markSuperseded(data: string, reason: string): void {
+  writeFileSync(supersededFile(data), reason, { flush: true })
+  syncDirectory(storeOf(data))
 }
 
 /** Makes the creation, renaming and removal of files in a directory durable. */

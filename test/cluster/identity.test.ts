@@ -127,4 +127,19 @@ it('editing cluster.nodes does not grow a cluster', async (t) => {
   )
   await Promise.all(added)
   await assertServes(cluster, 0)
+
+  await t.test(
+    'and once it has grown, its first node does not serve without its data',
+    async () => {
+      const learner = await cluster.join({ role: 'learner' })
+      await Promise.all([0, learner].map((node) => cluster.child(node).stop()))
+      const data = join(cluster.directory, 'empty')
+      const empty = sets('cluster.nodes=[n1]', 'links.bootstrap=[]', `data=${data}`)
+      const first = await cluster.startNode(0, ...empty)
+      await cluster.startNode(learner)
+      await assertExits(first, /in an empty data directory, but n4 belongs/)
+      await cluster.child(learner).stop()
+      await assertExits(cluster.launch(0, ...empty), /but n4 belongs.*delete .*SUPERSEDED/)
+    },
+  )
 })

@@ -5,7 +5,7 @@
  * Two nodes are linked only if both have the same cluster ID and settings, and each has the other's
  * key in its roster. A peer can make a node exit only while that node is starting: an established
  * node rejects the peer. The exceptions are a newer roster that lacks the node, and a sole member
- * whose config describes another cluster.
+ * whose config describes another cluster, or whose cluster has gone on without its data directory.
  *
  * A removed node still knows the secret. So after the first removal, nothing that a peer says
  * counts unless its key is in the roster.
@@ -20,7 +20,7 @@ import {
   type NodeProfile,
   type NodeStart,
 } from './identity.ts'
-import { initialRoster, MAX_MEMBERS, type Roster, votersOf } from './roster.ts'
+import { initialRoster, MAX_MEMBERS, nodesOf, type Roster, votersOf } from './roster.ts'
 import {
   cacheAtStart,
   confirmedOf,
@@ -45,8 +45,11 @@ export type Decision =
   /** Nothing is wrong, but one side is not ready. Try again soon. An `untrusted` peer is not in the roster. */
   | { readonly type: 'wait'; readonly reason: string; readonly untrusted?: true }
   | { readonly type: 'reject'; readonly reason: string }
-  /** This node is at fault. The reason ends with the fix. */
-  | { readonly type: 'exit'; readonly reason: string }
+  /**
+   * This node is at fault. The reason ends with the fix. If it is `permanent`, the node must not start
+   * again on this data directory, because it would serve clients before it meets a peer.
+   */
+  | { readonly type: 'exit'; readonly reason: string; readonly permanent?: true }
 
 export interface AdmissionOptions {
   readonly self: NodeProcess
@@ -198,7 +201,7 @@ export class PeerAdmission {
     const reason = peer.roster && this.#hear(peer, isTrusted, peer.roster, nowMs)
     if (reason !== undefined) return exit(reason)
     if (!isTrusted && roster?.secretAdmits === false) return this.#refuse(roster, peer)
-    const split = this.#checkSoleMember(peer)
+    const split = this.#checkSuperseded(peer) ?? this.#checkSoleMember(peer)
     if (split !== undefined) return split
     const decision = this.#decide(peer, nowMs)
     if (decision.type === 'exit' && this.#isEstablished(nowMs)) return reject(decision.reason)
@@ -247,6 +250,33 @@ export class PeerAdmission {
     this.#adopt(next)
     this.#countMajority(nowMs)
     return removal
+  }
+
+  /**
+   * A sole member serves without asking anyone. This detects that it does so on an empty or outdated
+   * data directory, beside the cluster that it belongs to.
+   */
+  #checkSuperseded(peer: NodeProfile): Decision | undefined {
+    const { config, self } = this.#options
+    const [ours, theirs] = [this.roster, peer.roster]
+    if (!this.#running || !this.isSoleMember || !ours || !theirs || peer.name === self.name) {
+      return undefined
+    }
+    const fix = `set data to the directory that ${self.name} last ran on, or if it is lost, see docs/guides/cluster-identity.md`
+    const stop = (problem: string): Decision => ({
+      type: 'exit',
+      reason: `${problem}; ${fix}`,
+      permanent: true,
+    })
+    if (ours.clusterId === theirs.clusterId) {
+      return this.#isOutdated(peer) ? stop(outdatedCopy(peer.name, self.name)) : undefined
+    }
+    const hasGrown = nodesOf(ours).length > 1
+    if (hasGrown || peer.config.members.join() !== config.members.join()) return undefined
+    return stop(
+      `${self.name} created cluster ${ours.clusterId} in an empty data directory, but ${peer.name} belongs to ` +
+        `cluster ${theirs.clusterId}, which also began with ${self.name}`,
+    )
   }
 
   /**
@@ -401,20 +431,20 @@ export class PeerAdmission {
     return wait(`${peer.name} is still connected to another process named ${self.name}`)
   }
 
-  /**
-   * Detects an outdated copy of the data directory: the peer has seen a start that the directory
-   * does not list.
-   */
-  #checkOutdated(peer: NodeProfile, nowMs: number): Decision | undefined {
+  /** Whether the peer has seen a start that the data directory does not list. */
+  #isOutdated({ lastStarts }: NodeProfile): boolean {
     const { self, starts } = this.#options
-    const last = peer.lastStarts.find(({ key }) => key === self.key)
+    return lastStarts.some(({ key, start }) => key === self.key && !starts.has(start))
+  }
+
+  #checkOutdated(peer: NodeProfile, nowMs: number): Decision | undefined {
+    const { self } = this.#options
     // If this node is established, the other copy is the stray one.
-    if (last === undefined || starts.has(last.start) || this.#isEstablished(nowMs)) return undefined
+    if (!this.#isOutdated(peer) || this.#isEstablished(nowMs)) return undefined
     const canRejoin =
       !this.roster || mayRejoin(this.roster, this.#options.config.members, self.name)
     return exit(
-      `the data directory is an outdated copy: ${peer.name} has seen ${self.name} run on a newer one, whose votes ` +
-        `and writes are missing here; put the newer directory back, or ${replacementFix(canRejoin, self.name)}`,
+      `${outdatedCopy(peer.name, self.name)}; put the newer directory back, or ${replacementFix(canRejoin, self.name)}`,
     )
   }
 
@@ -500,7 +530,7 @@ export function rejoinObstacle(voters: readonly string[], node: string): string 
   if (voters.filter((name) => name !== node).length >= majorityOf(voters)) return undefined
   return (
     `--rejoin needs a majority of the members besides this node, which a cluster of ${voters.length} does not have; ` +
-    'restore the data directory, or remove the data directories of all nodes to create a new, empty cluster'
+    'restore the data directory, or see docs/guides/quorum-loss.md'
   )
 }
 
@@ -515,6 +545,9 @@ interface Disagreement {
 function isDuplicateProcess(a: NodeProcess, b: NodeProcess): boolean {
   return a.start !== b.start && (a.address === '' || a.address !== b.address)
 }
+
+const outdatedCopy = (peer: string, self: string): string =>
+  `the data directory is an outdated copy: ${peer} has seen ${self} run on a newer one, whose votes and writes are missing here`
 
 const addressSuffix = ({ address }: NodeProcess): string => (address === '' ? '' : ` at ${address}`)
 

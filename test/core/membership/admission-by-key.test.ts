@@ -310,3 +310,56 @@ describe('a member that missed a removal', () => {
     assert.deepEqual([rosterOf(stale), stale.admission.confirmedRoster], [newer, real])
   })
 })
+
+describe('the first node of a cluster that has grown', () => {
+  const alone = { members: ['n1'] }
+
+  /** Also returns a copy of its data directory from before it grew. */
+  function grow(role: Role) {
+    const first = start('n1', alone)
+    const backup = structuredClone(first.disk)
+    const n1 = start('n1', { ...alone, disk: first.disk })
+    const key = `n2 beside ${first.disk.key}`
+    const roster = afterJoin(rosterOf(n1), 'n2', key, role)
+    commit(roster, [n1])
+    const disk = { key, roster, starts: [], lastStarts: [] }
+    const n2 = start('n2', { ...alone, configured: [], disk })
+    assert.ok(handshake(n1, n2))
+    stop(n1, [n2])
+    return { n1, n2, backup }
+  }
+
+  it('stops serving the new cluster that it has bootstrapped with an empty directory', () => {
+    const { n2 } = grow('voter')
+    const empty = start('n1', alone)
+    handshakeAll([empty, n2])
+    assert.match(empty.exit ?? '', /empty data directory, but n2 .* also began with n1/)
+    assert.equal(n2.exit, undefined)
+  })
+
+  it('stops serving from a copy of its directory that is older than the other members', () => {
+    const { n2, backup } = grow('voter')
+    const restored = start('n1', { ...alone, disk: backup })
+    handshakeAll([restored, n2])
+    assert.match(restored.exit ?? '', /outdated copy/)
+    assert.equal(n2.exit, undefined)
+  })
+
+  it('stops serving from an outdated copy while it is the only voter', () => {
+    const { n1, n2 } = grow('learner')
+    const backup = structuredClone(n1.disk)
+    const restarted = start('n1', { ...alone, disk: n1.disk })
+    assert.ok(handshake(restarted, n2))
+    stop(restarted, [n2])
+    const restored = start('n1', { ...alone, disk: backup })
+    assert.equal(handshake(restored, n2), false)
+    assert.match(restored.exit ?? '', /outdated copy/)
+  })
+
+  it('is not stopped by a cluster that was bootstrapped by mistake, even if that grows', () => {
+    const [original, mistake] = [grow('learner'), grow('learner')]
+    handshakeAll([original.n1, start('n1', { ...alone, address: 'other' })])
+    handshakeAll([original.n1, mistake.n2])
+    assert.equal(original.n1.exit, undefined)
+  })
+})
