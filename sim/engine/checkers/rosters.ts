@@ -78,7 +78,8 @@ export class RosterChecker {
   onStored(roster: Roster, revision: number, node: string): void {
     this.observe(roster, node)
     for (const [other, version] of this.#stored) {
-      if (Math.sign(revision - other) === Math.sign(roster.version - version)) continue
+      // A new leader stores the same version again.
+      if ((revision - other) * (roster.version - version) >= 0) continue
       const message = `revision ${revision} stored version ${roster.version} of the roster, and revision ${other} version ${version}`
       this.#events.report('roster.version', message)
     }
