@@ -9,7 +9,13 @@ import type { ClusterHealth } from '../../core/membership/availability.ts'
 import { applyChange, type Change } from '../../core/membership/changes.ts'
 import type { GroupStep, GroupView } from '../../core/membership/group-plan.ts'
 import { type Observation, type Progress, plan } from '../../core/membership/plan.ts'
-import { type Member, memberIdOf, memberWithId, type Roster } from '../../core/membership/roster.ts'
+import {
+  type Member,
+  memberIdOf,
+  memberWithId,
+  type Roster,
+  replicasOf,
+} from '../../core/membership/roster.ts'
 import {
   type Caller,
   type Context,
@@ -208,7 +214,8 @@ export class Leader {
   }
 
   #runRound(requests: readonly ChangeRequest[]): void {
-    observe(this.#context, this.#options, (observed) =>
+    const cached = this.#nodeDeps.roster()
+    observe(this.#context, this.#options, cached ? replicasOf(cached) : [], (observed) =>
       this.#read((stored) => {
         if (stored === undefined) {
           for (const { caller } of requests) this.#reject(caller, NO_LEADER)

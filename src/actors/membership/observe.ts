@@ -1,6 +1,6 @@
 /** Collects the actual membership of the Raft groups and of FlareDB. */
 
-import type { GroupId } from '../../base/ids.ts'
+import type { GroupId, NodeName } from '../../base/ids.ts'
 import type { GroupView } from '../../core/membership/group-plan.ts'
 import type { Observation, StoreStatus } from '../../core/membership/plan.ts'
 import type { Context } from '../../runtime/index.ts'
@@ -15,6 +15,7 @@ export const ASK_OPTIONS = { timeoutMs: 2000 }
 export function observe(
   context: Context,
   { node, groups, flare }: NodeActorOptions,
+  replicas: readonly NodeName[],
   onObserved: (observed: Observation) => void,
 ): void {
   const views = new Map<GroupId, GroupView | undefined>(groups.map((group) => [group, undefined]))
@@ -26,15 +27,38 @@ export function observe(
     onObserved({ groups: views, flare: flare && { replicas: flare.placement.replicas, stores } })
   }
 
+  const others = replicas.filter((other) => other !== node)
   for (const group of groups) {
-    context.ask(groupActor.ref(node, group), { kind: 'get-view' }, ASK_OPTIONS, (result) => {
-      if (result.ok) views.set(group, result.value)
+    const onView = (view: GroupView | undefined): void => {
+      views.set(group, view)
       onResult()
-    })
+    }
+    // A joining node can lead the system group before it is a member of this one.
+    askForView(context, group, [node], (view) =>
+      view === undefined ? askForView(context, group, others, onView) : onView(view),
+    )
   }
   if (flare === undefined) return
   context.ask(driverActor.ref(node, SYSTEM), { kind: 'list-stores' }, ASK_OPTIONS, (result) => {
     if (result.ok) stores = result.value.stores
     onResult()
   })
+}
+
+/** Asks all `nodes` at once. Yields the first view, or undefined if none has one. */
+function askForView(
+  context: Context,
+  group: GroupId,
+  nodes: readonly NodeName[],
+  onView: (view: GroupView | undefined) => void,
+): void {
+  let waiting = nodes.length
+  if (waiting === 0) onView(undefined)
+  for (const node of nodes) {
+    context.ask(groupActor.ref(node, group), { kind: 'get-view' }, ASK_OPTIONS, (result) => {
+      if (waiting === 0) return
+      waiting = result.ok ? 0 : waiting - 1
+      if (waiting === 0) onView(result.ok ? result.value : undefined)
+    })
+  }
 }

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { membershipActor } from '../../../src/actors/membership/protocol.ts'
-import { type NodeName, nodeName, peerId } from '../../../src/base/ids.ts'
+import { type GroupId, type NodeName, nodeName, peerId } from '../../../src/base/ids.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
 import { rejectionOf, replyOf } from '../../support/region-cluster.ts'
@@ -188,4 +188,24 @@ test('a change that the disk of the leader has no room for says so on every node
   for (const name of cluster.names) {
     assert.match(rejectionOf(await cluster.change(name, RESERVATION))?.message ?? '', /disk space/)
   }
+})
+
+test('a node that leads the system group before it is in the other group finishes its own join', async () => {
+  const cluster = new InlineCluster({ nodes: 3, workers: 0 })
+  const transfer = async (group: GroupId, node: NodeName) => {
+    const leader = await cluster.status(N3, group).then((status) => status.leader as NodeName)
+    await cluster.ask(leader, groupActor.ref(leader, group), { kind: 'transfer-leader', node })
+    await cluster.world.advance(500)
+    assert.equal((await cluster.status(N3, group)).leader, node)
+  }
+  for (const group of cluster.groups) await cluster.leader(20_000, group)
+  await transfer(SYSTEM, N1)
+  await transfer(CHAINFIRE, N2)
+  cluster.world.partition(N1, N2)
+  await cluster.join(N4, 'voter')
+  await cluster.world.advance(10_000)
+  assert.ok(!(await cluster.status(N3)).learners.includes(N4))
+  await transfer(SYSTEM, N4)
+  await cluster.world.advance(5000)
+  assert.deepEqual((await cluster.status(N3)).voters, [N1, N2, N3, N4])
 })
