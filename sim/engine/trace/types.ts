@@ -1,0 +1,50 @@
+/** A recording of a run, as plain JSON. Times are microseconds of virtual time. */
+
+import type { Violation } from '../report.ts'
+
+/** One input of an actor, one step of a client, or one step of the schedule. */
+export interface TraceEvent {
+  /** Increases in the order of execution. */
+  readonly id: number
+  readonly atUs: number
+  /** A node or a client. */
+  readonly process: string
+  /** As in `region/7`. Absent for clients and faults. */
+  readonly actor?: string
+  readonly type: 'message' | 'reply' | 'timer' | 'disk' | 'start' | 'invoke' | 'return' | 'fault'
+  /** A short name to filter by, such as the kind of the message. */
+  readonly name: string
+  /** One line for people. */
+  readonly detail: string
+  /** The event that sent the message, or started the timer or the read. */
+  readonly cause?: number
+  /** The actor's state after this event, as an index into `Trace.states`. Absent if unchanged. */
+  readonly state?: number
+}
+
+/** A period in which a fault was in effect, or a node led a group. */
+export interface TraceSpan {
+  readonly type: 'fault' | 'leader'
+  readonly processes: readonly string[]
+  readonly fromUs: number
+  readonly toUs: number
+  readonly label: string
+}
+
+export interface Trace {
+  readonly name: string
+  /** The command that repeats the run. */
+  readonly replay: string
+  readonly nodes: readonly string[]
+  readonly clients: readonly string[]
+  /** In order. A long run keeps the events before the violation, so a `cause` may be missing. */
+  readonly events: readonly TraceEvent[]
+  /** The number of events that were left out. */
+  readonly omitted: number
+  readonly states: readonly unknown[]
+  readonly spans: readonly TraceSpan[]
+  readonly violations: readonly Violation[]
+  /** The IDs of the events that led to the first violation, in order. */
+  readonly explanation: readonly number[]
+  readonly endUs: number
+}

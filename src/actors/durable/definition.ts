@@ -1,0 +1,114 @@
+/** Definitions of durable actors: one instance per kind and key in the whole cluster. */
+
+import type { z } from 'zod'
+import type { ActorId } from '../../core/durable/types.ts'
+
+/** What a handler may use besides its state. Its effects are committed together with the state. */
+export interface DurableContext<Timer extends string = string> {
+  /** The actor that runs the handler. */
+  readonly self: ActorId
+  /** The actor that sent the message. Undefined for a client's call, and in a timer. */
+  readonly sender: ActorId | undefined
+  /** Cluster time in Unix milliseconds. Use it instead of `Date.now()`. */
+  readonly nowMs: number
+  /** Returns a number in [0, 1). Use it instead of `Math.random()`. Not for secrets. */
+  random(): number
+  /**
+   * Sends a one-way message, as in `context.send(account, 'bob').deposit({ amount })`. It is applied
+   * once, after the earlier messages from this actor to that one.
+   */
+  send<A extends DurableActor>(actor: A, key: string): Messages<A>
+  /**
+   * Runs the timer `name` once, at least `afterMs` from now. It replaces a pending timer with the same
+   * name and `id`.
+   */
+  setTimer(name: Timer, afterMs: number, id?: string): void
+  /** Does nothing if no such timer is pending. */
+  cancelTimer(name: Timer, id?: string): void
+}
+
+/** A function with the schema of its input. Create it with `handler`. */
+export interface Handler<State, Timer extends string, Input, Reply> {
+  (state: State, input: never, context: DurableContext<Timer>): Reply
+  readonly input: z.ZodType<unknown, Input>
+}
+
+/**
+ * Declares a handler. `run` is synchronous, changes `state` in place, and returns a JSON value or
+ * nothing. If it throws, the call fails and nothing changes.
+ */
+export function handler<State, Timer extends string, Input extends z.ZodType, Reply>(
+  input: Input,
+  run: (state: State, input: z.output<Input>, context: DurableContext<Timer>) => Reply,
+): Handler<State, Timer, z.input<Input>, Reply> {
+  return Object.assign((...args: Parameters<typeof run>) => run(...args), { input }) as never
+}
+
+// biome-ignore lint/suspicious/noExplicitAny: a bound that every handler satisfies
+type AnyHandlers<State = any, Timer extends string = any> = Record<
+  string,
+  Handler<State, Timer, unknown, unknown>
+>
+
+export interface DurableActorOptions<Schema extends z.ZodType, Timer extends string, Handlers> {
+  /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
+  readonly kind: string
+  /** A JSON object. A new actor starts with the schema's defaults, so every field needs one. */
+  readonly state: Schema
+  /** The version of the state's format. Default: 1. */
+  readonly version?: number
+  /** `migrations[n]` converts a state of version n to version n + 1, when the actor is next used. */
+  // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
+  readonly migrations?: Readonly<Record<number, (state: any) => unknown>>
+  /** What `setTimer` can run. Clients cannot call these. */
+  readonly timers?: {
+    readonly [Name in Timer]: (
+      state: z.output<Schema>,
+      id: string,
+      context: DurableContext<NoInfer<Timer>>,
+    ) => void
+  }
+  readonly handlers: Handlers & AnyHandlers<z.output<Schema>, NoInfer<Timer>>
+}
+
+/** The result of `defineDurableActor`. */
+export interface DurableActor<State = unknown, Handlers extends AnyHandlers = AnyHandlers> {
+  readonly durable: true
+  readonly kind: string
+  readonly state: z.ZodType<State>
+  readonly version: number
+  readonly migrations: Readonly<Record<number, (state: unknown) => unknown>>
+  readonly timers: Readonly<
+    Record<string, (state: never, id: string, context: DurableContext) => void>
+  >
+  readonly handlers: Handlers
+}
+
+/** Defines a kind of durable actor. Export it from a file that the config lists under `actors`. */
+export function defineDurableActor<
+  Schema extends z.ZodType,
+  Handlers extends AnyHandlers,
+  Timer extends string = never,
+>(options: DurableActorOptions<Schema, Timer, Handlers>): DurableActor<z.output<Schema>, Handlers> {
+  return { version: 1, migrations: {}, timers: {}, ...options, durable: true } as never
+}
+
+/** The input may be omitted if the schema accepts `undefined`. */
+type Arguments<H extends AnyHandlers[string]> =
+  undefined extends z.input<H['input']>
+    ? [input?: z.input<H['input']>]
+    : [input: z.input<H['input']>]
+
+export type StateOf<A extends DurableActor> = z.output<A['state']>
+
+/** An actor's handlers as one-way messages. */
+export type Messages<A extends DurableActor> = {
+  readonly [Name in keyof A['handlers']]: (...input: Arguments<A['handlers'][Name]>) => void
+}
+
+/** An actor's handlers as calls. */
+export type Calls<A extends DurableActor> = {
+  readonly [Name in keyof A['handlers']]: (
+    ...input: Arguments<A['handlers'][Name]>
+  ) => Promise<ReturnType<A['handlers'][Name]>>
+}

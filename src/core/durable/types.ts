@@ -1,0 +1,72 @@
+/** The domain types of durable actors. Inputs, replies and states are JSON text. */
+
+import type { IdempotencyKey } from '../flaredb/region/types.ts'
+
+export interface ActorId {
+  readonly kind: string
+  readonly key: string
+}
+
+export interface ActorCall {
+  readonly actor: ActorId
+  readonly handler: string
+  /** Empty for no input. */
+  readonly input: string
+  /** Calls to one actor with the same session and sequence number are applied once. */
+  readonly id: IdempotencyKey
+}
+
+/** What a handler did with a call. A retry gets the same result. */
+export type CallResult =
+  /** `reply` is empty if the handler returned nothing. */
+  | { readonly type: 'returned'; readonly reply: string }
+  /** The handler threw, or left a state that does not match its schema. Nothing has changed. */
+  | { readonly type: 'threw'; readonly name: string; readonly message: string }
+
+/** Why a call has no result. It may have been applied only after `undetermined`. */
+export type ActorErrorCode =
+  /** No node that could serve the call was reached before the deadline. */
+  | 'unavailable'
+  | 'undetermined'
+  | 'overloaded'
+  /** The disk is full, or the namespace has reached its quota. */
+  | 'no-space'
+  /** There is no such kind or handler. */
+  | 'not-found'
+  /** The key or the input is invalid. */
+  | 'invalid'
+  /** The stored state is newer than this code, or its migration failed. */
+  | 'incompatible'
+  /** The actor has evicted this session's results. This attempt was not applied; an earlier one may have been. */
+  | 'session-expired'
+
+export interface ActorProblem {
+  readonly code: ActorErrorCode
+  /** A message for the user. */
+  readonly text: string
+}
+
+export type ActorOutcome<T> =
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly problem: ActorProblem }
+
+/** The committed state of an actor. */
+export interface ActorSnapshot {
+  readonly state: string
+  readonly stateVersion: number
+  readonly timers: readonly { readonly name: string; readonly id: string; readonly dueMs: number }[]
+  /** Messages that are not known to have been applied, oldest first. */
+  readonly outbox: readonly { readonly to: ActorId; readonly handler: string }[]
+  /** The latest messages and timers whose handler threw, oldest first. */
+  readonly failures: readonly {
+    readonly handler: string
+    readonly input: string
+    readonly message: string
+    readonly atMs: number
+  }[]
+}
+
+export interface ActorPage {
+  readonly keys: readonly string[]
+  readonly more: boolean
+}
