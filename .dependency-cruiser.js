@@ -83,7 +83,7 @@ const PACKAGES = {
   '@grpc/grpc-js': ['src/client', 'bench/clients'],
   pino: ['src/node'],
   yaml: ['src/node/config'],
-  zod: ['src/node/config'],
+  zod: ['src/node/config', 'src/actors/index.ts', 'src/actors/durable'],
   asn1js: ['src/cli'],
   'cli-table3': ['src/cli'],
   commander: ['src/cli'],

@@ -2,7 +2,7 @@
  * `npm run build`: builds the package into `dist`.
  *
  * The program is bundled with its pure JavaScript dependencies, because every thread loads it and
- * resolving a thousand files dominated startup. The client libraries ship with type declarations,
+ * resolving a thousand files dominated startup. The libraries ship with type declarations,
  * and their dependencies stay external.
  */
 
@@ -10,6 +10,7 @@ import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
+import manifest from './package.json' with { type: 'json' }
 
 /** Not bundled: they have native addons, or load their own files by path. */
 const UNBUNDLED = [
@@ -26,12 +27,10 @@ const UNBUNDLED = [
 
 /** Entry points that are spawned by path. */
 const PROGRAM = ['src/cli/main.ts', 'src/node/worker.ts', 'bench/runner.ts']
-/** Must match `exports` in package.json. */
-const CLIENTS = [
-  'src/client/chainfire/index.ts',
-  'src/client/flaredb/index.ts',
-  'src/client/iam/index.ts',
-]
+/** The sources of the package's exports. */
+const LIBRARIES = Object.values(manifest.exports).flatMap((target) =>
+  typeof target === 'string' ? [] : target['plasma-source'],
+)
 const DASHBOARD = 'src/api/admin/dashboard'
 
 const COMMON: BuildOptions = {
@@ -80,12 +79,12 @@ export async function buildProgram(directory: string): Promise<void> {
   cpSync(join(import.meta.dirname, DASHBOARD), join(dist, DASHBOARD), { recursive: true })
 }
 
-async function buildClients(): Promise<void> {
+async function buildLibraries(): Promise<void> {
   await build({
     ...COMMON,
-    entryPoints: CLIENTS,
+    entryPoints: LIBRARIES,
     packages: 'external',
-    chunkNames: 'clients/[name]-[hash]',
+    chunkNames: 'libraries/[name]-[hash]',
     outdir: 'dist',
   })
   const tsc = join(import.meta.dirname, 'node_modules/.bin/tsc')
@@ -112,5 +111,5 @@ function licensesOf({ inputs }: Metafile): string {
 if (import.meta.main) {
   rmSync(join(import.meta.dirname, 'dist'), { recursive: true, force: true })
   await buildProgram(import.meta.dirname)
-  await buildClients()
+  await buildLibraries()
 }

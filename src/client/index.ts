@@ -1,0 +1,3 @@
+/** The `plasma/client` package export. */
+
+export * from './chainfire/index.ts'
