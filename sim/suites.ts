@@ -1,17 +1,16 @@
 /** The simulator's suites. Each generates a schedule from a seed. */
 
-import { type Log, NOOP_LOG } from '../src/base/ports.ts'
-import { ChainfireRun } from './chainfire/run.ts'
+import { ChainfireSuite } from './chainfire/run.ts'
 import { generateSchedule } from './engine/faults/generate.ts'
 import type { Schedule } from './engine/faults/schedule.ts'
-import type { RunReport } from './engine/report.ts'
+import { type RunSchedule, runSuite } from './engine/run.ts'
 import {
   generateEventualSchedule,
   generateFlareSchedule,
   generateModeSchedule,
 } from './flaredb/generate.ts'
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
-import { FlareRun } from './flaredb/run.ts'
+import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule } from './iam/generate.ts'
 
 export const SUITES = ['chainfire', 'flare', 'merge', 'eventual', 'mode', 'feed', 'iam'] as const
@@ -33,7 +32,7 @@ export const scheduleForSeed = (
   operations?: number,
 ): Schedule => GENERATORS[suite ?? 'chainfire'](seed, operations)
 
-export async function runSchedule(schedule: Schedule, log: Log = NOOP_LOG): Promise<RunReport> {
-  const Run = schedule.cluster.flare === undefined ? ChainfireRun : FlareRun
-  return new Run(schedule, log).run()
+export const runSchedule: RunSchedule = (schedule, options) => {
+  const Service = schedule.cluster.flare === undefined ? ChainfireSuite : FlareSuite
+  return runSuite((sim) => new Service(sim), schedule, options)
 }

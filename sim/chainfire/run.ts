@@ -1,17 +1,14 @@
-/**
- * Runs Chainfire, optionally with IAM, under a schedule: runs the workload with faults, heals them,
- * checks liveness, shuts down and checks the history.
- */
+/** The suite of Chainfire, optionally with IAM. */
 
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { WatchMemory } from '../../src/api/chainfire/watch-sender.ts'
-import type { Log } from '../../src/base/ports.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import { Timeline } from '../engine/checkers/timeline.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
-import type { RunReport } from '../engine/report.ts'
+import type { Violation } from '../engine/report.ts'
 import { Script } from '../engine/script.ts'
-import { type HistorySummary, type ShardTarget, Simulation } from '../engine/simulation.ts'
+import type { ShardTarget, Simulation } from '../engine/simulation.ts'
+import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import { GROUP, type World } from '../engine/world/world.ts'
 import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
@@ -25,12 +22,11 @@ import { LARGE_RANGE, largeRequests } from './workload/large-requests.ts'
 import { put } from './workload/requests.ts'
 import { Watcher } from './workload/watcher.ts'
 
-/** Faults are healed at this time even if the workload has not finished. */
-const MAX_WORKLOAD_US = 120_000_000
 const REQUEST_TIMEOUT_MS = 4000
 const WATCH_BUFFER_BYTES = 400
 
-export class ChainfireRun {
+export class ChainfireSuite implements Suite {
+  readonly workloadDeadlineUs = 120_000_000
   readonly #schedule: Schedule
   readonly #sim: Simulation
   readonly #world: World
@@ -41,70 +37,70 @@ export class ChainfireRun {
   readonly #iam: readonly IamWorkload[]
   readonly #scripts: Script[] = []
 
-  constructor(schedule: Schedule, log: Log) {
-    this.#schedule = schedule
-    this.#sim = new Simulation(schedule, log, {
-      onExit: (node, shard) => {
-        for (const client of [...this.#clients, ...this.#watchers])
-          client.connectionLost(node, shard)
-      },
-      nodesWithCalls: () => this.#clients.flatMap(({ pending }) => pending?.node ?? []),
-      isLeader: (node) => node === this.#world.leader(),
-    })
-    this.#world = this.#sim.world
+  constructor(sim: Simulation) {
+    this.#schedule = sim.schedule
+    this.#sim = sim
+    this.#world = sim.world
     this.#createClients()
-    this.#iam = schedule.cluster.iam ? createIamWorkloads(this.#world) : []
+    this.#iam = sim.schedule.cluster.iam ? createIamWorkloads(this.#world) : []
   }
 
-  async run(): Promise<RunReport> {
-    try {
-      this.#sim.injector.start()
-      for (const worker of [...this.#clients, ...this.#watchers]) worker.start()
-      for (const workload of [...this.#iam, ...this.#scripts]) workload.start()
-      await this.#sim.runUntil(MAX_WORKLOAD_US, () =>
-        [...this.#clients, ...this.#iam, ...this.#scripts].every(({ finished }) => finished),
-      )
-      for (const workload of this.#iam) workload.stop()
-      this.#sim.heal()
-      const recovery = new RecoveryChecker(
-        this.#world,
-        this.#clients,
-        this.#watchers,
-        (node, value) => this.#probeWrite(node, value),
-        () => [...this.#sim.unmetMembership(), ...this.#iam.flatMap((each) => each.unmet())],
-      )
-      await this.#sim.runUntil(recovery.deadlineUs, () => recovery.done)
-      this.#sim.violations.push(...recovery.violations())
-      await this.#sim.shutDown()
-      this.#checkHistory()
-    } catch (error) {
-      this.#sim.reportHarnessError(error)
-    }
-    return this.#sim.report(this.#summarize())
+  onExit(node: string, shard: number | undefined): void {
+    for (const client of [...this.#clients, ...this.#watchers]) client.connectionLost(node, shard)
   }
 
-  #checkHistory(): void {
+  nodesWithCalls(): string[] {
+    return this.#clients.flatMap(({ pending }) => pending?.node ?? [])
+  }
+
+  isLeader(node: SimNode): boolean {
+    return node === this.#world.leader()
+  }
+
+  start(): void {
+    for (const worker of [...this.#clients, ...this.#watchers]) worker.start()
+    for (const workload of [...this.#iam, ...this.#scripts]) workload.start()
+  }
+
+  get finished(): boolean {
+    return [...this.#clients, ...this.#iam, ...this.#scripts].every(({ finished }) => finished)
+  }
+
+  stop(): void {
+    for (const workload of this.#iam) workload.stop()
+  }
+
+  *recovery(): Iterable<Phase> {
+    yield new RecoveryChecker(
+      this.#world,
+      this.#clients,
+      this.#watchers,
+      (node, value) => this.#probeWrite(node, value),
+      () => [...this.#sim.unmetMembership(), ...this.#iam.flatMap((each) => each.unmet())],
+    )
+  }
+
+  checkHistory(): Violation[] {
     const { observer } = this.#world
-    this.#sim.violations.unshift(...this.#world.allViolations())
     let timeline = new Timeline()
     try {
       timeline = observer.timeline()
     } catch (error) {
       // A run that was aborted by a violation can have gaps in its timeline. Otherwise a gap is an
       // error.
-      if (this.#sim.violations.length > 0) return
+      if (this.#sim.violations.length > 0) return []
       throw error
     }
-    if (this.#sim.violations.some(({ invariant }) => invariant === 'raft')) return
-    this.#sim.violations.push(
+    if (this.#sim.violations.some(({ invariant }) => invariant === 'raft')) return []
+    return [
       ...checkLinearizable(this.#history.calls, timeline),
       ...checkWatches(this.#history.watches, timeline),
       ...checkLeases(this.#history.calls, observer.leases()),
       ...this.#iam.flatMap((workload) => workload.check()),
-    )
+    ]
   }
 
-  #summarize(): HistorySummary {
+  summary(): HistorySummary {
     const { calls, watches } = this.#history
     const { observer } = this.#world
     return {

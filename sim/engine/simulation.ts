@@ -8,26 +8,16 @@ import type { Log } from '../../src/base/ports.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import { unsettledMembership } from './checkers/settled-membership.ts'
 import { Counters } from './coverage.ts'
-import { Injector, type InjectorEvents } from './faults/injector.ts'
+import { Injector } from './faults/injector.ts'
 import type { Schedule } from './faults/schedule.ts'
-import { type Counts, type RunReport, type Violation, verdictOf } from './report.ts'
-import type { SimNode } from './world/node.ts'
+import { type RunReport, type Violation, verdictOf } from './report.ts'
+import type { HistorySummary, Suite, TimedCall } from './suite.ts'
 import type { RandomStream } from './world/random.ts'
 import { World } from './world/world.ts'
 
 const SHUTDOWN_TIMEOUT_US = 10_000_000
 /** Sampling the leader and testing for completion are too expensive to do after every event. */
 const EVENTS_PER_POLL = 64
-
-/** The callbacks that a suite provides to the engine. */
-interface SuiteHooks extends Pick<InjectorEvents, 'submitAdminRequest'> {
-  /** A node's process or one of its shards has exited. */
-  onExit(node: string, shard: number | undefined): void
-  /** Returns the node of each client call that is in flight. */
-  nodesWithCalls(): readonly string[]
-  /** Whether client calls depend on this node as a leader. */
-  isLeader(node: SimNode): boolean
-}
 
 /** A client-facing shard of a node. */
 export interface ShardTarget {
@@ -36,25 +26,15 @@ export interface ShardTarget {
   readonly shard: Shard
 }
 
-interface TimedCall {
-  readonly invokeUs: number
-  readonly returnUs: number | undefined
-}
-
-/** A suite's contribution to the report. */
-export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'> {
-  readonly calls: readonly TimedCall[]
-}
-
 export class Simulation {
   readonly world: World
   readonly injector: Injector
-  /** The violations to report. The suite adds the world's violations before it checks the history. */
+  /** The violations to report. Those of the world are added before the history is checked. */
   readonly violations: Violation[] = []
   /** The virtual times at which faults were injected. */
   readonly faultTimesUs: number[] = []
-  readonly #schedule: Schedule
-  readonly #hooks: SuiteHooks
+  readonly schedule: Schedule
+  readonly #suite: () => Suite
   readonly #marks = new Counters()
   readonly #faults = new Counters()
   readonly #leadersSeen = new Set<string>()
@@ -63,17 +43,22 @@ export class Simulation {
   #healed = false
   #idle = false
 
-  constructor(schedule: Schedule, log: Log, hooks: SuiteHooks) {
-    this.#schedule = schedule
-    this.#hooks = hooks
+  /** `suite` is first called when the nodes start. */
+  constructor(schedule: Schedule, log: Log, suite: () => Suite) {
+    this.schedule = schedule
+    this.#suite = suite
     const mark = (name: string, node: string): void => {
       this.#marks.add(name)
       this.injector.onMark({ mark: name, time: this.#marks.count(name) }, node)
     }
-    this.world = new World(schedule, { onExit: hooks.onExit, mark }, log)
+    this.world = new World(
+      schedule,
+      { onExit: (node, shard) => suite().onExit(node, shard), mark },
+      log,
+    )
     this.injector = new Injector(this.world, schedule, {
       onFault: (kind, nodes) => this.#onFault(kind, nodes),
-      submitAdminRequest: (fault) => hooks.submitAdminRequest?.(fault),
+      submitAdminRequest: (fault) => suite().submitAdminRequest?.(fault),
       setIdle: (idle) => {
         this.#idle = idle
       },
@@ -87,14 +72,14 @@ export class Simulation {
 
   /** Consumes one operation from the budget. Returns false once the workload is over. */
   takeOperation(): boolean {
-    const { until, operations } = this.#schedule.workload
+    const { until, operations } = this.schedule.workload
     if (this.#healed || (until !== undefined && this.#marks.reached(until))) return false
     return this.#operations++ < operations
   }
 
   /** Picks a random client-facing shard of a random running node that hosts the service. */
   pickShard(random: RandomStream): ShardTarget | undefined {
-    const isFlare = this.#schedule.cluster.flare !== undefined
+    const isFlare = this.schedule.cluster.flare !== undefined
     const running = this.world.nodes.filter(
       (node) => node.up && !node.paused && (isFlare || !node.isStore),
     )
@@ -156,8 +141,8 @@ export class Simulation {
     const { scheduler, nodes } = this.world
     const verdict = verdictOf(this.violations)
     return {
-      name: this.#schedule.name,
-      seed: this.#schedule.seed,
+      name: this.schedule.name,
+      seed: this.schedule.seed,
       verdict,
       hash: scheduler.hash,
       counts: {
@@ -183,9 +168,9 @@ export class Simulation {
   #onFault(kind: string, nodes: readonly string[]): void {
     this.#faults.add(kind)
     this.faultTimesUs.push(this.world.scheduler.nowUs)
-    const busy = this.#hooks.nodesWithCalls()
+    const busy = this.#suite().nodesWithCalls()
     const affectsCalls = (name: string): boolean =>
-      busy.includes(name) || this.#hooks.isLeader(this.world.node(name))
+      busy.includes(name) || this.#suite().isLeader(this.world.node(name))
     if (busy.length > 0 && nodes.some(affectsCalls)) this.#disruptiveFaults++
   }
 

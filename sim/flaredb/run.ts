@@ -1,18 +1,17 @@
-/**
- * Runs FlareDB under a schedule: runs the workloads with faults, heals them, checks liveness, shuts
- * down and checks the history against the durable state.
- */
+/** The suite of FlareDB. It checks the history against the durable state. */
 
 import {
   type AsyncFlareRouter,
   createAsyncFlareRouter,
 } from '../../src/api/flaredb/router/async-router.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
-import type { Log } from '../../src/base/ports.ts'
+import type { FaultOf } from '../engine/faults/injector.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
-import { MERGES_UNDER_FAULT, type RunReport } from '../engine/report.ts'
+import { MERGES_UNDER_FAULT, type Violation } from '../engine/report.ts'
 import { Script } from '../engine/script.ts'
-import { type HistorySummary, Simulation } from '../engine/simulation.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
+import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
 import { checkAtomicity } from './checkers/atomicity.ts'
@@ -36,12 +35,11 @@ import { Operator } from './workload/operator.ts'
 import { Setup } from './workload/setup.ts'
 import { StaleTargets } from './workload/stale.ts'
 
-/** Faults are healed at this time even if the workload has not finished. */
-const MAX_WORKLOAD_US = 150_000_000
 const SETUP_TIMEOUT_US = 60_000_000
 const TIMEOUT_MS = 5000
 
-export class FlareRun {
+export class FlareSuite implements Suite {
+  readonly workloadDeadlineUs = 150_000_000
   readonly #schedule: Schedule
   readonly #sim: Simulation
   readonly #world: World
@@ -55,17 +53,11 @@ export class FlareRun {
   readonly #feed: FeedWorkload
   readonly #large: Script | undefined
 
-  constructor(schedule: Schedule, log: Log) {
+  constructor(sim: Simulation) {
+    const { schedule } = sim
     this.#schedule = schedule
     this.#keys = keySpace(schedule.workload.keys)
-    this.#sim = new Simulation(schedule, log, {
-      onExit: (node, shard) => {
-        for (const client of this.#clients) client.connectionLost(node, shard)
-      },
-      nodesWithCalls: () => this.#clients.flatMap(({ pending }) => pending?.node ?? []),
-      isLeader: (node) => this.#world.leadsRegion(node),
-      submitAdminRequest: (fault) => this.#operator.submit(fault),
-    })
+    this.#sim = sim
     this.#world = this.#sim.world
     this.#random = this.#world.randomness.stream('run', '')
     this.#operator = new Operator(this.#world, this.#keys, () => this.#anyRouter())
@@ -86,60 +78,69 @@ export class FlareRun {
     )
   }
 
-  async run(): Promise<RunReport> {
-    try {
-      await this.#execute()
-      this.#checkHistory()
-    } catch (error) {
-      this.#sim.reportHarnessError(error)
-    }
-    return this.#sim.report(this.#summarize())
+  onExit(node: string, shard: number | undefined): void {
+    for (const client of this.#clients) client.connectionLost(node, shard)
   }
 
-  async #execute(): Promise<void> {
+  nodesWithCalls(): string[] {
+    return this.#clients.flatMap(({ pending }) => pending?.node ?? [])
+  }
+
+  isLeader(node: SimNode): boolean {
+    return this.#world.leadsRegion(node)
+  }
+
+  submitAdminRequest(fault: FaultOf<'region' | 'store'>): void {
+    this.#operator.submit(fault)
+  }
+
+  *setup(): Iterable<Phase> {
     const { scheduler } = this.#world
-    this.#sim.injector.start()
     const setup = new Setup(scheduler, this.#keys, () => this.#anyRouter())
     setup.run()
-    await this.#sim.runUntil(SETUP_TIMEOUT_US, () => setup.done)
-    if (!setup.done) this.#sim.reportLiveness('the default namespace could not be populated')
+    const message = 'the default namespace could not be populated'
+    yield {
+      deadlineUs: SETUP_TIMEOUT_US,
+      get done() {
+        return setup.done
+      },
+      violations: () =>
+        setup.done ? [] : [{ invariant: 'liveness', message, atUs: scheduler.nowUs }],
+    }
+  }
+
+  start(): void {
     this.#eventual?.start()
     this.#eventual?.stopAt(this.#schedule.workload.eventualUntilUs)
     this.#modeChange?.start()
     this.#feed.start()
     this.#large?.start()
     for (const client of this.#clients) client.start()
-    await this.#sim.runUntil(MAX_WORKLOAD_US, () => this.#finished)
+  }
+
+  stop(): void {
     this.#eventual?.stop()
     this.#modeChange?.stop()
     this.#operator.end()
-    this.#sim.heal()
+  }
+
+  *recovery(): Iterable<Phase> {
     const time = this.#schedule.cluster.flare?.clusterTime
       ? new TimeAdvanceChecker(this.#world)
       : undefined
-    if ((await this.#awaitRecovery(time)) && (await this.#checkContention())) {
+    try {
+      yield this.#recovered(time)
+      const { scheduler } = this.#world
+      yield new ContentionChecker(scheduler, this.#calls, this.#keys.lists, () => this.#anyRouter())
       // The replicas and subscribers must catch up with those transactions too.
-      await this.#awaitRecovery(time)
+      yield this.#recovered(time)
+    } finally {
+      this.#feed.stop()
     }
-    this.#feed.stop()
-    await this.#sim.shutDown()
   }
 
-  async #checkContention(): Promise<boolean> {
-    const contention = new ContentionChecker(
-      this.#world.scheduler,
-      this.#calls,
-      this.#keys.lists,
-      () => this.#anyRouter(),
-    )
-    await this.#sim.runUntil(contention.deadlineUs, () => contention.done)
-    if (this.#world.hasViolation) return false
-    this.#sim.violations.push(...contention.violations())
-    return true
-  }
-
-  async #awaitRecovery(time: TimeAdvanceChecker | undefined): Promise<boolean> {
-    const recovery = new FlareRecoveryChecker(
+  #recovered(time: TimeAdvanceChecker | undefined): Phase {
+    return new FlareRecoveryChecker(
       this.#world,
       this.#clients,
       this.#keys,
@@ -152,27 +153,23 @@ export class FlareRun {
         ...(time?.done === false ? ["the oracle's time is not advancing"] : []),
       ],
     )
-    await this.#sim.runUntil(recovery.deadlineUs, () => recovery.done)
-    if (!this.#world.hasViolation) this.#sim.violations.push(...recovery.violations())
-    return recovery.done && !this.#world.hasViolation
   }
 
-  get #finished(): boolean {
+  get finished(): boolean {
     const othersFinished = [this.#eventual, this.#modeChange, this.#large].every(
       (workload) => workload?.finished ?? true,
     )
     return othersFinished && this.#clients.every((client) => client.finished)
   }
 
-  #checkHistory(): void {
-    const { violations } = this.#sim
+  checkHistory(): Violation[] {
     const { versions } = this.#invariants
-    violations.unshift(...this.#world.allViolations())
     // The run was aborted, so the disks may lack writes that the history contains.
-    if (violations.some(({ invariant }) => !invariant.startsWith('liveness'))) return
+    const earlier = this.#sim.violations
+    if (earlier.some(({ invariant }) => !invariant.startsWith('liveness'))) return []
     const calls = this.#calls
     const txns = calls.filter((call) => call.type === 'txn')
-    violations.push(
+    const violations = [
       ...checkTimestamps(
         calls.filter((call) => call.type === 'timestamps').filter(({ first }) => first > 0n),
       ),
@@ -183,10 +180,11 @@ export class FlareRun {
       ...checkListAppend(txns.filter(({ workload }) => workload === 'append')),
       ...checkStale(calls),
       ...this.#feed.check(),
-    )
-    if (violations.length === 0) violations.push(...checkReplicas(this.#world))
-    if (violations.length === 0) violations.push(...(this.#eventual?.check() ?? []))
-    violations.push(...(this.#modeChange?.check() ?? []))
+    ]
+    if (earlier.length + violations.length === 0) violations.push(...checkReplicas(this.#world))
+    if (earlier.length + violations.length === 0)
+      violations.push(...(this.#eventual?.check() ?? []))
+    return [...violations, ...(this.#modeChange?.check() ?? [])]
   }
 
   get #invariants(): FlareInvariants {
@@ -232,7 +230,7 @@ export class FlareRun {
     )
   }
 
-  #summarize(): HistorySummary {
+  summary(): HistorySummary {
     const calls = this.#calls
     const { versions, disks } = this.#invariants
     const txns = calls.filter((call) => call.type === 'txn')

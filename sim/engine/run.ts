@@ -1,0 +1,53 @@
+/** The one run loop: every suite, built in or a user's, goes through these stages. */
+
+import { type Log, NOOP_LOG } from '../../src/base/ports.ts'
+import type { Schedule } from './faults/schedule.ts'
+import type { RunReport } from './report.ts'
+import { Simulation } from './simulation.ts'
+import type { Phase, Suite } from './suite.ts'
+
+export interface RunOptions {
+  /** Receives the log messages of all nodes. */
+  readonly log?: Log
+  /** Records the events of the run. It does not change the run. */
+  readonly record?: boolean
+}
+
+/** Runs one schedule. The same schedule always gives the same report. */
+export type RunSchedule = (schedule: Schedule, options?: RunOptions) => Promise<RunReport>
+
+/** Sets up, runs the workloads with faults, heals, awaits recovery, shuts down and checks the history. */
+export async function runSuite(
+  createSuite: (sim: Simulation) => Suite,
+  schedule: Schedule,
+  options: RunOptions = {},
+): Promise<RunReport> {
+  const sim: Simulation = new Simulation(schedule, options.log ?? NOOP_LOG, () => suite)
+  const suite = createSuite(sim)
+  try {
+    sim.injector.start()
+    await runPhases(sim, suite.setup?.() ?? [])
+    suite.start()
+    await sim.runUntil(suite.workloadDeadlineUs, () => suite.finished)
+    suite.stop()
+    sim.heal()
+    await runPhases(sim, suite.recovery())
+    await sim.shutDown()
+    sim.violations.unshift(...sim.world.allViolations())
+    sim.violations.push(...suite.checkHistory())
+  } catch (error) {
+    sim.reportHarnessError(error)
+  }
+  return sim.report(suite.summary())
+}
+
+/** Stops at the first phase that fails. */
+async function runPhases(sim: Simulation, phases: Iterable<Phase>): Promise<void> {
+  for (const phase of phases) {
+    await sim.runUntil(phase.deadlineUs, () => phase.done)
+    if (sim.world.hasViolation) return
+    const violations = phase.violations()
+    sim.violations.push(...violations)
+    if (violations.length > 0) return
+  }
+}
