@@ -29,7 +29,15 @@ const LAYERS = {
   'src/actors': ['src/base', 'src/core', 'src/storage', RUNTIME_API],
   'src/rpc': ['src/base'],
   'src/api': ['src/base', 'src/core', 'src/rpc', RUNTIME_API, ...PROTOCOLS],
-  'src/client': ['src/base', 'src/core/flaredb', 'src/core/iam', 'src/rpc', API_FORMATS],
+  'src/client': [
+    'src/base',
+    'src/core/durable',
+    'src/core/flaredb',
+    'src/core/iam',
+    'src/actors/**/definition.ts',
+    'src/rpc',
+    API_FORMATS,
+  ],
   'src/node/config': ['src/base', 'src/core/iam'],
   'src/node': [
     'src/base',

@@ -2,22 +2,37 @@
 
 import type {
   ActorCall,
+  ActorErrorCode,
   ActorId,
-  ActorOutcome,
   ActorPage,
   ActorSnapshot,
   CallResult,
 } from '../../core/durable/types.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
 
+export interface TransportProblem {
+  /** The additional codes are rejections of a request that has not reached an actor. */
+  readonly code: ActorErrorCode | 'unauthenticated' | 'denied' | 'disabled'
+  readonly text: string
+}
+
+export type TransportOutcome<T> =
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly problem: TransportProblem }
+
 /** Each request is one attempt at one node, and never rejects. Times are in milliseconds. */
 export interface ActorTransport {
-  openSession(timeoutMs: number): Promise<ActorOutcome<Timestamp>>
-  call(call: ActorCall, timeoutMs: number): Promise<ActorOutcome<CallResult>>
+  /** The client does not interpret the session's ID. */
+  openSession(timeoutMs: number): Promise<TransportOutcome<Timestamp>>
+  call(call: ActorCall, timeoutMs: number): Promise<TransportOutcome<CallResult>>
   /** The value is undefined if the actor has never committed anything. */
-  inspect(actor: ActorId, timeoutMs: number): Promise<ActorOutcome<ActorSnapshot | undefined>>
+  inspect(actor: ActorId, timeoutMs: number): Promise<TransportOutcome<ActorSnapshot | undefined>>
   /** Lists the keys above `after`, in order. */
-  list(kind: string, after: string | undefined, timeoutMs: number): Promise<ActorOutcome<ActorPage>>
+  list(
+    kind: string,
+    after: string | undefined,
+    timeoutMs: number,
+  ): Promise<TransportOutcome<ActorPage>>
   nowMs(): number
   sleep(ms: number): Promise<void>
 }

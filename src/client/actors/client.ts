@@ -1,0 +1,193 @@
+/**
+ * The typed client of durable actors. It gets time and I/O from its transport, so the simulator runs
+ * the same code as programs do.
+ */
+
+import type { Calls, DurableActor, StateOf } from '../../actors/durable/definition.ts'
+import type { ActorCall, ActorSnapshot, CallResult } from '../../core/durable/types.ts'
+import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
+import { ActorError } from './error.ts'
+import { decodeResult, encodeInput } from './json.ts'
+import { isTransient, notApplied, withRetries } from './retry.ts'
+import { type CallNumber, Sequencer } from './sequencer.ts'
+import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
+
+export interface ActorClientOptions {
+  /** The timeout per request, including retries. Default: 10 000. */
+  readonly timeoutMs?: number | undefined
+}
+
+export interface CallOptions {
+  /**
+   * The `callId` of an `undetermined` error, to repeat that call with the same actor, handler and
+   * input. Any client of the same principal may do so.
+   */
+  readonly callId?: string | undefined
+}
+
+/** The committed state of an actor, its timers, its unsent messages and its latest failures. */
+export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'state'> {
+  /** As stored, so it has an older format if `stateVersion` is below the definition's version. */
+  readonly state: State
+}
+
+type Request = Omit<ActorCall, 'id'>
+
+/** Every method rejects with `ActorError`. */
+export class ActorClient {
+  readonly #transport: ActorTransport
+  readonly #timeoutMs: number
+  readonly #sequencer = new Sequencer()
+  #session: Timestamp | undefined
+  #opening: Promise<TransportOutcome<Timestamp>> | undefined
+
+  constructor(transport: ActorTransport, { timeoutMs = 10_000 }: ActorClientOptions = {}) {
+    this.#transport = transport
+    this.#timeoutMs = timeoutMs
+  }
+
+  /** Returns an actor's handlers as methods, without a request. Concurrent calls are not ordered. */
+  actor<A extends DurableActor>(definition: A, key: string): Calls<A> {
+    const calls: Record<string, (input: unknown) => Promise<unknown>> = {}
+    for (const handler of Object.keys(definition.handlers)) {
+      // `await` would call it.
+      if (handler === 'then') continue
+      calls[handler] = (input) => this.call(definition.kind, key, handler, input)
+    }
+    return calls as Calls<A>
+  }
+
+  /** Calls a handler by name, and returns its reply. Retries never apply the call twice. */
+  async call(
+    kind: string,
+    key: string,
+    handler: string,
+    input?: unknown,
+    { callId }: CallOptions = {},
+  ): Promise<unknown> {
+    const request = { actor: { kind, key: checkKey(key) }, handler, input: encodeInput(input) }
+    if (callId !== undefined) return this.#repeat(request, parseCallId(callId))
+    const deadlineMs = this.#deadlineMs()
+    return this.#sequencer.run(request.actor, (number) => this.#send(request, number, deadlineMs))
+  }
+
+  /** Reads an actor without running it. Returns undefined if it has never committed anything. */
+  inspect<A extends DurableActor>(
+    definition: A,
+    key: string,
+  ): Promise<InspectedActor<StateOf<A>> | undefined>
+  inspect(kind: string, key: string): Promise<InspectedActor | undefined>
+  async inspect(of: DurableActor | string, key: string): Promise<InspectedActor | undefined> {
+    const actor = { kind: kindOf(of), key: checkKey(key) }
+    const snapshot = await this.#read((timeoutMs) => this.#transport.inspect(actor, timeoutMs))
+    return snapshot && { ...snapshot, state: JSON.parse(snapshot.state) }
+  }
+
+  /** Yields the keys of a kind's actors in order. Each page is a separate read. */
+  async *list(of: DurableActor | string, after?: string): AsyncGenerator<string, void, void> {
+    for (let last = after, more = true; more; ) {
+      const page = await this.#read((ms) => this.#transport.list(kindOf(of), last, ms))
+      yield* page.keys
+      last = page.keys.at(-1) ?? last
+      more = page.more
+    }
+  }
+
+  #deadlineMs(): number {
+    return this.#transport.nowMs() + this.#timeoutMs
+  }
+
+  async #read<T>(attempt: (timeoutMs: number) => Promise<TransportOutcome<T>>): Promise<T> {
+    const outcome = await withRetries(this.#transport, this.#deadlineMs(), attempt)
+    if (!outcome.ok) throw notApplied(outcome.problem)
+    return outcome.value
+  }
+
+  async #send(request: Request, number: CallNumber, deadlineMs: number): Promise<unknown> {
+    if (this.#transport.nowMs() >= deadlineMs) {
+      throw new ActorError('overloaded', 'timed out behind earlier calls to the same actor')
+    }
+    const { sequence, ackedBelow } = number
+    // Set once an attempt may have been applied. The call must then keep this ID.
+    let pending: IdempotencyKey | undefined
+    const attempt = async (timeoutMs: number): Promise<TransportOutcome<CallResult>> => {
+      let session = pending?.session ?? this.#session
+      let leftMs = timeoutMs
+      if (session === undefined) {
+        const opened = await this.#openSession(timeoutMs)
+        if (!opened.ok) return opened
+        session = opened.value
+        leftMs = Math.min(timeoutMs, Math.ceil(deadlineMs - this.#transport.nowMs()))
+        if (leftMs <= 0) return { ok: false, problem: NO_TIME_LEFT }
+      }
+      const id = { session, sequence, ackedBelow }
+      const outcome = await this.#transport.call({ ...request, id }, leftMs)
+      if (!outcome.ok && outcome.problem.code === 'undetermined') pending = id
+      if (!outcome.ok && outcome.problem.code === 'session-expired') this.#retire(session)
+      return outcome
+    }
+    const shouldRetry = (problem: TransportProblem): boolean =>
+      isTransient(problem) || (problem.code === 'session-expired' && pending === undefined)
+    const outcome = await withRetries(this.#transport, deadlineMs, attempt, shouldRetry)
+    if (outcome.ok) return decodeResult(outcome.value)
+    if (pending === undefined) throw notApplied(outcome.problem)
+    // Later calls in this session would acknowledge the result that a retry needs.
+    this.#retire(pending.session)
+    throw this.#undetermined(request, pending, outcome.problem)
+  }
+
+  async #repeat(request: Request, id: IdempotencyKey): Promise<unknown> {
+    const outcome = await withRetries(this.#transport, this.#deadlineMs(), (timeoutMs) =>
+      this.#transport.call({ ...request, id }, timeoutMs),
+    )
+    if (!outcome.ok) throw this.#undetermined(request, id, outcome.problem)
+    return decodeResult(outcome.value)
+  }
+
+  #undetermined(request: Request, id: IdempotencyKey, last: TransportProblem): ActorError {
+    const { actor, handler } = request
+    return new ActorError(
+      'undetermined',
+      `the call of ${handler} on ${actor.kind}/${actor.key} may or may not have been applied: ${last.text}`,
+      { callId: formatCallId(id), retry: () => this.#repeat(request, id) },
+    )
+  }
+
+  /** Concurrent calls share one request. */
+  #openSession(timeoutMs: number): Promise<TransportOutcome<Timestamp>> {
+    this.#opening ??= this.#transport.openSession(timeoutMs).then((outcome) => {
+      this.#opening = undefined
+      if (outcome.ok) this.#session = outcome.value
+      return outcome
+    })
+    return this.#opening
+  }
+
+  #retire(session: Timestamp): void {
+    if (this.#session === session) this.#session = undefined
+  }
+}
+
+const NO_TIME_LEFT: TransportProblem = {
+  code: 'unavailable',
+  text: 'timed out while opening a session',
+}
+
+const kindOf = (of: DurableActor | string): string => (typeof of === 'string' ? of : of.kind)
+
+/** UTF-8 would replace a lone surrogate, and so map different keys to one actor. */
+function checkKey(key: string): string {
+  if (typeof key === 'string' && !/\p{Surrogate}/u.test(key)) return key
+  throw new ActorError('invalid', "an actor's key must be a string of valid Unicode")
+}
+
+const formatCallId = ({ session, sequence }: IdempotencyKey): string =>
+  `${session.toString(16)}-${sequence}`
+
+function parseCallId(callId: string): IdempotencyKey {
+  const [, session, sequence] = /^([0-9a-f]{1,48})-(\d{1,15})$/.exec(callId) ?? []
+  if (session === undefined) {
+    throw new ActorError('invalid', `"${callId}" is not the ID of an undetermined call`)
+  }
+  return { session: timestamp(BigInt(`0x${session}`)), sequence: Number(sequence), ackedBelow: 0 }
+}
