@@ -145,6 +145,7 @@ export default {
       select(SERVICE_INDEPENDENT),
       select(SERVICES.map((service) => `src/*/${service}`)),
     ),
+    forbid('engine-independent-of-suites', select(['sim/engine']), select(['sim'], ['sim/engine'])),
     ...Object.entries(ADAPTERS).map(([adapter, users]) =>
       forbid(`adapter:${adapter}`, select(PRODUCT, [adapter, ...users]), select([adapter])),
     ),

@@ -11,9 +11,9 @@ import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router
 import { type Bytes, EMPTY } from '../../src/base/bytes.ts'
 import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
 import { bytesOf } from '../chainfire/workload/requests.ts'
+import { formatRegion } from '../engine/checkers/regions/stored-regions.ts'
 import type { Violation } from '../engine/report.ts'
 import type { World } from '../engine/world/world.ts'
-import { formatRegion } from './checkers/stored-regions.ts'
 import type { FlareClient } from './workload/client.ts'
 import { type KeySpace, staticValueOf } from './workload/keys.ts'
 

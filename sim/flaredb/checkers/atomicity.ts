@@ -5,6 +5,7 @@
  * their writes.
  */
 
+import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
 import type { Violation } from '../../engine/report.ts'
 import {
   type FlareCall,
@@ -12,7 +13,6 @@ import {
   type TxnCall,
   type WriteCall,
 } from '../workload/history.ts'
-import type { VersionObserver } from './version-observer.ts'
 
 type Write = TxnCall['writes'][number]
 

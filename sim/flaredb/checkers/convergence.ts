@@ -12,12 +12,12 @@ import {
 import { deletionTimeOf } from '../../../src/core/flaredb/eventual/rows.ts'
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
+import type { EventualObserver } from '../../engine/checkers/regions/eventual-observer.ts'
+import { formatRegion } from '../../engine/checkers/regions/stored-regions.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
 import type { World } from '../../engine/world/world.ts'
 import type { EventualCall, EventualReadCall, EventualWriteCall } from '../workload/history.ts'
-import type { EventualObserver } from './eventual-observer.ts'
-import { formatRegion } from './stored-regions.ts'
 
 const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 

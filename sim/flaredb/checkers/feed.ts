@@ -4,9 +4,9 @@
  * resolved timestamp.
  */
 
+import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
 import type { Violation } from '../../engine/report.ts'
 import type { ReceivedChange, StreamRecord } from '../workload/feed-subscriber.ts'
-import type { VersionObserver } from './version-observer.ts'
 
 export function checkFeed(
   streams: readonly StreamRecord[],

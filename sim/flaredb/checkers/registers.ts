@@ -4,9 +4,9 @@
  * found nothing is placed at the earliest deletion that fits.
  */
 
+import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
 import type { Violation } from '../../engine/report.ts'
 import type { FlareCall, ReadCall, TxnCall, WriteCall } from '../workload/history.ts'
-import type { VersionObserver } from './version-observer.ts'
 
 /** What one call observed about one key. */
 interface Observation {

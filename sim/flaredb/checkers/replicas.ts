@@ -4,11 +4,11 @@ import { NamespaceKeys } from '../../../src/actors/flaredb/rows/keyspace.ts'
 import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
+import { formatRegion } from '../../engine/checkers/regions/stored-regions.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
 import type { SimNode } from '../../engine/world/node.ts'
 import type { World } from '../../engine/world/world.ts'
-import { formatRegion } from './stored-regions.ts'
 
 const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 

@@ -3,10 +3,10 @@
  * bank invariant, and the rejection of stale epochs.
  */
 
+import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
 import type { Violation } from '../../engine/report.ts'
 import type { FlareCall, ObservedRow, ReadCall } from '../workload/history.ts'
 import { balanceIn, type KeySpace, OPENING_BALANCE } from '../workload/keys.ts'
-import type { VersionObserver } from './version-observer.ts'
 
 export function checkSnapshots(
   calls: readonly FlareCall[],

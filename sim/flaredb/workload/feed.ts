@@ -3,10 +3,10 @@
  */
 
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
+import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
 import type { Violation } from '../../engine/report.ts'
 import type { World } from '../../engine/world/world.ts'
 import { checkFeed } from '../checkers/feed.ts'
-import type { VersionObserver } from '../checkers/version-observer.ts'
 import { FeedSubscriber } from './feed-subscriber.ts'
 
 export class FeedWorkload {

@@ -5,13 +5,13 @@
  * time.
  */
 
-import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
-import { EMPTY } from '../../../src/base/bytes.ts'
-import { containsKey } from '../../../src/core/flaredb/region/descriptor.ts'
-import type { LockTable } from '../../../src/core/flaredb/region/lock-table.ts'
-import { keyText } from '../../engine/checkers/timeline.ts'
-import type { Violation } from '../../engine/report.ts'
-import { hashBytes, hashText, mixWords } from '../../engine/world/hash.ts'
+import type { RegionInspection } from '../../../../src/actors/flaredb/region/status.ts'
+import { EMPTY } from '../../../../src/base/bytes.ts'
+import { containsKey } from '../../../../src/core/flaredb/region/descriptor.ts'
+import type { LockTable } from '../../../../src/core/flaredb/region/lock-table.ts'
+import type { Violation } from '../../report.ts'
+import { hashBytes, hashText, mixWords } from '../../world/hash.ts'
+import { keyText } from '../timeline.ts'
 
 const FULL_RANGE = { from: EMPTY, to: EMPTY }
 /** Number of applied indexes for which lock hashes are kept. */

@@ -1,8 +1,8 @@
 /** The FlareDB checkers that run continuously during a simulation. */
 
-import type { Shard } from '../../../src/runtime/shard.ts'
-import type { StoreOp } from '../../../src/storage/store.ts'
-import type { Violation } from '../../engine/report.ts'
+import type { Shard } from '../../../../src/runtime/shard.ts'
+import type { StoreOp } from '../../../../src/storage/store.ts'
+import type { Violation } from '../../report.ts'
 import { EventualObserver } from './eventual-observer.ts'
 import { type ObservedNode, RunningRegionChecker } from './running-regions.ts'
 import { StoredRegionChecker } from './stored-regions.ts'

@@ -3,9 +3,9 @@
  * never resumes.
  */
 
-import type { ReplicaMeta } from '../../../src/core/flaredb/region/replica-state.ts'
-import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
-import type { Violation } from '../../engine/report.ts'
+import type { ReplicaMeta } from '../../../../src/core/flaredb/region/replica-state.ts'
+import type { RegionDescriptor } from '../../../../src/core/flaredb/region/types.ts'
+import type { Violation } from '../../report.ts'
 
 interface Source {
   /** The epoch version at which it was last sealed. */

@@ -3,13 +3,13 @@
  * any actor, and checks that all disks agree on them.
  */
 
-import { versionOf } from '../../../src/actors/flaredb/rows/keyspace.ts'
-import { readVersionRow } from '../../../src/actors/flaredb/rows/region.ts'
-import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
-import type { VersionRow } from '../../../src/core/flaredb/region/rows.ts'
-import type { StoreOp } from '../../../src/storage/store.ts'
-import { keyText } from '../../engine/checkers/timeline.ts'
-import type { Violation } from '../../engine/report.ts'
+import { versionOf } from '../../../../src/actors/flaredb/rows/keyspace.ts'
+import { readVersionRow } from '../../../../src/actors/flaredb/rows/region.ts'
+import { type Bytes, equalBytes } from '../../../../src/base/bytes.ts'
+import type { VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
+import type { StoreOp } from '../../../../src/storage/store.ts'
+import type { Violation } from '../../report.ts'
+import { keyText } from '../timeline.ts'
 
 const DATA = 0x64
 const VERSIONS = 0x77

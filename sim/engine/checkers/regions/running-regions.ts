@@ -6,15 +6,15 @@
  * - a leader serves only after it has applied all entries of earlier terms.
  */
 
-import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
-import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
-import { overlaps, peerOf } from '../../../src/core/flaredb/region/descriptor.ts'
-import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
-import { RaftMachine } from '../../../src/core/raft/machine.ts'
-import type { Shard } from '../../../src/runtime/shard.ts'
-import { ChangeDetector, RaftChecker } from '../../engine/checkers/raft-groups.ts'
-import type { Violation } from '../../engine/report.ts'
-import { hashText, mixWords } from '../../engine/world/hash.ts'
+import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
+import type { RegionInspection } from '../../../../src/actors/flaredb/region/status.ts'
+import { overlaps, peerOf } from '../../../../src/core/flaredb/region/descriptor.ts'
+import type { RegionDescriptor } from '../../../../src/core/flaredb/region/types.ts'
+import { RaftMachine } from '../../../../src/core/raft/machine.ts'
+import type { Shard } from '../../../../src/runtime/shard.ts'
+import type { Violation } from '../../report.ts'
+import { hashText, mixWords } from '../../world/hash.ts'
+import { ChangeDetector, RaftChecker } from '../raft-groups.ts'
 import { LockChecker } from './region-locks.ts'
 import { formatRegion, type StoredRegionChecker } from './stored-regions.ts'
 

@@ -7,21 +7,21 @@
  * - a peer is never recreated after its tombstone is durable.
  */
 
-import { readReplicaMeta } from '../../../src/actors/flaredb/rows/region.ts'
-import { readPeerMarker } from '../../../src/actors/flaredb/rows/store.ts'
-import { type Bytes, compareBytes, equalBytes } from '../../../src/base/bytes.ts'
-import { groupId } from '../../../src/base/ids.ts'
+import { readReplicaMeta } from '../../../../src/actors/flaredb/rows/region.ts'
+import { readPeerMarker } from '../../../../src/actors/flaredb/rows/store.ts'
+import { type Bytes, compareBytes, equalBytes } from '../../../../src/base/bytes.ts'
+import { groupId } from '../../../../src/base/ids.ts'
 import type {
   NamespaceMode,
   RegionDescriptor,
   RegionId,
-} from '../../../src/core/flaredb/region/types.ts'
-import { GroupKeys } from '../../../src/storage/keyspace.ts'
-import type { StoreOp } from '../../../src/storage/store.ts'
-import { LogObserver } from '../../engine/checkers/log-observer.ts'
-import { keyText } from '../../engine/checkers/timeline.ts'
-import type { Violation } from '../../engine/report.ts'
-import { hashBytes } from '../../engine/world/hash.ts'
+} from '../../../../src/core/flaredb/region/types.ts'
+import { GroupKeys } from '../../../../src/storage/keyspace.ts'
+import type { StoreOp } from '../../../../src/storage/store.ts'
+import type { Violation } from '../../report.ts'
+import { hashBytes } from '../../world/hash.ts'
+import { LogObserver } from '../log-observer.ts'
+import { keyText } from '../timeline.ts'
 import { MergeObserver } from './merges.ts'
 
 const GROUP_OF_REGION = 'gregion-'

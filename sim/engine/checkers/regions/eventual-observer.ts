@@ -4,14 +4,14 @@
  * replicated row from too far in the future.
  */
 
-import { readEventualRow } from '../../../src/actors/flaredb/rows/eventual.ts'
-import { compareTimestamps, versionOf } from '../../../src/core/flaredb/eventual/hybrid-clock.ts'
-import { MAX_CLOCK_SKEW_MS } from '../../../src/core/flaredb/eventual/limits.ts'
-import type { EventualRow, HybridTimestamp } from '../../../src/core/flaredb/eventual/types.ts'
-import type { StoreOp } from '../../../src/storage/store.ts'
-import { keyText } from '../../engine/checkers/timeline.ts'
-import type { Violation } from '../../engine/report.ts'
-import { hashBytes } from '../../engine/world/hash.ts'
+import { readEventualRow } from '../../../../src/actors/flaredb/rows/eventual.ts'
+import { compareTimestamps, versionOf } from '../../../../src/core/flaredb/eventual/hybrid-clock.ts'
+import { MAX_CLOCK_SKEW_MS } from '../../../../src/core/flaredb/eventual/limits.ts'
+import type { EventualRow, HybridTimestamp } from '../../../../src/core/flaredb/eventual/types.ts'
+import type { StoreOp } from '../../../../src/storage/store.ts'
+import type { Violation } from '../../report.ts'
+import { hashBytes } from '../../world/hash.ts'
+import { keyText } from '../timeline.ts'
 
 const EVENTUAL = 0x65
 /** Allowance for the time between accepting a row and its becoming durable. */
