@@ -1,3 +1,6 @@
-/** The `plasma/client` package export. */
+/** `plasma/client`: calls the actors of a cluster. */
 
-export * from './chainfire/index.ts'
+export type { CallOptions, InspectedActor } from './actors/client.ts'
+export { ActorError, type ActorFailureCode } from './actors/error.ts'
+export { type ConnectOptions, connect, PlasmaClient } from './connect.ts'
+export type { ClientTls, TokenSource } from './endpoints.ts'
