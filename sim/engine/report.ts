@@ -64,7 +64,22 @@ export interface Violation {
   readonly invariant: string
   readonly message: string
   readonly atUs?: number
+  /** The client operations that show the violation. */
+  readonly calls?: readonly CallId[]
+  /** The keys, or the actors as `kind/key`, that it concerns. The report lists their operations. */
+  readonly keys?: readonly string[]
 }
+
+/** Identifies a client operation in a history. */
+export interface CallId {
+  readonly client: string
+  readonly invokeUs: number
+  readonly returnUs?: number | undefined
+}
+
+/** The value of `Violation.calls` for these calls, without their arguments and results. */
+export const idsOf = (...calls: readonly CallId[]): CallId[] =>
+  calls.map(({ client, invokeUs, returnUs }) => ({ client, invokeUs, returnUs }))
 
 export function formatLine(report: RunReport): string {
   const first = report.violations[0]

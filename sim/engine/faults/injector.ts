@@ -39,13 +39,19 @@ function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
 /** Resolves the target of a step, a node name or a role such as `leader`, to nodes. */
 class Targets {
   readonly #world: World
-  readonly #random: RandomStream
+  #random: RandomStream
   /** The node whose coverage mark triggered the current step. Schedules call it `there`. */
   triggerNode: string | undefined
 
   constructor(world: World) {
     this.#world = world
     this.#random = world.randomness.stream('inject', '')
+  }
+
+  /** Each step has its own random stream, so that removing one does not change the others' targets. */
+  beginStep(step: Step, triggerNode: string | undefined): void {
+    this.triggerNode = triggerNode
+    this.#random = this.#world.randomness.stream('inject', `${step.atUs} ${step.fault.kind}`)
   }
 
   resolve(target: string): readonly SimNode[] {
@@ -142,11 +148,13 @@ export class Injector {
   }
 
   #scheduleStep(step: Step, atUs: number, triggerNode: string | undefined): void {
-    this.#world.scheduler.at(atUs, { node: '', kind: `fault.${step.fault.kind}` }, () => {
+    const fire = (): void => {
       if (this.#healed) return
-      this.#targets.triggerNode = triggerNode
+      this.#targets.beginStep(step, triggerNode)
       this.#fire(step)
-    })
+    }
+    // With a fixed tie-breaker, removing a step leaves the run before it unchanged.
+    this.#world.scheduler.at(atUs, { node: '', kind: `fault.${step.fault.kind}` }, fire, 0)
   }
 
   /** Describes the membership changes that have not been accepted or refused yet. */

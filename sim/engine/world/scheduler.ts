@@ -62,12 +62,20 @@ export class Scheduler {
     return this.#events
   }
 
-  /** Schedules `run` at `timeUs`, or now if that is in the past. */
-  at(timeUs: number, label: EventLabel, run: () => void): ScheduledEvent {
+  /**
+   * Schedules `run` at `timeUs`, or now if that is in the past. An event with a given `tie` uses no
+   * random number, so it has no effect on the run until it is due.
+   */
+  at(
+    timeUs: number,
+    label: EventLabel,
+    run: () => void,
+    tie = this.#ties.uint32(),
+  ): ScheduledEvent {
     assert(Number.isSafeInteger(timeUs), 'virtual time must be an integer number of microseconds')
     const event: ScheduledEvent = {
       timeUs: Math.max(timeUs, this.#nowUs),
-      tie: this.#ties.uint32(),
+      tie,
       seq: this.#seq++,
       label,
       run,
