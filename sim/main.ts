@@ -54,7 +54,7 @@ async function runFiles(paths: readonly string[]): Promise<number> {
     const schedule = readSchedule(path)
     if (schedule === undefined) return EXIT['invalid-schedule']
     const report = await runSchedule(schedule)
-    const missing = new Set(schedule.marks.filter((mark) => !(mark in report.marks)))
+    const missing = new Set(schedule.expect.marks.filter((mark) => !(mark in report.marks)))
     worst = Math.max(worst, printReport(report))
     for (const mark of missing)
       console.log(`${path}: expected coverage mark ${mark} was not reached`)

@@ -94,9 +94,9 @@ export class Counters {
     this.#counts.set(name, this.count(name) + count)
   }
 
-  /** Whether the mark has been reached at least `time` times. */
-  reached({ mark, time }: MarkTrigger): boolean {
-    return this.count(mark) >= time
+  /** Whether the mark has been reached at least `occurrence` times. */
+  reached({ mark, occurrence }: MarkTrigger): boolean {
+    return this.count(mark) >= occurrence
   }
 
   count(name: string): number {

@@ -49,7 +49,7 @@ export class Simulation {
     this.#suite = suite
     const mark = (name: string, node: string): void => {
       this.#marks.add(name)
-      this.injector.onMark({ mark: name, time: this.#marks.count(name) }, node)
+      this.injector.onMark({ mark: name, occurrence: this.#marks.count(name) }, node)
     }
     this.world = new World(
       schedule,

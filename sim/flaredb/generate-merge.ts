@@ -48,14 +48,14 @@ const KINDS = [
   'partition',
   'partition',
   'flap',
-  'cut',
-  'weather',
+  'disconnect',
+  'degrade-network',
   'slow-disk',
   'transfer',
 ] as const
 const ACTORS = ['region', 'region', 'region', 'store', 'placement-driver', 'raft-group']
-/** `there` is the node whose coverage mark triggered the fault. */
-const TARGETS = ['there', 'there', 'there', 'region-leader', 'leader', 'random']
+/** `trigger` is the node whose coverage mark triggered the fault. */
+const TARGETS = ['trigger', 'trigger', 'trigger', 'region-leader', 'leader', 'random']
 
 /** The stages of a merge. Marks with `perReplica` are reached once by every replica. */
 const MERGE_STAGES = [
@@ -99,7 +99,7 @@ function generateMerges(seed: number, operations: number): Schedule {
     operations: operations * merges,
     keys: random.between(3, 6),
     thinkTimeUs: THINK_TIME_US,
-    until: { mark: 'driver.source-destroyed', time: merges },
+    until: { mark: 'driver.source-destroyed', occurrence: merges },
   }
   return { ...base, name: `merge seed ${seed}`, cluster, workload, timeline }
 }
@@ -112,14 +112,14 @@ function generateMerges(seed: number, operations: number): Schedule {
 function withLongOutage(schedule: Schedule, random: RandomStream): Schedule {
   const { cluster, workload, timeline } = schedule
   const { mark, perReplica } = random.pick(MERGE_STAGES.slice(0, 4))
-  const time = perReplica ? random.between(1, REPLICAS) : 1
+  const occurrence = perReplica ? random.between(1, REPLICAS) : 1
   const restartUs = random.between(4 * SECOND, 14 * SECOND)
   const point = random.pick(PERSIST_POINTS)
   const crash: Step = {
     atUs: random.longTailed(0, BEFORE_SEALED_US),
-    on: { mark, time },
+    on: { mark, occurrence },
     forUs: 0,
-    fault: { kind: 'crash', node: random.pick(['there', 'random']), point, restartUs },
+    fault: { kind: 'crash', node: random.pick(['trigger', 'random']), point, restartUs },
   }
   return {
     ...schedule,
@@ -150,15 +150,19 @@ function generateFaults(random: RandomStream, cluster: ClusterSpec, merges: numb
   return Array.from({ length: merges }, (_, merge) =>
     Array.from({ length: random.between(1, 3) }, (_, i) => {
       const { mark, perReplica } = random.pick(i === 0 ? SEALED_STAGES : MERGE_STAGES)
-      const time = perReplica ? merge * REPLICAS + random.between(1, REPLICAS) : merge + 1
-      return { ...afterMark(random, mark, time), ...generateFault(random, cluster) }
+      const occurrence = perReplica ? merge * REPLICAS + random.between(1, REPLICAS) : merge + 1
+      return { ...afterMark(random, mark, occurrence), ...generateFault(random, cluster) }
     }),
   ).flat()
 }
 
-const afterMark = (random: RandomStream, mark: string, time = 1): Pick<Step, 'atUs' | 'on'> => ({
+const afterMark = (
+  random: RandomStream,
+  mark: string,
+  occurrence = 1,
+): Pick<Step, 'atUs' | 'on'> => ({
   atUs: random.longTailed(0, MAX_TRIGGER_DELAY_US),
-  on: { mark, time },
+  on: { mark, occurrence },
 })
 
 function generateFault(random: RandomStream, cluster: ClusterSpec): Pick<Step, 'fault' | 'forUs'> {

@@ -109,7 +109,7 @@ function generateRegionActions(randomness: Randomness): Step[] {
     return Array.from({ length: random.below(6) }, () => ({
       atUs: random.below(FAULT_WINDOW_US),
       forUs: 0,
-      fault: { kind: 'region' as const, action },
+      fault: { kind: 'region' as const, action, tries: 1 },
     }))
   })
 }

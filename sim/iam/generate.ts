@@ -53,5 +53,5 @@ function crashesOnSlowDisks(random: RandomStream, names: readonly string[]): rea
 
 const limitClockJump = (fault: Fault): Fault =>
   fault.kind === 'clock'
-    ? { ...fault, jumpMs: Math.round(fault.jumpMs * CLOCK_JUMP_FACTOR) }
+    ? { ...fault, jumpMs: Math.round(fault.jumpMs * CLOCK_JUMP_FACTOR) || 0 }
     : fault

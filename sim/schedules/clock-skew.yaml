@@ -6,7 +6,7 @@ cluster: { nodes: 3 }
 clocks:
   n1: { skew: 30s, drift: 400ppm }
   n2: { skew: -30s, drift: -400ppm }
-workload: { clients: 8, keys: 8, operations: 2000, pace: 40ms }
+workload: { clients: 8, keys: 8, operations: 2000, think-time: 40ms }
 timeline:
   - every: 3s
     until: 21s

@@ -4,7 +4,7 @@ schedule: 1
 name: large requests to Chainfire
 seed: 1
 cluster: { nodes: 3, compact-entries: 50 }
-workload: { clients: 2, watchers: 1, keys: 4, operations: 100, large: 2048 }
+workload: { clients: 2, watchers: 1, keys: 4, operations: 100, large-keys: 2048 }
 timeline:
   - at: 300ms
     crash: { node: n3, restart: 2s }

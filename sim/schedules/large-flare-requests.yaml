@@ -3,8 +3,8 @@
 schedule: 1
 name: large requests to FlareDB
 seed: 1
-cluster: { nodes: 3, flare: { split: 1MiB } }
-workload: { clients: 2, keys: 4, operations: 50, large: 2048 }
+cluster: { nodes: 3, flare: { split-size: 1MiB } }
+workload: { clients: 2, keys: 4, operations: 50, large-keys: 2048 }
 timeline:
   - at: 1500ms
     crash: { node: n3, restart: 2s }

@@ -4,7 +4,7 @@ schedule: 1
 name: large values
 seed: 404
 cluster: { nodes: 3, compact-entries: 100, keep-entries: 40 }
-workload: { clients: 8, keys: 6, operations: 1500, pace: 30ms, value: 3KiB }
+workload: { clients: 8, keys: 6, operations: 1500, think-time: 30ms, value-size: 3KiB }
 timeline:
   - at: 2s
     crash: { node: follower, point: in-flight, restart: 300ms }

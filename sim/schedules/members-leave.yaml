@@ -3,8 +3,8 @@
 schedule: 1
 name: members leave
 seed: 1
-cluster: { nodes: 4, newcomers: 1, compact-entries: 60 }
-workload: { clients: 4, operations: 600, pace: 150ms }
+cluster: { nodes: 4, joining-nodes: 1, compact-entries: 60 }
+workload: { clients: 4, operations: 600, think-time: 150ms }
 timeline:
   - { at: 3s, replace: { node: n4, by: n5, dead: true } }
   - { at: 8s, transfer: { node: n3 } }
@@ -12,6 +12,6 @@ timeline:
   - { at: 13s, crash: { node: n1, restart: 6s } }
   - { at: 17s, remove: { node: n2 } }
   - { at: 18s, invalid-change: { change: join-removed-key } }
-  - { on: { mark: raft.joint-entered }, crash: { node: there, restart: 500ms } }
+  - { on: { mark: raft.joint-entered }, crash: { node: trigger, restart: 500ms } }
 expect:
   marks: [member.lost, member.removed-exits, member.intrusion, member.refused.would-lose-quorum]

@@ -2,8 +2,8 @@
 schedule: 1
 name: a merge waits for a dead replica
 seed: 1
-cluster: { nodes: 3, flare: { split: 64KiB } }
-workload: { clients: 1, keys: 2, operations: 40, pace: 300ms, mix: [get] }
+cluster: { nodes: 3, flare: { split-size: 64KiB } }
+workload: { clients: 1, keys: 2, operations: 40, think-time: 300ms, mix: [get] }
 timeline:
   - { at: 5s, region: { action: split, tries: 20 } }
   - { at: 9s, remove: { node: n3, dead: true } }

@@ -2,7 +2,7 @@
 schedule: 1
 name: a leader can send but not receive
 seed: 21
-workload: { clients: 6, keys: 6, operations: 2000, pace: 30ms }
+workload: { clients: 6, keys: 6, operations: 2000, think-time: 30ms }
 timeline:
   - every: 6s
     until: 20s

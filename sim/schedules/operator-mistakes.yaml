@@ -4,7 +4,7 @@ schedule: 1
 name: operator mistakes
 seed: 1
 cluster: { nodes: 3 }
-workload: { clients: 4, operations: 1200, pace: 150ms }
+workload: { clients: 4, operations: 1200, think-time: 150ms }
 timeline:
   - { at: 2s, for: 8s, misconfigure: { node: n2, mistake: copied-config } }
   - { at: 2s, for: 8s, misconfigure: { node: n3, mistake: copied-directory } }

@@ -3,7 +3,7 @@ schedule: 1
 name: shards crash and actors throw
 seed: 99
 cluster: { nodes: 3, shards: 2, messages: encode }
-workload: { clients: 6, keys: 8, operations: 2000, pace: 30ms }
+workload: { clients: 6, keys: 8, operations: 2000, think-time: 30ms }
 timeline:
   - every: 4s
     until: 20s

@@ -3,7 +3,7 @@ schedule: 1
 name: slow and full disks
 seed: 55
 cluster: { nodes: 3, shards: 2 }
-workload: { clients: 6, keys: 8, operations: 2000, pace: 30ms }
+workload: { clients: 6, keys: 8, operations: 2000, think-time: 30ms }
 timeline:
   - at: 2s
     for: 6s

@@ -4,12 +4,12 @@ schedule: 1
 name: a follower catches up by snapshot
 seed: 606
 cluster: { nodes: 3, compact-entries: 20 }
-workload: { clients: 8, keys: 8, operations: 2500, pace: 20ms }
+workload: { clients: 8, keys: 8, operations: 2500, think-time: 20ms }
 timeline:
   - at: 2s
     crash: { node: follower, restart: 5s }
   - at: 7100ms
-    cut: { from: leader, to: follower }
+    disconnect: { from: leader, to: follower }
   - at: 9s
     for: 4s
     partition: { from: n2, to: rest }

@@ -4,14 +4,14 @@ schedule: 1
 name: repeated snapshots under crashes
 seed: 1
 cluster: { nodes: 3, compact-entries: 20, keep-entries: 5 }
-workload: { clients: 6, watchers: 1, keys: 8, operations: 800, pace: 200ms }
+workload: { clients: 6, watchers: 1, keys: 8, operations: 800, think-time: 200ms }
 timeline:
   - every: 6s
     until: 25s
     crash: { node: n3, restart: 3500ms }
-  - on: { mark: snapshot.pipelined, time: 3 }
+  - on: { mark: snapshot.pipelined, occurrence: 3 }
     crash: { node: n3, point: in-flight, restart: 100ms }
-  - on: { mark: raft.snapshot-installed, time: 2 }
-    crash: { node: there, point: in-flight, restart: 100ms }
+  - on: { mark: raft.snapshot-installed, occurrence: 2 }
+    crash: { node: trigger, point: in-flight, restart: 100ms }
 expect:
   { marks: [raft.snapshot-installed, snapshot.pipelined, snapshot.chunk-lost, store.load-sliced] }

@@ -4,7 +4,7 @@ schedule: 1
 name: a wiped disk rejoins
 seed: 77
 cluster: { nodes: 3, compact-entries: 60 }
-workload: { clients: 6, keys: 8, operations: 2000, pace: 30ms }
+workload: { clients: 6, keys: 8, operations: 2000, think-time: 30ms }
 timeline:
   - at: 4s
     wipe: { node: n2, restart: 500ms, rejoin: false }

@@ -50,6 +50,6 @@ it('the bundled schedules pass and reach their expected coverage marks', async (
     const schedule = parseSchedule(file, readFileSync(join(folder, file), 'utf8'))
     const report = await runSchedule(schedule)
     assert.equal(report.verdict, 'pass', `${file}\n${formatFailure(report)}`)
-    for (const mark of schedule.marks) assert.ok(mark in report.marks, `${file}: ${mark}`)
+    for (const mark of schedule.expect.marks) assert.ok(mark in report.marks, `${file}: ${mark}`)
   }
 })

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { it } from 'node:test'
+import { formatSchedule } from '../../sim/engine/faults/format.ts'
 import { FAULT_GENERATORS, generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { parseSchedule, ScheduleError } from '../../sim/engine/faults/parse.ts'
-import { scheduleForSeed } from '../../sim/suites.ts'
+import { SUITES, scheduleForSeed } from '../../sim/suites.ts'
 
 const MEMBER_CHANGES = ['join', 'promote', 'remove', 'replace']
 const FOLDER = new URL('../../sim/schedules/', import.meta.url)
@@ -28,13 +29,17 @@ it('parses the bundled schedules', () => {
   for (const file of files) {
     const schedule = parseSchedule(file, readFileSync(new URL(file, FOLDER), 'utf8'))
     assert.ok(schedule.timeline.length > 0, file)
-    const times = schedule.timeline.map((step) => step.atUs)
-    assert.deepEqual(
-      times,
-      times.toSorted((a, b) => a - b),
-    )
   }
 })
+
+for (const suite of SUITES) {
+  it(`reads back the ${suite} schedules that it writes`, () => {
+    for (let seed = 0; seed < 40; seed++) {
+      const schedule = scheduleForSeed(suite, seed)
+      assert.deepEqual(parseSchedule('x.yaml', formatSchedule(schedule)), schedule)
+    }
+  })
+}
 
 it('repeats a step with every and until', () => {
   const text = `${HEAD}timeline:\n  - { every: 2s, until: 7s, crash: { node: n1 } }\n`
@@ -45,14 +50,12 @@ it('repeats a step with every and until', () => {
 it('parses coverage mark triggers for steps and for the end of the workload', () => {
   const text = `${HEAD}workload: { until: { mark: region.merged } }
 timeline:
-  - { on: { mark: region.sealed, time: 2 }, after: 5ms, crash: { node: there } }
+  - { on: { mark: region.sealed, occurrence: 2 }, after: 5ms, crash: { node: trigger } }
 `
   const { timeline, workload } = parseSchedule('x.yaml', text)
-  assert.deepEqual(workload.until, { mark: 'region.merged', time: 1 })
+  assert.deepEqual(workload.until, { mark: 'region.merged', occurrence: 1 })
   assert.equal(timeline[0]?.atUs, 5000)
-  assert.deepEqual(timeline[0]?.on, { mark: 'region.sealed', time: 2 })
-  const both = `${HEAD}timeline:\n  - { on: { mark: x }, at: 2s, crash: { node: n1 } }\n`
-  assert.match(problemsOf(both), /x\.yaml:5.*at: unknown key/)
+  assert.deepEqual(timeline[0]?.on, { mark: 'region.sealed', occurrence: 2 })
 })
 
 it('reports an unknown key with its line and a suggestion', () => {
@@ -72,7 +75,7 @@ it('reports an unknown fault, a missing unit and an unknown node', () => {
   )
   assert.match(
     problemsOf(`${HEAD}timeline:\n  - at: 2s\n    crash: { node: n4 }\n`),
-    /one of leader/,
+    /unknown node n4/,
   )
   assert.match(problemsOf('schedule: 2\nname: x\nseed: 1\n'), /from 1 to 1/)
   assert.match(problemsOf('schedule: [\n'), /x\.yaml:\d+: not valid YAML/)

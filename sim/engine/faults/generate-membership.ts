@@ -91,7 +91,7 @@ const remove: Scenario = (plan) =>
 /** The checkers of regions do not model a disk that is wiped. */
 const replaceDisk: Scenario = (plan) => {
   if (plan.cluster.flare !== undefined) remove(plan)
-  else plan.add({ kind: 'replace', node: plan.anyNode(), by: undefined, dead: true })
+  else plan.add({ kind: 'replace', node: plan.anyNode(), dead: true })
 }
 
 /** Among three voters, the removal must be refused until the other node is back. */
@@ -138,14 +138,14 @@ export function generateMembership(
   }
   plan.add({ kind: 'invalid-change', change: random.pick(INVALID_CHANGES) })
   for (const mark of STAGES.filter(() => random.below(3) === 0)) {
-    const on = { mark, time: random.between(1, 2) }
+    const on = { mark, occurrence: random.between(1, 2) }
     plan.steps.push({ on, atUs: random.longTailed(0, 100_000), ...interruption(random) })
   }
   return plan
 }
 
 function interruption(random: RandomStream): Pick<Step, 'fault' | 'forUs'> {
-  const node = random.pick(['there', 'there', 'leader', 'random'])
+  const node = random.pick(['trigger', 'trigger', 'leader', 'random'])
   const point = random.pick(PERSIST_POINTS)
   const restartUs = random.longTailed(100_000, 4 * SECOND)
   const fault = random.pick<Fault>([

@@ -11,6 +11,7 @@ import {
   type ClusterSpec,
   type Fault,
   MISTAKES,
+  NO_EXPECTATIONS,
   nodeNames,
   PERSIST_POINTS,
   type Schedule,
@@ -52,7 +53,7 @@ export function generateSchedule(seed: number, operations = 2000): Schedule {
     timeline: isUndisturbed
       ? stepDownTimeline(randomness.stream('fault', 'undisturbed'))
       : generateTimeline(randomness, cluster, changes.steps),
-    marks: [],
+    expect: NO_EXPECTATIONS,
   }
 }
 
@@ -66,7 +67,7 @@ function generateCluster(random: RandomStream, seed: number): ClusterSpec {
     shards: seed % 2 === 0 ? 0 : random.between(1, 2),
     fidelity: random.below(2) === 0 ? 'adversarial' : 'faithful',
     compactEntries: random.pick([20, 60, 200, 1000]),
-    disk: random.below(2) === 0 ? 'apart' : 'together',
+    disk: random.below(2) === 0 ? 'separate-log' : 'single',
     messages: seed % 4 === 0 ? 'encode' : 'freeze',
     flare: undefined,
     iam: false,
@@ -113,7 +114,7 @@ function stepDownTimeline(random: RandomStream): Step[] {
       forUs: 8 * SECOND,
       fault: { kind: 'stall-disk', node: 'leader' },
     },
-    { atUs: 14 * SECOND, forUs: 30 * SECOND, fault: { kind: 'lull' } },
+    { atUs: 14 * SECOND, forUs: 30 * SECOND, fault: { kind: 'idle' } },
     {
       atUs: 35 * SECOND,
       forUs: 8 * SECOND,
@@ -127,7 +128,7 @@ function stepDownTimeline(random: RandomStream): Step[] {
  */
 function idlePartitions(steps: readonly Step[], random: RandomStream): Step[] {
   return steps
-    .filter(({ fault, forUs }) => fault.kind === 'lull' && forUs > 10 * SECOND)
+    .filter(({ fault, forUs }) => fault.kind === 'idle' && forUs > 10 * SECOND)
     .filter(() => random.below(2) === 0)
     .map(({ atUs }) => {
       const [from, to] = random.below(2) === 0 ? ['leader', 'rest'] : ['all', 'leader']
@@ -151,12 +152,12 @@ const MAX_EXTRA_FAULTS: Readonly<Record<string, number>> = {
   'crash-shard': 4,
   throw: 5,
   partition: 5,
-  cut: 6,
+  disconnect: 6,
   wipe: 0,
   misconfigure: 0,
   'full-disk': 0,
   'stall-disk': 0,
-  lull: 1,
+  idle: 1,
 }
 
 const pickTarget = (random: RandomStream, cluster: ClusterSpec): string =>
@@ -225,18 +226,22 @@ export const FAULT_GENERATORS: Readonly<Record<string, FaultGenerator>> = {
       kind: 'flap',
       from: pickTarget(random, cluster),
       to: 'rest',
-      openUs: random.between(20_000, 800_000),
-      closedUs: random.between(20_000, 1_500_000),
+      upUs: random.between(20_000, 800_000),
+      downUs: random.between(20_000, 1_500_000),
     },
     forUs: random.between(SECOND, 6 * SECOND),
   }),
-  cut: (random, cluster) => ({
-    fault: { kind: 'cut', from: pickTarget(random, cluster), to: random.pick(nodeNames(cluster)) },
+  disconnect: (random, cluster) => ({
+    fault: {
+      kind: 'disconnect',
+      from: pickTarget(random, cluster),
+      to: random.pick(nodeNames(cluster)),
+    },
     forUs: 0,
   }),
-  weather: (random, cluster) => ({
+  'degrade-network': (random, cluster) => ({
     fault: {
-      kind: 'weather',
+      kind: 'degrade-network',
       dropPpm: cluster.fidelity === 'adversarial' ? random.below(200_000) : 0,
       reorderPpm: cluster.fidelity === 'adversarial' ? random.below(300_000) : 0,
       latencyUs: [random.between(50, 2000), random.between(3000, 200_000)],
@@ -293,5 +298,5 @@ export const FAULT_GENERATORS: Readonly<Record<string, FaultGenerator>> = {
     },
     forUs: random.between(SECOND, 8 * SECOND),
   }),
-  lull: (random) => ({ fault: { kind: 'lull' }, forUs: random.between(5 * SECOND, 14 * SECOND) }),
+  idle: (random) => ({ fault: { kind: 'idle' }, forUs: random.between(5 * SECOND, 14 * SECOND) }),
 }

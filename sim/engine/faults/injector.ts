@@ -4,16 +4,25 @@
  */
 
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
+import { nodeName } from '../../../src/base/ids.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import { DEFAULT_FREE_BYTES, DEFAULT_SYNC_US, type SimDisk } from '../world/disk.ts'
 import { NORMAL_CONDITIONS } from '../world/network.ts'
 import type { SimNode } from '../world/node.ts'
-import type { RandomStream } from '../world/random.ts'
 import type { World } from '../world/world.ts'
 import { intrude } from './intruder.ts'
 import { MemberChanges } from './member-changes.ts'
 import { MisconfiguredProcess, runsOnOtherMachine } from './misconfigured.ts'
-import type { Fault, MarkTrigger, PersistPoint, Schedule, Step } from './schedule.ts'
+import type {
+  Fault,
+  FaultOf,
+  MarkTrigger,
+  PersistPoint,
+  Schedule,
+  Step,
+  Target,
+} from './schedule.ts'
+import { Targets } from './targets.ts'
 
 type DiskFault = Extract<Fault, { readonly kind: 'slow-disk' | 'stall-disk' | 'full-disk' }>
 
@@ -36,61 +45,6 @@ function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
   }
 }
 
-/** Resolves the target of a step, a node name or a role such as `leader`, to nodes. */
-class Targets {
-  readonly #world: World
-  #random: RandomStream
-  /** The node whose coverage mark triggered the current step. Schedules call it `there`. */
-  triggerNode: string | undefined
-
-  constructor(world: World) {
-    this.#world = world
-    this.#random = world.randomness.stream('inject', '')
-  }
-
-  /** Each step has its own random stream, so that removing one does not change the others' targets. */
-  beginStep(step: Step, triggerNode: string | undefined): void {
-    this.triggerNode = triggerNode
-    this.#random = this.#world.randomness.stream('inject', `${step.atUs} ${step.fault.kind}`)
-  }
-
-  resolve(target: string): readonly SimNode[] {
-    if (target === 'all') return this.#world.nodes
-    const nodes = this.#world.members
-    const leader = this.#world.leader()
-    if (target === 'leader') return leader ? [leader] : [this.#random.pick(nodes)]
-    if (target === 'follower') {
-      const followers = this.#world.replicas.filter((node) => node !== leader)
-      return [this.#random.pick(followers.length > 0 ? followers : nodes)]
-    }
-    if (target === 'region-leader') {
-      const leading = nodes.filter((node) => this.#world.leadsRegion(node))
-      return [this.#random.pick(leading.length > 0 ? leading : nodes)]
-    }
-    if (target === 'random') return [this.#random.pick(nodes)]
-    if (target === 'there')
-      return [this.#world.node(this.triggerNode ?? this.#random.pick(nodes).name)]
-    if (target === 'minority') {
-      const size = Math.floor((nodes.length - 1) / 2)
-      const from = this.#random.below(nodes.length)
-      return [...nodes.slice(from), ...nodes.slice(0, from)].slice(0, Math.max(1, size))
-    }
-    return [this.#world.node(target)]
-  }
-
-  /**
-   * Returns all directed links between two targets. `rest` means every node that is not in `from`.
-   */
-  links(from: string, to: string): (readonly [SimNode, SimNode])[] {
-    const sources = this.resolve(from)
-    const sinks =
-      to === 'rest' ? this.#world.nodes.filter((node) => !sources.includes(node)) : this.resolve(to)
-    return sources.flatMap((a) => sinks.filter((b) => a !== b).map((b) => [a, b] as const))
-  }
-}
-
-export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>
-
 const REJOIN_US = 2_000_000
 /** The times after a removal at which the removed nodes try to return. */
 const INTRUSIONS_US = [100_000, 4_000_000]
@@ -108,7 +62,8 @@ export class Injector {
   readonly #world: World
   readonly #schedule: Schedule
   readonly #events: InjectorEvents
-  readonly #targets: Targets
+  /** Resolves the targets of the current step. */
+  #targets!: Targets
   readonly #changes: MemberChanges
   /** Functions that end the active faults. */
   readonly #active = new Set<() => void>()
@@ -121,7 +76,6 @@ export class Injector {
     this.#world = world
     this.#schedule = schedule
     this.#events = events
-    this.#targets = new Targets(world)
     this.#changes = new MemberChanges(world, {
       start: (node) => this.#start(node),
       onFault: (kind, node) => this.#record(kind, [node]),
@@ -137,12 +91,12 @@ export class Injector {
   }
 
   /** Schedules the steps that this occurrence of a coverage mark on `node` triggers. */
-  onMark({ mark, time }: MarkTrigger, node: string): void {
+  onMark({ mark, occurrence }: MarkTrigger, node: string): void {
     if (mark === 'roster.removed') {
       for (const delayUs of INTRUSIONS_US) this.#after(delayUs, node, () => intrude(this.#world))
     }
     for (const step of this.#schedule.timeline) {
-      if (step.on?.mark !== mark || step.on.time !== time) continue
+      if (step.on?.mark !== mark || step.on.occurrence !== occurrence) continue
       this.#scheduleStep(step, this.#world.scheduler.nowUs + step.atUs, node)
     }
   }
@@ -150,7 +104,7 @@ export class Injector {
   #scheduleStep(step: Step, atUs: number, triggerNode: string | undefined): void {
     const fire = (): void => {
       if (this.#healed) return
-      this.#targets.beginStep(step, triggerNode)
+      this.#targets = this.#targetsOf(step, triggerNode)
       this.#fire(step)
     }
     // With a fixed tie-breaker, removing a step leaves the run before it unchanged.
@@ -197,10 +151,10 @@ export class Injector {
       case 'flap':
         this.#flap(fault, forUs)
         return
-      case 'cut':
+      case 'disconnect':
         this.#resetConnections(fault)
         return
-      case 'weather':
+      case 'degrade-network':
         this.#degradeNetwork(fault, forUs)
         return
       case 'clock':
@@ -217,7 +171,7 @@ export class Injector {
       case 'misconfigure':
         this.#forEachTarget(fault.node, (node) => this.#misconfigure(node, fault, forUs))
         return
-      case 'lull':
+      case 'idle':
         this.#pauseWorkload(forUs)
         return
       case 'transfer':
@@ -307,50 +261,59 @@ export class Injector {
   }
 
   #partition(fault: FaultOf<'partition'>, forUs: number): void {
-    const links = this.#targets.links(fault.from, fault.to)
+    const links = this.#targets.blockedBy(fault)
     if (links.length === 0) return
-    this.#record('partition', links.flat())
+    this.#record(
+      'partition',
+      links.flat().map((name) => this.#world.node(name)),
+    )
     const setBlocked = (blocked: boolean): void => {
-      for (const [from, to] of links) {
-        this.#world.network.block(from.name, to.name, blocked)
-        if (!fault.oneWay) this.#world.network.block(to.name, from.name, blocked)
-      }
+      for (const [from, to] of links)
+        this.#world.network.block(nodeName(from), nodeName(to), blocked)
     }
     setBlocked(true)
     this.#undoAfter(forUs, 'links', () => setBlocked(false))
   }
 
   #flap(fault: FaultOf<'flap'>, forUs: number): void {
-    const links = this.#targets.links(fault.from, fault.to)
+    const links = this.#targets.between(fault.from, fault.to)
     if (links.length === 0) return
-    this.#record('flap', links.flat())
+    this.#record(
+      'flap',
+      links.flat().map((name) => this.#world.node(name)),
+    )
     let blocked = false
     let stopped = false
     const toggle = (): void => {
       if (stopped) return
       blocked = !blocked
-      for (const [from, to] of links) this.#world.network.block(from.name, to.name, blocked)
-      this.#after(blocked ? fault.closedUs : fault.openUs, 'links', toggle)
+      for (const [from, to] of links)
+        this.#world.network.block(nodeName(from), nodeName(to), blocked)
+      this.#after(blocked ? fault.downUs : fault.upUs, 'links', toggle)
     }
     toggle()
     this.#undoAfter(forUs, 'links', () => {
       stopped = true
-      for (const [from, to] of links) this.#world.network.block(from.name, to.name, false)
+      for (const [from, to] of links) this.#world.network.block(nodeName(from), nodeName(to), false)
     })
   }
 
-  #resetConnections(fault: FaultOf<'cut'>): void {
-    const links = this.#targets.links(fault.from, fault.to)
+  #resetConnections(fault: FaultOf<'disconnect'>): void {
+    const links = this.#targets.between(fault.from, fault.to)
     if (links.length === 0) return
-    this.#record('cut', links.flat())
-    for (const [from, to] of links) this.#world.network.resetConnection(from.name, to.name)
+    this.#record(
+      'disconnect',
+      links.flat().map((name) => this.#world.node(name)),
+    )
+    for (const [from, to] of links)
+      this.#world.network.resetConnection(nodeName(from), nodeName(to))
   }
 
-  #degradeNetwork(fault: FaultOf<'weather'>, forUs: number): void {
+  #degradeNetwork(fault: FaultOf<'degrade-network'>, forUs: number): void {
     const { conditions } = this.#world.network
     const { dropPpm, reorderPpm, latencyUs } = fault
     Object.assign(conditions, { dropPpm, reorderPpm, latencyUs })
-    this.#record('weather', this.#world.nodes)
+    this.#record('degrade-network', this.#world.nodes)
     this.#undoAfter(forUs, 'links', () => Object.assign(conditions, NORMAL_CONDITIONS))
   }
 
@@ -436,8 +399,23 @@ export class Injector {
     this.#after(1_000_000, node.name, once)
   }
 
-  #forEachTarget(target: string, action: (node: SimNode) => void): void {
-    for (const node of this.#targets.resolve(target)) action(node)
+  #forEachTarget(target: Target, action: (node: SimNode) => void): void {
+    for (const name of this.#targets.nodes(target)) action(this.#world.node(name))
+  }
+
+  /** Each step has its own random stream, so that removing one does not change the others' targets. */
+  #targetsOf(step: Step, trigger: string | undefined): Targets {
+    const world = this.#world
+    const names = (nodes: readonly SimNode[]): string[] => nodes.map(({ name }) => name)
+    const view = {
+      nodes: names(world.nodes),
+      members: names(world.members),
+      replicas: names(world.replicas),
+      leader: world.leader()?.name,
+      trigger,
+      leadsRegion: (name: string) => world.leadsRegion(world.node(name)),
+    }
+    return new Targets(view, world.randomness.stream('inject', `${step.atUs} ${step.fault.kind}`))
   }
 
   #record(kind: string, nodes: readonly SimNode[]): void {

@@ -98,7 +98,7 @@ export class MemberChanges {
     return [...this.#pending].map(([{ name }, outcome]) => `${name} is pending: ${outcome}`)
   }
 
-  submit(node: SimNode, fault: Extract<MemberChange, { node: string }>): void {
+  submit(node: SimNode, fault: Extract<MemberChange, { node: unknown }>): void {
     if (fault.kind === 'join') this.#run(this.#join(node, fault.role))
     else if (fault.kind === 'promote') this.#run(this.#promote(node))
     else if (!this.#leaving.has(node)) {

@@ -13,9 +13,48 @@ export interface Schedule {
   readonly clocks: Readonly<Record<string, { readonly skewMs: number; readonly driftPpm: number }>>
   readonly workload: WorkloadSpec
   readonly timeline: readonly Step[]
+  readonly expect: Expectations
+}
+
+export interface Bounds {
+  readonly min?: number
+  readonly max?: number
+}
+
+/** Limits on what the clients experience. Exceeding one is a violation. */
+export interface ServiceLimits {
+  /** The longest time in which calls were waiting or failing and no write succeeded. */
+  readonly outageUs?: Bounds
+  /** The share of calls that succeed, in parts per million. */
+  readonly successPpm?: Bounds
+  /** Upper bounds on the duration of calls. */
+  readonly latencyUs?: {
+    readonly p50?: number
+    readonly p90?: number
+    readonly p99?: number
+    readonly max?: number
+  }
+  readonly leaderChanges?: Bounds
+}
+
+export interface ServiceWindow extends ServiceLimits {
+  readonly fromUs: number
+  readonly toUs: number
+}
+
+/** The limits at this level apply to the whole run. */
+export interface Expectations extends ServiceLimits {
   /** Coverage marks that the run must reach. */
   readonly marks: readonly string[]
+  /**
+   * Whether every step must take effect. The run then lasts until the last timed step has ended.
+   * Generated steps are only attempts: their node may be down, or their mark never reached.
+   */
+  readonly allSteps: boolean
+  readonly windows: readonly ServiceWindow[]
 }
+
+export const NO_EXPECTATIONS: Expectations = { marks: [], allSteps: false, windows: [] }
 
 export interface ClusterSpec {
   /** Number of initial members, named n1, n2 and so on. */
@@ -31,10 +70,10 @@ export interface ClusterSpec {
   /** Entries that compaction retains for slow followers. */
   readonly keepEntries: number
   /**
-   * Whether the log and the data are one store (`together`) or two (`apart`). With two, a crash can
+   * Whether the log and the data are one store or two. With two, a crash can
    * keep a batch's log rows and lose its data rows.
    */
-  readonly disk: 'together' | 'apart'
+  readonly disk: 'single' | 'separate-log'
   /** Whether messages within a shard are frozen or passed through the codec. */
   readonly messages: 'freeze' | 'encode'
   /** Runs FlareDB instead of Chainfire. */
@@ -78,6 +117,12 @@ export interface WorkloadSpec {
   readonly thinkTimeUs: number
   /** Minimum size of the values that Chainfire clients write. */
   readonly valueBytes: number
+  /** If true, the clients call durable actors instead of Chainfire. */
+  readonly actors?: boolean
+  /** If set, the workload ends at this time instead of after `operations`. */
+  readonly durationUs?: number
+  /** The range of the TTLs that Chainfire clients request. The default is 2 s to 8 s. */
+  readonly leaseTtlUs?: readonly [low: number, high: number]
   /** If set, another client loads this many keys, and then makes requests that cover them all. */
   readonly largeKeys?: number
   /**
@@ -111,17 +156,30 @@ export const FLARE_OPERATION_NAMES = [
 ] as const
 export type FlareOperation = (typeof FLARE_OPERATION_NAMES)[number]
 
-/** The n-th occurrence of a coverage mark such as `region.sealed`. `time` counts from 1. */
+/** The n-th occurrence of a coverage mark such as `region.sealed`, counted from 1. */
 export interface MarkTrigger {
   readonly mark: string
-  readonly time: number
+  readonly occurrence: number
 }
 
 /**
- * A node name or a role such as `leader`. Roles are resolved when the step fires. The role `there`
- * is the node whose coverage mark triggered the step.
+ * Roles are resolved when a step fires. `trigger` is the node whose coverage mark triggered the
+ * step, and `rest` is every node that the step does not name otherwise.
  */
-type Target = string
+export const ROLES = [
+  'leader',
+  'follower',
+  'region-leader',
+  'random',
+  'minority',
+  'majority',
+  'all',
+  'rest',
+  'trigger',
+] as const
+
+/** A node name or a role, or a list of them. */
+export type Target = string | readonly string[]
 
 export interface Step {
   /** Relative to the start of the run, or to the trigger if `on` is set. */
@@ -130,12 +188,14 @@ export interface Step {
   /** Duration of a lasting fault. */
   readonly forUs: number
   readonly fault: Fault
+  /** `file:line`, for reports. Set only if `expect.allSteps` is. */
+  readonly location?: string
 }
 
 /**
- * The stage of a write batch at which a crash happens. `landed` means just after it became durable.
+ * The stage of a write batch at which a crash happens. `durable` means just after it became durable.
  */
-export const PERSIST_POINTS = ['now', 'queued', 'in-flight', 'landed'] as const
+export const PERSIST_POINTS = ['now', 'queued', 'in-flight', 'durable'] as const
 export type PersistPoint = (typeof PERSIST_POINTS)[number]
 
 export const MEMBER_ROLES = ['voter', 'learner', 'store'] as const
@@ -151,6 +211,9 @@ export const INVALID_CHANGES = [
 /** Administrative actions on a region. */
 export const REGION_ACTIONS = ['split', 'transfer', 'move', 'merge'] as const
 export const STORE_STATES = ['up', 'draining'] as const
+
+export const DISK_PARTS = ['log', 'data'] as const
+export const DAMAGES = ['flip', 'truncate'] as const
 
 /** Operator mistakes when starting a process under an existing node's name. */
 export const MISTAKES = [
@@ -190,17 +253,19 @@ export type Fault =
       readonly to: Target
       readonly oneWay: boolean
     }
+  /** Two of the named nodes stay connected only if they share a group. Others keep all links. */
+  | { readonly kind: 'partition'; readonly groups: readonly Target[] }
   | {
       readonly kind: 'flap'
       readonly from: Target
       readonly to: Target
-      readonly openUs: number
-      readonly closedUs: number
+      readonly upUs: number
+      readonly downUs: number
     }
-  | { readonly kind: 'cut'; readonly from: Target; readonly to: Target }
+  | { readonly kind: 'disconnect'; readonly from: Target; readonly to: Target }
   /** Degrades all links with loss, reordering and latency. */
   | {
-      readonly kind: 'weather'
+      readonly kind: 'degrade-network'
       readonly dropPpm: number
       readonly reorderPpm: number
       readonly latencyUs: readonly [low: number, high: number]
@@ -218,6 +283,14 @@ export type Fault =
     }
   | { readonly kind: 'stall-disk'; readonly node: Target }
   | { readonly kind: 'full-disk'; readonly node: Target; readonly freeBytes: number }
+  /** Cuts the node's power, and damages durable bytes of its Raft log or of its data rows. */
+  | {
+      readonly kind: 'corrupt-disk'
+      readonly node: Target
+      readonly part: (typeof DISK_PARTS)[number]
+      readonly damage: (typeof DAMAGES)[number]
+      readonly restartUs: number
+    }
   | {
       readonly kind: 'wipe'
       readonly node: Target
@@ -228,7 +301,7 @@ export type Fault =
   | { readonly kind: 'transfer'; readonly node: Target }
   | { readonly kind: 'misconfigure'; readonly node: Target; readonly mistake: Mistake }
   /** Pauses the workload, so that groups become quiescent. */
-  | { readonly kind: 'lull' }
+  | { readonly kind: 'idle' }
   /**
    * Splits or merges a random FlareDB region, transfers its leadership or moves one of its
    * replicas.
@@ -236,26 +309,77 @@ export type Fault =
   | {
       readonly kind: 'region'
       readonly action: (typeof REGION_ACTIONS)[number]
-      /** Maximum number of attempts while the request is rejected. Defaults to 1. */
-      readonly tries?: number
+      /** Maximum number of attempts while the request is rejected. */
+      readonly tries: number
     }
   | {
       readonly kind: 'store'
-      readonly node: Target
+      readonly node: string
       readonly state: (typeof STORE_STATES)[number]
     }
   | MemberChange
+  | ScriptedCall
+  /** Suspends a scripted client. It makes the calls that became due when it resumes. */
+  | { readonly kind: 'pause-client'; readonly client: string }
+
+export type FaultOf<K extends Fault['kind']> = Extract<Fault, { readonly kind: K }>
+
+/**
+ * `not-found`: the key or the lease does not exist. `unavailable`: the call failed or got no
+ * response, so a write may still take effect.
+ */
+export const CALL_RESULTS = ['ok', 'not-found', 'compare-failed', 'unavailable'] as const
+export type CallResult = (typeof CALL_RESULTS)[number]
+
+/** A call to Chainfire by a named client. A client makes one call at a time, and does not retry. */
+export interface ScriptedCall {
+  readonly kind: 'call'
+  readonly client: string
+  /** A name or a role of one node. */
+  readonly node: string
+  readonly request: ScriptedRequest
+  /** The acceptable results. */
+  readonly expect?: readonly CallResult[]
+  /** The value that a `get` must return if it finds the key. */
+  readonly returns?: string
+}
+
+/** Leases have names. All clients of a schedule share them. */
+export type ScriptedRequest =
+  | ScriptedWrite
+  | { readonly kind: 'get'; readonly key: string; readonly serializable: boolean }
+  | {
+      readonly kind: 'txn'
+      readonly compare: readonly ScriptedCompare[]
+      readonly success: readonly ScriptedWrite[]
+      readonly failure: readonly ScriptedWrite[]
+    }
+  | { readonly kind: 'grant'; readonly lease: string; readonly ttlUs: number }
+  | { readonly kind: 'keep-alive'; readonly lease: string }
+  | { readonly kind: 'revoke'; readonly lease: string }
+
+export type ScriptedWrite =
+  | { readonly kind: 'put'; readonly key: string; readonly value: string; readonly lease?: string }
+  | { readonly kind: 'delete'; readonly key: string }
+
+/** Holds if the key meets every condition that is set. */
+export interface ScriptedCompare {
+  readonly key: string
+  readonly exists?: boolean
+  readonly value?: string
+  readonly lease?: string
+}
 
 /** With `dead`, the node that is replaced or removed first loses power and never returns. */
 export type MemberChange =
-  | { readonly kind: 'join'; readonly node: Target; readonly role: Role }
+  | { readonly kind: 'join'; readonly node: string; readonly role: Role }
   | { readonly kind: 'promote'; readonly node: Target }
   | { readonly kind: 'remove'; readonly node: Target; readonly dead: boolean }
   /** `by` is a new node. If it is undefined, the node is wiped and joins under its old name. */
   | {
       readonly kind: 'replace'
-      readonly node: Target
-      readonly by: string | undefined
+      readonly node: string
+      readonly by?: string
       readonly dead: boolean
     }
   | { readonly kind: 'invalid-change'; readonly change: (typeof INVALID_CHANGES)[number] }

@@ -198,9 +198,9 @@ export class SimDisk {
 
   /**
    * Runs `action` the next time a batch is queued, being synced (`in-flight`) or just durable
-   * (`landed`).
+   * (`durable`).
    */
-  atPoint(point: 'queued' | 'in-flight' | 'landed', action: () => void): void {
+  atPoint(point: 'queued' | 'in-flight' | 'durable', action: () => void): void {
     this.#hooks.push({ point, action })
   }
 
@@ -285,9 +285,9 @@ export class SimDisk {
   #endSync(writes: readonly Omit<Batch, 'ops'>[], error: Error | undefined): void {
     this.syncs++
     for (const { session, callback } of writes) {
-      this.completeLater(session, error ? 'disk.full' : 'disk.landed', 60, () => callback(error))
+      this.completeLater(session, error ? 'disk.full' : 'disk.durable', 60, () => callback(error))
     }
-    this.#runHooks('landed', 20)
+    this.#runHooks('durable', 20)
   }
 
   #apply(ops: readonly StoreOp[], observed: readonly StoreOp[]): void {

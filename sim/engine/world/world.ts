@@ -241,7 +241,7 @@ export class World {
       scheduler,
       randomness.stream('disk', name),
       name,
-      cluster.disk === 'apart',
+      cluster.disk === 'separate-log',
     )
     const clock = clocks[name] ?? { skewMs: 0, driftPpm: 0 }
     // Start offsets add to wall clock skew. Eventual namespaces and tokens can be checked only if

@@ -3,7 +3,7 @@
 schedule: 1
 name: forwarded writes time out
 seed: 1
-workload: { clients: 24, watchers: 0, keys: 4, operations: 500, pace: 300ms }
+workload: { clients: 24, watchers: 0, keys: 4, operations: 500, think-time: 300ms }
 timeline:
   - at: 1s
     for: 4500ms

@@ -3,11 +3,11 @@
 schedule: 1
 name: prewrites arrive after their rollback
 seed: 1
-cluster: { flare: { split: 8KiB } }
+cluster: { flare: { split-size: 8KiB } }
 workload:
   clients: 24
   keys: 32
   operations: 300
-  pace: 100ms
+  think-time: 100ms
   mix: [transfer]
   late: { share: 25%, by: 1200ms..2000ms }

@@ -5,28 +5,40 @@
 schedule: 1
 name: a merged source restarts twice
 seed: 1
-cluster: { shards: 1, flare: { split: 64KiB } }
+cluster: { shards: 1, flare: { split-size: 64KiB } }
 workload:
   clients: 2
   keys: 4
   operations: 400
-  pace: 150ms
+  think-time: 150ms
   mix: [put]
-  until: { mark: driver.source-destroyed, time: 3 }
+  until: { mark: driver.source-destroyed, occurrence: 3 }
 timeline:
   - { at: 2s, region: { action: split, tries: 40 } }
-  - { on: { mark: region.split, time: 1 }, region: { action: merge, tries: 40 } }
-  - { on: { mark: region.merged, time: 1 }, for: 1s, stall-disk: { node: there } }
-  - { on: { mark: region.merged, time: 1 }, throw: { node: there, actor: region } }
-  - { on: { mark: region.merged, time: 1 }, after: 700ms, throw: { node: there, actor: region } }
-  - { on: { mark: driver.source-destroyed, time: 1 }, region: { action: split, tries: 40 } }
-  - { on: { mark: region.split, time: 4 }, region: { action: merge, tries: 40 } }
-  - { on: { mark: region.merged, time: 4 }, for: 1s, stall-disk: { node: there } }
-  - { on: { mark: region.merged, time: 4 }, throw: { node: there, actor: region } }
-  - { on: { mark: region.merged, time: 4 }, after: 700ms, throw: { node: there, actor: region } }
-  - { on: { mark: driver.source-destroyed, time: 2 }, region: { action: split, tries: 40 } }
-  - { on: { mark: region.split, time: 7 }, region: { action: merge, tries: 40 } }
-  - { on: { mark: region.merged, time: 7 }, for: 1s, stall-disk: { node: there } }
-  - { on: { mark: region.merged, time: 7 }, throw: { node: there, actor: region } }
-  - { on: { mark: region.merged, time: 7 }, after: 700ms, throw: { node: there, actor: region } }
+  - { on: { mark: region.split, occurrence: 1 }, region: { action: merge, tries: 40 } }
+  - { on: { mark: region.merged, occurrence: 1 }, for: 1s, stall-disk: { node: trigger } }
+  - { on: { mark: region.merged, occurrence: 1 }, throw: { node: trigger, actor: region } }
+  - {
+      on: { mark: region.merged, occurrence: 1 },
+      after: 700ms,
+      throw: { node: trigger, actor: region },
+    }
+  - { on: { mark: driver.source-destroyed, occurrence: 1 }, region: { action: split, tries: 40 } }
+  - { on: { mark: region.split, occurrence: 4 }, region: { action: merge, tries: 40 } }
+  - { on: { mark: region.merged, occurrence: 4 }, for: 1s, stall-disk: { node: trigger } }
+  - { on: { mark: region.merged, occurrence: 4 }, throw: { node: trigger, actor: region } }
+  - {
+      on: { mark: region.merged, occurrence: 4 },
+      after: 700ms,
+      throw: { node: trigger, actor: region },
+    }
+  - { on: { mark: driver.source-destroyed, occurrence: 2 }, region: { action: split, tries: 40 } }
+  - { on: { mark: region.split, occurrence: 7 }, region: { action: merge, tries: 40 } }
+  - { on: { mark: region.merged, occurrence: 7 }, for: 1s, stall-disk: { node: trigger } }
+  - { on: { mark: region.merged, occurrence: 7 }, throw: { node: trigger, actor: region } }
+  - {
+      on: { mark: region.merged, occurrence: 7 },
+      after: 700ms,
+      throw: { node: trigger, actor: region },
+    }
 expect: { marks: [region.merged, driver.source-destroyed] }

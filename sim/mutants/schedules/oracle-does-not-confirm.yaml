@@ -3,12 +3,12 @@
 schedule: 1
 name: a deposed oracle still has clients
 seed: 1
-cluster: { flare: { split: 64KiB, window: 20s } }
+cluster: { flare: { split-size: 64KiB, timestamp-window: 20s } }
 workload:
   clients: 16
   keys: 2
   operations: 600
-  pace: 250ms
+  think-time: 250ms
   mix: [timestamps]
   late: { share: 0%, by: 0ms }
 timeline:

@@ -3,7 +3,7 @@
 schedule: 1
 name: transactions read values that are not durable yet
 seed: 1
-workload: { clients: 8, watchers: 0, keys: 4, operations: 300, pace: 30ms, value: 3KiB }
+workload: { clients: 8, watchers: 0, keys: 4, operations: 300, think-time: 30ms, value-size: 3KiB }
 timeline:
   - at: 0s
     for: 10s

@@ -2,5 +2,5 @@
 schedule: 1
 name: large requests to one region
 seed: 1
-cluster: { nodes: 1, flare: { split: 1MiB } }
-workload: { clients: 1, keys: 4, operations: 10, large: 2048 }
+cluster: { nodes: 1, flare: { split-size: 1MiB } }
+workload: { clients: 1, keys: 4, operations: 10, large-keys: 2048 }

@@ -3,11 +3,11 @@
 schedule: 1
 name: commits arrive late while subscribers poll
 seed: 1
-cluster: { flare: { split: 3KiB, listeners: 3 } }
+cluster: { flare: { split-size: 3KiB, subscribers: 3 } }
 workload:
   clients: 4
   keys: 12
   operations: 100
-  pace: 100ms
+  think-time: 100ms
   mix: [transfer, put]
   late: { share: 30%, by: 300ms..900ms }

@@ -4,8 +4,9 @@
 schedule: 1
 name: a removed replica has the only copy of some rows
 seed: 1
-cluster: { newcomers: 1, flare: { split: 64KiB, dead: 3s, tombstones: 60m } }
-workload: { clients: 1, keys: 2, operations: 60, pace: 300ms, mix: [get], eventual-until: 8s }
+cluster:
+  { joining-nodes: 1, flare: { split-size: 64KiB, store-down-time: 3s, keep-tombstones: 60m } }
+workload: { clients: 1, keys: 2, operations: 60, think-time: 300ms, mix: [get], eventual-until: 8s }
 timeline:
   - { at: 7s, for: 1s, stall-disk: { node: n1 } }
   - { at: 7s, for: 1s, stall-disk: { node: n2 } }
@@ -13,6 +14,6 @@ timeline:
   - { at: 7990ms, crash: { node: n2, restart: 200ms } }
   - { at: 7990ms, crash: { node: n3, restart: 14s } }
   - { at: 8500ms, join: { node: n4, role: store } }
-  - { at: 8s, for: 18s, lull: {} }
-  - { at: 21s, for: 5s, weather: { latency: 150ms..200ms } }
+  - { at: 8s, for: 18s, idle: {} }
+  - { at: 21s, for: 5s, degrade-network: { latency: 150ms..200ms } }
 expect: { marks: [eventual.handed-over] }

@@ -2,8 +2,9 @@
 schedule: 1
 name: session writes are retried after a split
 seed: 1
-cluster: { flare: { split: 64KiB } }
-workload: { clients: 24, keys: 6, operations: 400, pace: 400ms, mix: [put], unheard: 3s }
+cluster: { flare: { split-size: 64KiB } }
+workload:
+  { clients: 24, keys: 6, operations: 400, think-time: 400ms, mix: [put], lost-response-retry: 3s }
 timeline:
   - at: 5s
     every: 1s
