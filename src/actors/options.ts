@@ -1,9 +1,11 @@
 /** The configuration of a node's actors. It is plain data, and the same on all shards. */
 
 import type { GroupId, NodeName } from '../base/ids.ts'
+import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
 import type { StoreStats } from '../storage/store.ts'
+import type { DurableActor } from './durable/definition.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 import type { AuditOptions } from './iam/audit/protocol.ts'
 
@@ -39,6 +41,10 @@ export interface NodeActorDeps {
    * replica has committed. `roster` may return it only later.
    */
   saveRoster(roster: Roster, from?: NodeName): void
+  /** The kinds of durable actors that this node can run. Default: none. */
+  readonly durableActors?: readonly DurableActor[]
+  /** Wraps all code of durable actors. By default it only calls `run`. */
+  readonly runUserCode?: RunUserCode
 }
 
 export interface GroupLimits {

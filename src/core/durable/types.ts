@@ -70,3 +70,14 @@ export interface ActorPage {
   readonly keys: readonly string[]
   readonly more: boolean
 }
+
+/** Names the code that is about to run. `handler` is the name of a handler or of a timer. */
+export interface UserCodeLabel extends ActorId {
+  readonly handler: string
+}
+
+/**
+ * Calls `run`, which runs one handler or timer together with its migrations and schemas. If this
+ * function throws, with or without calling `run`, the effect is that of a handler that throws.
+ */
+export type RunUserCode = <T>(label: UserCodeLabel, run: () => T) => T
