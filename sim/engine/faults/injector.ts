@@ -59,6 +59,8 @@ export interface InjectorEvents {
 }
 
 export class Injector {
+  /** The fault that the transport of actor clients applies. */
+  callLoss: FaultOf<'lose-calls'> | undefined
   readonly #world: World
   readonly #schedule: Schedule
   readonly #events: InjectorEvents
@@ -170,6 +172,9 @@ export class Injector {
         return
       case 'misconfigure':
         this.#forEachTarget(fault.node, (node) => this.#misconfigure(node, fault, forUs))
+        return
+      case 'lose-calls':
+        this.#loseCalls(fault, forUs)
         return
       case 'idle':
         this.#pauseWorkload(forUs)
@@ -373,6 +378,14 @@ export class Injector {
     this.#record('transfer', [leader])
     shard.external.ask(groupActor.ref(leader.name, this.#world.group), message, 2000, (outcome) => {
       this.#world.scheduler.note(leader.name, 'transfer', Number(outcome.ok))
+    })
+  }
+
+  #loseCalls(fault: FaultOf<'lose-calls'>, forUs: number): void {
+    this.#record('lose-calls', this.#world.members)
+    this.callLoss = fault
+    this.#undoAfter(forUs, '', () => {
+      this.callLoss = undefined
     })
   }
 

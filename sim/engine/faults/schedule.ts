@@ -300,6 +300,8 @@ export type Fault =
   /** Transfers the leadership of the group under test. */
   | { readonly kind: 'transfer'; readonly node: Target }
   | { readonly kind: 'misconfigure'; readonly node: Target; readonly mistake: Mistake }
+  /** Loses a share of the requests and replies between nodes and the clients of actors. */
+  | { readonly kind: 'lose-calls'; readonly requestPpm: number; readonly replyPpm: number }
   /** Pauses the workload, so that groups become quiescent. */
   | { readonly kind: 'idle' }
   /**

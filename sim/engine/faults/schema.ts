@@ -407,6 +407,13 @@ const FAULTS: Kinds<Fault> = {
     'Starts a process with the wrong config or data directory',
     mapping({ node, mistake: required('mistake', choice(MISTAKES), 'What is wrong') }),
   ],
+  'lose-calls': [
+    'Loses messages between nodes and the clients of actors',
+    mapping({
+      requestPpm: optional('requests', share, 'Share of the requests that are lost', '0%'),
+      replyPpm: optional('replies', share, 'Share of the replies that are lost', '0%'),
+    }),
+  ],
   idle: ['Pauses the workload, so that groups become quiescent', mapping({})],
   region: [
     'Operates on a random FlareDB region',
