@@ -7,7 +7,7 @@
  */
 
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 import manifest from './package.json' with { type: 'json' }
@@ -31,7 +31,8 @@ const PROGRAM = ['src/cli/main.ts', 'src/node/worker.ts', 'bench/runner.ts']
 const LIBRARIES = Object.values(manifest.exports).flatMap((target) =>
   typeof target === 'string' ? [] : target['plasma-source'],
 )
-const DASHBOARD = 'src/api/admin/dashboard'
+/** Browser code, which is read by path. */
+const PAGES = ['src/api/admin/dashboard', 'sim/engine/html/page']
 
 const COMMON: BuildOptions = {
   absWorkingDir: import.meta.dirname,
@@ -75,8 +76,9 @@ export async function buildProgram(directory: string): Promise<void> {
     metafile: true,
   })
   writeFileSync(join(dist, 'LICENSES.txt'), licensesOf(metafile))
-  mkdirSync(join(dist, DASHBOARD), { recursive: true })
-  cpSync(join(import.meta.dirname, DASHBOARD), join(dist, DASHBOARD), { recursive: true })
+  for (const page of PAGES) {
+    cpSync(join(import.meta.dirname, page), join(dist, page), { recursive: true })
+  }
 }
 
 async function buildLibraries(): Promise<void> {

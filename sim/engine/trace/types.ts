@@ -18,6 +18,8 @@ export interface TraceEvent {
   readonly detail: string
   /** The event that sent the message, or started the timer or the read. */
   readonly cause?: number
+  /** For a `return`, the `invoke` event of the same call. */
+  readonly invoke?: number
   /** The actor's state after this event, as an index into `Trace.states`. Absent if unchanged. */
   readonly state?: number
 }
