@@ -108,8 +108,7 @@ async function runSeedRange(suite: Suite | undefined, range: string): Promise<nu
 
 function showProgress(report: RunReport, done: number, total: number, failed: number): void {
   if (!process.stdout.isTTY) {
-    const { traceTail: _, ...rest } = report
-    console.log(JSON.stringify(rest))
+    console.log(JSON.stringify(report))
     return
   }
   process.stdout.write(`\r\x1b[K${done}/${total} ${formatLine(report)}, ${failed} failed`)

@@ -1,5 +1,12 @@
 /** The result of a run, as data and as text. The same seed always produces the same report. */
 
+import { formatTime } from './trace/event-log.ts'
+import { formatExplanation } from './trace/format.ts'
+import type { Trace } from './trace/types.ts'
+import type { Violation } from './violation.ts'
+
+export { idsOf, type Violation } from './violation.ts'
+
 export const EXIT = {
   pass: 0,
   safety: 1,
@@ -42,8 +49,10 @@ export interface RunReport {
   readonly marks: Readonly<Record<string, number>>
   readonly faults: Readonly<Record<string, number>>
   readonly violations: readonly Violation[]
-  /** The end of the trace. Empty if the run passed. */
-  readonly traceTail: readonly string[]
+  /** The operations of the workload that began before the first violation, or else all. */
+  readonly operationsBeforeViolation: number
+  /** Set if the run was recorded. */
+  readonly trace?: Trace
 }
 
 /**
@@ -58,28 +67,13 @@ export function verdictOf(violations: readonly Violation[]): Verdict {
     : 'safety'
 }
 
-/** A violated invariant, with the virtual time of the violation if it is known. */
-export interface Violation {
-  /** The invariant's name, such as `linearizable`, `watch` or `raft.log-matching`. */
-  readonly invariant: string
-  readonly message: string
-  readonly atUs?: number
-  /** The client operations that show the violation. */
-  readonly calls?: readonly CallId[]
-  /** The keys, or the actors as `kind/key`, that it concerns. The report lists their operations. */
-  readonly keys?: readonly string[]
+/** The first of the result is the one that the report explains: the earliest behind the verdict. */
+export function mostSevereFirst(violations: readonly Violation[]): Violation[] {
+  const verdict = verdictOf(violations)
+  const rank = (violation: Violation): number => (verdictOf([violation]) === verdict ? 0 : 1)
+  const timeOf = ({ atUs }: Violation): number => atUs ?? Number.MAX_SAFE_INTEGER
+  return violations.toSorted((a, b) => rank(a) - rank(b) || timeOf(a) - timeOf(b))
 }
-
-/** Identifies a client operation in a history. */
-export interface CallId {
-  readonly client: string
-  readonly invokeUs: number
-  readonly returnUs?: number | undefined
-}
-
-/** The value of `Violation.calls` for these calls, without their arguments and results. */
-export const idsOf = (...calls: readonly CallId[]): CallId[] =>
-  calls.map(({ client, invokeUs, returnUs }) => ({ client, invokeUs, returnUs }))
 
 export function formatLine(report: RunReport): string {
   const first = report.violations[0]
@@ -112,15 +106,20 @@ export const isEffective = ({ counts }: RunReport, suite?: string): boolean =>
 export const ineffectiveReason = (suite: string | undefined): string =>
   suite === 'merge' ? 'no merge completed under a fault' : 'no fault affected a call in flight'
 
-export function formatFailure(report: RunReport): string {
-  const violations = report.violations.slice(0, 10).map(({ invariant, message, atUs }) => {
-    const time = atUs === undefined ? '' : ` at ${(atUs / 1000).toFixed(3)}ms`
+const MAX_VIOLATIONS = 3
+
+/** Lists the violations and, for a recorded run, what led to the first one and how to replay it. */
+export function formatFailure({ violations, trace }: RunReport): string {
+  const lines = violations.slice(0, MAX_VIOLATIONS).map(({ invariant, message, atUs }) => {
+    const time = atUs === undefined ? '' : ` at ${formatTime(atUs)}`
     return `  ${invariant}${time}: ${message}`
   })
+  const more = violations.length - lines.length
   return [
     'violations:',
-    ...violations,
-    'end of the trace:',
-    ...report.traceTail.slice(-40).map((line) => `  ${line}`),
+    ...lines,
+    ...(more > 0 ? [`  and ${more} more`] : []),
+    ...(trace ? formatExplanation(trace) : []),
+    ...(trace?.replay ? [`replay: ${trace.replay}`] : []),
   ].join('\n')
 }

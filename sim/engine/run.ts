@@ -5,12 +5,13 @@ import type { Schedule } from './faults/schedule.ts'
 import type { RunReport } from './report.ts'
 import { Simulation } from './simulation.ts'
 import type { Phase, Suite } from './suite.ts'
+import type { RecordOptions } from './trace/types.ts'
 
 export interface RunOptions {
   /** Receives the log messages of all nodes. */
   readonly log?: Log
-  /** Records the events of the run. It does not change the run. */
-  readonly record?: boolean
+  /** Records the run in `RunReport.trace`. It does not change the run. */
+  readonly record?: RecordOptions
 }
 
 /** Runs one schedule. The same schedule always gives the same report. */
@@ -22,7 +23,12 @@ export async function runSuite(
   schedule: Schedule,
   options: RunOptions = {},
 ): Promise<RunReport> {
-  const sim: Simulation = new Simulation(schedule, options.log ?? NOOP_LOG, () => suite)
+  const sim: Simulation = new Simulation(
+    schedule,
+    options.log ?? NOOP_LOG,
+    () => suite,
+    options.record,
+  )
   const suite = createSuite(sim)
   try {
     sim.injector.start()

@@ -10,8 +10,10 @@ import { unsettledMembership } from './checkers/settled-membership.ts'
 import { Counters } from './coverage.ts'
 import { Injector } from './faults/injector.ts'
 import type { Schedule } from './faults/schedule.ts'
-import { type RunReport, type Violation, verdictOf } from './report.ts'
+import { mostSevereFirst, type RunReport, type Violation, verdictOf } from './report.ts'
 import type { HistorySummary, Suite, TimedCall } from './suite.ts'
+import { explainedUntilUs } from './trace/explanation.ts'
+import type { RecordOptions } from './trace/types.ts'
 import type { RandomStream } from './world/random.ts'
 import { World } from './world/world.ts'
 
@@ -38,13 +40,14 @@ export class Simulation {
   readonly #marks = new Counters()
   readonly #faults = new Counters()
   readonly #leadersSeen = new Set<string>()
-  #operations = 0
+  /** The times at which operations were taken from the budget. */
+  readonly #operationTimesUs: number[] = []
   #disruptiveFaults = 0
   #healed = false
   #idle = false
 
   /** `suite` is first called when the nodes start. */
-  constructor(schedule: Schedule, log: Log, suite: () => Suite) {
+  constructor(schedule: Schedule, log: Log, suite: () => Suite, record?: RecordOptions) {
     this.schedule = schedule
     this.#suite = suite
     const mark = (name: string, node: string): void => {
@@ -55,6 +58,8 @@ export class Simulation {
       schedule,
       { onExit: (node, shard) => suite().onExit(node, shard), mark },
       log,
+      undefined,
+      record,
     )
     this.injector = new Injector(this.world, schedule, {
       onFault: (kind, nodes) => this.#onFault(kind, nodes),
@@ -74,7 +79,9 @@ export class Simulation {
   takeOperation(): boolean {
     const { until, operations } = this.schedule.workload
     if (this.#healed || (until !== undefined && this.#marks.reached(until))) return false
-    return this.#operations++ < operations
+    if (this.#operationTimesUs.length >= operations) return false
+    this.#operationTimesUs.push(this.world.scheduler.nowUs)
+    return true
   }
 
   /** Picks a random client-facing shard of a random running node that hosts the service. */
@@ -107,6 +114,7 @@ export class Simulation {
   /** Ends the workload and all faults. */
   heal(): void {
     this.#healed = true
+    this.world.recorder?.spans.onHeal()
     this.injector.heal()
   }
 
@@ -140,6 +148,14 @@ export class Simulation {
   report({ calls, indeterminate, totals }: HistorySummary): RunReport {
     const { scheduler, nodes } = this.world
     const verdict = verdictOf(this.violations)
+    const violations = mostSevereFirst(this.violations)
+    const untilUs = (violations[0] && explainedUntilUs(violations[0])) ?? scheduler.nowUs
+    const trace = this.world.recorder?.finish({
+      name: this.schedule.name,
+      nodes: nodes.map(({ name }) => name),
+      violations,
+      calls,
+    })
     return {
       name: this.schedule.name,
       seed: this.schedule.seed,
@@ -160,13 +176,15 @@ export class Simulation {
       },
       marks: this.#marks.counts(),
       faults: this.#faults.counts(),
-      violations: this.violations,
-      traceTail: verdict === 'pass' ? [] : scheduler.recent(),
+      violations,
+      operationsBeforeViolation: this.#operationTimesUs.filter((atUs) => atUs <= untilUs).length,
+      ...(trace && { trace }),
     }
   }
 
   #onFault(kind: string, nodes: readonly string[]): void {
     this.#faults.add(kind)
+    this.world.recorder?.spans.onFault(kind, nodes)
     this.faultTimesUs.push(this.world.scheduler.nowUs)
     const busy = this.#suite().nodesWithCalls()
     const affectsCalls = (name: string): boolean =>

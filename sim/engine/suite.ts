@@ -2,6 +2,7 @@
 
 import type { InjectorEvents } from './faults/injector.ts'
 import type { Counts, Violation } from './report.ts'
+import type { HistoryCall } from './trace/calls.ts'
 import type { SimNode } from './world/node.ts'
 
 /** A condition that the run waits for. */
@@ -13,8 +14,7 @@ export interface Phase {
   violations(): readonly Violation[]
 }
 
-export interface TimedCall {
-  readonly invokeUs: number
+export interface TimedCall extends HistoryCall {
   readonly returnUs: number | undefined
 }
 

@@ -107,6 +107,7 @@ export class Injector {
     const fire = (): void => {
       if (this.#healed) return
       this.#targets = this.#targetsOf(step, triggerNode)
+      this.#world.recorder?.spans.onStep(step)
       this.#fire(step)
     }
     // With a fixed tie-breaker, removing a step leaves the run before it unchanged.

@@ -1,6 +1,15 @@
 /** A recording of a run, as plain JSON. Times are microseconds of virtual time. */
 
-import type { Violation } from '../report.ts'
+import type { Violation } from '../violation.ts'
+
+export interface RecordOptions {
+  /** Records up to this time, and so keeps what precedes a violation. Default: the end of the run. */
+  readonly untilUs?: number | undefined
+  /** The approximate limit for events and states together. Default: 16 MiB. */
+  readonly maxBytes?: number
+  /** Fills `Trace.entries`. */
+  readonly entries?: boolean
+}
 
 /** One input of an actor, one step of a client, or one step of the schedule. */
 export interface TraceEvent {
@@ -49,4 +58,6 @@ export interface Trace {
   /** The IDs of the events that led to the first violation, in order. */
   readonly explanation: readonly number[]
   readonly endUs: number
+  /** One line for everything that happened, from the start and up to 128 MiB, to compare two runs. */
+  readonly entries?: readonly string[]
 }

@@ -22,6 +22,7 @@ import type { ActorEvent } from '../../../src/runtime/host.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
 import type { Store } from '../../../src/storage/store.ts'
+import type { Recorder } from '../trace/recorder.ts'
 import type { NodeClock } from './clock.ts'
 import type { OpenShardStore, ShardStoreSetup, SimDisk } from './disk.ts'
 import { emptyFiles, type IdentityFiles, startAdmission } from './identity-files.ts'
@@ -44,6 +45,7 @@ interface NodeSetup {
   /** Builds the program that the shards of a process run. */
   program(deps: NodeActorDeps): ShardProgram
   readonly events: NodeEvents
+  readonly recorder?: Recorder | undefined
 }
 
 interface NodeEvents {
@@ -149,6 +151,7 @@ export class SimNode {
     if (this.#running !== undefined) return
     const { disk, network, name, workers, config } = this.setup
     const number = ++this.#starts
+    this.setup.recorder?.spans.setDown(name, false)
     const { roster } = this.files
     if (roster === undefined) this.files.rejoined = rejoin
     this.#isStore = roster !== undefined && memberNamed(roster, name)?.role === 'store'
@@ -229,6 +232,7 @@ export class SimNode {
     if (running === undefined) return
     this.#running = undefined
     this.#downSinceUs = this.setup.scheduler.nowUs
+    this.setup.recorder?.spans.setDown(this.name, true)
     for (const shard of running.shards) shard?.kill()
     running.closeStore()
     this.setup.network.detach(this.name)
@@ -351,7 +355,8 @@ export class SimNode {
       random: this.setup.randomness.stream('random', entity),
       delays: this.setup.randomness.stream('turns', entity),
     })
-    const instance = new Shard(host, program)
+    const instance =
+      this.setup.recorder?.inputs.createShard(host, program) ?? new Shard(host, program)
     running.shards[shard] = instance
     instance.start()
   }

@@ -30,22 +30,13 @@ export interface ScheduledEvent {
   run: (() => void) | undefined
 }
 
-interface TraceEntry {
-  readonly timeUs: number
-  readonly label: EventLabel
-  readonly message: string
-}
-
-/** Number of trace entries kept for failure reports. */
-const TRACE_ENTRIES = 400
-
 export class Scheduler {
+  /** Receives everything that feeds the trace hash. */
+  onEntry: ((label: EventLabel, message: string) => void) | undefined
   readonly #ties: RandomStream
   readonly #heap: ScheduledEvent[] = []
   readonly #hash = new RollingHash()
   readonly #nameHashes = new Map<string, number>()
-  readonly #recent: TraceEntry[] = []
-  #traceLength = 0
   #nowUs = 0
   #seq = 0
   #events = 0
@@ -118,21 +109,12 @@ export class Scheduler {
     return this.#hash.toString()
   }
 
-  /** Returns the most recent trace entries as text, oldest first. */
-  recent(): readonly string[] {
-    const from = this.#traceLength % TRACE_ENTRIES
-    const ordered = [...this.#recent.slice(from), ...this.#recent.slice(0, from)]
-    return ordered.map(({ timeUs, label, message }) =>
-      `${(timeUs / 1000).toFixed(3)}ms ${label.node} ${label.kind} ${message}`.trimEnd(),
-    )
-  }
-
   #trace(label: EventLabel, message = ''): void {
     this.#hash.add(this.#nowUs)
     this.#hash.add(this.#nameHash(label.node))
     this.#hash.add(this.#nameHash(label.kind))
     this.#hash.add(label.digest ?? 0)
-    this.#recent[this.#traceLength++ % TRACE_ENTRIES] = { timeUs: this.#nowUs, label, message }
+    this.onEntry?.(label, message)
   }
 
   #nameHash(name: string): number {

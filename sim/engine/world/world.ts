@@ -29,6 +29,8 @@ import { keyText } from '../checkers/timeline.ts'
 import { WorkChecker } from '../checkers/work.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
 import type { Violation } from '../report.ts'
+import { Recorder } from '../trace/recorder.ts'
+import type { RecordOptions } from '../trace/types.ts'
 import { NodeClock } from './clock.ts'
 import { SimDisk } from './disk.ts'
 import { MicrotaskDrain } from './microtasks.ts'
@@ -77,6 +79,8 @@ export class World {
   readonly scheduler: Scheduler
   readonly randomness: Randomness
   readonly network: Network
+  /** Set only in a recorded run. */
+  readonly recorder: Recorder | undefined
   readonly microtasks = new MicrotaskDrain()
   /** The Raft group under test: Chainfire's group, or the system group in FlareDB runs. */
   readonly group: GroupId
@@ -112,6 +116,7 @@ export class World {
     events: WorldEvents,
     log: Log = NOOP_LOG,
     options: FlareOptions | undefined = undefined,
+    record: RecordOptions | undefined = undefined,
   ) {
     this.#schedule = schedule
     this.#events = events
@@ -131,6 +136,7 @@ export class World {
     this.flare = flare && new FlareInvariants((name) => this.#wallMs(name))
     this.randomness = new Randomness(schedule.seed)
     this.scheduler = new Scheduler(this.randomness.stream('sched', ''))
+    this.recorder = record && new Recorder(this.scheduler, record)
     const names = nodeNames(schedule.cluster).map(nodeName)
     this.network = new Network(this.scheduler, this.randomness, names)
     for (const name of names) this.#nodes.set(name, this.#createNode(name))
@@ -262,6 +268,7 @@ export class World {
       segmentLimits: SMALL_SEGMENTS,
       clock: new NodeClock(scheduler, clock, startUs),
       log: this.#log,
+      recorder: this.recorder,
       program: (deps) => this.#program(node, deps),
       events: {
         mark: (mark) => this.#events.mark(mark, name),

@@ -1,0 +1,54 @@
+/** Presents the client operations in a suite's history as events. */
+
+import type { CallId } from '../violation.ts'
+import { bytesText, describe } from './describe.ts'
+
+/** A call of any suite. Fields that are not named here are its arguments. */
+export interface HistoryCall extends CallId {
+  /** The node that the client called. */
+  readonly node?: string | undefined
+  readonly type?: string
+}
+
+const RESULT_FIELDS = ['outcome', 'rows', 'row', 'reads', 'status', 'accepted']
+const OTHER_FIELDS = ['client', 'node', 'type', 'invokeUs', 'returnUs']
+const KEY_FIELDS = ['key', 'keys', 'readKeys']
+
+export function describeInvoke(call: HistoryCall): string {
+  const fields = fieldsOf(call, (name) => ![...RESULT_FIELDS, ...OTHER_FIELDS].includes(name))
+  return `${call.node ? `to ${call.node}: ` : ''}${describeFields(call, fields)}`
+}
+
+export const describeReturn = (call: HistoryCall): string =>
+  describeFields(
+    call,
+    fieldsOf(call, (name) => RESULT_FIELDS.includes(name)),
+  )
+
+const fieldsOf = (call: HistoryCall, matches: (name: string) => boolean): [string, unknown][] =>
+  Object.entries(call).filter(([name]) => matches(name))
+
+function describeFields(call: HistoryCall, fields: readonly [string, unknown][]): string {
+  const only = fields.length === 1 ? fields[0]?.[1] : undefined
+  // The inputs and replies of actors are the user's data.
+  return describe(typeof only === 'object' ? only : Object.fromEntries(fields), 'handler' in call)
+}
+
+/** The keys that a call names in its arguments, and its actor as `kind/key`. */
+export function keysOf(call: HistoryCall): Set<string> {
+  const keys = new Set<string>()
+  const visit = (value: unknown, isKey: boolean): void => {
+    if (typeof value === 'string' || value instanceof Uint8Array) {
+      if (isKey) keys.add(typeof value === 'string' ? value : bytesText(value))
+    } else if (Array.isArray(value)) {
+      for (const item of value) visit(item, isKey)
+    } else if (typeof value === 'object' && value !== null) {
+      if ('kind' in value && 'key' in value) keys.add(`${value.kind}/${value.key}`)
+      for (const [name, field] of Object.entries(value)) {
+        if (!RESULT_FIELDS.includes(name)) visit(field, KEY_FIELDS.includes(name))
+      }
+    }
+  }
+  visit(call, false)
+  return keys
+}

@@ -1,0 +1,81 @@
+/** Turns messages, calls and actors' states into short text or plain JSON. */
+
+const MAX_LINE = 400
+const MAX_TEXT = 80
+const MAX_ITEMS = 64
+const MAX_DEPTH = 8
+
+const PRINTABLE = /^[ -~]*$/
+
+export const clip = (text: string, length: number): string =>
+  text.length <= length ? text : `${text.slice(0, length - 1)}…`
+
+/** Returns the bytes as text if they are printable ASCII, and otherwise their number. */
+export function bytesText(bytes: Uint8Array): string {
+  const text = String.fromCharCode(...bytes.subarray(0, MAX_TEXT + 1))
+  if (PRINTABLE.test(text)) return clip(text, MAX_TEXT)
+  return bytes.length <= 8 ? `0x${Buffer.from(bytes).toString('hex')}` : `<${bytes.length} bytes>`
+}
+
+/** Protocols fill absent fields with these values. In a user's data, they are significant. */
+const isDefault = (value: unknown): boolean =>
+  !value || ((Array.isArray(value) || value instanceof Uint8Array) && value.length === 0)
+
+/** One line of bounded length. Fields that are zero, false or empty are left out, unless `exact`. */
+export function describe(value: unknown, exact = false): string {
+  let line = ''
+  const writeAll = (open: string, items: Iterable<readonly [string, unknown]>, close: string) => {
+    let separator = ''
+    line += open
+    for (const [label, item] of items) {
+      if (line.length > MAX_LINE) break
+      line += separator + label
+      separator = ' '
+      write(item)
+    }
+    line += close
+  }
+  const fieldsOf = (object: object): (readonly [string, unknown])[] =>
+    Object.entries(object)
+      .filter(([name, field]) => (exact || name === 'ok' ? field !== undefined : !isDefault(field)))
+      .map(([name, field]) => [`${name}=`, field])
+  const write = (item: unknown): void => {
+    if (item instanceof Uint8Array) line += bytesText(item)
+    else if (Array.isArray(item))
+      writeAll(
+        '[',
+        item.slice(0, MAX_ITEMS).map((each) => ['', each]),
+        ']',
+      )
+    else if (typeof item === 'object' && item !== null) writeAll('{', fieldsOf(item), '}')
+    else line += clip(String(item), MAX_TEXT).replace(/\s/g, ' ')
+  }
+  if (isPlain(value)) writeAll('', fieldsOf(value), '')
+  else if (value !== undefined) write(value)
+  return clip(line, MAX_LINE)
+}
+
+const isPlain = (value: unknown): value is object =>
+  typeof value === 'object' &&
+  value !== null &&
+  [Object.prototype, null].includes(Object.getPrototypeOf(value))
+
+/** Copies the data in a state. Live objects, which `inspect` exposes to checkers, are left out. */
+export function toJson(value: unknown, depth = MAX_DEPTH): unknown {
+  if (typeof value === 'bigint') return String(value)
+  if (typeof value !== 'object' || value === null) return value
+  if (value instanceof Uint8Array) return bytesText(value)
+  if (depth === 0) return '…'
+  if (Array.isArray(value) || value instanceof Set || value instanceof Map) {
+    const items: unknown[] = []
+    for (const item of value) {
+      if (items.length === MAX_ITEMS) return [...items, '…']
+      items.push(toJson(item, depth - 1))
+    }
+    return items
+  }
+  if (!isPlain(value)) return undefined
+  const copy: Record<string, unknown> = {}
+  for (const [name, field] of Object.entries(value)) copy[name] = toJson(field, depth - 1)
+  return copy
+}

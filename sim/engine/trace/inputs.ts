@@ -1,0 +1,277 @@
+/**
+ * Observes every input of a shard's actors and external callers, and what caused it. It wraps the
+ * actors' definitions, so the runtime knows nothing of it and a run without it pays nothing.
+ */
+
+import type { NodeName } from '../../../src/base/ids.ts'
+import type { Host } from '../../../src/runtime/host.ts'
+import {
+  type Actor,
+  type ActorDefinition,
+  type Address,
+  type AskResult,
+  type Caller,
+  type Context,
+  dispatch,
+  type ExternalCaller,
+  handleAll,
+  type Protocol,
+  ScopedContext,
+} from '../../../src/runtime/index.ts'
+import { EXTERNAL } from '../../../src/runtime/placement.ts'
+import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
+import { describe, toJson } from './describe.ts'
+import type { Cause, EventLog, RecordedEvent } from './event-log.ts'
+import { InFlight } from './in-flight.ts'
+import type { SpanRecorder } from './spans.ts'
+
+type Message = { readonly kind: string }
+type Result = AskResult<unknown, unknown>
+type Input = Pick<RecordedEvent, 'type' | 'name' | 'detail' | 'cause'>
+
+/** An actor, or the code outside of actors that serves a node's clients. */
+interface Receiver {
+  readonly address: Address
+  inspect?(): object | undefined
+}
+
+export class InputRecorder {
+  readonly #log: EventLog
+  readonly #spans: SpanRecorder
+  readonly #inFlight = new InFlight<Cause>()
+  /** The input that is running. */
+  #current: RecordedEvent | undefined
+
+  constructor(log: EventLog, spans: SpanRecorder) {
+    this.#spans = spans
+    this.#log = log
+  }
+
+  createShard(host: Host, program: ShardProgram): Shard {
+    this.#inFlight.register([...program.actors, ...(program.ports ?? [])])
+    const actors = program.actors.map((definition) => this.#wrapActor(definition))
+    const wrap = (external: ExternalCaller) => this.#wrapExternal(host.node, external)
+    class RecordedShard extends Shard {
+      readonly #external = wrap(super.external)
+
+      override get external(): ExternalCaller {
+        return this.#external
+      }
+    }
+    return new RecordedShard(host, { ...program, actors })
+  }
+
+  #wrapActor(definition: ActorDefinition): ActorDefinition {
+    const create = (context: Context<Protocol>): Actor<Protocol> => {
+      let created: Actor<Protocol> | undefined
+      const self: Receiver = { address: context.self, inspect: () => created?.inspect?.() }
+      const actor = this.#run(self, plain('start', 'start'), () => {
+        created = definition.create(this.#wrapContext(self, context))
+        return created
+      })
+      return {
+        handlers: handleAll(definition.protocol, (message, sender) => {
+          const isRequest = definition.protocol[message.kind]?.type === 'request'
+          const caller = isRequest ? (sender as Caller<unknown, unknown>) : undefined
+          const replyTo = caller ? this.#wrapCaller(self, caller, message.kind) : sender
+          this.#receive(self, caller?.address ?? (sender as Address), message, () =>
+            dispatch(actor.handlers, message, replyTo),
+          )
+        }),
+        onOverflow: (kind, senders) =>
+          this.#run(self, plain('message', 'overflow'), () => actor.onOverflow?.(kind, senders)),
+        inspect: () => actor.inspect?.() ?? {},
+      }
+    }
+    return { ...definition, create }
+  }
+
+  #wrapContext(self: Receiver, context: Context<Protocol>): Context<Protocol> {
+    const overrides: Partial<Context<Protocol>> = {
+      send: (to, message) => context.send(to, this.#send(self, to, message)),
+      sendNow: (to, message) => context.sendNow(to, this.#send(self, to, message)),
+      ask: (to, message, options, onResult) =>
+        context.ask(to, message, options, this.#ask(self, to, message, onResult)),
+      fetch: (keys, onValues) => context.fetch(keys, this.#later(self, 'disk', 'fetch', onValues)),
+      scan: (range, limit, onPage) =>
+        context.scan(range, limit, this.#later(self, 'disk', 'scan', onPage)),
+      whenDurable: (run) => context.whenDurable(this.#later(self, 'disk', 'durable', run)),
+      whenAllDurable: (run) => context.whenAllDurable(this.#later(self, 'disk', 'durable', run)),
+      createTimer: (callback) => {
+        let fire = callback
+        const timer = context.createTimer(() => fire())
+        return {
+          get pending() {
+            return timer.pending
+          },
+          start: (afterMs) => {
+            fire = this.#later(self, 'timer', 'timer', callback)
+            timer.start(afterMs)
+          },
+          cancel: () => timer.cancel(),
+        }
+      },
+      createTask: (lane, callback) => {
+        let queued: (() => void) | undefined
+        const task = context.createTask(lane, () => {
+          const run = queued
+          queued = undefined
+          run?.()
+        })
+        return {
+          schedule: () => {
+            queued ??= this.#later(self, 'timer', 'task', callback)
+            task.schedule()
+          },
+        }
+      },
+    }
+    return Object.assign(new ScopedContext(context), overrides)
+  }
+
+  #wrapCaller(
+    self: Receiver,
+    caller: Caller<unknown, unknown>,
+    kind: string,
+  ): Caller<unknown, unknown> {
+    const { address } = caller
+    const sent = <T>(ok: boolean, value: T): T => {
+      if (this.#log.isClosed) return value
+      const result: Result = ok ? { ok, value } : { ok, reason: 'rejected', error: value }
+      const key = this.#inFlight.replyKey(self.address, address, kind, result)
+      this.#inFlight.add(key, this.#cause(self))
+      return value
+    }
+    return {
+      address,
+      reply: (value) => caller.reply(sent(true, value)),
+      replyNow: (value) => caller.replyNow(sent(true, value)),
+      reject: (error) => caller.reject(sent(false, error)),
+      rejectNow: (error) => caller.rejectNow(sent(false, error)),
+    }
+  }
+
+  #wrapExternal(node: NodeName, external: ExternalCaller): ExternalCaller {
+    const self: Receiver = { address: { node, kind: EXTERNAL, key: '' } }
+    return {
+      send: (to, message) => external.send(to, this.#send(self, to, message)),
+      ask: (to, message, timeoutMs, onResult) =>
+        external.ask(to, message, timeoutMs, this.#ask(self, to, message, onResult)),
+      openPort: (kind, handlers) => {
+        const port = external.openPort(
+          kind,
+          handleAll(kind.protocol, (message, from) => {
+            const deliver = () => dispatch(handlers, message, from)
+            this.#receive(self, from as Address, message, deliver, port.ref)
+          }),
+        )
+        return {
+          ...port,
+          send: (to, message) => port.send(to, this.#send(self, to, message, port.ref)),
+        }
+      },
+      nowMs: () => external.nowMs(),
+      isConnected: (peer) => external.isConnected(peer),
+      after: (afterMs, callback) =>
+        external.after(afterMs, this.#later(self, 'timer', 'timer', callback)),
+    }
+  }
+
+  #send<M extends Message>(self: Receiver, to: Address, message: M, from = self.address): M {
+    if (this.#log.isClosed) return message
+    this.#inFlight.add(this.#inFlight.messageKey(from, to, message), this.#cause(self))
+    return message
+  }
+
+  #receive(
+    self: Receiver,
+    from: Address,
+    message: Message,
+    run: () => void,
+    to = self.address,
+  ): void {
+    const input = (): Input => {
+      const { kind, ...fields } = message
+      // Raft's messages all travel in one kind of envelope.
+      const inner = (fields as { message?: { type?: unknown } }).message
+      const isEnvelope = typeof inner?.type === 'string'
+      return {
+        type: 'message',
+        name: isEnvelope ? `${kind}.${inner.type}` : kind,
+        detail: `from ${nameOf(from)}: ${describe(isEnvelope ? { ...inner, type: '' } : fields)}`,
+        cause: this.#inFlight.take(this.#inFlight.messageKey(from, to, message)),
+      }
+    }
+    this.#run(self, input, run)
+  }
+
+  /** Records a request, and returns the callback for its result. */
+  #ask<R extends Result>(
+    self: Receiver,
+    to: Address,
+    message: Message,
+    onResult: (result: R) => void,
+  ): (result: R) => void {
+    const { kind } = this.#send(self, to, message)
+    const asked = this.#cause(self)
+    const input = (result: Result): Input => ({
+      type: 'reply',
+      name: kind,
+      detail: `from ${nameOf(to)}: ${describe(result.ok ? result.value : result)}`,
+      // A timeout has no sender.
+      cause: this.#inFlight.take(this.#inFlight.replyKey(to, self.address, kind, result)) ?? asked,
+    })
+    return (result) =>
+      this.#run(
+        self,
+        () => input(result),
+        () => onResult(result),
+      )
+  }
+
+  /** Wraps a continuation of the input that is running. */
+  #later<Args extends unknown[]>(
+    self: Receiver,
+    type: Input['type'],
+    name: string,
+    callback: (...args: Args) => void,
+  ): (...args: Args) => void {
+    const input = plain(type, name, this.#cause(self))
+    return (...args) => this.#run(self, input, () => callback(...args))
+  }
+
+  #cause({ address }: Receiver): Cause {
+    const event = this.#current?.id
+    if (address.kind !== EXTERNAL) return { event }
+    return { event, external: { node: address.node, atUs: this.#log.nowUs } }
+  }
+
+  #run<T>(self: Receiver, input: () => Input, run: () => T): T {
+    if (this.#log.isClosed) return run()
+    const { node, kind, key } = self.address
+    const outer = this.#current
+    const actor = kind === EXTERNAL ? kind : `${kind}/${key}`
+    const event = this.#log.add({ process: node, actor, ...input() })
+    this.#current = event
+    try {
+      const result = run()
+      const state = self.inspect?.()
+      if (state === undefined) return result
+      this.#log.setState(event, JSON.stringify(toJson(state) ?? {}))
+      this.#spans.onInspect(node, actor, state)
+      return result
+    } finally {
+      this.#current = outer
+    }
+  }
+}
+
+const plain = (type: Input['type'], name: string, cause?: Cause) => (): Input => ({
+  type,
+  name,
+  detail: '',
+  cause,
+})
+
+const nameOf = ({ node, kind, key }: Address): string =>
+  `${node} ${kind === EXTERNAL ? kind : `${kind}/${key}`}`

@@ -1,0 +1,91 @@
+/** Records the faults of a run, the periods in which nodes were down, and the leaders of all groups. */
+
+import { RaftMachine } from '../../../src/core/raft/machine.ts'
+import type { Step } from '../faults/schedule.ts'
+import { describe } from './describe.ts'
+import type { EventLog, RecordedEvent } from './event-log.ts'
+import type { TraceSpan } from './types.ts'
+
+type Span = Omit<TraceSpan, 'toUs'> & { toUs: number }
+
+export class SpanRecorder {
+  /** One per injected fault. They are few, and are kept from the start of the run. */
+  readonly faults: RecordedEvent[] = []
+  readonly #log: EventLog
+  readonly #spans: Span[] = []
+  readonly #lasting: Span[] = []
+  /** By node, and then by actor. The node's own span has the empty name. */
+  readonly #open = new Map<string, Map<string, Span>>()
+  /** The latest step of each kind. Some faults take effect a moment after their step. */
+  readonly #steps = new Map<string, Step>()
+
+  constructor(log: EventLog) {
+    this.#log = log
+  }
+
+  onStep(step: Step): void {
+    this.#steps.set(step.fault.kind, step)
+  }
+
+  onFault(kind: string, nodes: readonly string[]): void {
+    if (this.#log.isClosed) return
+    const step = this.#steps.get(kind)
+    const forUs = step?.forUs ?? 0
+    const settings = describeFault({ ...step?.fault, kind: '', node: '', forUs })
+    const detail = `on ${nodes.join(', ')}${settings && `: ${settings}`}`
+    const event = this.#log.create({ process: nodes[0] ?? '', type: 'fault', name: kind, detail })
+    this.faults.push(event)
+    if (forUs > 0) this.#lasting.push(this.#add('fault', nodes, kind, event.atUs + forUs))
+  }
+
+  onHeal(): void {
+    for (const span of this.#lasting) span.toUs = Math.min(span.toUs, this.#log.nowUs)
+  }
+
+  /** A node has stopped, or started again. */
+  setDown(node: string, isDown: boolean): void {
+    for (const name of this.#open.get(node)?.keys() ?? []) this.#set(node, name, undefined)
+    if (isDown) this.#set(node, '', 'down')
+  }
+
+  /** Looks for a Raft peer in the result of an actor's `inspect`. */
+  onInspect(node: string, actor: string, state: object): void {
+    if (!('raft' in state) && !this.#open.get(node)?.has(actor)) return
+    const core = 'raft' in state && state.raft instanceof RaftMachine ? state.raft.core : undefined
+    this.#set(node, actor, core?.role === 'leader' ? `${actor}, term ${core.term}` : undefined)
+  }
+
+  spans(endUs: number): TraceSpan[] {
+    return this.#spans.map((span) => ({ ...span, toUs: Math.min(span.toUs, endUs) }))
+  }
+
+  #set(node: string, name: string, label: string | undefined): void {
+    const open = this.#open.get(node) ?? new Map<string, Span>()
+    const span = open.get(name)
+    if (span?.label === label || this.#log.isClosed) return
+    if (span) span.toUs = this.#log.nowUs
+    if (label === undefined) open.delete(name)
+    else open.set(name, this.#add(name ? 'leader' : 'fault', [node], label))
+    this.#open.set(node, open)
+  }
+
+  #add(type: Span['type'], processes: readonly string[], label: string, toUs = Infinity): Span {
+    const span = { type, processes, label, fromUs: this.#log.nowUs, toUs }
+    this.#spans.push(span)
+    return span
+  }
+}
+
+/** Prints the fields that hold microseconds in milliseconds. */
+function describeFault(fields: object): string {
+  const inMs = (value: unknown) =>
+    value &&
+    [value]
+      .flat()
+      .map((us) => `${Number(us) / 1000}ms`)
+      .join('..')
+  const entries = Object.entries(fields).map(([name, value]) =>
+    name.endsWith('Us') ? [name.slice(0, -2), inMs(value)] : [name, value],
+  )
+  return describe(Object.fromEntries(entries))
+}

@@ -1,0 +1,24 @@
+/** What a checker reports. */
+
+/** A violated invariant, with the virtual time of the violation if it is known. */
+export interface Violation {
+  /** The invariant's name, such as `linearizable`, `watch` or `raft.log-matching`. */
+  readonly invariant: string
+  readonly message: string
+  readonly atUs?: number
+  /** The client operations that show the violation. */
+  readonly calls?: readonly CallId[]
+  /** The keys, or the actors as `kind/key`, that it concerns. The report lists their operations. */
+  readonly keys?: readonly string[]
+}
+
+/** Identifies a client operation in a history. */
+export interface CallId {
+  readonly client: string
+  readonly invokeUs: number
+  readonly returnUs?: number | undefined
+}
+
+/** The value of `Violation.calls` for these calls, without their arguments and results. */
+export const idsOf = (...calls: readonly CallId[]): CallId[] =>
+  calls.map(({ client, invokeUs, returnUs }) => ({ client, invokeUs, returnUs }))
