@@ -49,8 +49,8 @@ export interface RunReport {
   readonly marks: Readonly<Record<string, number>>
   readonly faults: Readonly<Record<string, number>>
   readonly violations: readonly Violation[]
-  /** The operations of the workload that began before the first violation, or else all. */
-  readonly operationsBeforeViolation: number
+  /** How far the workload and the faults had got at the first violation, or else at their end. */
+  readonly reached: { readonly operations: number; readonly atUs: number }
   /** Set if the run was recorded. */
   readonly trace?: Trace
 }

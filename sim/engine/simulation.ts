@@ -43,7 +43,7 @@ export class Simulation {
   /** The times at which operations were taken from the budget. */
   readonly #operationTimesUs: number[] = []
   #disruptiveFaults = 0
-  #healed = false
+  #healedAtUs: number | undefined
   #idle = false
 
   /** `suite` is first called when the nodes start. */
@@ -78,7 +78,8 @@ export class Simulation {
   /** Consumes one operation from the budget. Returns false once the workload is over. */
   takeOperation(): boolean {
     const { until, operations } = this.schedule.workload
-    if (this.#healed || (until !== undefined && this.#marks.reached(until))) return false
+    if (this.#healedAtUs !== undefined || (until !== undefined && this.#marks.reached(until)))
+      return false
     if (this.#operationTimesUs.length >= operations) return false
     this.#operationTimesUs.push(this.world.scheduler.nowUs)
     return true
@@ -113,7 +114,7 @@ export class Simulation {
 
   /** Ends the workload and all faults. */
   heal(): void {
-    this.#healed = true
+    this.#healedAtUs = this.world.scheduler.nowUs
     this.world.recorder?.spans.onHeal()
     this.injector.heal()
   }
@@ -177,7 +178,10 @@ export class Simulation {
       marks: this.#marks.counts(),
       faults: this.#faults.counts(),
       violations,
-      operationsBeforeViolation: this.#operationTimesUs.filter((atUs) => atUs <= untilUs).length,
+      reached: {
+        operations: this.#operationTimesUs.filter((atUs) => atUs <= untilUs).length,
+        atUs: Math.min(untilUs, this.#healedAtUs ?? untilUs),
+      },
       ...(trace && { trace }),
     }
   }

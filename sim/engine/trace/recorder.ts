@@ -49,7 +49,7 @@ export class Recorder {
     const ids = new Map(recorded.map(({ id }, index) => [id, index]))
     const states = new Map<string, number>()
     const events = recorded.map((event, id): TraceEvent => {
-      const { cause: _, state, ...fields } = event
+      const { cause: _, state, invoke, ...fields } = event
       const cause = clients
         .causesOf(event)
         .map((each) => ids.get(each) ?? id)
@@ -59,6 +59,7 @@ export class Recorder {
         ...fields,
         id,
         ...(cause !== undefined && { cause }),
+        ...(invoke !== undefined && { invoke: ids.get(invoke) as number }),
         ...(state !== undefined && { state: states.get(state) as number }),
       }
     })
@@ -123,7 +124,7 @@ class ClientEvents {
 
   #addCall(call: HistoryCall, endUs: number): void {
     const { client: process, type: name = 'call', node = '', invokeUs, returnUs } = call
-    const add = (fields: Pick<RecordedEvent, 'type' | 'atUs' | 'detail' | 'cause'>): number => {
+    const add = (fields: Omit<RecordedEvent, 'id' | 'process' | 'name'>): number => {
       const id = this.#firstId + this.events.length
       this.events.push({ id, process, name, ...fields })
       this.#ids.set(call, [...this.idsOf(call), id])
@@ -134,6 +135,6 @@ class ClientEvents {
     if (returnUs === undefined || returnUs > endUs) return
     // A retry may have gone to another node.
     const event = this.#externalInputs.get(`${returnUs} `) ?? invoke
-    add({ type: 'return', atUs: returnUs, detail: describeReturn(call), cause: { event } })
+    add({ type: 'return', atUs: returnUs, detail: describeReturn(call), cause: { event }, invoke })
   }
 }
