@@ -1,5 +1,6 @@
 /**
- * Import rules, checked by `npm run check`. Type-only imports count like any other.
+ * Import rules, checked by `npm run check`. Type-only imports count like any other, except
+ * in checkers.
  * A path below names a file or a directory with everything in it; `*` matches within one segment.
  */
 
@@ -76,6 +77,7 @@ const ADAPTERS = {
 
 /** Where each package may be imported. Replacing a package then changes only these directories. */
 const PACKAGES = {
+  '@swc/core': ['sim/measure'],
   'ipaddr.js': ['src/base'],
   'classic-level': ['src/storage/level'],
   '@node-rs/crc32': ['src/storage'],
@@ -94,7 +96,7 @@ const PACKAGES = {
   zod: ['src/node/config', 'sim/engine/faults', 'src/actors/index.ts', 'src/actors/durable'],
   asn1js: ['src/cli'],
   'cli-table3': ['src/cli'],
-  commander: ['src/cli'],
+  commander: ['sim/measure', 'src/cli'],
   'csv-parse': ['src/cli'],
   'log-update': ['src/cli'],
   'openid-client': ['src/cli'],
@@ -110,6 +112,22 @@ const CRYPTO = 'src/base/crypto.ts'
 
 /** These use Plasma as its users do: through the client libraries and the command line. */
 const CLIENT_ONLY = ['test/cli', 'test/cluster', 'test/compat', 'examples', 'apps']
+
+/** A checker that ran production logic would share its bugs, so it imports only types from there. */
+const CHECKERS = [
+  'sim/*/checkers',
+  // Plain data and helpers that checkers share with the rest of the simulator.
+  'sim/*/workload/history.ts',
+  'sim/chainfire/workload/requests.ts',
+  'sim/flaredb/workload/keys.ts',
+  'sim/engine/world/hash.ts',
+]
+/** What else checkers may run: the decoders of rows, and the lookup of running actors. */
+const CHECKER_ACCESS = [
+  'sim/engine/world/decoders.ts',
+  'sim/engine/world/inspection.ts',
+  'sim/engine/report.ts',
+]
 
 const PRODUCT = ['src', 'sim', 'bench']
 
@@ -157,6 +175,10 @@ export default {
       select(PRODUCT),
       select(['node_modules'], Object.keys(PACKAGES).map(installed)),
     ),
+    forbid('independent-checkers', select(CHECKERS), {
+      ...select(PRODUCT, [...CHECKERS, ...CHECKER_ACCESS]),
+      dependencyTypesNot: ['type-only'],
+    }),
     forbid('no-node-modules', select(WITHOUT_NODE, [CRYPTO]), { dependencyTypes: ['core'] }),
     forbid('client-only', select(CLIENT_ONLY), select(['src'], ['src/client'])),
   ],

@@ -1,5 +1,7 @@
 /** The suite of FlareDB. It checks the history against the durable state. */
 
+import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import {
   type AsyncFlareRouter,
   createAsyncFlareRouter,
@@ -16,14 +18,14 @@ import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
 import { checkAtomicity } from './checkers/atomicity.ts'
 import { checkListAppend } from './checkers/list-append.ts'
+import { FlareRecoveryChecker, TimeAdvanceChecker } from './checkers/recovery.ts'
 import { checkRegisters } from './checkers/registers.ts'
 import { checkReplicas } from './checkers/replicas.ts'
 import { checkBank, checkSnapshots, checkStale } from './checkers/snapshots.ts'
 import { checkTimestamps } from './checkers/timestamps.ts'
-import { ContentionChecker } from './contention.ts'
-import { FlareRecoveryChecker, TimeAdvanceChecker } from './recovery.ts'
 import { FlareClient } from './workload/client.ts'
 import { type FlareContext, generateFlareMix, overrideMix } from './workload/client-context.ts'
+import { ContentionChecker } from './workload/contention.ts'
 import { EventualWorkload } from './workload/eventual.ts'
 import { FeedWorkload } from './workload/feed.ts'
 import { type FlareCall, isIndeterminate } from './workload/history.ts'
@@ -125,7 +127,7 @@ export class FlareSuite implements Suite {
 
   *recovery(): Iterable<Phase> {
     const time = this.#schedule.cluster.flare?.clusterTime
-      ? new TimeAdvanceChecker(this.#world)
+      ? new TimeAdvanceChecker(this.#world, (...args) => this.#askOracle(...args))
       : undefined
     try {
       yield this.#recovered(time)
@@ -136,6 +138,16 @@ export class FlareSuite implements Suite {
     } finally {
       this.#feed.stop()
     }
+  }
+
+  #askOracle(timeoutMs: number, onTimestamp: (timestamp: bigint) => void): void {
+    const leader = this.#world.leader()
+    if (leader === undefined) return
+    const oracle = oracleActor.ref(leader.name, SYSTEM)
+    const request = { kind: 'get-timestamps', count: 1 } as const
+    this.#world.groupShard(leader)?.external.ask(oracle, request, timeoutMs, (outcome) => {
+      if (outcome.ok) onTimestamp(outcome.value.first)
+    })
   }
 
   #recovered(time: TimeAdvanceChecker | undefined): Phase {

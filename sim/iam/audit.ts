@@ -13,7 +13,7 @@ import {
 } from '../../src/actors/iam/audit/schemas.ts'
 import { NodeChainVerifier } from '../../src/actors/iam/audit/verify.ts'
 import { createSigner } from '../../src/base/crypto.ts'
-import { bodyOf, type Checkpoint } from '../../src/core/iam/audit/chain.ts'
+import type { Checkpoint } from '../../src/core/iam/audit/chain.ts'
 import { type AuditRecord, RECORD_DEFAULTS } from '../../src/core/iam/audit/record.ts'
 import type { KeyRange, Row } from '../../src/storage/store.ts'
 import { keyText } from '../engine/checkers/timeline.ts'
@@ -22,6 +22,7 @@ import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { auditOptions } from '../engine/world/service-options.ts'
 import type { World } from '../engine/world/world.ts'
+import { bodyOfLink, chainFaults } from './checkers/audit-chain.ts'
 import type { Endpoint, Endpoints } from './endpoints.ts'
 
 const THINK_TIME_US = 15_000
@@ -94,6 +95,7 @@ export class AuditWorkload {
     const chain = `${name}/${`${name}-0`.padEnd(32, '0')}`
     const { publicKey } = createSigner(auditOptions(name).signingSeed)
     const chainCheckpoints = checkpoints.filter((checkpoint) => checkpoint.chain === chain)
+    // The production verifier is under test too: it must accept an intact chain.
     const verifier = new NodeChainVerifier(
       { chain, publicKey },
       (key) => setup.disk.rows.get(key),
@@ -105,6 +107,9 @@ export class AuditWorkload {
     const messages = findings.map(
       ({ fault, seq, says: description }) => `record ${seq} of ${name} (${fault}) ${description}`,
     )
+    const links = rows.flatMap((row) => readLinkRow(row).link ?? [])
+    const signed = chainCheckpoints.map((checkpoint) => ({ ...checkpoint, publicKey }))
+    messages.push(...chainFaults(chain, links, signed).map((fault) => `on ${name}, ${fault}`))
     // Completeness can be checked only if no records were trimmed.
     if (messages.length === 0 && first === 1) messages.push(...this.#missingRecords(node, rows))
     return messages.map((message) => ({ invariant: 'audit', message }))
@@ -112,7 +117,7 @@ export class AuditWorkload {
 
   #missingRecords(node: SimNode, rows: readonly Row[]): string[] {
     const records = rows.map((row) =>
-      decodeAuditRecord(bodyOf(readLinkRow(row).link as Uint8Array)),
+      decodeAuditRecord(bodyOfLink(readLinkRow(row).link as Uint8Array)),
     )
     const reasons = new Set(records.map(({ reason }) => reason))
     const missingRecords = (this.#acknowledged.get(node.name) ?? []).filter(

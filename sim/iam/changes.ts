@@ -13,13 +13,14 @@ import { verifyAdminChain, type Witness } from '../../src/actors/iam/audit/verif
 import { ADMIN_CHAIN, HEAD_KEY } from '../../src/actors/iam/rows.ts'
 import { createSigner } from '../../src/base/crypto.ts'
 import { type Outcome, success } from '../../src/core/iam/outcome.ts'
-import { memberOn } from '../engine/checkers/raft-groups.ts'
 import type { Violation } from '../engine/report.ts'
+import { memberOn } from '../engine/world/inspection.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { auditOptions } from '../engine/world/service-options.ts'
 import type { World } from '../engine/world/world.ts'
-import { checkAuditedChanges } from './audited-changes.ts'
+import { chainFaults } from './checkers/audit-chain.ts'
+import { checkAuditedChanges } from './checkers/audited-changes.ts'
 import type { Endpoint, Endpoints } from './endpoints.ts'
 
 const CHANGES = 80
@@ -65,6 +66,7 @@ export class ChangeWorkload {
   check(): readonly Violation[] {
     const { nodes, systemObserver } = this.#world
     const witnesses = nodes.flatMap(signedCheckpoints)
+    // The production verifier is under test too: it must accept the chain on every disk.
     const chainViolations = nodes.flatMap((node) => {
       const read = (key: Uint8Array) => node.setup.disk.rows.get(key)
       const keys = currentStateKeys(SYSTEM, read)
@@ -77,7 +79,21 @@ export class ChangeWorkload {
         }),
       )
     })
-    return [...chainViolations, ...checkAuditedChanges(systemObserver.timeline(), this.#results)]
+    const timeline = systemObserver.timeline()
+    const links = timeline
+      .range(ADMIN_CHAIN.from, ADMIN_CHAIN.to, timeline.last)
+      .map(({ value }) => value)
+    const checkpoints = witnesses.flatMap(({ publicKey, countersignature }) =>
+      countersignature ? [{ ...countersignature.checkpoint, publicKey }] : [],
+    )
+    return [
+      ...chainFaults('admin', links, checkpoints).map((message) => ({
+        invariant: 'changes',
+        message,
+      })),
+      ...chainViolations,
+      ...checkAuditedChanges(timeline, this.#results),
+    ]
   }
 
   #change(): void {

@@ -15,6 +15,7 @@ import type { Shard } from '../../src/runtime/shard.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
+import { STALE_MS } from './checkers/token-model.ts'
 import { installDeterministicCrypto } from './web-crypto.ts'
 
 const AUDIT_BUFFER: AuditBufferOptions = {
@@ -24,11 +25,6 @@ const AUDIT_BUFFER: AuditBufferOptions = {
 }
 
 const TIMEOUT_MS = 3000
-const STALE_MS = 2000
-/** Safety factor for clock drift. */
-const DRIFT_FACTOR = 1.2
-/** How long a disconnected node may keep using its cached policy. */
-export const STALE_US = STALE_MS * DRIFT_FACTOR * 1000
 
 const TOKENS = { issuer: 'urn:plasma:sim', secrets: ['the secret of a run'] }
 

@@ -13,7 +13,8 @@ import type { AuthorizationRequest } from '../../src/core/iam/types.ts'
 import type { Violation } from '../engine/report.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
-import { type Endpoint, type Endpoints, STALE_US } from './endpoints.ts'
+import { STALE_US } from './checkers/token-model.ts'
+import type { Endpoint, Endpoints } from './endpoints.ts'
 
 const CHANGES = 40
 const CHANGE_US = 400_000

@@ -10,8 +10,8 @@ import { Status } from '../../src/rpc/grpc/status.ts'
 import type { Violation } from '../engine/report.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
-import { type Endpoint, type Endpoints, isRunning, STALE_US } from './endpoints.ts'
-import { SessionModel, Validity } from './token-model.ts'
+import { SessionModel, STALE_US, Validity } from './checkers/token-model.ts'
+import { type Endpoint, type Endpoints, isRunning } from './endpoints.ts'
 
 const OPERATIONS = 160
 const THINK_TIME_US = 110_000

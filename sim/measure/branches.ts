@@ -30,7 +30,7 @@ function branchesOf(place: Place): Branch[] {
           : { kind: 'else', offset: startOf('test'), except: startOf('consequent') },
       ]
     case 'BinaryExpression':
-      return ['&&', '||', '??'].includes(place.node['operator'] as string)
+      return ['&&', '||', '??'].includes(place.node.operator as string)
         ? [{ kind: 'operand', offset: startOf('right') }]
         : []
     case 'SwitchCase':

@@ -21,11 +21,15 @@ export function printCoverage(runs: readonly MeasuredCase[], listed: readonly st
     for (let depth = 2; depth <= Math.min(3, folders.length); depth++) {
       const name = folders.slice(0, depth).join('/')
       const { taken, all } = totals.get(name) ?? { taken: 0, all: 0 }
-      totals.set(name, { taken: taken + branches.length - missed.length, all: all + branches.length })
+      totals.set(name, {
+        taken: taken + branches.length - missed.length,
+        all: all + branches.length,
+      })
     }
   }
   for (const [name, { taken, all }] of totals) {
-    if (all > 0) console.log(`${name.padEnd(30)}${percent(taken, all).padStart(8)}  ${taken}/${all}`)
+    if (all > 0)
+      console.log(`${name.padEnd(30)}${percent(taken, all).padStart(8)}  ${taken}/${all}`)
   }
 }
 

@@ -56,11 +56,16 @@ async function test(
 ): Promise<[Fate, string]> {
   if (cases.length === 0) return ['unreached', '']
   let differing = 0
-  for await (const [each, result] of runCases({ sources: { [file]: mutated } }, cases, limitSeconds)) {
+  for await (const [each, result] of runCases(
+    { sources: { [file]: mutated } },
+    cases,
+    limitSeconds,
+  )) {
     const { verdict, invariant, message, hash } = result
     if (hash !== each.hash) differing++
     if (verdict === 'pass') continue
-    const fate = verdict === 'timeout' ? verdict : isCheckerViolation(result) ? 'checker' : 'assertion'
+    const fate =
+      verdict === 'timeout' ? verdict : isCheckerViolation(result) ? 'checker' : 'assertion'
     return [fate, `${formatCase(each)}: ${invariant} ${message.slice(0, 160)}`]
   }
   return ['survived', `the trace changed in ${differing} of ${cases.length} runs`]

@@ -21,10 +21,22 @@ export interface Mutation extends Change {
 }
 
 const SWAPS: Readonly<Record<string, readonly (readonly [operator: string, put: string])[]>> = {
-  '<': [['boundary', '<='], ['comparison', '>=']],
-  '<=': [['boundary', '<'], ['comparison', '>']],
-  '>': [['boundary', '>='], ['comparison', '<=']],
-  '>=': [['boundary', '>'], ['comparison', '<']],
+  '<': [
+    ['boundary', '<='],
+    ['comparison', '>='],
+  ],
+  '<=': [
+    ['boundary', '<'],
+    ['comparison', '>'],
+  ],
+  '>': [
+    ['boundary', '>='],
+    ['comparison', '<='],
+  ],
+  '>=': [
+    ['boundary', '>'],
+    ['comparison', '<'],
+  ],
   '===': [['comparison', '!==']],
   '!==': [['comparison', '===']],
   '&&': [['logic', '||']],
@@ -56,7 +68,7 @@ function changesAt(place: Place, text: string): Change[] {
   const child = (field: string): Place => must(place.child(field), `no ${field}`)
   switch (place.node.type) {
     case 'BinaryExpression': {
-      const found = place.node['operator'] as string
+      const found = place.node.operator as string
       const right = child('right')
       if ((found === '+' || found === '-') && /^1n?$/.test(text.slice(right.start, right.end))) {
         return [{ operator: 'off-by-one', start: right.start, end: right.start + 1, put: '0' }]
@@ -69,7 +81,7 @@ function changesAt(place: Place, text: string): Change[] {
     case 'ConditionalExpression': {
       const { start, end, node } = child('test')
       // The negation of a comparison is generated already.
-      if (/^[<>=!]/.test(String(node['operator'])) && node.type === 'BinaryExpression') return []
+      if (/^[<>=!]/.test(String(node.operator)) && node.type === 'BinaryExpression') return []
       return [{ operator: 'negation', start, end, put: `!(${text.slice(start, end)})` }]
     }
     case 'ExpressionStatement':

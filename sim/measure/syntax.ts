@@ -18,7 +18,8 @@ export interface Place {
   child(field: string): Place | undefined
 }
 
-const FUNCTIONS = /^(Function(Declaration|Expression)|ArrowFunctionExpression|Constructor|\w+Method|(Method|Getter|Setter)Property)$/
+const FUNCTIONS =
+  /^(Function(Declaration|Expression)|ArrowFunctionExpression|Constructor|\w+Method|(Method|Getter|Setter)Property)$/
 
 /** Returns every node inside a function, parents first. Code outside runs once, when it is loaded. */
 export function placesIn(text: string): Place[] {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { WorkChecker } from '../../sim/engine/checkers/work.ts'
+import { WorkChecker } from '../../sim/engine/world/work.ts'
 import { OrderedMap } from '../../src/base/ordered-map.ts'
 import { type Context, defineActor, message, type Protocol } from '../../src/runtime/index.ts'
 

@@ -6,9 +6,7 @@
  * and all other disks must agree. The same holds for the state hash at each applied index.
  */
 
-import { readLease, readMeta, readRevisions } from '../../../src/actors/chainfire/rows.ts'
-import { statePrefixes, switchKey } from '../../../src/actors/chainfire/state-keys.ts'
-import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
 import type { GroupId } from '../../../src/base/ids.ts'
 import type {
   Event,
@@ -16,10 +14,18 @@ import type {
   LeaseRecord,
   StoredVersion,
 } from '../../../src/core/chainfire/kv/types.ts'
-import { compareRevisions } from '../../../src/core/chainfire/mvcc/key-index.ts'
-import { type GroupKeys, groupSection } from '../../../src/storage/keyspace.ts'
+import type { GroupKeys } from '../../../src/storage/keyspace.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import type { Violation } from '../report.ts'
+import {
+  groupSection,
+  readLease,
+  readMeta,
+  readRevisions,
+  statePrefixes,
+  switchKey,
+} from '../world/decoders.ts'
+import { sameBytes } from './keys.ts'
 import { LogObserver } from './log-observer.ts'
 import { keyText, Timeline } from './timeline.ts'
 
@@ -89,7 +95,7 @@ export class KvObserver {
       const keys = this.#prefixes[this.#prefixBytes.findIndex((each) => startsWith(op.key, each))]
       if (keys === undefined) continue
       if (keys === this.#prefixes[0]) this.#logs.onDurable(disk, op, atUs)
-      if (equalBytes(op.key, this.#switchKey)) {
+      if (sameBytes(op.key, this.#switchKey)) {
         if (op.type === 'put') this.#switched.add(disk)
         else this.#switched.delete(disk)
       } else if (op.type === 'put') this.#onPut(disk, keys, op.key, op.value, atUs)
@@ -100,8 +106,9 @@ export class KvObserver {
   /** Returns the history combined from all disks. Throws if a revision is missing. */
   timeline(): Timeline {
     const timeline = new Timeline()
-    const seen = [...this.#versions.values()].sort((a, b) =>
-      compareRevisions(a.version.revisionId, b.version.revisionId),
+    const seen = [...this.#versions.values()].sort(
+      ({ version: { revisionId: a } }, { version: { revisionId: b } }) =>
+        a.main - b.main || a.sub - b.sub,
     )
     let events: Event[] = []
     let atUs = 0
@@ -187,15 +194,17 @@ function eventOf(version: StoredVersion, previousRevision: number): Event {
 }
 
 function isSame(a: StoredVersion, b: StoredVersion): boolean {
-  if (!equalBytes(a.key, b.key)) return false
+  if (!sameBytes(a.key, b.key)) return false
   if (a.kv === undefined || b.kv === undefined) return a.kv === b.kv
   return (
-    equalBytes(a.kv.value, b.kv.value) &&
+    sameBytes(a.kv.value, b.kv.value) &&
     a.kv.createRevision === b.kv.createRevision &&
     a.kv.version === b.kv.version &&
     a.kv.lease === b.kv.lease
   )
 }
 
-const startsWith = (key: Bytes, prefix: Bytes): boolean =>
-  key.length >= prefix.length && prefix.every((byte, i) => key[i] === byte)
+function startsWith(key: Bytes, prefix: Bytes): boolean {
+  for (let i = 0; i < prefix.length; i++) if (key[i] !== prefix[i]) return false
+  return true
+}

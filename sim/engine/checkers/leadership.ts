@@ -6,12 +6,12 @@
 
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
 import type { RaftCore } from '../../../src/core/raft/core.ts'
-import { isQuorum } from '../../../src/core/raft/quorum.ts'
 import type { Violation } from '../report.ts'
+import type { Member } from '../world/inspection.ts'
 import type { Network } from '../world/network.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Scheduler } from '../world/scheduler.ts'
-import type { Member } from './raft-groups.ts'
+import { isQuorum } from './quorums.ts'
 
 const SAMPLE_US = 250_000
 /** Covers the failure detector's timeout (1 s) and the longest election timeout, with slack. */

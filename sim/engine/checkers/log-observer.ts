@@ -3,12 +3,13 @@
  * and term are identical on all disks, and that a disk's term and vote never regress.
  */
 
-import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
 import type { Entry, HardState } from '../../../src/core/raft/types.ts'
 import type { GroupKeys } from '../../../src/storage/keyspace.ts'
-import { readBase, readEntries, readHardState } from '../../../src/storage/raft-log.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import type { Violation } from '../report.ts'
+import { readBase, readEntries, readHardState } from '../world/decoders.ts'
+import { sameBytes } from './keys.ts'
 
 /** The log on one disk. */
 interface DiskLog {
@@ -73,7 +74,7 @@ export class LogObserver {
     const seen = this.#entries.get(name)
     if (seen === undefined) {
       this.#entries.set(name, { entry, disk })
-    } else if (seen.entry.kind !== entry.kind || !equalBytes(seen.entry.data, entry.data)) {
+    } else if (seen.entry.kind !== entry.kind || !sameBytes(seen.entry.data, entry.data)) {
       const message = `entry ${index} of term ${term} differs between ${disk} and ${seen.disk}`
       this.#report('raft.log-matching', message, atUs)
     }

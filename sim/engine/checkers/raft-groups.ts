@@ -3,46 +3,18 @@
  * of acknowledged entries, and identical state at identical applied indexes.
  */
 
-import { identityKey, readIdentity } from '../../../src/actors/chainfire/group/directory.ts'
-import type { GroupInspection } from '../../../src/actors/chainfire/group/member.ts'
-import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
-import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
-import { type GroupId, type PeerId, peerId } from '../../../src/base/ids.ts'
-import { RaftMachine } from '../../../src/core/raft/machine.ts'
-import { quorumValue } from '../../../src/core/raft/quorum.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
+import type { GroupId, PeerId } from '../../../src/base/ids.ts'
+import type { RaftMachine } from '../../../src/core/raft/machine.ts'
 import type { Configuration } from '../../../src/core/raft/types.ts'
-import type { ActorKind } from '../../../src/runtime/index.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import type { Violation } from '../report.ts'
+import { identityKey, readIdentity } from '../world/decoders.ts'
+import { ChangeDetector, type Member, memberOn } from '../world/inspection.ts'
+import { sameBytes } from './keys.ts'
+import { isQuorum } from './quorums.ts'
 import { RaftSafetyChecker } from './raft-invariants.ts'
-
-/** Detects which actors may have changed, so that checkers can skip the others. */
-export class ChangeDetector {
-  readonly #inputCounts = new WeakMap<Shard, Map<string, number>>()
-
-  /** Whether the actor has handled an input since the last call. */
-  hasChanged(shard: Shard, kind: ActorKind, key: string): boolean {
-    const counts = this.#inputCounts.get(shard) ?? new Map<string, number>()
-    if (counts.size === 0) this.#inputCounts.set(shard, counts)
-    const count = shard.inputCount(kind, key)
-    if (count === (counts.get(key) ?? 0)) return false
-    counts.set(key, count)
-    return true
-  }
-}
-
-/** The state machines of a running member that has recovered from disk. */
-export interface Member {
-  readonly raft: RaftMachine
-  readonly kv: { readonly appliedIndex: number; stateHash(): number }
-}
-
-export function memberOn(shard: Shard, group: string): Member | undefined {
-  const inspection = shard.inspectActor(groupActor, group) as GroupInspection | undefined
-  if (!(inspection?.raft instanceof RaftMachine) || inspection.kv === undefined) return undefined
-  return { raft: inspection.raft, kv: inspection.kv }
-}
 
 interface ObservedNode {
   readonly name: string
@@ -52,7 +24,7 @@ interface ObservedNode {
 
 export class RaftChecker {
   readonly violations: Violation[] = []
-  readonly #changes = new ChangeDetector()
+  readonly #changes = new ChangeDetector('group')
   readonly #safetyCheckers = new Map<string, RaftSafetyChecker>()
   /** Peers whose disk was wiped, with their last term and log index. */
   readonly #wipedPeers = new Map<string, { readonly term: number; readonly entry: number }>()
@@ -67,7 +39,8 @@ export class RaftChecker {
   readonly #initialWipes = new Map<string, number>()
   /** The last observed machine of each peer, used to detect restarts. */
   readonly #machines = new Map<string, RaftMachine>()
-  readonly #states = new Map<string, { readonly hash: number; readonly node: string }>()
+  /** By group and applied index. */
+  readonly #states = new Map<string, { readonly hash: number; readonly node: string }[]>()
 
   /** @param lastDurableIndex Returns the index of a group's last durable entry on a node. */
   constructor(lastDurableIndex: (node: string, group: string) => number) {
@@ -76,15 +49,15 @@ export class RaftChecker {
 
   check(node: ObservedNode, shard: Shard, groups: readonly string[], nowUs: number): void {
     for (const group of groups) {
-      if (!this.#changes.hasChanged(shard, groupActor, group)) continue
+      if (!this.#changes.hasChanged(shard, group)) continue
       const member = memberOn(shard, group)
       if (member) this.observe(node, group, member, nowUs)
     }
   }
 
   observe(node: ObservedNode, group: string, member: Member, nowUs: number): void {
-    if (!this.#runsOnWipedDisk(node, group, member))
-      this.#checkMember(node.name, group, member, nowUs)
+    const name = `${group} ${member.raft.core.self}`
+    if (!this.#runsOnWipedDisk(node, name)) this.#checkMember(node.name, group, name, member, nowUs)
   }
 
   /**
@@ -116,21 +89,25 @@ export class RaftChecker {
    * Whether the member runs under its old id on a wiped disk. Its state is irrelevant, because the
    * others must ignore it.
    */
-  #runsOnWipedDisk({ wipes }: ObservedNode, group: string, { raft }: Member): boolean {
-    const name = `${group} ${raft.core.self}`
-    const first = this.#initialWipes.get(name) ?? wipes
-    this.#initialWipes.set(name, first)
-    return first !== wipes
+  #runsOnWipedDisk({ wipes }: ObservedNode, name: string): boolean {
+    const first = this.#initialWipes.get(name)
+    if (first === undefined) this.#initialWipes.set(name, wipes)
+    return (first ?? wipes) !== wipes
   }
 
-  #checkMember(node: string, group: string, { raft, kv }: Member, nowUs: number): void {
+  #checkMember(
+    node: string,
+    group: string,
+    name: string,
+    { raft, kv }: Member,
+    nowUs: number,
+  ): void {
     const { baseIndex, baseTerm } = raft.core.log
     const checker =
       this.#safetyCheckers.get(group) ?? new RaftSafetyChecker({ index: baseIndex, term: baseTerm })
-    this.#safetyCheckers.set(group, checker)
-    const name = `${group} ${raft.core.self}`
-    this.#nodeOfPeer.set(name, node)
     if (this.#machines.get(name) !== raft) {
+      this.#safetyCheckers.set(group, checker)
+      this.#nodeOfPeer.set(name, node)
       this.#report(node, checker.restarted(raft), nowUs)
       this.#report(node, this.#checkAcknowledged(group, raft), nowUs)
       this.#machines.set(name, raft)
@@ -144,10 +121,11 @@ export class RaftChecker {
       const message = `R7: considers entry ${persisted} durable, but its disk ends at ${durableIndex}`
       this.#report(node, [message], nowUs)
     }
-    const stateKey = `${group} ${kv.appliedIndex}`
-    const seen = this.#states.get(stateKey)
+    const states = this.#states.get(group) ?? []
+    if (states.length === 0) this.#states.set(group, states)
+    const seen = states[kv.appliedIndex]
     const hash = kv.stateHash()
-    if (seen === undefined) this.#states.set(stateKey, { hash, node })
+    if (seen === undefined) states[kv.appliedIndex] = { hash, node }
     else if (seen.hash !== hash) {
       const message = `R5: ${node} and ${seen.node} have different states of ${group} at index ${kv.appliedIndex}`
       this.#report(node, [message], nowUs)
@@ -174,16 +152,15 @@ export class RaftChecker {
         `3.6.2: leader ${core.self} committed entry ${core.commit} by counting, but its term starts at ${noopIndex}`,
       ]
     }
-    const durableIn = (configuration: Configuration): number =>
-      quorumValue(configuration, (peer) => {
-        const node = this.#nodeOfPeer.get(`${group} ${peer}`)
-        return node === undefined ? 0 : this.#lastDurableIndex(node, group)
-      })
+    const isDurable = (peer: PeerId): boolean => {
+      const node = this.#nodeOfPeer.get(`${group} ${peer}`)
+      return node !== undefined && this.#lastDurableIndex(node, group) >= core.commit
+    }
     // The leader may have committed and then changed its configuration in the same turn.
-    const durable = Math.max(durableIn(core.configuration), durableIn(previousConfiguration))
-    if (durable >= core.commit) return []
+    if (isQuorum(core.configuration, isDurable) || isQuorum(previousConfiguration, isDurable))
+      return []
     return [
-      `R7: leader ${core.self} committed entry ${core.commit}, but a quorum is durable only up to ${durable}`,
+      `R7: leader ${core.self} committed entry ${core.commit}, which is not durable on a quorum`,
     ]
   }
 
@@ -193,7 +170,7 @@ export class RaftChecker {
     const { campaign, leadership, term } = core
     for (const [name, beforeWipe] of this.#wipedPeers) {
       if (!name.startsWith(`${group} `)) continue
-      const peer = peerId(Number(name.slice(group.length + 1)))
+      const peer = Number(name.slice(group.length + 1)) as PeerId
       const voted = core.role === 'candidate' && campaign?.votes.get(peer) === true
       if (voted && term > beforeWipe.term)
         messages.push(`counted a vote from peer ${peer}, whose disk was wiped`)
@@ -244,7 +221,7 @@ export class PinObserver {
 
   onDurable(disk: string, ops: readonly StoreOp[]): void {
     for (const op of ops) {
-      if (op.type !== 'put' || !equalBytes(op.key, this.#key)) continue
+      if (op.type !== 'put' || !sameBytes(op.key, this.#key)) continue
       const { pins } = readIdentity(this.#group, op.value)
       this.#pinsByDisk.set(disk, new Set(pins.map(([peer]) => peer)))
     }

@@ -3,17 +3,15 @@
  * safety properties R1 to R6 for a group. The checks are cheap enough to run after every step.
  */
 
-import { must } from '../../../src/base/assert.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { PeerId } from '../../../src/base/ids.ts'
-import { isMember, isVoter, membersOf } from '../../../src/core/raft/configuration.ts'
 import type { Leadership, RaftCore } from '../../../src/core/raft/core.ts'
 import type { RaftMachine } from '../../../src/core/raft/machine.ts'
-import { majority } from '../../../src/core/raft/quorum.ts'
 import type { Configuration, Entry } from '../../../src/core/raft/types.ts'
+import { quorumsIntersect } from './quorums.ts'
 
 /** Returns the violated invariants of one peer, each starting with its number. */
-export function checkPeerInvariants(machine: RaftMachine): readonly string[] {
+export function checkPeerInvariants(machine: RaftMachine): string[] {
   const violations: string[] = []
   const check = (holds: boolean, invariant: string): void => {
     if (!holds) violations.push(`${invariant} (peer ${machine.core.self})`)
@@ -79,30 +77,30 @@ function checkConfigurations(core: RaftCore, check: Check): void {
     const after = history[i] as (typeof history)[number]
     check(before.index < after.index, 'RAFT-I8: configurations ascend')
     check(
-      quorumsIntersect(before.configuration, after.configuration),
+      intersect(before.configuration, after.configuration),
       'RAFT-I8: the quorums of consecutive configurations intersect',
     )
   }
 }
 
-/** Whether every quorum of `before` shares a voter with every quorum of `after`. */
-export function quorumsIntersect(before: Configuration, after: Configuration): boolean {
-  const voterSets = (c: Configuration) => [c.voters, c.outgoing].filter((half) => half.length > 0)
-  if (voterSets(before).length === 0) return true
-  return voterSets(before).some((a) =>
-    voterSets(after).some((b) => {
-      const union = new Set([...a, ...b]).size
-      return majority(a.length) + majority(b.length) > union
-    }),
-  )
+/** The answer takes long to compute, and configurations are immutable. */
+const intersections = new WeakMap<Configuration, WeakMap<Configuration, boolean>>()
+
+function intersect(before: Configuration, after: Configuration): boolean {
+  const known = intersections.get(before) ?? new WeakMap<Configuration, boolean>()
+  if (!known.has(after))
+    intersections.set(before, known.set(after, quorumsIntersect(before, after)))
+  return known.get(after) === true
 }
 
 function checkLeader(core: RaftCore, leadership: Leadership, check: Check): void {
   const { log, configuration, self, config } = core
-  const others = membersOf(configuration).filter((peer) => peer !== self)
+  const { voters, outgoing, learners } = configuration
+  const members = voters.concat(outgoing, learners)
   check(
-    others.length === leadership.progress.size &&
-      others.every((peer) => leadership.progress.has(peer)),
+    !leadership.progress.has(self) &&
+      members.every((peer) => peer === self || leadership.progress.has(peer)) &&
+      [...leadership.progress.keys()].every((peer) => members.includes(peer)),
     'RAFT-I9: a leader tracks the progress of exactly the other members',
   )
   for (const progress of leadership.progress.values()) {
@@ -122,11 +120,13 @@ function checkLeader(core: RaftCore, leadership: Leadership, check: Check): void
     'RAFT-I12: a quiescent leader is idle',
   )
   check(
-    isVoter(configuration, self) || core.configurations.current.index > core.commit,
+    voters.includes(self) ||
+      outgoing.includes(self) ||
+      core.configurations.current.index > core.commit,
     'RAFT-I12: a removed leader steps down once its removal is committed',
   )
   check(
-    leadership.transferee === undefined || isMember(configuration, leadership.transferee),
+    leadership.transferee === undefined || members.includes(leadership.transferee),
     'RAFT-I12: the transferee is a member',
   )
 }
@@ -173,7 +173,7 @@ export class RaftSafetyChecker {
 
   /** Returns the violations visible at this peer, including those of its own invariants. */
   observe(machine: RaftMachine): readonly string[] {
-    this.#violations = [...checkPeerInvariants(machine)]
+    this.#violations = checkPeerInvariants(machine)
     const observed = this.#observedPeer(machine)
     this.#checkTerms(machine, observed)
     this.#checkLog(machine, observed)
@@ -229,9 +229,11 @@ export class RaftSafetyChecker {
   }
 
   #checkTerms({ core }: RaftMachine, observed: ObservedPeer): void {
-    this.#check(core.term >= observed.term, `R6: the term of peer ${core.self} decreased`)
+    if (core.term < observed.term)
+      this.#violations.push(`R6: the term of peer ${core.self} decreased`)
     const hadVoted = core.term === observed.term && observed.vote !== undefined
-    this.#check(!hadVoted || core.vote === observed.vote, `R6: peer ${core.self} changed its vote`)
+    if (hadVoted && core.vote !== observed.vote)
+      this.#violations.push(`R6: peer ${core.self} changed its vote`)
     observed.term = core.term
     observed.vote = core.vote
     observed.durableTerm = core.unstable.term
@@ -248,13 +250,13 @@ export class RaftSafetyChecker {
       observed.log.get(matchIndex)?.term !== log.termAt(matchIndex)
     )
       matchIndex--
-    this.#check(
-      matchIndex >= observed.lastIndex ||
-        observed.leaderTerm !== core.term ||
-        core.role !== 'leader',
-      `R2: leader ${core.self} of term ${core.term} changed its own log`,
+    if (
+      matchIndex < observed.lastIndex &&
+      observed.leaderTerm === core.term &&
+      core.role === 'leader'
     )
-    let { hash } = must(observed.log.get(matchIndex), 'the observed log is complete from its base')
+      this.#violations.push(`R2: leader ${core.self} of term ${core.term} changed its own log`)
+    let { hash } = observed.log.get(matchIndex) as ObservedEntry
     for (let index = matchIndex + 1; index <= log.lastIndex; index++) {
       const term = log.termAt(index) as number
       const entry = log.get(index)
@@ -305,10 +307,8 @@ export class RaftSafetyChecker {
 
   /** R5 (State Machine Safety). */
   #checkCommit({ core }: RaftMachine, observed: ObservedPeer): void {
-    this.#check(
-      core.commit >= observed.commit,
-      `R6: the commit index of peer ${core.self} decreased`,
-    )
+    if (core.commit < observed.commit)
+      this.#violations.push(`R6: the commit index of peer ${core.self} decreased`)
     for (let index = observed.commit + 1; index <= core.commit; index++) {
       const seen = observed.log.get(index)
       const known = this.#committed.get(index)

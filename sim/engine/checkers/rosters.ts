@@ -21,6 +21,18 @@ interface CachingNode {
   readonly files: { readonly roster: Roster | undefined }
 }
 
+interface NamedKey {
+  readonly name: string
+  readonly key: string
+}
+
+export const isListed = ({ members }: Roster, { name, key }: NamedKey): boolean =>
+  members.some((member) => member.name === name && member.key === key)
+
+/** Whether the node was removed, as opposed to listed with the key of another data directory. */
+export const isRemoved = ({ members, removed }: Roster, { name, key }: NamedKey): boolean =>
+  removed.some((member) => member.key === key) || members.every((member) => member.name !== name)
+
 export class RosterChecker {
   /** The roster with the highest version. Undefined until the cluster is bootstrapped. */
   latest: Roster | undefined

@@ -6,9 +6,9 @@
 
 import type { GroupId, PeerId } from '../../../src/base/ids.ts'
 import type { Role, Roster } from '../../../src/core/membership/roster.ts'
-import { isMember } from '../../../src/core/membership/standing.ts'
 import type { SimNode } from '../world/node.ts'
-import { GROUPS, type World } from '../world/world.ts'
+import type { World } from '../world/world.ts'
+import { isListed } from './rosters.ts'
 
 /** Describes the conditions that are unmet. */
 export function unsettledMembership(world: World): string[] {
@@ -26,16 +26,16 @@ export function unsettledMembership(world: World): string[] {
           `${name} ${up ? 'runs' : 'is down'} with version ${files.roster?.version} of ${roster.version} of the roster`,
       ),
     ...nodes
-      .filter((node) => node.up && !isMember(roster, node) && canLearn(world, node, roster))
+      .filter((node) => node.up && !isListed(roster, node) && canLearn(world, node, roster))
       .map(({ name }) => `${name} runs with a key that is not in the roster`),
-    ...GROUPS.flatMap((group) => checkGroup(world, roster, group)),
+    ...world.hostedGroups.flatMap((group) => checkGroup(world, roster, group)),
   ]
 }
 
 /** A node believes only the members that it knows. */
 const canLearn = (world: World, { files }: SimNode, roster: Roster): boolean =>
   files.roster?.members.some(
-    (member) => isMember(roster, member) && world.node(member.name).spreadsRoster,
+    (member) => isListed(roster, member) && world.node(member.name).spreadsRoster,
   ) ?? true
 
 function checkGroup(world: World, roster: Roster, group: GroupId): string[] {

@@ -262,7 +262,7 @@ export class SimDisk {
     this.#startSync('disk.append', append.bytes.length, (error) => {
       if (!this.#appending.delete(append)) return
       if (error === undefined) append.files.append(append)
-      if (error === undefined || append.files.interrupt(append, this.#random)) {
+      if (error === undefined || append.files.fail(append, this.#random)) {
         this.onBatchDurable(append.observed)
       }
       this.#endSync([append], error)

@@ -73,6 +73,16 @@ export class SimFiles {
     return isComplete
   }
 
+  /**
+   * Like `interrupt`, but the process lives on. What it leaves is synced, or else the exit that follows
+   * would take back an append that the checkers have seen.
+   */
+  fail(append: Append, random: RandomStream): boolean {
+    const isComplete = this.interrupt(append, random)
+    if (isComplete) this.#file(append.segment).synced = append.offset + append.bytes.length
+    return isComplete
+  }
+
   #write({ segment, offset, bytes }: Append): File {
     const file = this.#files.get(segment) ?? { bytes: EMPTY, synced: 0 }
     assert(offset === file.bytes.length, 'a record is written at the end of its file')

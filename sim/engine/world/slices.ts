@@ -1,8 +1,8 @@
 /** The slice limits of simulated nodes, and the bound on the work of one input that follows from them. */
 
 import type { GroupLimits } from '../../../src/actors/options.ts'
-import type { Work } from '../checkers/work.ts'
 import type { WorkloadSpec } from '../faults/schedule.ts'
+import type { Work } from './work.ts'
 
 /** Tiny, so that ordinary requests take several slices. */
 const SLICE = { rows: 16, bytes: 4096 } as const

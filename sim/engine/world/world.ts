@@ -15,24 +15,21 @@ import { defineActors, PORTS } from '../../../src/actors/tree.ts'
 import { must } from '../../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
-import { nodesOf } from '../../../src/core/membership/roster.ts'
-import { removalOf } from '../../../src/core/membership/standing.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
 import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
 import { KvObserver } from '../checkers/kv-observer.ts'
 import { LeadershipChecker } from '../checkers/leadership.ts'
-import { type Member, memberOn, PinObserver, RaftChecker } from '../checkers/raft-groups.ts'
+import { PinObserver, RaftChecker } from '../checkers/raft-groups.ts'
 import { FlareInvariants } from '../checkers/regions/invariants.ts'
-import { regionOn } from '../checkers/regions/running-regions.ts'
-import { RosterChecker } from '../checkers/rosters.ts'
+import { isRemoved, RosterChecker } from '../checkers/rosters.ts'
 import { keyText } from '../checkers/timeline.ts'
-import { WorkChecker } from '../checkers/work.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
 import type { Violation } from '../report.ts'
 import { Recorder } from '../trace/recorder.ts'
 import type { RecordOptions } from '../trace/types.ts'
 import { NodeClock } from './clock.ts'
 import { SimDisk } from './disk.ts'
+import { type Member, memberOn, regionOn } from './inspection.ts'
 import { MicrotaskDrain } from './microtasks.ts'
 import { Network } from './network.ts'
 import { SimNode } from './node.ts'
@@ -40,6 +37,7 @@ import { Randomness } from './random.ts'
 import { Scheduler } from './scheduler.ts'
 import { auditOptions, flareOptions } from './service-options.ts'
 import { KV_SLICES, RAFT_SLICES, SHARD_SLICES, workBound } from './slices.ts'
+import { WorkChecker } from './work.ts'
 
 export const GROUP = groupId('chainfire')
 /** The groups that every voter and learner hosts. */
@@ -84,6 +82,7 @@ export class World {
   readonly microtasks = new MicrotaskDrain()
   /** The Raft group under test: Chainfire's group, or the system group in FlareDB runs. */
   readonly group: GroupId
+  readonly hostedGroups = GROUPS
   /** Observes the group under test. */
   readonly observer: KvObserver
   /** Observes the system group, which stores the roster and IAM's records. */
@@ -163,7 +162,8 @@ export class World {
   /** The nodes that the latest roster names. */
   get members(): readonly SimNode[] {
     const roster = this.rosters.latest
-    const names = roster === undefined ? this.initialMembers : nodesOf(roster)
+    const names =
+      roster === undefined ? this.initialMembers : roster.members.map(({ name }) => name)
     return this.nodes.filter(({ name }) => names.includes(name))
   }
 
@@ -338,7 +338,11 @@ export class World {
     if (reason.includes('ENOSPC')) return
     const { wipes, files, key } = this.node(name)
     const roster = this.rosters.latest
-    if (roster !== undefined && reason === removalOf(roster, { name, key })) {
+    if (
+      roster !== undefined &&
+      isRemoved(roster, { name, key }) &&
+      reason.includes('was removed')
+    ) {
       this.mark('member.removed-exits', name)
       return
     }
@@ -354,8 +358,13 @@ export class World {
 
   /** Whether any checker that runs during the simulation has found a violation. */
   get hasViolation(): boolean {
-    const sources = [this, this.groups, this.#chainfireObserver, this.systemObserver]
-    return sources.some((source) => source.violations.length) || this.flare?.hasViolation === true
+    return (
+      this.violations.length > 0 ||
+      this.groups.violations.length > 0 ||
+      this.#chainfireObserver.violations.length > 0 ||
+      this.systemObserver.violations.length > 0 ||
+      this.flare?.hasViolation === true
+    )
   }
 
   /** Returns the violations of all checkers that run during the simulation. */

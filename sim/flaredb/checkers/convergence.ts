@@ -4,18 +4,16 @@
  * collected.
  */
 
-import {
-  ALL_EVENTUAL,
-  EventualKeys,
-  readEventualRow,
-} from '../../../src/actors/flaredb/rows/eventual.ts'
-import { deletionTimeOf } from '../../../src/core/flaredb/eventual/rows.ts'
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
-import type { EventualObserver } from '../../engine/checkers/regions/eventual-observer.ts'
+import {
+  type EventualObserver,
+  versionOf,
+} from '../../engine/checkers/regions/eventual-observer.ts'
 import { formatRegion } from '../../engine/checkers/regions/stored-regions.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
+import { ALL_EVENTUAL, EventualKeys, readEventualRow } from '../../engine/world/decoders.ts'
 import type { World } from '../../engine/world/world.ts'
 import type { EventualCall, EventualReadCall, EventualWriteCall } from '../workload/history.ts'
 
@@ -82,7 +80,7 @@ function retainedRows(disk: Disk, range: KeyRange): ReadonlyMap<string, string> 
   const rows = new Map<string, string>()
   for (const row of disk.rows.page(range, UNLIMITED).rows) {
     const read = readEventualRow(row)
-    if (deletionTimeOf(read) !== undefined && read.kind === 'tombstone') continue
+    if (read.kind === 'tombstone') continue
     rows.set(keyText(read.key), Buffer.from(row[1]).toString('latin1'))
   }
   return rows
@@ -103,7 +101,7 @@ function latestVersions(world: World): ReadonlyMap<string, bigint> {
   for (const { setup } of world.members) {
     for (const row of setup.disk.rows.page(ALL_EVENTUAL, UNLIMITED).rows) {
       const { key, timestamp } = readEventualRow(row)
-      const version = (BigInt(timestamp.ms) << 16n) | BigInt(timestamp.counter)
+      const version = versionOf(timestamp)
       const name = keyText(key)
       if (version > (stored.get(name) ?? 0n)) stored.set(name, version)
     }

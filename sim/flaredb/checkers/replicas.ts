@@ -1,12 +1,13 @@
 /** Compares the replicas of every region row by row after a graceful shutdown. */
 
-import { NamespaceKeys } from '../../../src/actors/flaredb/rows/keyspace.ts'
-import { type Bytes, equalBytes } from '../../../src/base/bytes.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
 import type { KeyRange, Row } from '../../../src/storage/store.ts'
+import { sameBytes } from '../../engine/checkers/keys.ts'
 import { formatRegion } from '../../engine/checkers/regions/stored-regions.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
+import { NamespaceKeys } from '../../engine/world/decoders.ts'
 import type { SimNode } from '../../engine/world/node.ts'
 import type { World } from '../../engine/world/world.ts'
 
@@ -61,7 +62,7 @@ function firstDifference(one: readonly Row[], other: readonly Row[]): number | u
   for (let i = 0; i < count; i++) {
     const [a, b] = [one[i], other[i]]
     if (a === undefined || b === undefined) return i
-    if (!equalBytes(a[0], b[0]) || !equalBytes(a[1] as Bytes, b[1] as Bytes)) return i
+    if (!sameBytes(a[0], b[0]) || !sameBytes(a[1] as Bytes, b[1] as Bytes)) return i
   }
   return undefined
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { quorumsIntersect } from '../../../sim/engine/checkers/raft-invariants.ts'
+import { quorumsIntersect } from '../../../sim/engine/checkers/quorums.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import {
   decodeConfiguration,

@@ -4,16 +4,16 @@
  * replicated row from too far in the future.
  */
 
-import { readEventualRow } from '../../../../src/actors/flaredb/rows/eventual.ts'
-import { compareTimestamps, versionOf } from '../../../../src/core/flaredb/eventual/hybrid-clock.ts'
-import { MAX_CLOCK_SKEW_MS } from '../../../../src/core/flaredb/eventual/limits.ts'
 import type { EventualRow, HybridTimestamp } from '../../../../src/core/flaredb/eventual/types.ts'
 import type { StoreOp } from '../../../../src/storage/store.ts'
 import type { Violation } from '../../report.ts'
+import { readEventualRow } from '../../world/decoders.ts'
 import { hashBytes } from '../../world/hash.ts'
 import { keyText } from '../timeline.ts'
 
 const EVENTUAL = 0x65
+/** The documented bound on how far ahead a replicated row may be. */
+const MAX_CLOCK_SKEW_MS = 500
 /** Allowance for the time between accepting a row and its becoming durable. */
 const SLACK_MS = 100
 
@@ -50,7 +50,7 @@ export class EventualObserver {
     const row = readEventualRow([op.key, op.value])
     const before = this.#currentTimestamps.get(rowKey)
     this.#currentTimestamps.set(rowKey, row.timestamp)
-    if (before !== undefined && compareTimestamps(row.timestamp, before) < 0) {
+    if (before !== undefined && orderOf(row.timestamp) < orderOf(before)) {
       this.#report(
         'order',
         `${disk} regressed from ${formatTimestamp(before)} to ${formatRow(row)}`,
@@ -73,8 +73,7 @@ export class EventualObserver {
   latest(key: string): DurableRow | undefined {
     let latest: DurableRow | undefined
     for (const row of this.rowsOf(key)) {
-      if (latest === undefined || compareTimestamps(row.timestamp, latest.timestamp) > 0)
-        latest = row
+      if (latest === undefined || orderOf(row.timestamp) > orderOf(latest.timestamp)) latest = row
     }
     return latest
   }
@@ -127,6 +126,14 @@ export class EventualObserver {
 }
 
 const CONVERTED_WRITER = 0
+
+/** The version that clients see. */
+export const versionOf = ({ ms, counter }: HybridTimestamp): bigint =>
+  BigInt(ms) * 65_536n + BigInt(counter)
+
+/** The writer breaks ties. */
+const orderOf = (timestamp: HybridTimestamp): bigint =>
+  versionOf(timestamp) * 2n ** 64n + BigInt(timestamp.writer)
 
 const formatTimestamp = ({ ms, counter, writer }: HybridTimestamp): string =>
   `${ms}.${counter} by ${writer}`

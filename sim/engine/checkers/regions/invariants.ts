@@ -30,8 +30,13 @@ export class FlareInvariants {
   }
 
   get hasViolation(): boolean {
-    return [this.versions, this.eventual, this.disks, this.running].some(
-      ({ violations }) => violations.length > 0,
+    const { versions, eventual, disks, running } = this
+    return (
+      versions.violations.length +
+        eventual.violations.length +
+        disks.violations.length +
+        running.violations.length >
+      0
     )
   }
 

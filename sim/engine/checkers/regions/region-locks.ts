@@ -6,14 +6,13 @@
  */
 
 import type { RegionInspection } from '../../../../src/actors/flaredb/region/status.ts'
-import { EMPTY } from '../../../../src/base/bytes.ts'
-import { containsKey } from '../../../../src/core/flaredb/region/descriptor.ts'
 import type { LockTable } from '../../../../src/core/flaredb/region/lock-table.ts'
 import type { Violation } from '../../report.ts'
 import { hashBytes, hashText, mixWords } from '../../world/hash.ts'
+import { contains } from '../keys.ts'
 import { keyText } from '../timeline.ts'
 
-const FULL_RANGE = { from: EMPTY, to: EMPTY }
+const FULL_RANGE = { from: new Uint8Array(0), to: new Uint8Array(0) }
 /** Number of applied indexes for which lock hashes are kept. */
 const RETAINED_HASHES = 400
 
@@ -125,7 +124,7 @@ function scanLocks(peer: PeerState, { locks, descriptor }: RegionInspection['sta
   locks.walk(FULL_RANGE, ({ key, startTs }) => {
     const name = `${keyText(key)} for ${startTs}`
     held.add(name)
-    if (!containsKey(descriptor, key)) problem = `${name}, which is outside its range`
+    if (!contains(descriptor, key)) problem = `${name}, which is outside its range`
     else if (peer.released.has(name)) problem = `${name} again`
     return problem === undefined
   })

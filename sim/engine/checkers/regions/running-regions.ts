@@ -6,15 +6,14 @@
  * - a leader serves only after it has applied all entries of earlier terms.
  */
 
-import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import type { RegionInspection } from '../../../../src/actors/flaredb/region/status.ts'
-import { overlaps, peerOf } from '../../../../src/core/flaredb/region/descriptor.ts'
 import type { RegionDescriptor } from '../../../../src/core/flaredb/region/types.ts'
-import { RaftMachine } from '../../../../src/core/raft/machine.ts'
 import type { Shard } from '../../../../src/runtime/shard.ts'
 import type { Violation } from '../../report.ts'
-import { hashText, mixWords } from '../../world/hash.ts'
-import { ChangeDetector, RaftChecker } from '../raft-groups.ts'
+import { mixWords } from '../../world/hash.ts'
+import { ChangeDetector, regionOn } from '../../world/inspection.ts'
+import { overlap } from '../keys.ts'
+import { RaftChecker } from '../raft-groups.ts'
 import { LockChecker } from './region-locks.ts'
 import { formatRegion, type StoredRegionChecker } from './stored-regions.ts'
 
@@ -25,19 +24,11 @@ export interface ObservedNode {
   readonly shards: readonly (Shard | undefined)[]
 }
 
-/** Returns the region's peer on this shard, if it has recovered from disk. */
-export function regionOn(shard: Shard, id: number): RegionInspection | undefined {
-  const inspection = shard.inspectActor(regionActor, String(id)) as
-    | Partial<RegionInspection>
-    | undefined
-  return inspection?.raft instanceof RaftMachine ? (inspection as RegionInspection) : undefined
-}
-
 export class RunningRegionChecker {
   readonly violations: Violation[]
   readonly #groups: RaftChecker
   readonly #locks: LockChecker
-  readonly #changes = new ChangeDetector()
+  readonly #changes = new ChangeDetector('region')
   readonly #disks: StoredRegionChecker
   /** The last observed descriptor by node and region. */
   readonly #lastDescriptors = new Map<string, RegionDescriptor>()
@@ -52,7 +43,7 @@ export class RunningRegionChecker {
   check(node: ObservedNode, shard: Shard, nowUs: number): void {
     let changed = false
     for (const id of this.#disks.ids()) {
-      if (!this.#changes.hasChanged(shard, regionActor, String(id))) continue
+      if (!this.#changes.hasChanged(shard, String(id))) continue
       const region = regionOn(shard, id)
       if (region === undefined) continue
       changed = this.#checkPeer(node, id, region, nowUs) || changed
@@ -75,7 +66,7 @@ export class RunningRegionChecker {
       const message = `${node.name}: peer ${self} of region ${id} is running after it was destroyed`
       this.violations.push({ invariant: 'region.tombstone', message, atUs: nowUs })
     }
-    if (appliedIndex === 0 && peerOf(state.descriptor, self) === undefined) {
+    if (appliedIndex === 0 && state.descriptor.peers.every(({ peer }) => peer !== self)) {
       const message = `${node.name} created peer ${self} of region ${id} before it became a member`
       this.violations.push({ invariant: 'region.uninitialized-peer', message, atUs: nowUs })
     }
@@ -110,7 +101,7 @@ export class RunningRegionChecker {
 function shareKeys(one: RegionInspection['state'], other: RegionInspection['state']): boolean {
   const merged = hasAbsorbed(one, other) || hasAbsorbed(other, one)
   const [a, b] = [one.descriptor, other.descriptor]
-  return !merged && a.namespace === b.namespace && overlaps(a, b)
+  return !merged && a.namespace === b.namespace && overlap(a, b)
 }
 
 const hasAbsorbed = (
@@ -129,6 +120,7 @@ function hashOf({ state }: RegionInspection): number {
   const { sessions, size, descriptor } = state
   const { version, confVer } = descriptor.epoch
   const values = [sessions.size, size.rows, size.bytes, version, confVer, state.driverEpoch]
-  const timestamps = [state.safePoint, state.maxCommitTs, sessions.evicted]
-  return values.reduce(mixWords, hashText(timestamps.join()))
+  for (const each of [state.safePoint, state.maxCommitTs, sessions.evicted])
+    values.push(Number(BigInt.asUintN(32, BigInt(each))))
+  return values.reduce(mixWords, 0)
 }

@@ -7,19 +7,18 @@
  * - a peer is never recreated after its tombstone is durable.
  */
 
-import { readReplicaMeta } from '../../../../src/actors/flaredb/rows/region.ts'
-import { readPeerMarker } from '../../../../src/actors/flaredb/rows/store.ts'
-import { type Bytes, compareBytes, equalBytes } from '../../../../src/base/bytes.ts'
-import { groupId } from '../../../../src/base/ids.ts'
+import type { Bytes } from '../../../../src/base/bytes.ts'
+import type { GroupId } from '../../../../src/base/ids.ts'
 import type {
   NamespaceMode,
   RegionDescriptor,
   RegionId,
 } from '../../../../src/core/flaredb/region/types.ts'
-import { GroupKeys } from '../../../../src/storage/keyspace.ts'
 import type { StoreOp } from '../../../../src/storage/store.ts'
 import type { Violation } from '../../report.ts'
+import { GroupKeys, readPeerMarker, readReplicaMeta } from '../../world/decoders.ts'
 import { hashBytes } from '../../world/hash.ts'
+import { sameBytes } from '../keys.ts'
 import { LogObserver } from '../log-observer.ts'
 import { keyText } from '../timeline.ts'
 import { MergeObserver } from './merges.ts'
@@ -56,12 +55,13 @@ export class StoredRegionChecker {
   /** The workload adds a namespace before it drops it. */
   readonly droppedNamespaces = new Set<number>()
   readonly #regions = new Map<number, RegionState>()
+  #ids: readonly number[] = []
   /** The highest destroyed peer id by disk and region. */
   readonly #destroyed = new Map<string, number>()
 
   /** Returns all regions that ever existed. */
   ids(): readonly number[] {
-    return [...this.#regions.keys()]
+    return this.#ids
   }
 
   /** Returns the regions that have been neither merged into another nor dropped. */
@@ -239,7 +239,7 @@ export class StoredRegionChecker {
     const { version } = descriptor.epoch
     const seen = region.ranges.get(version)
     if (seen === undefined) region.ranges.set(version, descriptor)
-    else if (!equalBytes(seen.from, descriptor.from) || !equalBytes(seen.to, descriptor.to)) {
+    else if (!sameBytes(seen.from, descriptor.from) || !sameBytes(seen.to, descriptor.to)) {
       const message = `${disk} has ${formatRegion(descriptor)}, but another disk has ${formatRegion(seen)}`
       this.#report('G1', message, atUs)
     }
@@ -252,7 +252,7 @@ export class StoredRegionChecker {
   #checkCoverage(atUs: number): void {
     const all = this.activeIds().flatMap((id) => this.newest(id) ?? [])
     for (const regions of Map.groupBy(all, ({ namespace }) => namespace).values()) {
-      const sorted = regions.sort((a, b) => compareBytes(a.from, b.from))
+      const sorted = regions.sort((a, b) => Buffer.compare(a.from, b.from))
       let end: Bytes | undefined
       let before: RegionDescriptor | undefined
       for (const each of sorted) {
@@ -273,7 +273,7 @@ export class StoredRegionChecker {
   #region(id: number): RegionState {
     let region = this.#regions.get(id)
     if (region === undefined) {
-      const keys = new GroupKeys(groupId(`region-${id}`))
+      const keys = new GroupKeys(`region-${id}` as GroupId)
       const logs = new LogObserver(keys, this.violations)
       region = {
         keys,
@@ -285,6 +285,7 @@ export class StoredRegionChecker {
         mode: undefined,
       }
       this.#regions.set(id, region)
+      this.#ids = [...this.#regions.keys()]
     }
     return region
   }
@@ -310,7 +311,7 @@ export class StoredRegionChecker {
 }
 
 /** Whether a range that ends at `end` is directly followed by one that starts at `from`. */
-const isAdjacent = (end: Bytes, from: Bytes): boolean => end.length > 0 && equalBytes(end, from)
+const isAdjacent = (end: Bytes, from: Bytes): boolean => end.length > 0 && sameBytes(end, from)
 
 export const formatRegion = ({ id, from, to, epoch }: RegionDescriptor): string =>
   `region ${id} [${keyText(from)}, ${keyText(to)}) at ${epoch.version}/${epoch.confVer}`

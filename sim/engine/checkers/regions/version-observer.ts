@@ -3,12 +3,12 @@
  * any actor, and checks that all disks agree on them.
  */
 
-import { versionOf } from '../../../../src/actors/flaredb/rows/keyspace.ts'
-import { readVersionRow } from '../../../../src/actors/flaredb/rows/region.ts'
-import { type Bytes, equalBytes } from '../../../../src/base/bytes.ts'
+import type { Bytes } from '../../../../src/base/bytes.ts'
 import type { VersionRow } from '../../../../src/core/flaredb/region/rows.ts'
 import type { StoreOp } from '../../../../src/storage/store.ts'
 import type { Violation } from '../../report.ts'
+import { readVersionKey, readVersionRow } from '../../world/decoders.ts'
+import { sameBytes } from '../keys.ts'
 import { keyText } from '../timeline.ts'
 
 const DATA = 0x64
@@ -44,7 +44,7 @@ export class VersionObserver {
 
   onDurable(disk: string, op: StoreOp, atUs: number): void {
     if (op.type !== 'put' || op.key[0] !== DATA || op.key[ROW_TYPE_OFFSET] !== VERSIONS) return
-    const { key, commitTs } = versionOf(op.key)
+    const { key, commitTs } = readVersionKey(op.key)
     const name = nameOf(op.key, keyText(key))
     const versions = this.#rows.get(name) ?? new Map<bigint, SeenRow>()
     this.#rows.set(name, versions)
@@ -101,7 +101,7 @@ function isSame(a: VersionRow, b: VersionRow): boolean {
     a.startTs === b.startTs &&
     a.isPrimary === b.isPrimary &&
     a.expiryMs === b.expiryMs &&
-    equalBytes(a.value as Bytes, b.value as Bytes)
+    sameBytes(a.value as Bytes, b.value as Bytes)
   )
 }
 

@@ -4,8 +4,12 @@
  * session.
  */
 
-import { GRACE_MS } from '../../src/core/iam/token/session.ts'
-import { type Endpoint, STALE_US } from './endpoints.ts'
+/** The documented grace period of a refresh token. */
+const GRACE_MS = 10_000
+/** The `max-staleness` of simulated nodes. */
+export const STALE_MS = 2000
+/** How long a disconnected node may keep using its cached records, with slack for clock drift. */
+export const STALE_US = STALE_MS * 1.2 * 1000
 
 /** Models whether a token or API key must be accepted, must be rejected, or may be either. */
 export class Validity {
@@ -13,7 +17,7 @@ export class Validity {
   readonly parent: Validity | undefined
   #revokedUs: number | undefined
   /** The endpoint that revoked it, and so must reject it immediately. */
-  #revokedBy: Endpoint | undefined
+  #revokedBy: object | undefined
   #maybeRevoked = false
 
   constructor(parent?: Validity) {
@@ -36,13 +40,13 @@ export class Validity {
   }
 
   /** Records an acknowledged revocation. */
-  markRevoked(nowUs: number, endpoint?: Endpoint): void {
+  markRevoked(nowUs: number, endpoint?: object): void {
     this.#revokedUs ??= nowUs
     this.#revokedBy ??= endpoint
   }
 
   /** Whether the endpoint must reject a request that was made at this time. */
-  mustBeRejected(endpoint: Endpoint, requestedUs: number): boolean {
+  mustBeRejected(endpoint: object, requestedUs: number): boolean {
     const propagationUs = this.#revokedBy === endpoint ? 0 : STALE_US
     const isRevoked = this.#revokedUs !== undefined && requestedUs > this.#revokedUs + propagationUs
     return isRevoked || (this.parent?.mustBeRejected(endpoint, requestedUs) ?? false)

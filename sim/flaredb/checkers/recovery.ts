@@ -4,18 +4,15 @@
  * all regions succeed.
  */
 
-import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
-import type { RegionInspection } from '../../src/actors/flaredb/region/status.ts'
-import { oracleActor } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
-import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
-import { type Bytes, EMPTY } from '../../src/base/bytes.ts'
-import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
-import { bytesOf } from '../chainfire/workload/requests.ts'
-import { formatRegion } from '../engine/checkers/regions/stored-regions.ts'
-import type { Violation } from '../engine/report.ts'
-import type { World } from '../engine/world/world.ts'
-import type { FlareClient } from './workload/client.ts'
-import { type KeySpace, staticValueOf } from './workload/keys.ts'
+import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
+import type { AsyncFlareRouter } from '../../../src/api/flaredb/router/async-router.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
+import { bytesOf } from '../../chainfire/workload/requests.ts'
+import { formatRegion } from '../../engine/checkers/regions/stored-regions.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { World } from '../../engine/world/world.ts'
+import type { FlareClient } from '../workload/client.ts'
+import { type KeySpace, staticValueOf } from '../workload/keys.ts'
 
 /** The deadline in virtual time. */
 const RECOVERY_TIMEOUT_US = 60_000_000
@@ -126,10 +123,16 @@ export class FlareRecoveryChecker {
     }))
     const parts = await flare.batch('', ops, undefined)
     if (!parts.ok || parts.value.some(({ outcome }) => outcome.type !== 'written')) return false
-    const range = { to: EMPTY, limit: 10_000, reverse: false, keysOnly: true, readTs: undefined }
+    const range = {
+      to: bytesOf(''),
+      limit: 10_000,
+      reverse: false,
+      keysOnly: true,
+      readTs: undefined,
+    }
     let count = 0
     // A page covers only a few regions.
-    for (let from: Bytes | undefined = EMPTY; from !== undefined; ) {
+    for (let from: Bytes | undefined = bytesOf(''); from !== undefined; ) {
       const scan = await flare.scan('', { ...range, from })
       if (!scan.ok) return false
       count += scan.value.rows.count
@@ -172,6 +175,9 @@ function checkPeers(
 
 const INTERVAL_MS = 500
 
+/** The callback runs only on success. */
+type AskOracle = (timeoutMs: number, onTimestamp: (timestamp: bigint) => void) => void
+
 /**
  * Checks that the oracle's time advances after wall clocks are corrected. TTLs, locks and the safe
  * point depend on it.
@@ -180,10 +186,12 @@ export class TimeAdvanceChecker {
   /** Set once two timestamps are about as far apart as their requests. */
   done = false
   readonly #world: World
+  readonly #askOracle: AskOracle
   #lastMs: number | undefined
 
-  constructor(world: World) {
+  constructor(world: World, askOracle: AskOracle) {
     this.#world = world
+    this.#askOracle = askOracle
     this.#sample()
   }
 
@@ -191,13 +199,8 @@ export class TimeAdvanceChecker {
     if (this.done) return
     const { scheduler } = this.#world
     scheduler.after(INTERVAL_MS * 1000, { node: '', kind: 'time-runs' }, () => this.#sample())
-    const leader = this.#world.leader()
-    if (leader === undefined) return
-    const oracle = oracleActor.ref(leader.name, SYSTEM)
-    const request = { kind: 'get-timestamps', count: 1 } as const
-    this.#world.groupShard(leader)?.external.ask(oracle, request, INTERVAL_MS, (outcome) => {
-      if (!outcome.ok) return
-      const ms = physicalMs(outcome.value.first)
+    this.#askOracle(INTERVAL_MS, (timestamp) => {
+      const ms = Number(timestamp / 65_536n)
       this.done ||= Math.abs(ms - (this.#lastMs ?? 0) - INTERVAL_MS) < INTERVAL_MS / 2
       this.#lastMs = ms
     })

@@ -67,8 +67,10 @@ function countWrites(ops: readonly StoreOp[]): readonly StoreOp[] {
 function countSent<T>(value: T): T {
   if (typeof value === 'string' || value instanceof Uint8Array) current.bytes += value.length
   else if (typeof value === 'object' && value !== null) {
-    if (Array.isArray(value)) current.sent += value.length
-    for (const field of Object.values(value)) countSent(field)
+    if (Array.isArray(value)) {
+      current.sent += value.length
+      for (const element of value) countSent(element)
+    } else for (const name in value) countSent(value[name])
   }
   return value
 }
@@ -161,7 +163,11 @@ export class WorkChecker {
     }
   }
 
-  #check({ self }: Context, input: string): void {
+  #check(context: Context, input: string): void {
+    const { read, written, sent, visited, bytes } = this.#bound
+    const isSmall = current.read <= read && current.written <= written && current.sent <= sent
+    if (isSmall && current.visited <= visited && current.bytes <= bytes) return
+    const { self } = context
     for (const measure of MEASURES) {
       if (current[measure] <= this.#bound[measure]) continue
       this.#report(

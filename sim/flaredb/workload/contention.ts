@@ -4,14 +4,14 @@
  * all keys in opposite orders. Every transaction must commit within a few attempts.
  */
 
-import type { FlareRouter } from '../../src/api/flaredb/router/router.ts'
-import type { Timestamp } from '../../src/core/flaredb/region/types.ts'
-import { bytesOf } from '../chainfire/workload/requests.ts'
-import type { Violation } from '../engine/report.ts'
-import type { Scheduler } from '../engine/world/scheduler.ts'
-import { toObservedRow } from './workload/client-context.ts'
-import type { FlareCall, TxnCall } from './workload/history.ts'
-import { appendTo, keysOf, mutationsOf, newTxnCall } from './workload/transactions.ts'
+import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
+import type { Timestamp } from '../../../src/core/flaredb/region/types.ts'
+import { bytesOf } from '../../chainfire/workload/requests.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
+import { toObservedRow } from './client-context.ts'
+import type { FlareCall, TxnCall } from './history.ts'
+import { appendTo, keysOf, mutationsOf, newTxnCall } from './transactions.ts'
 
 const TXNS_PER_CLIENT = 3
 /** Two suffice, unless a split, merge or leader transfer discards a reservation. */

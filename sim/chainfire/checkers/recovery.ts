@@ -4,11 +4,11 @@
  * unmet at the deadline is a violation.
  */
 
-import type { Violation } from '../engine/report.ts'
-import type { SimNode } from '../engine/world/node.ts'
-import type { World } from '../engine/world/world.ts'
-import type { Client } from './workload/client.ts'
-import type { Watcher } from './workload/watcher.ts'
+import type { Violation } from '../../engine/report.ts'
+import type { SimNode } from '../../engine/world/node.ts'
+import type { World } from '../../engine/world/world.ts'
+import type { Client } from '../workload/client.ts'
+import type { Watcher } from '../workload/watcher.ts'
 
 /** The deadline in virtual time. It allows for many election timeouts and reconnections. */
 const RECOVERY_TIMEOUT_US = 40_000_000

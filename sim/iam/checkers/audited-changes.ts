@@ -3,22 +3,17 @@
  * group's timeline and the results that clients received.
  */
 
-import {
-  ADMIN_CHAIN,
-  type AdminRecord,
-  CACHED_RECORDS,
-  decodeAdminRecord,
-  HEAD_KEY,
-} from '../../src/actors/iam/rows.ts'
-import { FIRST_REVISION, keyText, type Timeline } from '../engine/checkers/timeline.ts'
-import type { Violation } from '../engine/report.ts'
+import type { AdminRecord } from '../../../src/actors/iam/rows.ts'
+import { FIRST_REVISION, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
+import type { Violation } from '../../engine/report.ts'
+import { decodeAdminRecord } from '../../engine/world/decoders.ts'
 
 /**
  * Writes that need no audit record: the chain head, automatic key rotation and token revocations.
  */
-const UNAUDITED = [HEAD_KEY, `${CACHED_RECORDS.from}keyring/`, `${CACHED_RECORDS.from}revoked/`]
+const UNAUDITED = ['iam/head', 'iam/keyring/', 'iam/revoked/']
 const isAudited = (key: string): boolean =>
-  key.startsWith(CACHED_RECORDS.from) && !UNAUDITED.some((prefix) => key.startsWith(prefix))
+  key.startsWith('iam/') && !UNAUDITED.some((prefix) => key.startsWith(prefix))
 
 /** The result of each change, keyed by its unique reason text. */
 export type ChangeResults = ReadonlyMap<string, 'applied' | 'rejected' | 'unknown'>
@@ -30,7 +25,7 @@ export function checkAuditedChanges(timeline: Timeline, results: ChangeResults):
     const events = timeline.eventsAt(revision)
     const written = new Set(events.map(({ kv }) => keyText(kv.key)))
     const records = events
-      .filter(({ type, kv }) => type === 'put' && keyText(kv.key).startsWith(ADMIN_CHAIN.from))
+      .filter(({ type, kv }) => type === 'put' && keyText(kv.key).startsWith('iam-audit/'))
       .map(({ kv }) => decodeAdminRecord(kv.value))
     for (const { reason } of records) recordCounts.set(reason, (recordCounts.get(reason) ?? 0) + 1)
     const recorded = new Set(records.flatMap(({ rows }) => rows.map(({ key }) => key)))

@@ -1,0 +1,22 @@
+/**
+ * The only production code that checkers may run: the keys and decoders of rows on disk. A decoder
+ * turns bytes into fields and decides nothing.
+ */
+
+export { identityKey, readIdentity } from '../../../src/actors/chainfire/group/directory.ts'
+export { readLease, readMeta, readRevisions } from '../../../src/actors/chainfire/rows.ts'
+export { statePrefixes, switchKey } from '../../../src/actors/chainfire/state-keys.ts'
+export {
+  ALL_EVENTUAL,
+  EventualKeys,
+  readEventualRow,
+} from '../../../src/actors/flaredb/rows/eventual.ts'
+export {
+  NamespaceKeys,
+  versionOf as readVersionKey,
+} from '../../../src/actors/flaredb/rows/keyspace.ts'
+export { readReplicaMeta, readVersionRow } from '../../../src/actors/flaredb/rows/region.ts'
+export { readPeerMarker } from '../../../src/actors/flaredb/rows/store.ts'
+export { decodeAdminRecord } from '../../../src/actors/iam/rows.ts'
+export { GroupKeys, groupSection } from '../../../src/storage/keyspace.ts'
+export { readBase, readEntries, readHardState } from '../../../src/storage/raft-log.ts'
