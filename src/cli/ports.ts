@@ -37,10 +37,14 @@ export async function findFreePorts(reserved: readonly number[]): Promise<NodePo
   for (let index = 0; index < MAX_NODES_PER_MACHINE; index++) {
     const ports = portsOf(DEFAULT_PORT, index)
     if (Object.values(ports).some((port) => reserved.includes(port))) continue
-    const free = [isFreeTcp(ports.client), isFreeTcp(ports.http), isFreeUdp('0.0.0.0', ports.links)]
-    if ((await Promise.all(free)).every(Boolean)) return ports
+    if (await areFree(ports)) return ports
   }
   throw new NodeError('the default ports are in use; choose others with --port')
+}
+
+export async function areFree({ client, http, links }: NodePorts): Promise<boolean> {
+  const free = [isFreeTcp(client), isFreeTcp(http), isFreeUdp('0.0.0.0', links)]
+  return (await Promise.all(free)).every(Boolean)
 }
 
 const isFreeTcp = (port: number): Promise<boolean> =>

@@ -77,11 +77,12 @@ export function startNode(
   node: ConfiguredNode,
   sets: readonly string[],
   onLine: (line: string) => void,
+  flags: readonly string[] = [],
 ): NodeProcess {
   const overrides = sets.flatMap((set) => ['--set', set])
   const child = spawn(
     process.execPath,
-    [process.argv[1] as string, 'node', '--config', node.file, ...overrides],
+    [process.argv[1] as string, 'node', '--config', node.file, ...overrides, ...flags],
     {
       stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
       // glibc creates a malloc arena per thread, and rarely returns their memory to the system.

@@ -41,6 +41,8 @@ export interface CallOptions {
   readonly timeoutMs?: number
   /** The timeout per attempt of an idempotent request, after which it fails over. Default: none. */
   readonly tryMs?: number
+  /** If false, the first failure ends the request. Default: true. */
+  readonly retry?: boolean
   /** Sends the request to this endpoint only. */
   readonly endpoint?: string
   readonly route?: RouteHint | undefined
@@ -226,7 +228,8 @@ export class Endpoints {
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
         if (readyConnection !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
-        if (!this.#shouldRetry(error, repeatable, deadline)) return { maybeApplied, failure: error }
+        const retries = options.retry !== false && this.#shouldRetry(error, repeatable, deadline)
+        if (!retries) return { maybeApplied, failure: error }
         maybeApplied ||= error.outcome === 'unknown'
         // When concurrent requests fail together, only the first one rotates the endpoint.
         if (endpoint === undefined && connection === this.current()) this.rotate()

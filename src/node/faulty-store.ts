@@ -13,26 +13,30 @@ import type {
 } from '../storage/store.ts'
 
 export class FaultyStore implements Store {
-  /** The delay added to every commit. */
-  stallMs = 0
   /** Reports no free space. */
   full = false
   readonly #inner: Store
   readonly #delayed = new Fifo<() => void>()
+  #stallMs = 0
 
   constructor(inner: Store) {
     this.#inner = inner
   }
 
+  /** The delay added to every commit. Setting it to 0 releases the commits that are waiting. */
+  set stallMs(ms: number) {
+    this.#stallMs = ms
+    while (ms === 0 && this.#delayed.size > 0) this.#delayed.shift()?.()
+  }
+
   commit(ops: readonly StoreOp[], done: Callback<void>, lazy?: boolean): void {
-    const { stallMs } = this
-    if (stallMs === 0 && this.#delayed.size === 0) {
+    if (this.#stallMs === 0) {
       this.#inner.commit(ops, done, lazy)
       return
     }
     // Each timer releases the oldest commit, so that commits stay in order when the delay changes.
     this.#delayed.push(() => this.#inner.commit(ops, done, lazy))
-    setTimeout(() => this.#delayed.shift()?.(), stallMs)
+    setTimeout(() => this.#delayed.shift()?.(), this.#stallMs)
   }
 
   get(key: Bytes): Bytes | undefined {

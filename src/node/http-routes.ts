@@ -3,6 +3,7 @@
  * APIs and debug endpoints.
  */
 
+import { groupActor } from '../actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { type ClusterReportDeps, clusterReport } from '../api/admin/cluster-report.ts'
 import { dashboardPages } from '../api/admin/dashboard.ts'
@@ -19,6 +20,7 @@ import type { GroupId, NodeName } from '../base/ids.ts'
 import { MetricsRegistry, type MetricsSnapshot } from '../base/metrics-registry.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import type { HttpRoutes } from '../rpc/http.ts'
+import { askAsync } from '../runtime/index.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
 import type { ControlResponse } from '../runtime/threads/protocol.ts'
 import { SYSTEM_CLOCK } from '../runtime/threads/system.ts'
@@ -32,6 +34,8 @@ import { type ReportDeps, shardReports, statusReport } from './report.ts'
 import { chainfireRouter, flareRouter } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 import { DISK_FAULT, type DiskFault, DRAIN_METRICS, type NodeThread } from './thread.ts'
+
+const TRANSFER_TIMEOUT_MS = 2000
 
 interface MetricsDeps extends ReportDeps {
   readonly chainfire: Chainfire
@@ -128,7 +132,7 @@ export function nodeRoutes(
         ? { '/debug/groups': groupLoadHandler(groupRouters(spec, shards)) }
         : {}),
     },
-    ...(spec.faults ? { faults: faultInjector(shards, links) } : {}),
+    ...(spec.faults ? { faults: faultInjector(spec, shards, links) } : {}),
   })
 }
 
@@ -163,7 +167,7 @@ function groupRouters(spec: NodeSpec, shards: NodeShards): ReadonlyMap<GroupId, 
 const loadableGroups = ({ tree }: NodeSpec): readonly GroupId[] =>
   tree.groups.filter((group) => group !== SYSTEM)
 
-function faultInjector(shards: NodeShards, { faults }: SwarmLinks): Faults {
+function faultInjector({ tree }: NodeSpec, shards: NodeShards, { faults }: SwarmLinks): Faults {
   const onDisk = async (fault: DiskFault): Promise<void> => {
     for (const response of await shards.requestAll(DISK_FAULT, fault)) checkResponse(response)
   }
@@ -183,6 +187,14 @@ function faultInjector(shards: NodeShards, { faults }: SwarmLinks): Faults {
     },
     stallDisk: (stallMs) => onDisk({ stallMs }),
     fillDisk: (full) => onDisk({ full }),
+    transferLeader: async (group, to) => {
+      const member = groupActor.ref(tree.node, group as GroupId)
+      const transfer = { kind: 'transfer-leader', node: to as NodeName } as const
+      const result = await askAsync(shards.external, member, transfer, TRANSFER_TIMEOUT_MS)
+      if (!result.ok) throw new Error(`the group ${group} does not respond on this node`)
+      const { rejection } = result.value
+      if (rejection !== undefined) throw new Error(`the transfer was rejected: ${rejection}`)
+    },
   }
 }
 

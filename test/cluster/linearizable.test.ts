@@ -6,10 +6,13 @@
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  type RegisterCall,
+  searchLinearization,
+} from '../../sim/engine/checkers/register-search.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { CallFailed } from '../../src/client/failure.ts'
 import { textOf } from '../../src/client/values.ts'
-import { type RegisterCall, searchLinearization } from '../sim/search.ts'
 import { TestCluster } from '../support/cluster.ts'
 
 const KEYS = ['a', 'b', 'c', 'd']
@@ -54,7 +57,7 @@ describe('three nodes, killed in turn', () => {
     for (const key of KEYS) {
       const calls = history.callsOn(key)
       assert.equal(
-        searchLinearization(calls, 2_000_000),
+        searchLinearization(calls, 2_000_000).verdict,
         'linearizable',
         `${key}: ${history.format(key)}`,
       )

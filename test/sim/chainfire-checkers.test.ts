@@ -19,7 +19,6 @@ import {
 import { Timeline } from '../../sim/engine/checkers/timeline.ts'
 import type { WatchResponse } from '../../src/api/chainfire/router/chainfire.ts'
 import type { Command, Event, KeyValue } from '../../src/core/chainfire/kv/types.ts'
-import { type RegisterCall, searchLinearization } from './search.ts'
 
 /** Builds a timeline and a matching history. Calls start every 10 µs and take 5 µs. */
 class HistoryBuilder {
@@ -287,42 +286,5 @@ describe('the lease checker', () => {
   it('flags a successful keep-alive of an expired lease', () => {
     const violations = checkLeases([keepAlive(7_000_000, 5)], [lifetime])
     assert.equal(violations[0]?.invariant, 'lease.stays-expired')
-  })
-})
-
-describe('the linearizability search', () => {
-  const call = (from: number, to: number | undefined, action: RegisterCall['action']) => ({
-    invokeUs: from,
-    returnUs: to,
-    action,
-  })
-  const write = (from: number, to: number | undefined, value: string): RegisterCall =>
-    call(from, to, { type: 'write', value })
-  const read = (from: number, to: number, value: string | undefined): RegisterCall =>
-    call(from, to, { type: 'read', value })
-  const search = (...calls: RegisterCall[]): string => searchLinearization(calls)
-
-  it('accepts concurrent calls and indeterminate writes', () => {
-    assert.equal(search(write(0, 10, 'x'), read(1, 2, undefined), read(3, 4, 'x')), 'linearizable')
-    assert.equal(
-      search(write(0, undefined, 'x'), read(5, 6, undefined), read(7, 8, 'x')),
-      'linearizable',
-    )
-  })
-
-  it('flags a stale read, a lost update and a reverted value', () => {
-    assert.equal(search(write(0, 1, 'x'), write(2, 3, 'y'), read(4, 5, 'x')), 'not linearizable')
-    const cas = (from: number, to: number, value: string): RegisterCall =>
-      call(from, to, { type: 'cas', from: undefined, to: value, done: true })
-    assert.equal(search(cas(0, 5, 'x'), cas(1, 6, 'y')), 'not linearizable')
-    assert.equal(
-      search(write(0, 9, 'x'), read(1, 2, 'x'), read(3, 4, undefined)),
-      'not linearizable',
-    )
-  })
-
-  it('returns unknown when it exceeds its budget', () => {
-    const calls = Array.from({ length: 12 }, (_, i) => write(0, 100, `v${i}`))
-    assert.equal(searchLinearization([...calls, read(101, 102, 'none')], 1000), 'unknown')
   })
 })

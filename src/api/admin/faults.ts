@@ -16,6 +16,8 @@ export interface Faults {
   /** Delays every write by `ms`; 0 removes the delay. */
   stallDisk(ms: number): Promise<void>
   fillDisk(full: boolean): Promise<void>
+  /** Starts to transfer the leadership of a group that this node leads. */
+  transferLeader(group: string, to: string): Promise<void>
 }
 
 type Params = Readonly<Record<string, unknown>>
@@ -29,6 +31,8 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     faults.blockLink(stringParam(params, 'peer'), params.blocked !== false),
   'stall-disk': (faults, params) => faults.stallDisk(numberParam(params, 'ms')),
   'fill-disk': (faults, params) => faults.fillDisk(params.full !== false),
+  'transfer-leader': (faults, params) =>
+    faults.transferLeader(stringParam(params, 'group'), stringParam(params, 'to')),
 }
 
 const MAX_BODY_BYTES = 64 * 1024

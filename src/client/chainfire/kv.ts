@@ -39,7 +39,7 @@ export type Operation =
   | { readonly op: 'put'; readonly key: Text; readonly value: Text; readonly lease?: bigint }
   | { readonly op: 'delete'; readonly key: Text; readonly options?: Span }
 
-/** For a key that does not exist, `version`, `create` and `mod` are 0. */
+/** For a key that does not exist, `version`, `create`, `mod` and `lease` are 0. */
 export type Condition =
   | {
       readonly key: Text
@@ -53,6 +53,7 @@ export type Condition =
       readonly is: '=' | '>' | '<' | '!='
       readonly to: Text
     }
+  | { readonly key: Text; readonly target: 'lease'; readonly is: '=' | '!='; readonly to: bigint }
 
 export interface Transaction {
   readonly compare: readonly Condition[]
@@ -200,6 +201,12 @@ function compareOf(condition: Condition): CompareMessage {
         ...common,
         target: Compare_CompareTarget.MOD,
         targetUnion: { $case: 'modRevision', value: BigInt(condition.to) },
+      }
+    case 'lease':
+      return {
+        ...common,
+        target: Compare_CompareTarget.LEASE,
+        targetUnion: { $case: 'lease', value: condition.to },
       }
     case 'value':
       return {

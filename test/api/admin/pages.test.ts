@@ -222,6 +222,7 @@ describe('fault pages', () => {
       blockLink: record('block'),
       stallDisk: record('stall'),
       fillDisk: record('fill'),
+      transferLeader: record('transfer'),
     }
     const node = await runInline()
     const server = await openPages(node.chainfire, new MetricsRegistry(), { faults })
