@@ -7,6 +7,7 @@
 
 import { readFileSync } from 'node:fs'
 import { parseSchedule } from './engine/faults/parse.ts'
+import { NO_EXPECTATIONS } from './engine/faults/schedule.ts'
 import { EXIT, formatLine } from './engine/report.ts'
 import { runSchedule, type Suite, scheduleForSeed } from './suites.ts'
 
@@ -15,7 +16,7 @@ const written = source.endsWith('.yaml') && parseSchedule(source, readFileSync(s
 for (const seed of seeds.split(',').map(Number)) {
   const report = await runSchedule(
     written
-      ? { ...written, seed }
+      ? { ...written, seed, expect: NO_EXPECTATIONS }
       : scheduleForSeed(source as Suite, seed, operations ? Number(operations) : undefined),
   )
   const first = report.violations[0]?.message.split('\n')[0] ?? ''

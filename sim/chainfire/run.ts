@@ -4,7 +4,7 @@ import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { WatchMemory } from '../../src/api/chainfire/watch-sender.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import { Timeline } from '../engine/checkers/timeline.ts'
-import type { Schedule } from '../engine/faults/schedule.ts'
+import type { Schedule, ScriptedCall, Step } from '../engine/faults/schedule.ts'
 import type { Violation } from '../engine/report.ts'
 import { Script } from '../engine/script.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
@@ -17,12 +17,14 @@ import { checkLinearizable } from './checkers/linearizability.ts'
 import { RecoveryChecker } from './checkers/recovery.ts'
 import { checkWatches } from './checkers/watch.ts'
 import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
-import { type History, isIndeterminate, type WriteCall } from './workload/history.ts'
+import { type History, isIndeterminate, servedCall, type WriteCall } from './workload/history.ts'
 import { LARGE_RANGE, largeRequests } from './workload/large-requests.ts'
 import { put } from './workload/requests.ts'
+import { ScriptedClients } from './workload/scripted.ts'
 import { Watcher } from './workload/watcher.ts'
 
 const REQUEST_TIMEOUT_MS = 4000
+const LEASE_TTL_US = [2_000_000, 8_000_000] as const
 const WATCH_BUFFER_BYTES = 400
 
 export class ChainfireSuite implements Suite {
@@ -36,21 +38,37 @@ export class ChainfireSuite implements Suite {
   readonly #connections = new Map<Shard, Connection>()
   readonly #iam: readonly IamWorkload[]
   readonly #scripts: Script[] = []
+  readonly #scripted: ScriptedClients
 
   constructor(sim: Simulation) {
     this.#schedule = sim.schedule
     this.#sim = sim
     this.#world = sim.world
     this.#createClients()
+    this.#scripted = new ScriptedClients(this.#world, this.#history, (node) =>
+      this.#connectTo(this.#world.node(node)),
+    )
     this.#iam = sim.schedule.cluster.iam ? createIamWorkloads(this.#world) : []
   }
 
   onExit(node: string, shard: number | undefined): void {
-    for (const client of [...this.#clients, ...this.#watchers]) client.connectionLost(node, shard)
+    for (const client of [...this.#clients, ...this.#watchers, this.#scripted])
+      client.connectionLost(node, shard)
   }
 
   nodesWithCalls(): string[] {
-    return this.#clients.flatMap(({ pending }) => pending?.node ?? [])
+    return [
+      ...this.#clients.flatMap(({ pending }) => pending?.node ?? []),
+      ...this.#scripted.nodesWithCalls(),
+    ]
+  }
+
+  submitCall(step: Step, call: ScriptedCall, resolveNode: () => string): void {
+    this.#scripted.call(step, call, resolveNode)
+  }
+
+  pauseClient(client: string): () => void {
+    return this.#scripted.pause(client)
   }
 
   isLeader(node: SimNode): boolean {
@@ -63,7 +81,9 @@ export class ChainfireSuite implements Suite {
   }
 
   get finished(): boolean {
-    return [...this.#clients, ...this.#iam, ...this.#scripts].every(({ finished }) => finished)
+    return [...this.#clients, ...this.#iam, ...this.#scripts, this.#scripted].every(
+      ({ finished }) => finished,
+    )
   }
 
   stop(): void {
@@ -97,6 +117,7 @@ export class ChainfireSuite implements Suite {
       ...checkWatches(this.#history.watches, timeline),
       ...checkLeases(this.#history.calls, observer.leases()),
       ...this.#iam.flatMap((workload) => workload.check()),
+      ...this.#scripted.violations,
     ]
   }
 
@@ -105,6 +126,7 @@ export class ChainfireSuite implements Suite {
     const { observer } = this.#world
     return {
       calls,
+      served: calls.map(servedCall),
       indeterminate: calls.filter(isIndeterminate).length,
       totals: {
         revisions: observer.lastRevision,
@@ -129,6 +151,7 @@ export class ChainfireSuite implements Suite {
       mix: generateMix(randomness.stream('mix', '')),
       thinkTimeUs: workload.thinkTimeUs,
       valueBytes: workload.valueBytes,
+      leaseTtlUs: workload.leaseTtlUs ?? LEASE_TTL_US,
       leases: [],
       seenRevision: 1,
       connect: (random) => {
@@ -154,9 +177,8 @@ export class ChainfireSuite implements Suite {
 
   /** Writes outside the workload and records the call in the history. */
   async #probeWrite(node: SimNode, value: string): Promise<boolean> {
-    const number = node.setup.workers === 0 ? 0 : 1
-    const shard = node.shards[number]
-    if (shard === undefined) return false
+    const chainfire = this.#connectTo(node)?.chainfire
+    if (chainfire === undefined) return false
     this.#world.microtasks.requestDrain()
     const call: WriteCall = {
       type: 'write',
@@ -168,10 +190,15 @@ export class ChainfireSuite implements Suite {
       outcome: undefined,
     }
     this.#history.calls.push(call)
-    const { chainfire } = this.#connection({ node: node.name, number, shard })
     call.outcome = await chainfire.write(call.command)
     call.returnUs = this.#world.scheduler.nowUs
     return call.outcome.ok
+  }
+
+  #connectTo(node: SimNode): Connection | undefined {
+    const number = node.setup.workers === 0 ? 0 : 1
+    const shard = node.isStore ? undefined : node.shards[number]
+    return shard && this.#connection({ node: node.name, number, shard })
   }
 
   #connection({ node, number, shard }: ShardTarget): Connection {

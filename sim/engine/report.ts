@@ -1,5 +1,6 @@
 /** The result of a run, as data and as text. The same seed always produces the same report. */
 
+import { formatService, type ServiceMeasures } from './checkers/service.ts'
 import { formatTime } from './trace/event-log.ts'
 import { formatExplanation } from './trace/format.ts'
 import type { Trace } from './trace/types.ts'
@@ -15,6 +16,7 @@ export const EXIT = {
   'non-determinism': 4,
   'invalid-schedule': 5,
   harness: 6,
+  expectation: 7,
 } as const
 
 type Verdict = keyof typeof EXIT
@@ -46,6 +48,9 @@ export interface RunReport {
   readonly verdict: Verdict
   readonly hash: string
   readonly counts: Counts
+  readonly service: ServiceMeasures
+  /** Whether the schedule's steps are only attempts, as those of a generated schedule are. */
+  readonly generated: boolean
   readonly marks: Readonly<Record<string, number>>
   readonly faults: Readonly<Record<string, number>>
   readonly violations: readonly Violation[]
@@ -57,15 +62,19 @@ export interface RunReport {
 
 /**
  * A harness error takes precedence over safety violations, which take precedence over liveness
- * violations.
+ * violations, and those over a schedule's expectations.
  */
 export function verdictOf(violations: readonly Violation[]): Verdict {
   if (violations.length === 0) return 'pass'
   if (violations.some(({ invariant }) => invariant === 'harness')) return 'harness'
-  return violations.every(({ invariant }) => invariant.startsWith('liveness'))
+  const others = violations.filter((violation) => !isExpectation(violation))
+  if (others.length === 0) return 'expectation'
+  return others.every(({ invariant }) => invariant.startsWith('liveness'))
     ? 'liveness'
     : 'safety'
 }
+
+export const isExpectation = ({ invariant }: Violation): boolean => invariant.startsWith('expect.')
 
 /** The first of the result is the one that the report explains: the earliest behind the verdict. */
 export function mostSevereFirst(violations: readonly Violation[]): Violation[] {
@@ -92,10 +101,11 @@ export function formatSummary(report: RunReport): string {
     `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${counts.concurrentPairs} concurrent pairs`,
     `  ${totals.join(', ')}`,
     `  ${counts.faults} faults, ${counts.disruptive} during a call, ${counts.leaderChanges} leader changes`,
+    `  ${formatService(report.service)}`,
     `  ${counts.events} events in ${(counts.virtualMs / 1000).toFixed(1)} virtual seconds, ${counts.syncs} syncs`,
     `  faults: ${faults.join(', ') || 'none'}`,
     `  coverage marks: ${marks.join(', ') || 'none'}`,
-    ...(isEffective(report) ? [] : [`  ineffective run: ${ineffectiveReason(undefined)}`]),
+    ...(!report.generated || isEffective(report) ? [] : [`  ineffective run: ${ineffectiveReason(undefined)}`]),
   ].join('\n')
 }
 

@@ -34,7 +34,7 @@ export async function runSuite(
     sim.injector.start()
     await runPhases(sim, suite.setup?.() ?? [])
     suite.start()
-    await sim.runUntil(suite.workloadDeadlineUs, () => suite.finished)
+    await sim.runWorkload()
     suite.stop()
     sim.heal()
     await runPhases(sim, suite.recovery())

@@ -3,6 +3,8 @@
  * operation budget and the report. A suite adds its workloads and history checkers.
  */
 
+import { checkLimits, measure, type ServiceHistory } from './checkers/service.ts'
+import { ServiceRecorder } from './service-recorder.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
@@ -10,7 +12,7 @@ import { unsettledMembership } from './checkers/settled-membership.ts'
 import { Counters } from './coverage.ts'
 import { Injector } from './faults/injector.ts'
 import type { Schedule } from './faults/schedule.ts'
-import { mostSevereFirst, type RunReport, type Violation, verdictOf } from './report.ts'
+import { isExpectation, mostSevereFirst, type RunReport, type Violation, verdictOf } from './report.ts'
 import type { HistorySummary, Suite, TimedCall } from './suite.ts'
 import { explainedUntilUs } from './trace/explanation.ts'
 import type { RecordOptions } from './trace/types.ts'
@@ -18,7 +20,7 @@ import type { RandomStream } from './world/random.ts'
 import { World } from './world/world.ts'
 
 const SHUTDOWN_TIMEOUT_US = 10_000_000
-/** Sampling the leader and testing for completion are too expensive to do after every event. */
+/** Testing for completion is too expensive to do after every event. */
 const EVENTS_PER_POLL = 64
 
 /** A client-facing shard of a node. */
@@ -39,7 +41,7 @@ export class Simulation {
   readonly #suite: () => Suite
   readonly #marks = new Counters()
   readonly #faults = new Counters()
-  readonly #leadersSeen = new Set<string>()
+  readonly #service: ServiceRecorder
   /** The times at which operations were taken from the budget. */
   readonly #operationTimesUs: number[] = []
   #disruptiveFaults = 0
@@ -54,16 +56,23 @@ export class Simulation {
       this.#marks.add(name)
       this.injector.onMark({ mark: name, occurrence: this.#marks.count(name) }, node)
     }
+    const onExit = (node: string, shard: number | undefined): void => {
+      this.#service.onExit(node)
+      suite().onExit(node, shard)
+    }
     this.world = new World(
       schedule,
-      { onExit: (node, shard) => suite().onExit(node, shard), mark },
+      { onExit, mark },
       log,
       undefined,
       record,
     )
+    this.#service = new ServiceRecorder(this.world)
     this.injector = new Injector(this.world, schedule, {
       onFault: (kind, nodes) => this.#onFault(kind, nodes),
       submitAdminRequest: (fault) => suite().submitAdminRequest?.(fault),
+      submitCall: (step, call, resolveNode) => suite().submitCall?.(step, call, resolveNode),
+      pauseClient: (client) => suite().pauseClient?.(client) ?? (() => {}),
       setIdle: (idle) => {
         this.#idle = idle
       },
@@ -77,11 +86,13 @@ export class Simulation {
 
   /** Consumes one operation from the budget. Returns false once the workload is over. */
   takeOperation(): boolean {
-    const { until, operations } = this.schedule.workload
+    const { until, operations, durationUs } = this.schedule.workload
     if (this.#healedAtUs !== undefined || (until !== undefined && this.#marks.reached(until)))
       return false
-    if (this.#operationTimesUs.length >= operations) return false
-    this.#operationTimesUs.push(this.world.scheduler.nowUs)
+    const { nowUs } = this.world.scheduler
+    const isOver = durationUs === undefined ? this.#operationTimesUs.length >= operations : nowUs >= durationUs
+    if (isOver) return false
+    this.#operationTimesUs.push(nowUs)
     return true
   }
 
@@ -91,7 +102,10 @@ export class Simulation {
     const running = this.world.nodes.filter(
       (node) => node.up && !node.paused && (isFlare || !node.isStore),
     )
-    if (running.length === 0) return undefined
+    if (running.length === 0) {
+      this.#service.onRefused()
+      return undefined
+    }
     const node = random.pick(running)
     const { workers } = node.setup
     const number = workers === 0 ? 0 : random.between(1, workers)
@@ -106,10 +120,22 @@ export class Simulation {
     while (scheduler.step(limitUs)) {
       if (microtasks.drainRequested) await microtasks.drain()
       if (this.world.hasViolation) return
-      if (++events % EVENTS_PER_POLL !== 0) continue
-      this.#recordLeader()
-      if (done()) return
+      this.#service.sample()
+      if (++events % EVENTS_PER_POLL === 0 && done()) return
     }
+  }
+
+  /** Runs until the suite's workloads have finished, and the timeline too if all steps must fire. */
+  async runWorkload(): Promise<void> {
+    const { workload, timeline, expect } = this.schedule
+    const suite = this.#suite()
+    const awaitsSteps = expect.allSteps && workload.until === undefined
+    const endsUs = awaitsSteps ? timeline.map(({ atUs, forUs }) => atUs + forUs) : []
+    const plannedUs = endsUs.reduce((a, b) => Math.max(a, b), workload.durationUs ?? 0)
+    await this.runUntil(
+      plannedUs + suite.workloadDeadlineUs,
+      () => suite.finished && (!awaitsSteps || this.injector.finished),
+    )
   }
 
   /** Ends the workload and all faults. */
@@ -146,8 +172,24 @@ export class Simulation {
     this.violations.push({ invariant: 'harness', message, atUs: this.world.scheduler.nowUs })
   }
 
-  report({ calls, indeterminate, totals }: HistorySummary): RunReport {
+  #unmetExpectations(history: ServiceHistory): Violation[] {
+    const { expect } = this.schedule
+    return [
+      ...checkLimits(expect, history),
+      ...this.#marks.missing(expect.marks).map((mark) => ({
+        invariant: 'expect.mark',
+        message: `the run did not reach the mark ${mark}`,
+      })),
+      ...(expect.allSteps ? this.injector.skippedSteps(this.#marks.counts()) : []),
+    ]
+  }
+
+  report({ calls, served, indeterminate, totals }: HistorySummary): RunReport {
     const { scheduler, nodes } = this.world
+    const history = this.#service.history(served)
+    const service = measure(history)
+    // Another violation may have cut the run short.
+    if (this.violations.every(isExpectation)) this.violations.push(...this.#unmetExpectations(history))
     const verdict = verdictOf(this.violations)
     const violations = mostSevereFirst(this.violations)
     const untilUs = (violations[0] && explainedUntilUs(violations[0])) ?? scheduler.nowUs
@@ -169,12 +211,14 @@ export class Simulation {
         indeterminate,
         faults: this.faultTimesUs.length,
         disruptive: this.#disruptiveFaults,
-        leaderChanges: Math.max(0, this.#leadersSeen.size - 1),
+        leaderChanges: service.leaderChanges,
         totals,
         syncs: nodes.reduce((sum, node) => sum + node.setup.disk.syncs, 0),
         events: scheduler.events,
         virtualMs: Math.round(scheduler.nowUs / 1000),
       },
+      service,
+      generated: !this.schedule.expect.allSteps,
       marks: this.#marks.counts(),
       faults: this.#faults.counts(),
       violations,
@@ -194,12 +238,6 @@ export class Simulation {
     const affectsCalls = (name: string): boolean =>
       busy.includes(name) || this.#suite().isLeader(this.world.node(name))
     if (busy.length > 0 && nodes.some(affectsCalls)) this.#disruptiveFaults++
-  }
-
-  #recordLeader(): void {
-    const leader = this.world.leader()
-    const term = leader && this.world.member(leader)?.raft.core.term
-    if (leader) this.#leadersSeen.add(`${leader.name} ${term}`)
   }
 }
 

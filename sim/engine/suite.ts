@@ -18,13 +18,24 @@ export interface TimedCall extends HistoryCall {
   readonly returnUs: number | undefined
 }
 
+/** A call as its client experienced it. */
+export interface ServedCall extends TimedCall {
+  readonly node?: string
+  readonly write: boolean
+  /** Whether the service answered. A failed comparison or a missing key is an answer. */
+  readonly ok: boolean
+}
+
 /** A suite's contribution to the report. */
 export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'> {
   readonly calls: readonly TimedCall[]
+  /** The calls from which outages and latencies are measured. */
+  readonly served: readonly ServedCall[]
 }
 
 /** The methods up to `summary` are called once each, in this order. */
-export interface Suite extends Pick<InjectorEvents, 'submitAdminRequest'> {
+export interface Suite
+  extends Pick<InjectorEvents, 'submitAdminRequest' | 'submitCall' | 'pauseClient'> {
   /** Prepares the cluster. A phase is requested only after the one before it has succeeded. */
   setup?(): Iterable<Phase>
   /** Starts the workloads. */

@@ -28,7 +28,7 @@ import { type FlareContext, generateFlareMix, overrideMix } from './workload/cli
 import { ContentionChecker } from './workload/contention.ts'
 import { EventualWorkload } from './workload/eventual.ts'
 import { FeedWorkload } from './workload/feed.ts'
-import { type FlareCall, isIndeterminate } from './workload/history.ts'
+import { type FlareCall, isIndeterminate, servedCalls } from './workload/history.ts'
 import { type KeySpace, keySpace } from './workload/keys.ts'
 import { largeRequests } from './workload/large-requests.ts'
 import { ModeChangeWorkload } from './workload/mode-change.ts'
@@ -247,6 +247,7 @@ export class FlareSuite implements Suite {
     const txns = calls.filter((call) => call.type === 'txn')
     return {
       calls,
+      served: servedCalls(calls),
       indeterminate: calls.filter(
         (call) => (call.type === 'write' || call.type === 'txn') && isIndeterminate(call),
       ).length,

@@ -8,6 +8,7 @@
  */
 
 import type { Bytes } from '../base/bytes.ts'
+import type { Mark } from '../base/marks.ts'
 import type { Log, Meter } from '../base/ports.ts'
 import type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
 import {
@@ -197,7 +198,7 @@ export interface Context<Self extends Protocol = Record<never, never>> {
   stop(kind: ActorKind, key: string): void
 
   /** Records a coverage mark: a rare situation that simulator runs are expected to reach. */
-  mark(name: string): void
+  mark(name: Mark): void
   /** Stops the node with this message. */
   fatal(reason: string): never
 }

@@ -7,6 +7,7 @@
 
 import { assert } from '../base/assert.ts'
 import type { Bytes } from '../base/bytes.ts'
+import type { Mark } from '../base/marks.ts'
 import type { Log, Meter } from '../base/ports.ts'
 import {
   type KeyRange,
@@ -288,7 +289,7 @@ export class ActorContext implements Context<Protocol> {
     this.#defer(() => this.#shard.stop(kind, key))
   }
 
-  mark(name: string): void {
+  mark(name: Mark): void {
     this.#shard.host.mark(name)
   }
 

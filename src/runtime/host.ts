@@ -4,6 +4,7 @@
  */
 
 import type { NodeName } from '../base/ids.ts'
+import type { Mark } from '../base/marks.ts'
 import type { Clock, Log, Meter, Random } from '../base/ports.ts'
 import type { LinkLane } from '../net/link.ts'
 import type { Store } from '../storage/store.ts'
@@ -46,7 +47,7 @@ export interface Host {
   /** Reports an actor's lifecycle event to the main thread. */
   report(event: ActorEvent): void
   /** Records a coverage mark. */
-  mark(name: string): void
+  mark(name: Mark): void
   /** Stops the node with this message. */
   fatal(reason: string): never
 }

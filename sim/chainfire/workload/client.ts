@@ -43,6 +43,7 @@ export interface WorkloadContext {
   readonly thinkTimeUs: number
   /** Minimum size of written values. */
   readonly valueBytes: number
+  readonly leaseTtlUs: readonly [low: number, high: number]
   /** Leases granted to any client. */
   readonly leases: { readonly id: bigint; readonly ttl: number }[]
   /** The highest revision that any client has seen. */
@@ -169,7 +170,7 @@ export class Client {
             .map((each) => ({ op: 'put', request: putOf(each, value) })),
         )
       case 'lease-grant':
-        return { op: 'lease-grant', id: this.#newLease(), ttl: random.between(2, 8) }
+        return { op: 'lease-grant', id: this.#newLease(), ttl: this.#leaseTtl() }
       case 'lease-attach':
         return put(key, value, { lease: lease?.id ?? 0n })
       case 'lease-revoke':
@@ -217,6 +218,11 @@ export class Client {
       )
     const request = { key: compare.key, rangeEnd: compare.rangeEnd, prevKv: true }
     return txn([compare], [read, ...puts, read], [read, { op: 'delete-range', request }, read])
+  }
+
+  #leaseTtl(): number {
+    const [lowUs, highUs] = this.#context.leaseTtlUs
+    return this.#random.between(lowUs / 1_000_000, highUs / 1_000_000)
   }
 
   #newLease(): bigint {

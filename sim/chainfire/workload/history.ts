@@ -7,12 +7,14 @@ import type {
   WatchCreate,
   WatchResponse,
 } from '../../../src/api/chainfire/router/chainfire.ts'
+import { isReadOnly } from '../../../src/core/chainfire/kv/read-txn.ts'
 import type {
   Command,
   CommandResult,
   RangeRequest,
   RangeResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
+import type { ServedCall } from '../../engine/suite.ts'
 
 interface BaseCall {
   readonly client: string
@@ -84,4 +86,11 @@ export function isIndeterminate(call: Call): boolean {
   if ('header' in call.outcome) return false
   const { unavailable } = call.outcome
   return unavailable === 'leader-changed' || unavailable.startsWith('timeout')
+}
+
+export function servedCall(call: Call): ServedCall {
+  const { node, invokeUs, returnUs } = call
+  const write =
+    call.type === 'write' && !(call.command.op === 'txn' && isReadOnly(call.command.request))
+  return { node, invokeUs, returnUs, write, ok: headerOf(call) !== undefined }
 }

@@ -10,9 +10,10 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import type { Roster } from '../../../src/core/membership/roster.ts'
+import type { RosterStep, SimMark } from '../marks.ts'
 
 interface RosterEvents {
-  mark(name: string, node: string): void
+  mark(name: SimMark, node: string): void
   report(invariant: string, message: string): void
 }
 
@@ -107,8 +108,8 @@ export class RosterChecker {
   }
 }
 
-function stepsBetween(before: Roster, after: Roster): string[] {
-  const steps: string[] = []
+function stepsBetween(before: Roster, after: Roster): RosterStep[] {
+  const steps: RosterStep[] = []
   for (const { id, state, role, replaces } of after.members) {
     const old = before.members.find((member) => member.id === id)
     if (old?.state !== state) steps.push(state)

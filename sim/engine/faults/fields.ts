@@ -121,10 +121,13 @@ export function withOneOf<T, P extends string, U extends { readonly kind: string
   )
 }
 
+const MAX_LISTED = 40
+
 /** Names the closest of the valid words, or else all of them. */
 export function suggest(word: string, valid: readonly string[]): string {
   const closest = nearest(word, valid)
   if (closest !== undefined) return `did you mean ${closest}?`
+  if (valid.length > MAX_LISTED) return `see the simulator's reference, or \`plasma sim schema\``
   return valid.length === 0 ? 'remove it' : `use one of ${valid.join(', ')}`
 }
 

@@ -3,6 +3,11 @@
  * If two lasting faults of the same kind overlap, the first to end ends both.
  */
 
+import { must } from '../../../src/base/assert.ts'
+import type { Violation } from '../report.ts'
+import type { RandomStream } from '../world/random.ts'
+import { corrupt } from './corruption.ts'
+import { StepResults } from './step-results.ts'
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
@@ -45,6 +50,7 @@ function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
   }
 }
 
+const NO_LINKS = 'it selects no link between two nodes'
 const REJOIN_US = 2_000_000
 /** The times after a removal at which the removed nodes try to return. */
 const INTRUSIONS_US = [100_000, 4_000_000]
@@ -54,6 +60,10 @@ export interface InjectorEvents {
   onFault(kind: string, nodes: readonly string[]): void
   /** Sends an administrative request to FlareDB's placement driver. */
   submitAdminRequest?(fault: FaultOf<'region' | 'store'>): void
+  /** Makes a scripted client's call. `resolveNode` may be called later, when the client is free. */
+  submitCall?(step: Step, call: FaultOf<'call'>, resolveNode: () => string): void
+  /** Suspends a scripted client, and returns a function that resumes it. */
+  pauseClient?(client: string): () => void
   /** Pauses or resumes the workload. */
   setIdle(on: boolean): void
 }
@@ -64,13 +74,19 @@ export class Injector {
   readonly #world: World
   readonly #schedule: Schedule
   readonly #events: InjectorEvents
-  /** Resolves the targets of the current step. */
+  readonly #results = new StepResults()
+  /** The step that is being injected. */
+  #step!: Step
   #targets!: Targets
+  /** The number of steps that are scheduled, or wait for a stage of a write. */
+  #waiting = 0
   readonly #changes: MemberChanges
   /** Functions that end the active faults. */
   readonly #active = new Set<() => void>()
   /** Wiped nodes that rejoin under a new member id. */
   readonly #rejoins = new Set<string>()
+  /** Set once a disk was wiped or damaged. */
+  #diskLost = false
   #healed = false
   #stopped = false
 
@@ -80,7 +96,7 @@ export class Injector {
     this.#events = events
     this.#changes = new MemberChanges(world, {
       start: (node) => this.#start(node),
-      onFault: (kind, node) => this.#record(kind, [node]),
+      onFault: (kind, node) => this.#announce(kind, [node]),
     })
   }
 
@@ -97,6 +113,7 @@ export class Injector {
     if (mark === 'roster.removed') {
       for (const delayUs of INTRUSIONS_US) this.#after(delayUs, node, () => intrude(this.#world))
     }
+    if (mark === 'disk.damage-detected') this.#after(0, node, () => this.#replaceDisk(node))
     for (const step of this.#schedule.timeline) {
       if (step.on?.mark !== mark || step.on.occurrence !== occurrence) continue
       this.#scheduleStep(step, this.#world.scheduler.nowUs + step.atUs, node)
@@ -104,14 +121,27 @@ export class Injector {
   }
 
   #scheduleStep(step: Step, atUs: number, triggerNode: string | undefined): void {
+    this.#waiting++
     const fire = (): void => {
+      this.#waiting--
       if (this.#healed) return
+      this.#step = step
       this.#targets = this.#targetsOf(step, triggerNode)
       this.#world.recorder?.spans.onStep(step)
-      this.#fire(step)
+      this.#fire(step, triggerNode)
     }
     // With a fixed tie-breaker, removing a step leaves the run before it unchanged.
     this.#world.scheduler.at(atUs, { node: '', kind: `fault.${step.fault.kind}` }, fire, 0)
+  }
+
+  /** Whether no step is scheduled and no lasting fault is in effect. */
+  get finished(): boolean {
+    return this.#waiting === 0 && this.#active.size === 0
+  }
+
+  /** Reports the steps that had no effect, given the counts of the run's marks. */
+  skippedSteps(marks: Readonly<Record<string, number>>): Violation[] {
+    return this.#results.violations(this.#schedule.timeline, marks)
   }
 
   /** Describes the membership changes that have not been accepted or refused yet. */
@@ -131,7 +161,8 @@ export class Injector {
     }
   }
 
-  #fire({ fault, forUs }: Step): void {
+  #fire(step: Step, trigger: string | undefined): void {
+    const { fault, forUs } = step
     switch (fault.kind) {
       case 'crash':
         this.#forEachTarget(fault.node, (node) => this.#crash(node, fault))
@@ -171,6 +202,19 @@ export class Injector {
       case 'wipe':
         this.#forEachTarget(fault.node, (node) => this.#wipe(node, fault))
         return
+      case 'corrupt-disk':
+        this.#forEachTarget(fault.node, (node) => this.#corruptDisk(node, fault))
+        return
+      case 'call':
+        this.#results.tookEffect(step)
+        this.#events.submitCall?.(step, fault, () =>
+          must(this.#targetsOf(step, trigger).nodes(fault.node)[0], 'a call names one node'),
+        )
+        return
+      case 'pause-client':
+        this.#record('pause-client', [])
+        this.#undoAfter(forUs, '', this.#events.pauseClient?.(fault.client) ?? (() => {}))
+        return
       case 'misconfigure':
         this.#forEachTarget(fault.node, (node) => this.#misconfigure(node, fault, forUs))
         return
@@ -187,14 +231,25 @@ export class Injector {
       case 'promote':
       case 'remove':
       case 'replace':
-        this.#forEachTarget(fault.node, (node) => this.#changes.submit(node, fault))
+        this.#forEachTarget(fault.node, (node) => {
+          const obstacle = this.#changes.submit(node, fault)
+          if (obstacle === undefined) this.#results.tookEffect(step)
+          else this.#skip(obstacle)
+        })
         return
       case 'invalid-change':
+        this.#results.tookEffect(step)
         this.#changes.submitInvalid(fault.change)
         return
       case 'region':
-      case 'store':
+        this.#results.tookEffect(step)
         this.#events.submitAdminRequest?.(fault)
+        return
+      case 'store':
+        this.#results.tookEffect(step)
+        this.#forEachTarget(fault.node, ({ name }) =>
+          this.#events.submitAdminRequest?.({ ...fault, node: name }),
+        )
     }
   }
 
@@ -226,9 +281,15 @@ export class Injector {
   #crashShard(node: SimNode, fault: FaultOf<'crash-shard'>): void {
     const shard = Math.min(fault.shard, this.#schedule.cluster.shards)
     // Shard 0 is the main thread, which cannot crash without its process.
-    if (shard === 0) return
+    if (shard === 0) {
+this.#skip('it needs a worker shard; set cluster.shards')
+return
+}
     this.#atPersistPoint(node, fault.point, () => {
-      if (node.shards[shard] === undefined) return
+      if (node.shards[shard] === undefined) {
+this.#skip(`the shard of ${node.name} was down`)
+return
+}
       this.#record('crash-shard', [node])
       node.crashShard(shard)
       this.#world.onExit(node.name, shard)
@@ -239,7 +300,7 @@ export class Injector {
     this.#atPersistPoint(node, fault.point, () => {
       if (node.shards.some((shard) => shard && this.#throwOn(shard, fault.actor))) {
         this.#record('throw', [node])
-      }
+      } else this.#skip(`${node.name} ran no actor of kind ${fault.actor}`)
     })
   }
 
@@ -251,7 +312,10 @@ export class Injector {
   }
 
   #stop(node: SimNode, restartUs: number): void {
-    if (!node.up || node.paused) return
+    if (!node.up || node.paused) {
+this.#skip(`${node.name} was down or paused`)
+return
+}
     this.#record('stop', [node])
     node.stop(() => {
       this.#world.onExit(node.name)
@@ -260,7 +324,10 @@ export class Injector {
   }
 
   #pause(node: SimNode, forUs: number): void {
-    if (!node.up) return
+    if (!node.up) {
+this.#skip(`${node.name} was down`)
+return
+}
     this.#record('pause', [node])
     node.pause(true)
     this.#undoAfter(forUs, node.name, () => node.pause(false))
@@ -268,7 +335,10 @@ export class Injector {
 
   #partition(fault: FaultOf<'partition'>, forUs: number): void {
     const links = this.#targets.blockedBy(fault)
-    if (links.length === 0) return
+    if (links.length === 0) {
+this.#skip(NO_LINKS)
+return
+}
     this.#record(
       'partition',
       links.flat().map((name) => this.#world.node(name)),
@@ -283,7 +353,10 @@ export class Injector {
 
   #flap(fault: FaultOf<'flap'>, forUs: number): void {
     const links = this.#targets.between(fault.from, fault.to)
-    if (links.length === 0) return
+    if (links.length === 0) {
+this.#skip(NO_LINKS)
+return
+}
     this.#record(
       'flap',
       links.flat().map((name) => this.#world.node(name)),
@@ -306,7 +379,10 @@ export class Injector {
 
   #resetConnections(fault: FaultOf<'disconnect'>): void {
     const links = this.#targets.between(fault.from, fault.to)
-    if (links.length === 0) return
+    if (links.length === 0) {
+this.#skip(NO_LINKS)
+return
+}
     this.#record(
       'disconnect',
       links.flat().map((name) => this.#world.node(name)),
@@ -337,13 +413,48 @@ export class Injector {
   }
 
   /**
-   * Wipes at most one disk per run: losing two of three can legitimately lose acknowledged writes.
+   * At most one disk is lost per run: losing two of three can legitimately lose acknowledged writes.
    */
-  #wipe(node: SimNode, fault: FaultOf<'wipe'>): void {
+  #whyDiskIsNeeded(node: SimNode): string | undefined {
     const { nodes, initialMembers } = this.#world
-    if (nodes.some(({ wipes }) => wipes > 0) || initialMembers.length < 3) return
-    // Only initial members can rejoin with the cluster secret.
-    if (!initialMembers.includes(node.name)) return
+    if (this.#diskLost || nodes.some(({ wipes }) => wipes > 0)) return 'a run loses at most one disk'
+    if (initialMembers.length < 3) return 'it needs three initial members'
+    if (!initialMembers.includes(node.name)) return 'only initial members can rejoin'
+    return undefined
+  }
+
+  #corruptDisk(node: SimNode, fault: FaultOf<'corrupt-disk'>): void {
+    const obstacle = this.#whyDiskIsNeeded(node)
+    if (obstacle !== undefined) {
+this.#skip(obstacle)
+return
+}
+    this.#kill(node)
+    this.#after(fault.restartUs, node.name, () => this.#start(node))
+    if (!corrupt(node, fault, this.#randomOf(this.#step, 'corrupt')))
+      {
+this.#skip(`${node.name} had too little in its ${fault.part}; write more before`)
+return
+}
+    this.#diskLost = true
+    this.#record('corrupt-disk', [node])
+  }
+
+  /** Empties a damaged disk and rejoins, as the node's exit message instructs the operator to. */
+  #replaceDisk(name: string): void {
+    const node = this.#world.node(name)
+    if (!node.setup.disk.corrupted) return
+    this.#world.wipe(node)
+    this.#rejoins.add(name)
+    this.#after(REJOIN_US, name, () => this.#start(node))
+  }
+
+  #wipe(node: SimNode, fault: FaultOf<'wipe'>): void {
+    const obstacle = this.#whyDiskIsNeeded(node)
+    if (obstacle !== undefined) {
+this.#skip(obstacle)
+return
+}
     this.#record('wipe', [node])
     this.#world.wipe(node)
     if (fault.rejoin) this.#rejoins.add(node.name)
@@ -360,7 +471,11 @@ export class Injector {
   }
 
   #misconfigure(node: SimNode, { mistake }: FaultOf<'misconfigure'>, forUs: number): void {
-    if (!node.up || node.files.roster === undefined) return
+    if (!node.up || node.files.roster === undefined)
+      {
+this.#skip(`${node.name} was down, or had not joined the cluster yet`)
+return
+}
     this.#record('misconfigure', [node])
     if (!runsOnOtherMachine(mistake)) this.#kill(node)
     const process = new MisconfiguredProcess(this.#world, node, mistake)
@@ -374,7 +489,10 @@ export class Injector {
   #transferLeadership(target: SimNode): void {
     const leader = this.#world.leader()
     const shard = leader && this.#world.groupShard(leader)
-    if (leader === undefined || shard === undefined) return
+    if (leader === undefined || shard === undefined) {
+this.#skip('there was no leader')
+return
+}
     const message = { kind: 'transfer-leader', node: target.name } as const
     this.#record('transfer', [leader])
     shard.external.ask(groupActor.ref(leader.name, this.#world.group), message, 2000, (outcome) => {
@@ -391,19 +509,29 @@ export class Injector {
   }
 
   #pauseWorkload(forUs: number): void {
+    this.#results.tookEffect(this.#step)
     this.#events.setIdle(true)
     this.#undoAfter(forUs, '', () => this.#events.setIdle(false))
   }
 
   /** Runs `action` when the node's disk reaches `point`, or after 1 s at the latest. */
   #atPersistPoint(node: SimNode, point: PersistPoint, action: () => void): void {
-    if (!node.up) return
+    if (!node.up) {
+this.#skip(`${node.name} was down`)
+return
+}
     const { process } = node
+    const step = this.#step
     let done = false
+    this.#waiting++
     const once = (): void => {
-      if (done || this.#healed || node.process !== process || !node.up) return
+      if (done) return
       done = true
-      action()
+      this.#waiting--
+      this.#step = step
+      if (this.#healed) return
+      if (node.process === process && node.up) action()
+      else this.#skip(`${node.name} exited first`)
     }
     if (point === 'now') {
       once()
@@ -429,10 +557,24 @@ export class Injector {
       trigger,
       leadsRegion: (name: string) => world.leadsRegion(world.node(name)),
     }
-    return new Targets(view, world.randomness.stream('inject', `${step.atUs} ${step.fault.kind}`))
+    return new Targets(view, this.#randomOf(step, 'inject'))
   }
 
+  #randomOf({ atUs, fault }: Step, purpose: string): RandomStream {
+    return this.#world.randomness.stream(purpose, `${atUs} ${fault.kind}`)
+  }
+
+  #skip(reason: string): void {
+    this.#results.skipped(this.#step, reason)
+  }
+
+  /** The current step has taken effect on these nodes. */
   #record(kind: string, nodes: readonly SimNode[]): void {
+    this.#results.tookEffect(this.#step)
+    this.#announce(kind, nodes)
+  }
+
+  #announce(kind: string, nodes: readonly SimNode[]): void {
     const names = [...new Set(nodes.map((node) => node.name))]
     this.#world.scheduler.note(names.join(), `hit.${kind}`, names.length)
     this.#events.onFault(kind, names)

@@ -20,11 +20,12 @@ import {
 import { isMember, removalOf } from '../../../src/core/membership/standing.ts'
 import { isQuorum } from '../../../src/core/raft/quorum.ts'
 import type { MessageOf } from '../../../src/runtime/index.ts'
+import { TEMPORARY_REFUSALS } from '../marks.ts'
 import { emptyFiles } from '../world/identity-files.ts'
 import type { SimNode } from '../world/node.ts'
 import type { RandomStream } from '../world/random.ts'
 import { GROUPS, type World } from '../world/world.ts'
-import type { INVALID_CHANGES, MemberChange } from './schedule.ts'
+import type { FaultOf, INVALID_CHANGES, MemberChange } from './schedule.ts'
 
 type Change = MessageOf<MembershipProtocol, 'change'>['change']
 type InvalidChange = (typeof INVALID_CHANGES)[number]
@@ -32,8 +33,6 @@ type InvalidChange = (typeof INVALID_CHANGES)[number]
 const TIMEOUT_MS = 3000
 const RETRY_US = 400_000
 const STRANDED_POLL_US = 2_000_000
-/** These refusals depend on the state of the nodes. */
-const TEMPORARY = ['would-lose-quorum', 'learner-behind']
 
 interface Request {
   readonly name: string
@@ -98,20 +97,28 @@ export class MemberChanges {
     return [...this.#pending].map(([{ name }, outcome]) => `${name} is pending: ${outcome}`)
   }
 
-  submit(node: SimNode, fault: Extract<MemberChange, { node: unknown }>): void {
+  /** Returns the reason if the change is not requested as described. */
+  submit(node: SimNode, fault: Extract<MemberChange, { node: unknown }>): string | undefined {
     if (fault.kind === 'join') this.#run(this.#join(node, fault.role))
     else if (fault.kind === 'promote') this.#run(this.#promote(node))
-    else if (!this.#leaving.has(node)) {
-      const by = fault.kind === 'replace' ? this.#world.node(fault.by ?? node.name) : undefined
-      const { key } = node
-      const request = by ? this.#replace(node, by) : this.#remove(node)
-      if (fault.dead && this.#canLose(node)) {
-        this.#lost = { request, key }
-        this.#lose(node, by === node)
-      } else if (by === node) return
-      this.#leaving.add(node)
-      this.#run(request)
-    }
+    else return this.#submitDeparture(node, fault)
+    return undefined
+  }
+
+  #submitDeparture(node: SimNode, fault: FaultOf<'remove' | 'replace'>): string | undefined {
+    if (this.#leaving.has(node)) return `${node.name} was leaving already`
+    const by = fault.kind === 'replace' ? this.#world.node(fault.by ?? node.name) : undefined
+    const { key } = node
+    const request = by ? this.#replace(node, by) : this.#remove(node)
+    const dies = fault.dead && this.#canLose(node)
+    const spared = `the cluster could not have survived the death of ${node.name} at that time`
+    if (dies) {
+      this.#lost = { request, key }
+      this.#lose(node, by === node)
+    } else if (by === node) return spared
+    this.#leaving.add(node)
+    this.#run(request)
+    return fault.dead && !dies ? spared : undefined
   }
 
   submitInvalid(kind: InvalidChange): void {
@@ -267,11 +274,12 @@ export class MemberChanges {
         else this.#pending.delete(request)
       } else if (outcome === 'timeout' || outcome === 'no-leader') retry(outcome)
       else {
-        world.mark(`member.refused.${outcome}`, '')
+        const temporary = TEMPORARY_REFUSALS.find((code) => code === outcome)
+        world.mark(`member.refused.${temporary ?? 'invalid'}`, '')
         // A place that was reserved must be claimed.
         const insists = !this.#healed || isRequired || (change.type === 'join' && change.id)
         const wasOutdated = world.rosters.latest !== roster
-        if (wasOutdated || (insists && TEMPORARY.includes(outcome)) || isRequired) retry(outcome)
+        if (wasOutdated || (insists && temporary) || isRequired) retry(outcome)
         else this.#pending.delete(request)
       }
     })

@@ -1,8 +1,17 @@
-/** Checks of a schedule file that involve more than one key. */
+/** Checks of a schedule file that involve more than one key, or names that the code defines. */
 
+import { actorKinds } from '../actor-kinds.ts'
+import { ALL_MARKS } from '../marks.ts'
 import { suggest } from './fields.ts'
-import { nodeNames, ROLES } from './schedule.ts'
-import type { WrittenSchedule } from './schema.ts'
+import {
+  type Fault,
+  nodeNames,
+  ROLES,
+  type ScriptedCall,
+  type ServiceLimits,
+  type Target,
+} from './schedule.ts'
+import type { WrittenSchedule, WrittenStep } from './schema.ts'
 
 export interface Problem {
   /** The keys in the file. */
@@ -10,14 +19,221 @@ export interface Problem {
   readonly message: string
 }
 
-export function findProblems({ cluster, timeline }: WrittenSchedule): Problem[] {
-  const valid: readonly string[] = [...ROLES, ...nodeNames(cluster)]
-  return timeline.flatMap(({ fault }, i) =>
-    ('node' in fault ? [fault.node].flat() : [])
-      .filter((name) => !valid.includes(name))
-      .map((name) => ({
-        path: ['timeline', i, fault.kind, 'node'],
-        message: `unknown node ${name}; ${suggest(name, valid)}`,
-      })),
+type Problems = Iterable<Problem>
+
+/** The faults that last for their step's `for`. */
+const LASTING: readonly Fault['kind'][] = [
+  'pause',
+  'partition',
+  'flap',
+  'degrade-network',
+  'slow-disk',
+  'stall-disk',
+  'full-disk',
+  'misconfigure',
+  'lose-calls',
+  'idle',
+  'pause-client',
+]
+const GROUP_ROLES = ['minority', 'majority', 'all', 'rest']
+const ONE_NODE: readonly Fault['kind'][] = ['call', 'replace', 'store', 'transfer']
+const MAX_REPETITIONS = 10_000
+
+const problem = (message: string, ...path: PropertyKey[]): Problem => ({ path, message })
+
+function* under(path: readonly PropertyKey[], problems: Problems): Problems {
+  for (const each of problems) yield { ...each, path: [...path, ...each.path] }
+}
+
+function* known(noun: string, name: string, valid: readonly string[], ...path: PropertyKey[]) {
+  if (valid.includes(name)) return
+  yield problem(`unknown ${noun} ${name}; ${suggest(name, valid)}`, ...path)
+}
+
+export function findProblems(schedule: WrittenSchedule): Problem[] {
+  const { cluster, clocks, timeline, expect } = schedule
+  return [
+    ...Object.keys(clocks).flatMap((name) => [
+      ...known('node', name, nodeNames(cluster), 'clocks', name),
+    ]),
+    ...checkServices(schedule),
+    ...timeline.flatMap((step, i) => [...under(['timeline', i], checkStep(step, schedule))]),
+    ...expect.marks.flatMap((mark, i) => [...known('mark', mark, ALL_MARKS, 'expect', 'marks', i)]),
+    ...under(['expect'], checkBounds(expect)),
+    ...expect.windows.flatMap((window, i) => [
+      ...under(['expect', 'windows', i], checkBounds(window)),
+      ...(window.fromUs < window.toUs
+        ? []
+        : [problem('must end after it starts', 'expect', 'windows', i)]),
+    ]),
+  ]
+}
+
+function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
+  const { flare, iam } = cluster
+  if (flare && iam)
+    yield problem('runs only beside Chainfire; remove flare or iam', 'cluster', 'iam')
+  if (flare?.modeChanges && flare.tombstonesMs === 0)
+    yield problem('needs keep-tombstones', 'cluster', 'flare', 'mode-changes')
+  const flareOnly = {
+    actors: workload.actors || undefined,
+    mix: workload.mix,
+    late: workload.late,
+    'lost-response-retry': workload.lostResponseRetryUs,
+    'eventual-until': workload.eventualUntilUs,
+  }
+  for (const [key, value] of Object.entries(flareOnly)) {
+    if (!flare && value !== undefined) yield problem('needs cluster.flare', 'workload', key)
+  }
+  if (flare && workload.leaseTtlUs) yield problem('FlareDB has no leases', 'workload', 'lease-ttl')
+  if ((workload.largeKeys ?? 0) % 16 !== 0)
+    yield problem('must be a multiple of 16', 'workload', 'large-keys')
+  if (workload.until)
+    yield* known('mark', workload.until.mark, ALL_MARKS, 'workload', 'until', 'mark')
+}
+
+function* checkBounds({ outageUs, successPpm, leaderChanges }: ServiceLimits): Problems {
+  const all = { outage: outageUs, success: successPpm, 'leader-changes': leaderChanges }
+  for (const [key, { min = 0, max = min } = {}] of Object.entries(all)) {
+    if (min > max) yield problem('min is greater than max', key)
+  }
+}
+
+function* checkStep(step: WrittenStep, schedule: WrittenSchedule): Problems {
+  const { fault, forUs } = step
+  yield* checkTiming(step)
+  yield* under([fault.kind], checkTargets(step, schedule))
+  yield* under([fault.kind], checkFault(fault, schedule))
+  // Steps that are only attempts may be pointless.
+  if (!schedule.expect.allSteps) return
+  if (LASTING.includes(fault.kind)) {
+    if (forUs === 0) yield problem(`${fault.kind} needs a duration; add for, as in for: 5s`)
+  } else if (forUs > 0 && fault.kind !== 'clock') {
+    const fix = 'restartUs' in fault ? 'set its restart instead' : 'remove it'
+    yield problem(`${fault.kind} has no duration; ${fix}`, 'for')
+  }
+}
+
+function* checkTiming({ atUs, everyUs, untilUs, on, afterUs }: WrittenStep): Problems {
+  if (on !== undefined) {
+    for (const [key, value] of Object.entries({ at: atUs, every: everyUs, until: untilUs })) {
+      if (value !== undefined)
+        yield problem('cannot be combined with on; use after for a delay', key)
+    }
+    yield* known('mark', on.mark, ALL_MARKS, 'on', 'mark')
+  } else if (afterUs !== undefined) yield problem('needs on; use at for a fixed time', 'after')
+  else if (everyUs === undefined) {
+    if (untilUs !== undefined) yield problem('needs every; use for to set a duration', 'until')
+    else if (atUs === undefined) yield problem('needs a time; add at, every or on')
+  } else if (untilUs === undefined) yield problem('needs until', 'every')
+  else if (untilUs < (atUs ?? everyUs)) yield problem('is before the first repetition', 'until')
+  else if ((untilUs - (atUs ?? 0)) / everyUs > MAX_REPETITIONS)
+    yield problem(`may repeat a step at most ${MAX_REPETITIONS} times`, 'every')
+}
+
+/** Each target of a fault, with its keys. */
+function targetsOf(fault: Fault): (readonly [Target, ...PropertyKey[]])[] {
+  if ('groups' in fault) return fault.groups.map((group, i) => [group, 'groups', i])
+  if ('from' in fault)
+    return [
+      [fault.from, 'from'],
+      [fault.to, 'to'],
+    ]
+  return 'node' in fault ? [[fault.node, 'node']] : []
+}
+
+function* checkTargets({ fault, on }: WrittenStep, { cluster }: WrittenSchedule): Problems {
+  const targets = targetsOf(fault)
+  const names = targets.flatMap(([target]) => target)
+  for (const [target, ...path] of targets) {
+    const own = [target].flat()
+    for (const name of own) yield* known('node', name, [...nodeNames(cluster), ...ROLES], ...path)
+    if (own.includes('trigger') && on === undefined)
+      yield problem('trigger is the node that reached a mark, so the step needs on', ...path)
+    if (own.includes('region-leader') && cluster.flare === undefined)
+      yield problem('region-leader needs cluster.flare; use leader', ...path)
+    if (ONE_NODE.includes(fault.kind) && (own.length > 1 || GROUP_ROLES.includes(own[0] ?? '')))
+      yield problem('must be a single node, such as n1 or follower', ...path)
+  }
+  const others = names.filter((name) => name !== 'rest')
+  if (names.length - others.length > 1) yield problem('may use rest only once')
+  else if (names.includes('rest') && others.every((name) => name === 'all'))
+    yield problem('rest means the nodes that the step does not name otherwise; use all')
+}
+
+function* checkFault(fault: Fault, schedule: WrittenSchedule): Problems {
+  const { cluster, workload, timeline } = schedule
+  switch (fault.kind) {
+    case 'throw':
+      // The kinds of a user's actors are known only to the run.
+      if (!workload.actors) yield* known('actor', fault.actor, actorKinds(), 'actor')
+      return
+    case 'region':
+    case 'store':
+      if (cluster.flare === undefined) yield problem('needs cluster.flare')
+      return
+    case 'lose-calls':
+      if (!workload.actors) yield problem('needs workload.actors')
+      return
+    case 'join':
+      return yield* checkJoiningNode(fault.node, schedule, 'node')
+    case 'replace':
+      if (fault.by !== undefined) return yield* checkJoiningNode(fault.by, schedule, 'by')
+      if (!fault.dead) yield problem('needs by, or dead: true to replace only the disk')
+      return yield* checkDiskLoss(schedule)
+    case 'wipe':
+    case 'corrupt-disk':
+      if (timeline.some((step) => ['remove', 'replace'].includes(step.fault.kind)))
+        yield problem('cannot be combined with remove or replace, which end --rejoin')
+      return yield* checkDiskLoss(schedule)
+    case 'call':
+      return yield* checkCall(fault, schedule)
+    case 'pause-client': {
+      const clients = new Set(callsOf(schedule).map(({ client }) => client))
+      if (clients.size > 0) yield* known('client', fault.client, [...clients], 'client')
+      else yield problem('pauses the client of call steps; use idle for the generated clients')
+    }
+  }
+}
+
+function* checkJoiningNode(name: string, { cluster }: WrittenSchedule, key: string): Problems {
+  const joining = nodeNames(cluster).slice(cluster.nodes)
+  if (joining.includes(name)) return
+  const fix = joining.length > 0 ? `use ${joining.join(' or ')}` : 'set cluster.joining-nodes'
+  yield problem(`${name} is not one of the joining nodes; ${fix}`, key)
+}
+
+function* checkDiskLoss({ cluster }: WrittenSchedule): Problems {
+  if (cluster.flare !== undefined || cluster.iam)
+    yield problem('the checkers of FlareDB and IAM do not model the loss of a disk')
+}
+
+const callsOf = ({ timeline }: WrittenSchedule): ScriptedCall[] =>
+  timeline.map(({ fault }) => fault).filter((fault) => fault.kind === 'call')
+
+function* checkCall({ request, returns }: ScriptedCall, schedule: WrittenSchedule): Problems {
+  if (schedule.cluster.flare !== undefined) yield problem('needs Chainfire; remove cluster.flare')
+  if (returns !== undefined && request.kind !== 'get')
+    yield problem('applies only to get', 'returns')
+  const granted = callsOf(schedule).flatMap(({ request }) =>
+    request.kind === 'grant' ? request.lease : [],
   )
+  const isTxn = request.kind === 'txn'
+  for (const part of isTxn
+    ? [...request.compare, ...request.success, ...request.failure]
+    : [request]) {
+    const lease = 'lease' in part ? part.lease : undefined
+    if (lease === undefined) continue
+    if (granted.length > 0) yield* known('lease', lease, [...new Set(granted)], request.kind)
+    else yield problem(`unknown lease ${lease}; add a call that grants it`, request.kind)
+  }
+  if (!isTxn) return
+  for (const [i, compare] of request.compare.entries()) {
+    if (Object.keys(compare).length === 1)
+      yield problem('needs exists, value or lease', 'txn', 'compare', i)
+  }
+  for (const branch of ['success', 'failure'] as const) {
+    const keys = request[branch].map(({ key }) => key)
+    if (new Set(keys).size < keys.length) yield problem('may write a key only once', 'txn', branch)
+  }
 }

@@ -12,6 +12,7 @@
  */
 
 import { type Bytes, exactBytes } from '../../../src/base/bytes.ts'
+import type { Mark } from '../../../src/base/marks.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { batchRingKey, groupSection } from '../../../src/storage/keyspace.ts'
 import { OrderedRows } from '../../../src/storage/memory/ordered-rows.ts'
@@ -37,7 +38,7 @@ const LOG_ROW_TYPES: ReadonlySet<string | undefined> = new Set(['h', 'c', 'l'])
  * Whether a key belongs to the log (hard state, log base, entries, batch ring) rather than to the
  * data. See storage/keyspace.ts.
  */
-function isLogKey(key: Bytes): boolean {
+export function isLogKey(key: Bytes): boolean {
   return key[0] === BATCH_RING_PREFIX || LOG_ROW_TYPES.has(groupSection(key))
 }
 
@@ -61,7 +62,7 @@ interface PendingAppend extends Append, Omit<Batch, 'ops'> {
 export interface ShardStoreSetup {
   readonly shard: number
   readonly limits: SegmentLimits
-  mark(name: string): void
+  mark(name: Mark): void
 }
 
 export interface OpenShardStore {
@@ -101,6 +102,8 @@ export class SimDisk {
   /** Range from which the duration of each sync is chosen. */
   syncUs = DEFAULT_SYNC_US
   freeBytes = DEFAULT_FREE_BYTES
+  /** Set from the injection of damage until the disk is wiped. */
+  corrupted = false
   /** Called for each batch that becomes durable, before the writer's callback. */
   onBatchDurable: (ops: readonly StoreOp[]) => void = () => {}
 
@@ -193,6 +196,7 @@ export class SimDisk {
   wipe(): void {
     this.#rows = new OrderedRows()
     this.#files.clear()
+    this.corrupted = false
     this.#bytes = 0
   }
 

@@ -39,6 +39,13 @@ export class SimFiles {
     this.#removed.clear()
   }
 
+  /** Changes what is on the medium, as a fault does. */
+  replace(segment: number, bytes: Bytes): void {
+    const file = this.#file(segment)
+    file.bytes = bytes
+    file.synced = Math.min(file.synced, bytes.length)
+  }
+
   /** Completes an append, with its sync. */
   append(append: Append): void {
     const file = this.#write(append)

@@ -10,6 +10,7 @@ import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { must } from '../../../src/base/assert.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
+import type { Mark } from '../../../src/base/marks.ts'
 import type { Log } from '../../../src/base/ports.ts'
 import { MalformedMessage } from '../../../src/base/schema.ts'
 import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
@@ -20,6 +21,7 @@ import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../../src/net
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
 import type { ActorEvent } from '../../../src/runtime/host.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
+import { CorruptRecord, DamagedStore } from '../../../src/storage/record.ts'
 import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
 import type { Store } from '../../../src/storage/store.ts'
 import type { Recorder } from '../trace/recorder.ts'
@@ -49,7 +51,7 @@ interface NodeSetup {
 }
 
 interface NodeEvents {
-  mark(name: string): void
+  mark(name: Mark): void
   actor(event: ActorEvent): void
   /** Called after each turn of a shard. */
   onTurn(shard: Shard): void
@@ -348,8 +350,7 @@ export class SimNode {
     running.starts[shard] = start + 1
     // Each start needs its own random stream, or a restarted shard would reuse its old generations.
     const entity = `${this.name}/${number}/${shard}${start === 0 ? '' : `/${start}`}`
-    const { segmentLimits: limits, events } = this.setup
-    const opened = running.openShard({ shard, limits, mark: events.mark })
+    const opened = this.#openShard(running, shard)
     running.shardStores[shard] = opened
     const host = new ShardHost(this.#services(number), shard, opened.store, {
       random: this.setup.randomness.stream('random', entity),
@@ -359,6 +360,18 @@ export class SimNode {
       this.setup.recorder?.inputs.createShard(host, program) ?? new Shard(host, program)
     running.shards[shard] = instance
     instance.start()
+  }
+
+  /** Exits if the store is damaged, as `src/storage/level/open.ts` does. */
+  #openShard(running: Process, shard: number): OpenShardStore {
+    const { segmentLimits: limits, events } = this.setup
+    try {
+      return running.openShard({ shard, limits, mark: events.mark })
+    } catch (error) {
+      if (!(error instanceof DamagedStore || error instanceof CorruptRecord)) throw error
+      events.onExit(this, `${error.message}; start with --rejoin`)
+      throw new ProcessExit(error.message)
+    }
   }
 
   #services(number: number): ProcessServices {

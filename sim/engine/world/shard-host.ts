@@ -4,6 +4,7 @@
  */
 
 import type { NodeName } from '../../../src/base/ids.ts'
+import type { Mark } from '../../../src/base/marks.ts'
 import {
   type Clock,
   type Log,
@@ -38,7 +39,7 @@ export interface ProcessServices {
   ): void
   shardsOf(node: NodeName): number | undefined
   report(event: ActorEvent): void
-  mark(name: string): void
+  mark(name: Mark): void
   fatal(reason: string): never
 }
 
@@ -125,7 +126,7 @@ export class ShardHost implements Host {
     this.#process.report(event)
   }
 
-  mark(name: string): void {
+  mark(name: Mark): void {
     this.#process.mark(name)
   }
 

@@ -24,6 +24,7 @@ import { FlareInvariants } from '../checkers/regions/invariants.ts'
 import { isRemoved, RosterChecker } from '../checkers/rosters.ts'
 import { keyText } from '../checkers/timeline.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
+import type { SimMark } from '../marks.ts'
 import type { Violation } from '../report.ts'
 import { Recorder } from '../trace/recorder.ts'
 import type { RecordOptions } from '../trace/types.ts'
@@ -70,7 +71,7 @@ interface WorldEvents {
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void
   /** A node reached a coverage mark. */
-  mark(name: string, node: string): void
+  mark(name: SimMark, node: string): void
 }
 
 export class World {
@@ -236,7 +237,7 @@ export class World {
     this.#events.onExit(node, shard)
   }
 
-  mark(name: string, node: string): void {
+  mark(name: SimMark, node: string): void {
     this.#events.mark(name, node)
   }
 
@@ -331,12 +332,16 @@ export class World {
     }
   }
 
-  /** A fatal exit is a violation unless the node was removed, or its disk is full or was wiped. */
+  /** A fatal exit is a violation unless the node was removed, or its disk is full, damaged or wiped. */
   #onFatalExit(name: string, reason: string): void {
     this.scheduler.note(name, 'ended', reason.length, reason)
     this.#events.onExit(name, undefined)
     if (reason.includes('ENOSPC')) return
-    const { wipes, files, key } = this.node(name)
+    const { wipes, files, key, setup } = this.node(name)
+    if (setup.disk.corrupted && reason.includes('start with --rejoin')) {
+      this.mark('disk.damage-detected', name)
+      return
+    }
     const roster = this.rosters.latest
     if (
       roster !== undefined &&

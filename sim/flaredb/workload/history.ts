@@ -5,6 +5,7 @@
 
 import type { Problem } from '../../../src/api/flaredb/router/async-router.ts'
 import type { NamespaceMode } from '../../../src/core/flaredb/region/types.ts'
+import type { ServedCall } from '../../engine/suite.ts'
 
 interface BaseCall {
   readonly client: string
@@ -75,6 +76,22 @@ export interface StaleCall extends BaseCall {
 }
 
 export type FlareCall = WriteCall | ReadCall | TxnCall | TimestampsCall | StaleCall
+
+/** Leaves out stale requests, which are meant to fail. */
+export function servedCalls(calls: readonly FlareCall[]): ServedCall[] {
+  return calls
+    .filter((call) => call.type !== 'stale')
+    .map((call) => {
+      const { node, invokeUs, returnUs } = call
+      return { node, invokeUs, returnUs, write: 'outcome' in call, ok: wasServed(call) }
+    })
+}
+
+function wasServed(call: Exclude<FlareCall, StaleCall>): boolean {
+  if (call.type === 'timestamps') return call.first > 0n
+  if ('outcome' in call) return call.outcome !== undefined && !('reason' in call.outcome)
+  return call.rows !== undefined
+}
 
 /** Whether the call may or may not have taken effect. */
 export function isIndeterminate(call: WriteCall | TxnCall): boolean {

@@ -32,7 +32,7 @@ export class Operator {
   }
 
   submit(fault: FaultOf<'region' | 'store'>): void {
-    if (fault.kind === 'region') this.#region(fault.action, fault.tries ?? 1)
+    if (fault.kind === 'region') this.#region(fault.action, fault.tries)
     else this.#store(fault, TRIES)
   }
 

@@ -16,4 +16,4 @@ timeline:
   - { at: 8500ms, join: { node: n4, role: store } }
   - { at: 8s, for: 18s, idle: {} }
   - { at: 21s, for: 5s, degrade-network: { latency: 150ms..200ms } }
-expect: { marks: [eventual.handed-over] }
+expect: { marks: [eventual.handoff-completed] }

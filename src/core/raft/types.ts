@@ -8,6 +8,7 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { PeerId } from '../../base/ids.ts'
+import type { Mark } from '../../base/marks.ts'
 
 /** The settings of one peer. Sizes are in bytes and times in ticks. */
 export interface RaftConfig {
@@ -266,18 +267,7 @@ export type RaftEffect =
   | { readonly type: 'wake' }
   | { readonly type: 'mark'; readonly name: RaftMark }
 
-export type RaftMark =
-  | 'raft.pre-vote-refused'
-  | 'raft.quorum-lost'
-  | 'raft.log-lost'
-  | 'raft.disk-stalled'
-  | 'raft.conflict-truncated'
-  | 'raft.snapshot-installed'
-  | 'raft.learner-promoted'
-  | 'raft.joint-entered'
-  | 'raft.joint-left'
-  | 'raft.leader-transferred'
-  | 'raft.quiesced'
+export type RaftMark = Extract<Mark, `raft.${string}`>
 
 export type ProposeOutcome =
   | { readonly ok: true; readonly term: number; readonly index: number }

@@ -11,6 +11,7 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
+import type { Mark } from '../../base/marks.ts'
 import type { Log } from '../../base/ports.ts'
 import { readRing, ringRecord } from '../batch-ring.ts'
 import { isLogKey, isLogPut } from '../keyspace.ts'
@@ -58,7 +59,7 @@ interface ShardStoreOptions {
   readonly limits: SegmentLimits
   readonly log: Log
   /** Records a coverage mark. */
-  mark?(name: string): void
+  mark?(name: Mark): void
 }
 
 /** A step that writes to LevelDB. */

@@ -7,6 +7,7 @@
  * remove any watcher or fill any stream.
  */
 
+import type { Mark } from '../../../base/marks.ts'
 import { compareRevisions, type RevisionId } from '../mvcc/key-index.ts'
 import { type Delivery, type Header, NO_WATCHER, response, revisionTooLarge } from './delivery.ts'
 import { Page, startOf, watchEventOf } from './page.ts'
@@ -411,7 +412,7 @@ export class Dispatcher {
     return undefined
   }
 
-  #mark(name: string): void {
+  #mark(name: Mark): void {
     this.#delivery.emit({ type: 'mark', name })
   }
 }

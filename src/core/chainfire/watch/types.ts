@@ -3,6 +3,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
+import type { Mark } from '../../../base/marks.ts'
 import type { Event, KeyValue } from '../kv/types.ts'
 import type { RevisionId } from '../mvcc/key-index.ts'
 
@@ -130,4 +131,4 @@ export type WatchEffect =
   /** Call `WatchSet.work` in a later input. */
   | { readonly type: 'work' }
   /** A coverage mark for the simulator. */
-  | { readonly type: 'mark'; readonly name: string }
+  | { readonly type: 'mark'; readonly name: Mark }

@@ -1,0 +1,172 @@
+/** Measures the service that clients got, and compares it with a schedule's limits. */
+
+import { DURATION, PERCENTAGE } from '../faults/fields.ts'
+import type { Bounds, Expectations, ServiceLimits } from '../faults/schedule.ts'
+import type { Violation } from '../report.ts'
+
+export interface ServiceCall {
+  readonly invokeUs: number
+  /** When the call returned, or its connection was lost or refused. */
+  readonly endUs: number
+  readonly write: boolean
+  /** Whether the service answered. A failed comparison or a missing key is an answer. */
+  readonly ok: boolean
+}
+
+export interface ServiceHistory {
+  readonly calls: readonly ServiceCall[]
+  /** The times at which a leader took over from an earlier one. */
+  readonly leaderChangesUs: readonly number[]
+}
+
+export interface Period {
+  readonly fromUs: number
+  readonly toUs: number
+}
+
+export interface ServiceMeasures {
+  /** Of length 0 if there was none. */
+  readonly longestOutage: Period
+  /** In parts per million. Undefined without calls. */
+  readonly successPpm: number | undefined
+  /** Of the successful calls. Undefined without any. */
+  readonly latencyUs: Required<NonNullable<ServiceLimits['latencyUs']>> | undefined
+  readonly leaderChanges: number
+}
+
+const WHOLE_RUN: Period = { fromUs: 0, toUs: Number.POSITIVE_INFINITY }
+/** Failures that are this close belong to one outage, and a read that takes this long is waiting. */
+const OUTAGE_GAP_US = 1_000_000
+
+/** A call belongs to the window in which it starts. An outage counts with its part in the window. */
+export function measure(history: ServiceHistory, window = WHOLE_RUN): ServiceMeasures {
+  const isInside = (us: number): boolean => us >= window.fromUs && us < window.toUs
+  const calls = history.calls.filter(({ invokeUs }) => isInside(invokeUs))
+  const durations = calls
+    .filter(({ ok }) => ok)
+    .map(({ invokeUs, endUs }) => endUs - invokeUs)
+    .sort((a, b) => a - b)
+  const percentile = (p: number): number =>
+    durations[Math.ceil((p * durations.length) / 100) - 1] ?? 0
+  let longestOutage: Period = { fromUs: window.fromUs, toUs: window.fromUs }
+  for (const { fromUs, toUs } of outages(history.calls)) {
+    const part = { fromUs: Math.max(fromUs, window.fromUs), toUs: Math.min(toUs, window.toUs) }
+    if (lengthOf(part) > lengthOf(longestOutage)) longestOutage = part
+  }
+  return {
+    longestOutage,
+    successPpm:
+      calls.length === 0 ? undefined : Math.floor((durations.length * 1e6) / calls.length),
+    latencyUs:
+      durations.length === 0
+        ? undefined
+        : { p50: percentile(50), p90: percentile(90), p99: percentile(99), max: percentile(100) },
+    leaderChanges: history.leaderChangesUs.filter(isInside).length,
+  }
+}
+
+const lengthOf = ({ fromUs, toUs }: Period): number => toUs - fromUs
+
+/** The periods in which calls were waiting or failing, and no write succeeded. */
+function* outages(calls: readonly ServiceCall[]): Generator<Period> {
+  const successesUs = calls
+    .filter(({ ok, write }) => ok && write)
+    .map(({ endUs }) => endUs)
+    .sort((a, b) => a - b)
+  let next = 0
+  for (let { fromUs, toUs } of waitingPeriods(calls)) {
+    for (; next < successesUs.length; next++) {
+      const successUs = successesUs[next] as number
+      if (successUs > toUs) break
+      yield { fromUs, toUs: successUs }
+      fromUs = Math.max(fromUs, successUs)
+    }
+    yield { fromUs, toUs }
+  }
+}
+
+function waitingPeriods(calls: readonly ServiceCall[]): Period[] {
+  const periods: { fromUs: number; toUs: number }[] = []
+  const waiting = calls
+    .filter(({ ok, write, invokeUs, endUs }) => write || !ok || endUs - invokeUs >= OUTAGE_GAP_US)
+    .sort((a, b) => a.invokeUs - b.invokeUs)
+  let continuesUntilUs = -1
+  for (const { invokeUs, endUs, ok } of waiting) {
+    const last = periods.at(-1)
+    if (last !== undefined && invokeUs <= continuesUntilUs) last.toUs = Math.max(last.toUs, endUs)
+    else periods.push({ fromUs: invokeUs, toUs: endUs })
+    continuesUntilUs = Math.max(continuesUntilUs, endUs + (ok ? 0 : OUTAGE_GAP_US))
+  }
+  return periods
+}
+
+/** Rounds to milliseconds from 1 s on. */
+const formatTime = (us: number): string =>
+  DURATION.format(us < 1_000_000 ? us : Math.round(us / 1000) * 1000)
+
+const formatPeriod = ({ fromUs, toUs }: Period): string =>
+  `from ${formatTime(fromUs)} to ${formatTime(toUs)}`
+
+export function formatService({ longestOutage, successPpm, latencyUs }: ServiceMeasures): string {
+  if (successPpm === undefined) return 'no calls to measure'
+  const lengthUs = lengthOf(longestOutage)
+  const latencies = Object.entries(latencyUs ?? {}).map(([name, us]) => `${name} ${formatTime(us)}`)
+  return [
+    `longest outage ${lengthUs === 0 ? 'none' : `${formatTime(lengthUs)} (${formatPeriod(longestOutage)})`}`,
+    `${PERCENTAGE.format(successPpm - (successPpm % 100))} of calls succeeded`,
+    ...(latencyUs ? [`latency ${latencies.join(' ')}`] : []),
+  ].join(', ')
+}
+
+/** Returns a violation, with the measured and the expected value, for each limit that is not met. */
+export function checkLimits(expect: Expectations, history: ServiceHistory): Violation[] {
+  return [
+    ...compare(expect, measure(history), ''),
+    ...expect.windows.flatMap((window) =>
+      compare(window, measure(history, window), `${formatPeriod(window)}, `),
+    ),
+  ]
+}
+
+function compare(limits: ServiceLimits, measures: ServiceMeasures, prefix: string): Violation[] {
+  const violations: Violation[] = []
+  const check = (
+    key: string,
+    subject: string,
+    format: (value: number) => string,
+    measured: number | undefined,
+    { min, max }: Bounds = {},
+    atUs?: number,
+  ): void => {
+    const report = (expected: string): void => {
+      const actual = measured === undefined ? 'unknown for lack of calls' : format(measured)
+      const message = `${prefix}${subject} was ${actual}; expected ${expected}`
+      violations.push({ invariant: `expect.${key}`, message, ...(atUs !== undefined && { atUs }) })
+    }
+    if (min !== undefined && (measured === undefined || measured < min))
+      report(`at least ${format(min)}`)
+    else if (max !== undefined && (measured === undefined || measured > max))
+      report(`at most ${format(max)}`)
+  }
+  const { longestOutage, successPpm, latencyUs, leaderChanges } = measures
+  const outageUs = lengthOf(longestOutage)
+  // Without calls, an outage would go unnoticed.
+  const observedUs = successPpm === undefined && outageUs === 0 ? undefined : outageUs
+  const outage = `the longest outage${outageUs > 0 ? ` (${formatPeriod(longestOutage)})` : ''}`
+  check('outage', outage, formatTime, observedUs, limits.outageUs, longestOutage.toUs)
+  const share = (ppm: number): string => PERCENTAGE.format(ppm)
+  check('success', 'the share of successful calls', share, successPpm, limits.successPpm)
+  for (const name of ['p50', 'p90', 'p99', 'max'] as const) {
+    const max = limits.latencyUs?.[name]
+    if (max !== undefined)
+      check('latency', `the ${name} latency`, formatTime, latencyUs?.[name], { max })
+  }
+  check(
+    'leader-changes',
+    'the number of leader changes',
+    String,
+    leaderChanges,
+    limits.leaderChanges,
+  )
+  return violations
+}

@@ -1,0 +1,40 @@
+/** The coverage marks that schedules can name: those of the nodes, and the simulator's own. */
+
+import { MARKS } from '../../src/base/marks.ts'
+import { MEMBER_ROLES, MISTAKES } from './faults/schedule.ts'
+
+const ROSTER_STEPS = [
+  'added',
+  'joining',
+  'active',
+  ...MEMBER_ROLES.map((role) => `active.${role}` as const),
+  'promoted',
+  'replacing',
+  'leaving',
+  'removed',
+] as const
+export type RosterStep = (typeof ROSTER_STEPS)[number]
+
+/** The refusals of a membership change that depend on the state of the nodes. */
+export const TEMPORARY_REFUSALS = ['would-lose-quorum', 'learner-behind'] as const
+
+export const ALL_MARKS = [
+  ...MARKS,
+  ...ROSTER_STEPS.map((step) => `roster.${step}` as const),
+  ...TEMPORARY_REFUSALS.map((code) => `member.refused.${code}` as const),
+  ...MISTAKES.map((mistake) => `identity.exit.${mistake}` as const),
+  'disk.damage-detected',
+  'member.deceived',
+  'member.disk-replaced',
+  'member.intrusion',
+  'member.leader-removed',
+  'member.lost',
+  'member.refused.invalid',
+  'member.removed-exits',
+  'member.stranded',
+  'roster.forgery-dropped',
+  'script.finished',
+  'workload.started',
+] as const
+
+export type SimMark = (typeof ALL_MARKS)[number]

@@ -1,0 +1,62 @@
+/** Records what a suite's history lacks to measure the service: leaders, exits and refused connections. */
+
+import type { ServiceCall, ServiceHistory } from './checkers/service.ts'
+import type { ServedCall } from './suite.ts'
+import type { World } from './world/world.ts'
+
+/** Sampling the leader is too expensive to do after every event. */
+const SAMPLE_US = 20_000
+/** No client waits longer, so a later exit is not what ended its call. */
+const MAX_WAIT_US = 5_000_000
+
+export class ServiceRecorder {
+  readonly #world: World
+  /** When each leader of the group under test was first seen, by term. */
+  readonly #electionsUs = new Map<number, number>()
+  readonly #exits: { readonly node: string; readonly atUs: number }[] = []
+  readonly #refused: ServiceCall[] = []
+  #sampledUs = 0
+
+  constructor(world: World) {
+    this.#world = world
+  }
+
+  /** Called after every event. */
+  sample(): void {
+    const world = this.#world
+    const { nowUs } = world.scheduler
+    if (nowUs - this.#sampledUs < SAMPLE_US) return
+    this.#sampledUs = nowUs
+    const leader = world.leader()
+    const term = leader && world.member(leader)?.raft.core.term
+    if (term !== undefined && !this.#electionsUs.has(term)) this.#electionsUs.set(term, nowUs)
+  }
+
+  onExit(node: string): void {
+    this.#exits.push({ node, atUs: this.#world.scheduler.nowUs })
+  }
+
+  /** A client found no running node. */
+  onRefused(): void {
+    const { nowUs } = this.#world.scheduler
+    this.#refused.push({ invokeUs: nowUs, endUs: nowUs, write: false, ok: false })
+  }
+
+  /** Leaves out the calls before the first election: a cluster that is starting has no outage. */
+  history(served: readonly ServedCall[]): ServiceHistory {
+    const [startUs = 0, ...leaderChangesUs] = this.#electionsUs.values()
+    const calls = served.map(({ node, invokeUs, returnUs, write, ok }) => ({
+      invokeUs,
+      endUs: returnUs ?? this.#lostUs(node, invokeUs),
+      write,
+      ok,
+    }))
+    const all = [...calls, ...this.#refused]
+    return { calls: all.filter(({ invokeUs }) => invokeUs >= startUs), leaderChangesUs }
+  }
+
+  #lostUs(node: string | undefined, invokeUs: number): number {
+    const exit = this.#exits.find((each) => each.node === node && each.atUs >= invokeUs)
+    return exit !== undefined && exit.atUs - invokeUs <= MAX_WAIT_US ? exit.atUs : invokeUs
+  }
+}
