@@ -69,9 +69,7 @@ export function verdictOf(violations: readonly Violation[]): Verdict {
   if (violations.some(({ invariant }) => invariant === 'harness')) return 'harness'
   const others = violations.filter((violation) => !isExpectation(violation))
   if (others.length === 0) return 'expectation'
-  return others.every(({ invariant }) => invariant.startsWith('liveness'))
-    ? 'liveness'
-    : 'safety'
+  return others.every(({ invariant }) => invariant.startsWith('liveness')) ? 'liveness' : 'safety'
 }
 
 export const isExpectation = ({ invariant }: Violation): boolean => invariant.startsWith('expect.')
@@ -105,7 +103,9 @@ export function formatSummary(report: RunReport): string {
     `  ${counts.events} events in ${(counts.virtualMs / 1000).toFixed(1)} virtual seconds, ${counts.syncs} syncs`,
     `  faults: ${faults.join(', ') || 'none'}`,
     `  coverage marks: ${marks.join(', ') || 'none'}`,
-    ...(!report.generated || isEffective(report) ? [] : [`  ineffective run: ${ineffectiveReason(undefined)}`]),
+    ...(!report.generated || isEffective(report)
+      ? []
+      : [`  ineffective run: ${ineffectiveReason(undefined)}`]),
   ].join('\n')
 }
 

@@ -42,21 +42,25 @@ export class ServiceRecorder {
     this.#refused.push({ invokeUs: nowUs, endUs: nowUs, write: false, ok: false })
   }
 
-  /** Leaves out the calls before the first election: a cluster that is starting has no outage. */
-  history(served: readonly ServedCall[]): ServiceHistory {
+  /**
+   * Leaves out the calls before the first election, because a cluster that is starting has no outage,
+   * and those that their client abandoned. If the run `failed`, a client's last call may still be waiting.
+   */
+  history(served: readonly ServedCall[], failed: boolean): ServiceHistory {
     const [startUs = 0, ...leaderChangesUs] = this.#electionsUs.values()
-    const calls = served.map(({ node, invokeUs, returnUs, write, ok }) => ({
-      invokeUs,
-      endUs: returnUs ?? this.#lostUs(node, invokeUs),
-      write,
-      ok,
-    }))
+    const last = new Map(served.map((call) => [call.client, call]))
+    const calls = served.flatMap((call) => {
+      const { client, invokeUs, write, ok } = call
+      const waitsUntilUs = failed && last.get(client) === call ? this.#world.scheduler.nowUs : undefined
+      const endUs = call.returnUs ?? this.#lostUs(call) ?? waitsUntilUs
+      return endUs === undefined ? [] : { invokeUs, endUs, write, ok }
+    })
     const all = [...calls, ...this.#refused]
     return { calls: all.filter(({ invokeUs }) => invokeUs >= startUs), leaderChangesUs }
   }
 
-  #lostUs(node: string | undefined, invokeUs: number): number {
+  #lostUs({ node, invokeUs }: ServedCall): number | undefined {
     const exit = this.#exits.find((each) => each.node === node && each.atUs >= invokeUs)
-    return exit !== undefined && exit.atUs - invokeUs <= MAX_WAIT_US ? exit.atUs : invokeUs
+    return exit !== undefined && exit.atUs - invokeUs <= MAX_WAIT_US ? exit.atUs : undefined
   }
 }

@@ -3,16 +3,22 @@
  * operation budget and the report. A suite adds its workloads and history checkers.
  */
 
-import { checkLimits, measure, type ServiceHistory } from './checkers/service.ts'
-import { ServiceRecorder } from './service-recorder.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
+import { checkLimits, measure, type ServiceHistory } from './checkers/service.ts'
 import { unsettledMembership } from './checkers/settled-membership.ts'
 import { Counters } from './coverage.ts'
 import { Injector } from './faults/injector.ts'
 import type { Schedule } from './faults/schedule.ts'
-import { isExpectation, mostSevereFirst, type RunReport, type Violation, verdictOf } from './report.ts'
+import {
+  isExpectation,
+  mostSevereFirst,
+  type RunReport,
+  type Violation,
+  verdictOf,
+} from './report.ts'
+import { ServiceRecorder } from './service-recorder.ts'
 import type { HistorySummary, Suite, TimedCall } from './suite.ts'
 import { explainedUntilUs } from './trace/explanation.ts'
 import type { RecordOptions } from './trace/types.ts'
@@ -60,13 +66,7 @@ export class Simulation {
       this.#service.onExit(node)
       suite().onExit(node, shard)
     }
-    this.world = new World(
-      schedule,
-      { onExit, mark },
-      log,
-      undefined,
-      record,
-    )
+    this.world = new World(schedule, { onExit, mark }, log, undefined, record)
     this.#service = new ServiceRecorder(this.world)
     this.injector = new Injector(this.world, schedule, {
       onFault: (kind, nodes) => this.#onFault(kind, nodes),
@@ -90,7 +90,8 @@ export class Simulation {
     if (this.#healedAtUs !== undefined || (until !== undefined && this.#marks.reached(until)))
       return false
     const { nowUs } = this.world.scheduler
-    const isOver = durationUs === undefined ? this.#operationTimesUs.length >= operations : nowUs >= durationUs
+    const isOver =
+      durationUs === undefined ? this.#operationTimesUs.length >= operations : nowUs >= durationUs
     if (isOver) return false
     this.#operationTimesUs.push(nowUs)
     return true
@@ -103,7 +104,7 @@ export class Simulation {
       (node) => node.up && !node.paused && (isFlare || !node.isStore),
     )
     if (running.length === 0) {
-      this.#service.onRefused()
+      if (this.#healedAtUs === undefined) this.#service.onRefused()
       return undefined
     }
     const node = random.pick(running)
@@ -186,10 +187,11 @@ export class Simulation {
 
   report({ calls, served, indeterminate, totals }: HistorySummary): RunReport {
     const { scheduler, nodes } = this.world
-    const history = this.#service.history(served)
+    const history = this.#service.history(served, !this.violations.every(isExpectation))
     const service = measure(history)
     // Another violation may have cut the run short.
-    if (this.violations.every(isExpectation)) this.violations.push(...this.#unmetExpectations(history))
+    if (this.violations.every(isExpectation))
+      this.violations.push(...this.#unmetExpectations(history))
     const verdict = verdictOf(this.violations)
     const violations = mostSevereFirst(this.violations)
     const untilUs = (violations[0] && explainedUntilUs(violations[0])) ?? scheduler.nowUs

@@ -9,7 +9,7 @@ timeline:
   - at: 2s
     crash: { node: follower, point: in-flight, restart: 300ms }
   - at: 4s
-    crash: { node: follower, restart: 4s }
+    crash: { node: n3, restart: 8s }
   - every: 3s
     until: 16s
     crash: { node: leader, point: in-flight, restart: 700ms }

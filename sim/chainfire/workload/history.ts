@@ -89,8 +89,8 @@ export function isIndeterminate(call: Call): boolean {
 }
 
 export function servedCall(call: Call): ServedCall {
-  const { node, invokeUs, returnUs } = call
+  const { client, node, invokeUs, returnUs } = call
   const write =
     call.type === 'write' && !(call.command.op === 'txn' && isReadOnly(call.command.request))
-  return { node, invokeUs, returnUs, write, ok: headerOf(call) !== undefined }
+  return { client, node, invokeUs, returnUs, write, ok: headerOf(call) !== undefined }
 }

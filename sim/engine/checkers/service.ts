@@ -1,7 +1,7 @@
 /** Measures the service that clients got, and compares it with a schedule's limits. */
 
 import { DURATION, PERCENTAGE } from '../faults/fields.ts'
-import type { Bounds, Expectations, ServiceLimits } from '../faults/schedule.ts'
+import { type Bounds, END_OF_TIME_US, type Expectations, type ServiceLimits } from '../faults/schedule.ts'
 import type { Violation } from '../report.ts'
 
 export interface ServiceCall {
@@ -34,7 +34,7 @@ export interface ServiceMeasures {
   readonly leaderChanges: number
 }
 
-const WHOLE_RUN: Period = { fromUs: 0, toUs: Number.POSITIVE_INFINITY }
+const WHOLE_RUN: Period = { fromUs: 0, toUs: END_OF_TIME_US }
 /** Failures that are this close belong to one outage, and a read that takes this long is waiting. */
 const OUTAGE_GAP_US = 1_000_000
 
@@ -100,12 +100,12 @@ function waitingPeriods(calls: readonly ServiceCall[]): Period[] {
   return periods
 }
 
-/** Rounds to milliseconds from 1 s on. */
+/** Rounds to milliseconds from 10 ms on. */
 const formatTime = (us: number): string =>
-  DURATION.format(us < 1_000_000 ? us : Math.round(us / 1000) * 1000)
+  DURATION.format(us < 10_000 ? us : Math.round(us / 1000) * 1000)
 
 const formatPeriod = ({ fromUs, toUs }: Period): string =>
-  `from ${formatTime(fromUs)} to ${formatTime(toUs)}`
+  `from ${formatTime(fromUs)}${toUs === END_OF_TIME_US ? ' on' : ` to ${formatTime(toUs)}`}`
 
 export function formatService({ longestOutage, successPpm, latencyUs }: ServiceMeasures): string {
   if (successPpm === undefined) return 'no calls to measure'

@@ -5,6 +5,9 @@
  * documented limit of guarantee G7.
  */
 
+import { segmentRangeKey } from '../../../src/storage/keyspace.ts'
+import { openRecord } from '../../../src/storage/record.ts'
+import { ByteReader } from '../../../src/base/binary.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import { parseSegment } from '../../../src/storage/segments/format.ts'
 import { isLogKey, type SimDisk } from '../world/disk.ts'
@@ -28,7 +31,8 @@ export function corrupt(
   random: RandomStream,
 ): boolean {
   const { disk, workers } = node.setup
-  const all = part === 'log' ? segments(disk, workers, damage) : dataRows(disk)
+  const shards = Array.from({ length: workers + 1 }, (_, shard) => shard)
+  const all = part === 'log' ? shards.flatMap((shard) => segments(disk, shard, damage)) : dataRows(disk)
   const candidates = all.filter(({ length }) => length > 0)
   if (candidates.length === 0) return false
   const { bytes, length, replace } = random.pick(candidates)
@@ -40,16 +44,19 @@ export function corrupt(
   return true
 }
 
-function segments(disk: SimDisk, workers: number, damage: Corruption['damage']): Candidate[] {
-  return Array.from({ length: workers + 1 }, (_, shard) => disk.files(shard)).flatMap((files) =>
-    files.list().map((segment, i, all) => {
+function segments(disk: SimDisk, shard: number, damage: Corruption['damage']): Candidate[] {
+  const files = disk.files(shard)
+  // The files of earlier segments may remain after a crash, but are never read.
+  const key = segmentRangeKey(shard)
+  const range = disk.rows.get(key)
+  const first = range === undefined ? 0 : new ByteReader(openRecord(key, range)).varint()
+  return files.list().filter((segment) => segment >= first).map((segment, i, all) => {
       const bytes = files.content(segment)
       const replace = (damaged: Bytes): void => files.replace(segment, damaged)
       if (i < all.length - 1) return { bytes, length: bytes.length, replace }
       const earlier = damage === 'flip' ? parseSegment(bytes).records.slice(0, -1) : []
       return { bytes, length: earlier.reduce((sum, { length }) => sum + length, 0), replace }
-    }),
-  )
+    })
 }
 
 function dataRows({ rows }: SimDisk): Candidate[] {

@@ -3,18 +3,17 @@
  * If two lasting faults of the same kind overlap, the first to end ends both.
  */
 
-import { must } from '../../../src/base/assert.ts'
-import type { Violation } from '../report.ts'
-import type { RandomStream } from '../world/random.ts'
-import { corrupt } from './corruption.ts'
-import { StepResults } from './step-results.ts'
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
+import { must } from '../../../src/base/assert.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
+import type { Violation } from '../report.ts'
 import { DEFAULT_FREE_BYTES, DEFAULT_SYNC_US, type SimDisk } from '../world/disk.ts'
 import { NORMAL_CONDITIONS } from '../world/network.ts'
 import type { SimNode } from '../world/node.ts'
+import type { RandomStream } from '../world/random.ts'
 import type { World } from '../world/world.ts'
+import { corrupt } from './corruption.ts'
 import { intrude } from './intruder.ts'
 import { MemberChanges } from './member-changes.ts'
 import { MisconfiguredProcess, runsOnOtherMachine } from './misconfigured.ts'
@@ -27,6 +26,7 @@ import type {
   Step,
   Target,
 } from './schedule.ts'
+import { StepResults } from './step-results.ts'
 import { Targets } from './targets.ts'
 
 type DiskFault = Extract<Fault, { readonly kind: 'slow-disk' | 'stall-disk' | 'full-disk' }>
@@ -282,14 +282,14 @@ export class Injector {
     const shard = Math.min(fault.shard, this.#schedule.cluster.shards)
     // Shard 0 is the main thread, which cannot crash without its process.
     if (shard === 0) {
-this.#skip('it needs a worker shard; set cluster.shards')
-return
-}
+      this.#skip('it needs a worker shard; set cluster.shards')
+      return
+    }
     this.#atPersistPoint(node, fault.point, () => {
       if (node.shards[shard] === undefined) {
-this.#skip(`the shard of ${node.name} was down`)
-return
-}
+        this.#skip(`the shard of ${node.name} was down`)
+        return
+      }
       this.#record('crash-shard', [node])
       node.crashShard(shard)
       this.#world.onExit(node.name, shard)
@@ -313,9 +313,9 @@ return
 
   #stop(node: SimNode, restartUs: number): void {
     if (!node.up || node.paused) {
-this.#skip(`${node.name} was down or paused`)
-return
-}
+      this.#skip(`${node.name} was down or paused`)
+      return
+    }
     this.#record('stop', [node])
     node.stop(() => {
       this.#world.onExit(node.name)
@@ -325,9 +325,9 @@ return
 
   #pause(node: SimNode, forUs: number): void {
     if (!node.up) {
-this.#skip(`${node.name} was down`)
-return
-}
+      this.#skip(`${node.name} was down`)
+      return
+    }
     this.#record('pause', [node])
     node.pause(true)
     this.#undoAfter(forUs, node.name, () => node.pause(false))
@@ -336,9 +336,9 @@ return
   #partition(fault: FaultOf<'partition'>, forUs: number): void {
     const links = this.#targets.blockedBy(fault)
     if (links.length === 0) {
-this.#skip(NO_LINKS)
-return
-}
+      this.#skip(NO_LINKS)
+      return
+    }
     this.#record(
       'partition',
       links.flat().map((name) => this.#world.node(name)),
@@ -354,9 +354,9 @@ return
   #flap(fault: FaultOf<'flap'>, forUs: number): void {
     const links = this.#targets.between(fault.from, fault.to)
     if (links.length === 0) {
-this.#skip(NO_LINKS)
-return
-}
+      this.#skip(NO_LINKS)
+      return
+    }
     this.#record(
       'flap',
       links.flat().map((name) => this.#world.node(name)),
@@ -380,9 +380,9 @@ return
   #resetConnections(fault: FaultOf<'disconnect'>): void {
     const links = this.#targets.between(fault.from, fault.to)
     if (links.length === 0) {
-this.#skip(NO_LINKS)
-return
-}
+      this.#skip(NO_LINKS)
+      return
+    }
     this.#record(
       'disconnect',
       links.flat().map((name) => this.#world.node(name)),
@@ -417,7 +417,8 @@ return
    */
   #whyDiskIsNeeded(node: SimNode): string | undefined {
     const { nodes, initialMembers } = this.#world
-    if (this.#diskLost || nodes.some(({ wipes }) => wipes > 0)) return 'a run loses at most one disk'
+    if (this.#diskLost || nodes.some(({ wipes }) => wipes > 0))
+      return 'a run loses at most one disk'
     if (initialMembers.length < 3) return 'it needs three initial members'
     if (!initialMembers.includes(node.name)) return 'only initial members can rejoin'
     return undefined
@@ -426,16 +427,15 @@ return
   #corruptDisk(node: SimNode, fault: FaultOf<'corrupt-disk'>): void {
     const obstacle = this.#whyDiskIsNeeded(node)
     if (obstacle !== undefined) {
-this.#skip(obstacle)
-return
-}
+      this.#skip(obstacle)
+      return
+    }
     this.#kill(node)
     this.#after(fault.restartUs, node.name, () => this.#start(node))
-    if (!corrupt(node, fault, this.#randomOf(this.#step, 'corrupt')))
-      {
-this.#skip(`${node.name} had too little in its ${fault.part}; write more before`)
-return
-}
+    if (!corrupt(node, fault, this.#randomOf(this.#step, 'corrupt'))) {
+      this.#skip(`${node.name} had too little in its ${fault.part}; write more before`)
+      return
+    }
     this.#diskLost = true
     this.#record('corrupt-disk', [node])
   }
@@ -452,9 +452,9 @@ return
   #wipe(node: SimNode, fault: FaultOf<'wipe'>): void {
     const obstacle = this.#whyDiskIsNeeded(node)
     if (obstacle !== undefined) {
-this.#skip(obstacle)
-return
-}
+      this.#skip(obstacle)
+      return
+    }
     this.#record('wipe', [node])
     this.#world.wipe(node)
     if (fault.rejoin) this.#rejoins.add(node.name)
@@ -471,11 +471,10 @@ return
   }
 
   #misconfigure(node: SimNode, { mistake }: FaultOf<'misconfigure'>, forUs: number): void {
-    if (!node.up || node.files.roster === undefined)
-      {
-this.#skip(`${node.name} was down, or had not joined the cluster yet`)
-return
-}
+    if (!node.up || node.files.roster === undefined) {
+      this.#skip(`${node.name} was down, or had not joined the cluster yet`)
+      return
+    }
     this.#record('misconfigure', [node])
     if (!runsOnOtherMachine(mistake)) this.#kill(node)
     const process = new MisconfiguredProcess(this.#world, node, mistake)
@@ -490,9 +489,9 @@ return
     const leader = this.#world.leader()
     const shard = leader && this.#world.groupShard(leader)
     if (leader === undefined || shard === undefined) {
-this.#skip('there was no leader')
-return
-}
+      this.#skip('there was no leader')
+      return
+    }
     const message = { kind: 'transfer-leader', node: target.name } as const
     this.#record('transfer', [leader])
     shard.external.ask(groupActor.ref(leader.name, this.#world.group), message, 2000, (outcome) => {
@@ -517,9 +516,9 @@ return
   /** Runs `action` when the node's disk reaches `point`, or after 1 s at the latest. */
   #atPersistPoint(node: SimNode, point: PersistPoint, action: () => void): void {
     if (!node.up) {
-this.#skip(`${node.name} was down`)
-return
-}
+      this.#skip(`${node.name} was down`)
+      return
+    }
     const { process } = node
     const step = this.#step
     let done = false

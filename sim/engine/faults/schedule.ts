@@ -37,6 +37,9 @@ export interface ServiceLimits {
   readonly leaderChanges?: Bounds
 }
 
+/** Later than the end of any run: 24 hours. */
+export const END_OF_TIME_US = 86_400_000_000
+
 export interface ServiceWindow extends ServiceLimits {
   readonly fromUs: number
   readonly toUs: number

@@ -29,6 +29,7 @@ import {
   type ClusterSpec,
   DAMAGES,
   DISK_PARTS,
+  END_OF_TIME_US,
   type Expectations,
   type Fault,
   type FaultOf,
@@ -524,7 +525,7 @@ const LIMITS: Fields<ServiceLimits> = {
 
 const window = mapping<ServiceWindow>({
   fromUs: optional('from', time, 'Start of the window', '0s'),
-  toUs: optional('to', time, 'End of the window', '1h'),
+  toUs: optional('to', DURATION.between(0, END_OF_TIME_US), 'End of the window', DURATION.format(END_OF_TIME_US)),
   ...LIMITS,
 })
 

@@ -82,8 +82,8 @@ export function servedCalls(calls: readonly FlareCall[]): ServedCall[] {
   return calls
     .filter((call) => call.type !== 'stale')
     .map((call) => {
-      const { node, invokeUs, returnUs } = call
-      return { node, invokeUs, returnUs, write: 'outcome' in call, ok: wasServed(call) }
+      const { client, node, invokeUs, returnUs } = call
+      return { client, node, invokeUs, returnUs, write: 'outcome' in call, ok: wasServed(call) }
     })
 }
 
