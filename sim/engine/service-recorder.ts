@@ -51,7 +51,8 @@ export class ServiceRecorder {
     const last = new Map(served.map((call) => [call.client, call]))
     const calls = served.flatMap((call) => {
       const { client, invokeUs, write, ok } = call
-      const waitsUntilUs = failed && last.get(client) === call ? this.#world.scheduler.nowUs : undefined
+      const waitsUntilUs =
+        failed && last.get(client) === call ? this.#world.scheduler.nowUs : undefined
       const endUs = call.returnUs ?? this.#lostUs(call) ?? waitsUntilUs
       return endUs === undefined ? [] : { invokeUs, endUs, write, ok }
     })

@@ -5,10 +5,10 @@
  * documented limit of guarantee G7.
  */
 
-import { segmentRangeKey } from '../../../src/storage/keyspace.ts'
-import { openRecord } from '../../../src/storage/record.ts'
 import { ByteReader } from '../../../src/base/binary.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
+import { segmentRangeKey } from '../../../src/storage/keyspace.ts'
+import { openRecord } from '../../../src/storage/record.ts'
 import { parseSegment } from '../../../src/storage/segments/format.ts'
 import { isLogKey, type SimDisk } from '../world/disk.ts'
 import type { SimNode } from '../world/node.ts'
@@ -32,7 +32,8 @@ export function corrupt(
 ): boolean {
   const { disk, workers } = node.setup
   const shards = Array.from({ length: workers + 1 }, (_, shard) => shard)
-  const all = part === 'log' ? shards.flatMap((shard) => segments(disk, shard, damage)) : dataRows(disk)
+  const all =
+    part === 'log' ? shards.flatMap((shard) => segments(disk, shard, damage)) : dataRows(disk)
   const candidates = all.filter(({ length }) => length > 0)
   if (candidates.length === 0) return false
   const { bytes, length, replace } = random.pick(candidates)
@@ -50,7 +51,10 @@ function segments(disk: SimDisk, shard: number, damage: Corruption['damage']): C
   const key = segmentRangeKey(shard)
   const range = disk.rows.get(key)
   const first = range === undefined ? 0 : new ByteReader(openRecord(key, range)).varint()
-  return files.list().filter((segment) => segment >= first).map((segment, i, all) => {
+  return files
+    .list()
+    .filter((segment) => segment >= first)
+    .map((segment, i, all) => {
       const bytes = files.content(segment)
       const replace = (damaged: Bytes): void => files.replace(segment, damaged)
       if (i < all.length - 1) return { bytes, length: bytes.length, replace }

@@ -4,6 +4,7 @@ import { actorKinds } from '../actor-kinds.ts'
 import { ALL_MARKS } from '../marks.ts'
 import { suggest } from './fields.ts'
 import {
+  type ClusterSpec,
   type Fault,
   nodeNames,
   ROLES,
@@ -50,11 +51,26 @@ function* known(noun: string, name: string, valid: readonly string[], ...path: P
   yield problem(`unknown ${noun} ${name}; ${suggest(name, valid)}`, ...path)
 }
 
+function* knownNode(
+  name: string,
+  cluster: ClusterSpec,
+  roles: readonly string[],
+  ...path: PropertyKey[]
+): Problems {
+  const names = nodeNames(cluster)
+  if (!/^n\d+$/.test(name)) yield* known('node', name, [...names, ...roles], ...path)
+  else if (!names.includes(name))
+    yield problem(
+      `unknown node ${name}; the last one is ${names.at(-1)}, see cluster.nodes`,
+      ...path,
+    )
+}
+
 export function findProblems(schedule: WrittenSchedule): Problem[] {
   const { cluster, clocks, timeline, expect } = schedule
   return [
-    ...Object.keys(clocks).flatMap((name) => [
-      ...known('node', name, nodeNames(cluster), 'clocks', name),
+    ...Object.keys(expect.allSteps ? clocks : {}).flatMap((name) => [
+      ...knownNode(name, cluster, [], 'clocks', name),
     ]),
     ...checkServices(schedule),
     ...timeline.flatMap((step, i) => [...under(['timeline', i], checkStep(step, schedule))]),
@@ -147,7 +163,7 @@ function* checkTargets({ fault, on }: WrittenStep, { cluster }: WrittenSchedule)
   const names = targets.flatMap(([target]) => target)
   for (const [target, ...path] of targets) {
     const own = [target].flat()
-    for (const name of own) yield* known('node', name, [...nodeNames(cluster), ...ROLES], ...path)
+    for (const name of own) yield* knownNode(name, cluster, ROLES, ...path)
     if (own.includes('trigger') && on === undefined)
       yield problem('trigger is the node that reached a mark, so the step needs on', ...path)
     if (own.includes('region-leader') && cluster.flare === undefined)

@@ -525,7 +525,12 @@ const LIMITS: Fields<ServiceLimits> = {
 
 const window = mapping<ServiceWindow>({
   fromUs: optional('from', time, 'Start of the window', '0s'),
-  toUs: optional('to', DURATION.between(0, END_OF_TIME_US), 'End of the window', DURATION.format(END_OF_TIME_US)),
+  toUs: optional(
+    'to',
+    DURATION.between(0, END_OF_TIME_US),
+    'End of the window',
+    DURATION.format(END_OF_TIME_US),
+  ),
   ...LIMITS,
 })
 
