@@ -26,7 +26,12 @@ const UNBUNDLED = [
 ]
 
 /** Entry points that are spawned by path. */
-const PROGRAM = ['src/cli/main.ts', 'src/node/worker.ts', 'bench/runner.ts']
+const PROGRAM = [
+  'src/cli/main.ts',
+  'src/node/worker.ts',
+  'sim/commands/worker.ts',
+  'bench/runner.ts',
+]
 /** The sources of the package's exports. */
 const LIBRARIES = Object.values(manifest.exports).flatMap((target) =>
   typeof target === 'string' ? [] : target['plasma-source'],

@@ -1,137 +1,149 @@
-/**
- * The `plasma sim` command: runs seeds, schedule files and mutants. Exit codes: 0 pass, 1 safety
- * violation, 2 inconclusive, 3 liveness violation, 4 non-determinism, 5 invalid schedule or
- * arguments, 6 harness error.
- */
+/** The subcommands of `plasma sim`. Each loads its implementation when it runs. */
 
-import { readFileSync } from 'node:fs'
-import { Counters, MIN_COVERAGE_SEEDS, requiredMarks } from './engine/coverage.ts'
-import { parseSchedule, ScheduleError } from './engine/faults/parse.ts'
-import type { Schedule } from './engine/faults/schedule.ts'
+import { type Command, CommanderError, Option } from 'commander'
+import { ConfigError } from '../src/node/config/problem.ts'
 import {
-  EXIT,
-  formatFailure,
-  formatLine,
-  formatSummary,
-  ineffectiveReason,
-  isEffective,
-  type RunReport,
-} from './engine/report.ts'
-import { runMutants } from './mutants/runner.ts'
-import { runSchedule, SUITES, type Suite, scheduleForSeed } from './suites.ts'
+  parseSeed,
+  parseSeeds,
+  positiveInteger,
+  positiveNumber,
+  type SeedRange,
+  UsageError,
+} from './commands/arguments.ts'
+import { EXIT } from './engine/report.ts'
+import { SUITES } from './suites.ts'
 
-const USAGE = `usage: npm run sim -- [SUITE] --seed N [--trace]
-       npm run sim -- [SUITE] --seeds A..B
-       npm run sim -- run FILE.yaml …
-       npm run sim -- mutants [NAME …]
-suites: ${SUITES.join(', ')}`
+const INVALID = EXIT['invalid-schedule']
+const DAY_SECONDS = 86_400
 
-export async function main(args: readonly string[]): Promise<number> {
-  const merges = args[0] === 'flare' && args[1] === '--merge'
-  const suite = merges ? 'merge' : SUITES.find((name) => name === args[0])
-  const [first, ...rest] = args.slice(merges ? 2 : suite === undefined ? 0 : 1)
-  if (first === '--seed') return runSeed(suite, Number(rest[0]), rest.includes('--trace'))
-  if (first === '--seeds') return runSeedRange(suite, rest[0] ?? '')
-  if (first === 'run') return runFiles(rest)
-  if (first === 'mutants') return runMutants(rest)
-  console.error(USAGE)
-  return first === '--help' ? EXIT.pass : EXIT['invalid-schedule']
+const HELP = `
+Examples:
+  plasma sim seed 7 --suite flare
+  plasma sim run incident.yaml --html incident.html
+  plasma sim fuzz --minutes 10 --suite ./bank.sim.ts
+
+"plasma sim [SUITE] --seed N" and "--seeds A..B" are short for "plasma sim seed".
+
+Exit codes: 0 pass, 1 safety violation, 2 inconclusive, 3 liveness violation,
+4 non-determinism, 5 invalid schedule or arguments, 6 the simulator failed.`
+
+export function addSimCommands(sim: Command): void {
+  // Commander's exit code 1 would mean a safety violation. Subcommands inherit this.
+  sim.exitOverride(({ exitCode, code, message }) => {
+    throw new CommanderError(exitCode === 0 ? 0 : INVALID, code, message)
+  })
+  sim.helpCommand(true).addHelpText('after', HELP)
+  addRunCommands(sim)
+  addSearchCommands(sim)
+
+  sim
+    .command('mutants')
+    .description('Check that the simulator catches deliberate bugs (needs the sources)')
+    .argument('[names...]', 'mutants to run (default: all)')
+    .action((names: string[]) =>
+      exitWith(async () => (await import('./mutants/runner.ts')).runMutants(names)),
+    )
+
+  sim
+    .command('schema')
+    .description('Print the JSON Schema of schedule files')
+    .action(async () => {
+      const { scheduleJsonSchema } = await import('./engine/faults/schema.ts')
+      console.log(JSON.stringify(scheduleJsonSchema(), null, 2))
+    })
 }
 
-async function runSeed(suite: Suite | undefined, seed: number, trace: boolean): Promise<number> {
-  if (!Number.isSafeInteger(seed) || seed < 0) {
-    console.error('--seed requires a non-negative integer')
-    return EXIT['invalid-schedule']
-  }
-  const schedule = scheduleForSeed(suite, seed)
-  if (trace) console.log(JSON.stringify(schedule, null, 2))
-  return printReport(await runSchedule(schedule))
+function addRunCommands(sim: Command): void {
+  const runSeeds = (seeds: SeedRange, flags: object): Promise<void> =>
+    exitWith(async () => (await import('./commands/run.ts')).runSeeds(seeds, flags))
+  const withSeedFlags = (command: Command): Command =>
+    withReportFlags(command).option('--save <file>', 'write the schedule that the seed generates')
+
+  withSeedFlags(sim.command('seed'))
+    .description('Run the schedule that a seed generates, or each of a range of seeds')
+    .argument('<seeds>', 'a seed such as 7, or a range such as 1..200', parseSeeds)
+    .addOption(suiteOption('default: chainfire'))
+    .action(runSeeds)
+
+  withSeedFlags(sim.command('short-form', { isDefault: true, hidden: true }))
+    .argument('[suite]')
+    .option('--seed <seed>', '', parseSeeds)
+    .addOption(new Option('--seeds <range>').argParser(parseSeeds).conflicts('seed'))
+    .action((suite: string | undefined, { seed, seeds = seed, ...flags }) => {
+      if (seeds !== undefined) return runSeeds(seeds, { ...flags, suite })
+      if (suite === undefined) return sim.help({ error: true })
+      const fix = SUITES.some((name) => name === suite)
+        ? `name a seed: plasma sim seed 1 --suite ${suite}`
+        : `unknown command '${suite}'; see plasma sim --help`
+      return sim.error(`error: ${fix}`)
+    })
+    .allowExcessArguments()
+
+  withReportFlags(sim.command('run'))
+    .description('Run schedule files')
+    .argument('<files...>', 'schedules in YAML')
+    .option('--suite <module>', 'module whose default export is the simulation to run them with')
+    .action((files: string[], flags) =>
+      exitWith(async () => (await import('./commands/run.ts')).runFiles(files, flags)),
+    )
 }
 
-async function runFiles(paths: readonly string[]): Promise<number> {
-  let worst: number = EXIT.pass
-  for (const path of paths) {
-    const schedule = readSchedule(path)
-    if (schedule === undefined) return EXIT['invalid-schedule']
-    const report = await runSchedule(schedule)
-    const missing = new Set(schedule.expect.marks.filter((mark) => !(mark in report.marks)))
-    worst = Math.max(worst, printReport(report))
-    for (const mark of missing)
-      console.log(`${path}: expected coverage mark ${mark} was not reached`)
-    if (missing.size > 0) worst = Math.max(worst, EXIT.unknown)
-  }
-  return worst
-}
+function addSearchCommands(sim: Command): void {
+  const seconds = positiveNumber(DAY_SECONDS)
+  const withSearchFlags = (command: Command): Command =>
+    withJsonFlag(command)
+      .option('--out <directory>', 'directory for schedules and diagrams', 'sim-failures')
+      .option('--timeout <seconds>', 'real time after which one run counts as hung', seconds, 120)
 
-function readSchedule(path: string): Schedule | undefined {
-  try {
-    return parseSchedule(path, readFileSync(path, 'utf8'))
-  } catch (error) {
-    if (error instanceof ScheduleError) console.error(error.message)
-    else if (isMissing(error)) console.error(`${path}: no such file`)
-    else throw error
-    return undefined
-  }
-}
-
-const isMissing = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && error.code === 'ENOENT'
-
-function printReport(report: RunReport): number {
-  console.log(formatSummary(report))
-  if (report.verdict !== 'pass') console.log(formatFailure(report))
-  return EXIT[report.verdict]
-}
-
-/**
- * Runs every seed in the range and returns the highest exit code. Prints progress to a terminal, or
- * one JSON line per seed to a pipe.
- */
-async function runSeedRange(suite: Suite | undefined, range: string): Promise<number> {
-  const [from, to] = range.split('..').map(Number)
-  if (from === undefined || to === undefined || !(from <= to)) {
-    console.error('--seeds requires a range such as 1..100')
-    return EXIT['invalid-schedule']
-  }
-  const marks = new Counters()
-  const failed: RunReport[] = []
-  let ineffective = 0
-  for (let seed = from; seed <= to; seed++) {
-    const report = await runSchedule(scheduleForSeed(suite, seed))
-    marks.merge(report.marks)
-    if (!isEffective(report, suite)) ineffective++
-    if (report.verdict !== 'pass') failed.push(report)
-    showProgress(report, seed - from + 1, to - from + 1, failed.length)
-  }
-  return printTotals({ suite, seeds: to - from + 1, ineffective, marks, failed })
-}
-
-function showProgress(report: RunReport, done: number, total: number, failed: number): void {
-  if (!process.stdout.isTTY) {
-    console.log(JSON.stringify(report))
-    return
-  }
-  process.stdout.write(`\r\x1b[K${done}/${total} ${formatLine(report)}, ${failed} failed`)
-  if (report.verdict !== 'pass') process.stdout.write('\n')
-}
-
-function printTotals(totals: {
-  readonly suite: Suite | undefined
-  readonly seeds: number
-  readonly ineffective: number
-  readonly marks: Counters
-  readonly failed: readonly RunReport[]
-}): number {
-  const { suite, seeds, ineffective, marks, failed } = totals
-  const required = requiredMarks(suite)
-  const missing = seeds >= MIN_COVERAGE_SEEDS ? marks.missing(required) : []
-  const print = process.stdout.isTTY ? console.log : console.error
-  print(
-    `\n${seeds} seeds, ${failed.length} failed, ${ineffective} ineffective (${ineffectiveReason(suite)})`,
+  const shrink = sim
+    .command('shrink')
+    .description('Find the smallest schedule that fails like a schedule file or a seed')
+    .argument('[file]', 'a failing schedule')
+    .option('--seed <seed>', 'a failing seed, instead of a file', parseSeed)
+    .addOption(suiteOption('default: chainfire'))
+    .option('--seconds <seconds>', 'time to search for', seconds, 60)
+    .addOption(
+      new Option('--attempts <count>', 'runs to try, instead of a time')
+        .argParser(positiveInteger(1_000_000))
+        .conflicts('seconds'),
+    )
+  withSearchFlags(shrink).action((file: string | undefined, flags) =>
+    exitWith(async () => (await import('./commands/shrink.ts')).runShrink(file, flags)),
   )
-  for (const mark of required) print(`  ${mark}: ${marks.counts()[mark] ?? 0}`)
-  for (const report of failed) print(`  ${formatLine(report)}`)
-  for (const mark of missing) print(`no seed reached coverage mark ${mark}`)
-  const worst = failed.map(({ verdict }) => EXIT[verdict])
-  return Math.max(missing.length > 0 ? EXIT.unknown : EXIT.pass, ...worst)
+
+  const fuzz = sim
+    .command('fuzz')
+    .description('Run new seeds on all cores, and shrink and save each kind of failure')
+    .option('--minutes <minutes>', 'time in which to start seeds', positiveNumber(525_600), 1)
+    .addOption(suiteOption('default: all built-in suites in turn'))
+    .option('--from <seed>', 'first seed (default: a random one)', parseSeed)
+    .option('--jobs <count>', 'runs at a time (default: one per core)', positiveInteger(1024))
+    .option('--shrink-seconds <seconds>', 'time to shrink one failure for', seconds, 60)
+  withSearchFlags(fuzz).action((flags) =>
+    exitWith(async () => (await import('./commands/fuzz.ts')).runFuzz(flags)),
+  )
+}
+
+/** The choices serve help and completion. The parser replaces their check, to accept paths. */
+const suiteOption = (fallback: string): Option =>
+  new Option('--suite <suite>', `built-in suite, or module that exports a simulation; ${fallback}`)
+    .choices(SUITES)
+    .argParser((name) => name)
+
+const withJsonFlag = (command: Command): Command =>
+  command.option('--json', 'print JSON, which is the default for a pipe')
+
+const withReportFlags = (command: Command): Command =>
+  withJsonFlag(command).option('--html <file>', 'write a space-time diagram of the run')
+
+/** Sets the exit code. Mistakes in arguments, schedules and paths are printed without a stack trace. */
+async function exitWith(action: () => Promise<number>): Promise<void> {
+  try {
+    process.exitCode = await action()
+  } catch (error) {
+    const isFileError = error instanceof Error && 'syscall' in error
+    if (!(error instanceof UsageError || error instanceof ConfigError || isFileError)) throw error
+    console.error(error.message.replace(/^/gm, 'plasma: '))
+    process.exitCode = INVALID
+  }
 }

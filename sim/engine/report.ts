@@ -122,7 +122,7 @@ const MAX_VIOLATIONS = 3
 export function formatFailure({ violations, trace }: RunReport): string {
   const lines = violations.slice(0, MAX_VIOLATIONS).map(({ invariant, message, atUs }) => {
     const time = atUs === undefined ? '' : ` at ${formatTime(atUs)}`
-    return `  ${invariant}${time}: ${message}`
+    return `  ${invariant}${time}: ${message.replaceAll('\n', '\n    ')}`
   })
   const more = violations.length - lines.length
   return [

@@ -165,16 +165,8 @@ program
     console.log(completionFor(shell, program))
   })
 
-program
-  .command('sim')
-  .description('Run the deterministic simulator')
-  .helpOption(false)
-  .allowUnknownOption()
-  .argument('[args...]')
-  .action(async (args: string[]) => {
-    const { main } = await import('../../sim/main.ts')
-    process.exitCode = await main(args)
-  })
+const sim = program.command('sim').description('Run the deterministic simulator')
+if (isInvoked('sim')) (await import('../../sim/main.ts')).addSimCommands(sim)
 
 program
   .command('bench')

@@ -1,0 +1,119 @@
+/** `plasma sim seed` and `plasma sim run`. They use the main thread, so that a debugger can attach. */
+
+import { writeFile } from 'node:fs/promises'
+import { Counters, MIN_COVERAGE_SEEDS, requiredMarks } from '../engine/coverage.ts'
+import type { FuzzedSuite } from '../engine/failure/fuzz.ts'
+import { recordRun } from '../engine/failure/repeat.ts'
+import { formatSchedule } from '../engine/faults/format.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
+import { renderHtml } from '../engine/html/render.ts'
+import {
+  EXIT,
+  formatFailure,
+  formatLine,
+  formatSummary,
+  ineffectiveReason,
+  isEffective,
+  type RunReport,
+} from '../engine/report.ts'
+import { SUITES } from '../suites.ts'
+import { type SeedRange, UsageError } from './arguments.ts'
+import { loadSuite, readSchedule } from './load.ts'
+import { Output, type OutputFlags, shellCommand } from './output.ts'
+
+export interface RunFlags extends OutputFlags {
+  readonly suite?: string | undefined
+  readonly html?: string
+  readonly save?: string
+}
+
+export async function runSeeds(range: SeedRange, flags: RunFlags): Promise<number> {
+  const suite = await loadSuite(flags.suite)
+  if (range.from < range.to) {
+    if (flags.html || flags.save) throw new UsageError('--html and --save need a single seed')
+    return runRange(suite, range, new Output(flags))
+  }
+  const schedule = suite.scheduleForSeed(range.from)
+  if (flags.save) await writeFile(flags.save, formatSchedule(schedule))
+  const report = await runOne(suite, schedule, seedCommand(suite, range.from), flags)
+  if (report.verdict !== 'pass' && report.verdict !== 'non-determinism') {
+    const command = ['plasma', 'sim', 'shrink', '--seed', String(range.from), '--suite', suite.name]
+    new Output(flags).message(`shrink: ${shellCommand(...command)}`)
+  }
+  return EXIT[report.verdict]
+}
+
+const seedCommand = ({ name }: FuzzedSuite, seed: number): string =>
+  shellCommand('plasma', 'sim', 'seed', String(seed), '--suite', name)
+
+export async function runFiles(paths: readonly string[], flags: RunFlags): Promise<number> {
+  if (flags.html && paths.length > 1) throw new UsageError('--html needs a single schedule file')
+  const files = paths.map((path) => ({ path, schedule: readSchedule(path) }))
+  const suite = await loadSuite(flags.suite)
+  let worst: number = EXIT.pass
+  for (const { path, schedule } of files) {
+    const report = await runOne(suite, schedule, suite.replay(path), flags)
+    const missing = new Set(schedule.expect.marks.filter((mark) => !(mark in report.marks)))
+    for (const mark of missing)
+      new Output(flags).message(`${path}: expected coverage mark ${mark} was not reached`)
+    worst = Math.max(worst, EXIT[report.verdict], missing.size > 0 ? EXIT.unknown : EXIT.pass)
+  }
+  return worst
+}
+
+/** Runs a schedule and prints its report. A run that fails or is drawn is repeated to record it. */
+async function runOne(
+  { run }: FuzzedSuite,
+  schedule: Schedule,
+  replay: string,
+  flags: RunFlags,
+): Promise<RunReport> {
+  const output = new Output(flags)
+  output.progress(`running ${schedule.name}`)
+  let report = await run(schedule)
+  if (report.verdict !== 'pass' || flags.html) {
+    output.progress(`recording ${schedule.name}`)
+    report = await recordRun(run, schedule, report, replay)
+  }
+  const { trace, ...result } = report
+  output.result(result, formatSummary(report))
+  if (report.verdict !== 'pass') output.message(formatFailure(report))
+  if (flags.html && trace) {
+    await writeFile(flags.html, renderHtml(trace))
+    output.message(`diagram: ${flags.html}`)
+  }
+  return report
+}
+
+/** Returns the highest exit code of all seeds. */
+async function runRange(
+  suite: FuzzedSuite,
+  { from, to }: SeedRange,
+  output: Output,
+): Promise<number> {
+  const total = to - from + 1
+  const marks = new Counters()
+  const failures: string[] = []
+  let worst: number = EXIT.pass
+  let ineffective = 0
+  for (let seed = from; seed <= to; seed++) {
+    output.progress(`${seed - from} of ${total} seeds, ${failures.length} failed`)
+    const report = await suite.run(suite.scheduleForSeed(seed))
+    marks.merge(report.marks)
+    if (!isEffective(report, suite.name)) ineffective++
+    if (report.verdict !== 'pass')
+      failures.push(`  ${formatLine(report)}; ${seedCommand(suite, seed)}`)
+    output.result(report, report.verdict === 'pass' ? undefined : formatLine(report))
+    worst = Math.max(worst, EXIT[report.verdict])
+  }
+  const required = SUITES.some((name) => name === suite.name) ? requiredMarks(suite.name) : []
+  const missing = total >= MIN_COVERAGE_SEEDS ? marks.missing(required) : []
+  const lines = [
+    `${total} seeds, ${failures.length} failed, ${ineffective} ineffective (${ineffectiveReason(suite.name)})`,
+    ...required.map((mark) => `  ${mark}: ${marks.counts()[mark] ?? 0}`),
+    ...failures,
+    ...missing.map((mark) => `no seed reached coverage mark ${mark}`),
+  ]
+  output.message(lines.join('\n'))
+  return Math.max(worst, missing.length > 0 ? EXIT.unknown : EXIT.pass)
+}

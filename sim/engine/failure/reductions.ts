@@ -1,0 +1,141 @@
+/** The ways in which a schedule can be made smaller. None of them runs anything. */
+
+import { NO_EXPECTATIONS, type Schedule, type Step } from '../faults/schedule.ts'
+import type { RunReport } from '../report.ts'
+
+/** A schedule and its failed run. */
+export interface Failing {
+  readonly schedule: Schedule
+  readonly report: RunReport
+}
+
+const SECOND = 1_000_000
+/** The cluster has a leader and some data by then. */
+const EARLIEST_STEP_US = 2 * SECOND
+
+const withWorkload = (schedule: Schedule, changes: Partial<Schedule['workload']>): Schedule => ({
+  ...schedule,
+  workload: { ...schedule.workload, ...changes },
+})
+
+function withOperations(schedule: Schedule, operations: number): Schedule {
+  const { durationUs: _, ...workload } = schedule.workload
+  return { ...schedule, workload: { ...workload, operations } }
+}
+
+/** Whether the step has a time, counted from the start of the run or of the workload. */
+const isTimed = ({ on }: Step): boolean => on === undefined || on.mark === 'workload.started'
+
+/** Removes the steps and operations that come after the violation. The run up to it stays the same. */
+export function cutAtViolation({ schedule, report }: Failing): Schedule {
+  const { reached, marks } = report
+  const timeline = schedule.timeline.filter(
+    ({ atUs, on }) => atUs <= reached.atUs && (!on || (marks[on.mark] ?? 0) >= on.occurrence),
+  )
+  return withOperations({ ...schedule, timeline }, reached.operations)
+}
+
+/** Removes the expectations, which a smaller run need not meet, unless one of them is what fails. */
+export function withoutExpectations({ schedule, report }: Failing): Schedule {
+  const isViolated = report.violations[0]?.invariant.startsWith('expect')
+  const kept = isViolated ? schedule.expect : NO_EXPECTATIONS
+  return { ...schedule, expect: { ...kept, marks: [], allSteps: schedule.expect.allSteps } }
+}
+
+/**
+ * Keeps only these steps. With `early`, they move to the start of the run, which makes it short.
+ * The workload is limited by time, because without faults it would use up its operations too soon.
+ */
+export function withSteps(
+  { schedule, report }: Failing,
+  steps: readonly Step[],
+  early: boolean,
+): Schedule {
+  const times = steps.filter(isTimed).map(({ atUs }) => atUs)
+  const spareUs = early && times.length > 0 ? Math.min(...times) - EARLIEST_STEP_US : 0
+  const shiftUs = Math.max(0, Math.floor(spareUs / SECOND)) * SECOND
+  const durationUs = Math.max(
+    SECOND,
+    Math.ceil((report.reached.atUs - shiftUs) / SECOND + 1) * SECOND,
+  )
+  return withWorkload({ ...schedule, timeline: shifted(steps, -shiftUs) }, { durationUs })
+}
+
+const shifted = (steps: readonly Step[], byUs: number): Step[] =>
+  steps.map((step) => (isTimed(step) ? { ...step, atUs: step.atUs + byUs } : step))
+
+/** The parts of the timeline to try, the most promising first, as in delta debugging. */
+export function* subsetsOf(steps: readonly Step[]): Generator<readonly Step[]> {
+  // The faults just before a violation are the likeliest causes.
+  const ordered = steps.toSorted(
+    (a, b) => Number(isTimed(a)) - Number(isTimed(b)) || a.atUs - b.atUs,
+  )
+  const only = (kept: readonly Step[]) => steps.filter((step) => kept.includes(step))
+  for (const count of [0, 2, 5]) {
+    if (count < steps.length) yield only(ordered.slice(ordered.length - count))
+  }
+  for (let parts = 2; parts < 2 * steps.length; parts *= 2) {
+    const size = Math.ceil(steps.length / parts)
+    for (let from = 0; from < steps.length; from += size) yield only(ordered.toSpliced(from, size))
+  }
+}
+
+/** Schedules with the same faults and a smaller cluster or workload, the smallest of each kind first. */
+export const OTHER_REDUCTIONS: readonly ((failing: Failing) => Schedule[])[] = [
+  ({ schedule }) =>
+    fewer(schedule.workload.watchers, 0).map((watchers) => withWorkload(schedule, { watchers })),
+  (failing) => {
+    const timed = withSteps(failing, failing.schedule.timeline, false)
+    return fewer(timed.workload.clients, 1).map((clients) => withWorkload(timed, { clients }))
+  },
+  ({ schedule }) => [1, 3].flatMap((nodes) => withNodes(schedule, nodes) ?? []),
+  ({ schedule }) => [{ ...schedule, clocks: {}, cluster: { ...schedule.cluster, shards: 0 } }],
+  (failing) => {
+    const { schedule, report } = failing
+    const earlier = withSteps(failing, schedule.timeline, true)
+    const isEarlier = earlier.timeline.some(({ atUs }, i) => atUs !== schedule.timeline[i]?.atUs)
+    return [
+      ...(isEarlier ? [earlier] : []),
+      ...[8, 2]
+        .map((share) => Math.floor(report.reached.operations / share))
+        .map((operations) => withOperations(schedule, operations)),
+    ]
+  },
+]
+
+const fewer = (count: number, least: number): number[] =>
+  [...new Set([least, least + 1, count >> 1, count - 1])].filter((n) => n >= least && n < count)
+
+/** Renames the nodes that steps name, so that they fit. Returns undefined if they are too many. */
+function withNodes(schedule: Schedule, nodes: number): Schedule | undefined {
+  const { cluster, timeline } = schedule
+  const json = JSON.stringify(timeline)
+  const named = [...new Set(json.match(/"n\d+"/g))].sort()
+  const isJoining = (name: string): boolean => Number(name.slice(2, -1)) > cluster.nodes
+  const joining = named.filter(isJoining)
+  const initial = named.filter((name) => !isJoining(name))
+  if (nodes > cluster.nodes || initial.length > nodes) return undefined
+  const renamed = json.replace(/"n\d+"/g, (name) => {
+    if (isJoining(name)) return `"n${nodes + joining.indexOf(name) + 1}"`
+    return nodes === cluster.nodes ? name : `"n${initial.indexOf(name) + 1}"`
+  })
+  return {
+    ...schedule,
+    cluster: { ...cluster, nodes, joiningNodes: joining.length },
+    clocks: Object.fromEntries(
+      Object.entries(schedule.clocks).filter(([name]) => Number(name.slice(1)) <= nodes),
+    ),
+    timeline: JSON.parse(renamed),
+  }
+}
+
+/**
+ * The n-th variant of a schedule, which differs only in its timing. Any change reorders the events
+ * after it, so a bug that depends on timing may need several variants to appear again.
+ */
+export function variant(schedule: Schedule, n: number): Schedule {
+  // The seed also selects the mix of operations, so half of the variants keep it.
+  if (n % 2 === 0 || !schedule.timeline.some(isTimed))
+    return { ...schedule, seed: schedule.seed + n }
+  return { ...schedule, timeline: shifted(schedule.timeline, n * 1000) }
+}
