@@ -25,10 +25,12 @@ export {
   type Handlers,
   type MessageOf,
   message,
+  type OnDemand,
   type Protocol,
   type RestartPolicy,
   request,
   type Task,
+  type Thrown,
   type Timer,
 } from '../runtime/index.ts'
 export {

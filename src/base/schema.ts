@@ -21,6 +21,11 @@ export class MalformedMessage extends Error {
     this.path = path
     this.expected = expected
   }
+
+  /** The schemas of users' actors come from another copy of this module. */
+  static override [Symbol.hasInstance](value: unknown): value is MalformedMessage {
+    return value instanceof Error && value.name === 'MalformedMessage'
+  }
 }
 
 export interface Schema<T> {

@@ -53,6 +53,14 @@ export interface RestartPolicy {
   readonly periodMs: number
 }
 
+/** Limits for actors that are started by their first message. */
+export interface OnDemand {
+  /** Per shard. A request that would start another instance fails with `overloaded`. */
+  readonly maxInstances: number
+  /** Stops an instance, and so discards its memory, after one to two times this long without an input. */
+  readonly idleMs?: number
+}
+
 export interface ActorOptions<P extends Protocol> {
   /** Unique in the cluster. It is part of the wire format. */
   readonly kind: string
@@ -61,6 +69,9 @@ export interface ActorOptions<P extends Protocol> {
   readonly placement?: Placement
   /** Instances that start with the node. `Context.start` starts others. */
   readonly keys?: readonly string[]
+  /** Starts an instance for any key that gets a message. After a throw, it restarts without delay. */
+  readonly onDemand?: OnDemand
+  /** Does not apply with `onDemand`. */
   readonly restart?: RestartPolicy
   /**
    * Restarts this actor whenever the actor of that kind with the same key restarts, like Erlang's
@@ -89,7 +100,7 @@ const DEFAULT_RESTART: RestartPolicy = {
   periodMs: 60_000,
 }
 
-/** Defines an actor kind. List the result in `ShardProgram.actors` to run it. */
+/** Defines a kind of node-local actor. Export it from a file that the config lists under `actors`. */
 export function defineActor<P extends Protocol>(options: ActorOptions<P>): ActorDefinition<P> {
   return {
     placement: 'key',

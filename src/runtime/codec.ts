@@ -13,8 +13,10 @@ import {
   count,
   MalformedMessage,
   oneOf,
+  optional,
   prefixErrorPath,
   type Schema,
+  struct,
   text,
 } from '../base/schema.ts'
 import {
@@ -24,11 +26,14 @@ import {
   type Definition,
   type Message,
   nodeNameSchema,
+  type Thrown,
 } from './protocol.ts'
 
 interface Route {
   readonly to: Address
   readonly from: Address
+  /** Why the message does not fit this node's version of a user's protocol. It is not delivered. */
+  readonly mismatch?: Thrown
 }
 
 /** Matches a reply to its request. `run` distinguishes the restarts of the caller's shard. */
@@ -67,12 +72,23 @@ export function replyTo(request: RequestEnvelope, result: ReplyEnvelope['result'
 const envelopeType = oneOf('message', 'request', 'reply')
 const replyStatus = oneOf('ok', 'rejected', 'overloaded', 'unreachable', 'failed', 'timeout')
 const name = text(256)
+const MAX_THROWN_LENGTH = 1024
+const thrown = optional(struct({ name: text(MAX_THROWN_LENGTH), message: text(MAX_THROWN_LENGTH) }))
+
+/** Describes an error within the limits of a reply. */
+export function describeThrown(error: unknown): Thrown {
+  const { name, message } = error instanceof Error ? error : { name: 'Error', message: error }
+  const shorten = (value: unknown): string => String(value).slice(0, MAX_THROWN_LENGTH)
+  return { name: shorten(name), message: shorten(message) }
+}
 
 export class Codec {
   readonly #protocols = new Map<string, ReadonlyMap<string, Definition>>()
+  readonly #builtIn = new Set<string>()
 
   constructor(kinds: readonly ActorKind[]) {
-    for (const { kind, protocol } of kinds) {
+    for (const { kind, protocol, userDefined } of kinds) {
+      if (!userDefined) this.#builtIn.add(kind)
       assert(!this.#protocols.has(kind), `actor kind ${kind} is registered twice`)
       this.#protocols.set(kind, new Map(Object.entries(protocol)))
     }
@@ -99,7 +115,7 @@ export class Codec {
     return tuple
   }
 
-  /** Throws `MalformedMessage`, which names the field, unless the tuple fits its protocol. */
+  /** Throws `MalformedMessage`, which names the field, unless the tuple fits a built-in protocol. */
   decode(tuple: unknown): Envelope {
     if (!Array.isArray(tuple)) throw new MalformedMessage('', 'a tuple')
     const type = envelopeType.decode(tuple[0])
@@ -108,19 +124,23 @@ export class Codec {
     const to = decodeAddress(tuple, 1)
     const from = decodeAddress(tuple, 4)
     const kind = name.decode(tuple[7])
+    const id = type === 'message' ? 0 : count.decode(tuple[9])
+    const run = type === 'message' ? 0 : count.decode(tuple[10])
     try {
-      if (type === 'message') {
-        return { type, to, from, message: this.#decodeMessage(type, to, kind, tuple[8]) }
+      if (type === 'reply') {
+        const definition = this.#protocols.get(from.kind)?.get(kind)
+        return { type, to, from, id, run, kind, result: decodeResult(definition, tuple[8]) }
       }
-      const id = count.decode(tuple[9])
-      const run = count.decode(tuple[10])
-      if (type === 'request') {
-        return { type, to, from, id, run, message: this.#decodeMessage(type, to, kind, tuple[8]) }
-      }
-      const definition = this.#protocols.get(from.kind)?.get(kind)
-      return { type, to, from, id, run, kind, result: decodeResult(definition, tuple[8]) }
-    } catch (error) {
-      throw prefixErrorPath(kind, error)
+      const message = this.#decodeMessage(type, to, kind, tuple[8])
+      return type === 'message' ? { type, to, from, message } : { type, to, from, id, run, message }
+    } catch (cause) {
+      const error = prefixErrorPath(kind, cause)
+      if (this.#builtIn.has((type === 'reply' ? from : to).kind)) throw error
+      // Nodes run different actor files during a deployment, which must not cost them their link.
+      const mismatch = describeThrown(error)
+      if (type !== 'reply') return { type, to, from, id, run, message: { kind }, mismatch }
+      const result = { ok: false, reason: 'failed', thrown: mismatch } as const
+      return { type, to, from, id, run, kind, result }
     }
   }
 
@@ -161,7 +181,7 @@ function encodeResult(definition: Definition | undefined, result: ReplyEnvelope[
     return [replyStatus.encode('ok'), resultSchema(definition, true).encode(result.value)]
   }
   const error =
-    result.reason === 'rejected' ? resultSchema(definition, false).encode(result.error) : null
+    result.reason === 'rejected' ? resultSchema(definition, false).encode(result.error) : thrown.encode(result.thrown)
   return [replyStatus.encode(result.reason), error]
 }
 
@@ -169,6 +189,9 @@ function decodeResult(definition: Definition | undefined, tuple: unknown): Reply
   if (!Array.isArray(tuple) || tuple.length !== 2) throw new MalformedMessage('', 'a reply')
   const reason = replyStatus.decode(tuple[0])
   if (reason === 'ok') return { ok: true, value: resultSchema(definition, true).decode(tuple[1]) }
-  if (reason !== 'rejected') return { ok: false, reason }
+  if (reason !== 'rejected') {
+    const error = thrown.decode(tuple[1])
+    return { ok: false, reason, ...(error && { thrown: error }) }
+  }
   return { ok: false, reason, error: resultSchema(definition, false).decode(tuple[1]) }
 }

@@ -8,13 +8,14 @@ export {
   type AskOptions,
   type Context,
   defineActor,
+  type OnDemand,
   type Placement,
   type RestartPolicy,
   type Task,
   type Timer,
 } from './actor.ts'
 export { askAsync, type ExternalCaller, type Port } from './external.ts'
-export { shardOfKey } from './placement.ts'
+export { EXTERNAL, shardOfKey } from './placement.ts'
 export {
   type ActorKind,
   type ActorRef,
@@ -42,5 +43,6 @@ export {
   type ResultOf,
   request,
   type SenderOf,
+  type Thrown,
 } from './protocol.ts'
 export { ScopedContext } from './scoped-context.ts'

@@ -1,7 +1,7 @@
 /** Maps an address to a shard. The mapping is the same on every node; nothing on disk depends on it. */
 
 import { must } from '../base/assert.ts'
-import type { ActorDefinition, Placement } from './actor.ts'
+import type { ActorDefinition, OnDemand, Placement } from './actor.ts'
 import type { ActorKind, Address } from './protocol.ts'
 
 /** The address kind of a shard's external caller. */
@@ -43,6 +43,11 @@ export class Registry {
 
   definition(kind: string): ActorDefinition {
     return must(this.#byKind.get(kind), `actor kind ${kind} is not registered`)
+  }
+
+  /** Undefined unless the kind exists and is started on demand. */
+  onDemand(kind: string): OnDemand | undefined {
+    return this.#byKind.get(kind)?.onDemand
   }
 
   isExternal(address: Address): boolean {

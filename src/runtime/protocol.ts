@@ -139,7 +139,13 @@ export type AskFailure = 'timeout' | 'overloaded' | 'unreachable' | 'failed'
 export type AskResult<Reply, Rejection = never> =
   | { readonly ok: true; readonly value: Reply }
   | { readonly ok: false; readonly reason: 'rejected'; readonly error: Rejection }
-  | { readonly ok: false; readonly reason: AskFailure }
+  | { readonly ok: false; readonly reason: AskFailure; readonly thrown?: Thrown }
+
+/** The error behind a `failed` request to a user's actor. */
+export interface Thrown {
+  readonly name: string
+  readonly message: string
+}
 
 /**
  * The sender of a request. The actor may keep it and reply in a later turn; only the first reply
@@ -200,6 +206,8 @@ export interface ActorKind<P extends Protocol = Protocol> {
   /** Unique in the cluster. It is part of the wire format. */
   readonly kind: string
   readonly protocol: P
+  /** Set by the node for users' actors, whose protocols may differ between nodes. */
+  readonly userDefined?: boolean
   ref(node: NodeName, key: string): ActorRef<P>
 }
 

@@ -21,7 +21,7 @@ import { type Deadline, Deadlines } from './deadlines.ts'
 import type { Host, LinkMessages } from './host.ts'
 import { estimateSize } from './mailbox.ts'
 import type { Registry } from './placement.ts'
-import { type Address, type AskFailure, formatAddress, type Message } from './protocol.ts'
+import { type Address, type AskFailure, formatAddress, type Message, type Thrown } from './protocol.ts'
 
 /**
  * The treatment of messages within a shard. Tests and the simulator use `freeze` to catch mutation,
@@ -53,6 +53,8 @@ export interface RouterOptions {
   /** Identifies this run of the shard, so that replies to an earlier run are dropped. */
   readonly run: number
   findCell(address: Address): Cell | undefined
+  /** Starts the receiver if its kind is started on demand. Returns false if there are too many. */
+  startOnDemand(address: Address): boolean
   schedule(cell: Cell): void
   /** Returns false if no such port is open. */
   deliverToPort(envelope: MessageEnvelope): boolean
@@ -175,12 +177,12 @@ export class Router {
   }
 
   /** Records a dead letter. If it is a request, its caller gets a failure at once. */
-  drop(envelope: Envelope, reason: DeadLetterReason): void {
+  drop(envelope: Envelope, reason: DeadLetterReason, thrown?: Thrown): void {
     const { to, from } = envelope
     const atMs = this.#host.clock.monotonicMs()
     this.deadLetters.add({ reason, kind: kindOf(envelope), to, from, atMs })
     if (envelope.type !== 'request') return
-    this.route(replyTo(envelope, { ok: false, reason: FAILURES[reason] ?? 'failed' }))
+    this.route(replyTo(envelope, { ok: false, reason: FAILURES[reason] ?? 'failed', ...(thrown && { thrown }) }))
   }
 
   flush(): void {
@@ -203,7 +205,18 @@ export class Router {
       this.#deliverReply(envelope)
       return
     }
-    const cell = this.#options.findCell(envelope.to)
+    if (envelope.mismatch !== undefined) {
+      this.drop(envelope, 'malformed', envelope.mismatch)
+      return
+    }
+    let cell = this.#options.findCell(envelope.to)
+    if (cell === undefined || !cell.acceptsMessages) {
+      if (!this.#options.startOnDemand(envelope.to)) {
+        this.drop(envelope, 'overloaded')
+        return
+      }
+      cell = this.#options.findCell(envelope.to)
+    }
     if (cell === undefined) {
       const delivered = envelope.type === 'message' && this.#options.deliverToPort(envelope)
       if (!delivered) this.drop(envelope, 'no-actor')
