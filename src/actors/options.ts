@@ -4,6 +4,7 @@ import type { GroupId, NodeName } from '../base/ids.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
+import type { ActorDefinition } from '../runtime/index.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { DurableActor } from './durable/definition.ts'
 import type { FlareOptions } from './flaredb/options.ts'
@@ -43,7 +44,9 @@ export interface NodeActorDeps {
   saveRoster(roster: Roster, from?: NodeName): void
   /** The kinds of durable actors that this node can run. Default: none. */
   readonly durableActors?: readonly DurableActor[]
-  /** Wraps all code of durable actors. By default it only calls `run`. */
+  /** Users' node-local actors. Default: none. */
+  readonly localActors?: readonly ActorDefinition[]
+  /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
 }
 

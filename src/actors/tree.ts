@@ -4,6 +4,7 @@ import {
   type ActorDefinition,
   type ActorKind,
   type ActorRef,
+  EXTERNAL,
   shardOfKey,
 } from '../runtime/index.ts'
 import { defineGroup } from './chainfire/group/actor.ts'
@@ -15,6 +16,7 @@ import { watchClientPort } from './chainfire/watch-server/protocol.ts'
 import { defineFailureDetector } from './failure-detector/actor.ts'
 import type { ResubscribeProtocol } from './failure-detector/protocol.ts'
 import { defineClock } from './flaredb/clock/actor.ts'
+import { FLARE_OPTIONS } from './flaredb/options.ts'
 import { defineDriver } from './flaredb/placement-driver/actor.ts'
 import { defineRegion } from './flaredb/region/actor.ts'
 import { defineRegionSupervisor } from './flaredb/region-supervisor/actor.ts'
@@ -22,9 +24,12 @@ import { regionSupervisorActor } from './flaredb/region-supervisor/protocol.ts'
 import { defineStore } from './flaredb/store/actor.ts'
 import { defineOracle } from './flaredb/timestamp-oracle/actor.ts'
 import { defineAudit } from './iam/audit/actor.ts'
+import { AUDIT_DEFAULTS } from './iam/audit/protocol.ts'
 import { defineMembership } from './membership/actor.ts'
-import type { NodeActorDeps, NodeActorOptions } from './options.ts'
+import { GROUP_LIMITS, type NodeActorDeps, type NodeActorOptions } from './options.ts'
 import { defineSnapshotLimiter } from './raft-host/snapshot-limiter/actor.ts'
+import { defineLocalActors } from './user/local-actor.ts'
+import { stuckHandlersActor } from './user/protocol.ts'
 
 /** Returns the node's actor kinds in start order. A group's dependents start before it. */
 export function defineActors(
@@ -47,11 +52,20 @@ export function defineActors(
     flare && defineRegion(options, nodeDeps),
     flare && defineRegionSupervisor(),
     audit && defineAudit(options, nodeDeps, audit),
+    ...defineLocalActors(nodeDeps.localActors ?? [], nodeDeps.runUserCode),
   ].filter((definition) => definition !== undefined)
 }
 
 /** The ports that request handlers open to receive messages from actors. */
 export const PORTS: readonly ActorKind[] = [watchClientPort]
+
+/** The kinds that users' actors cannot have, whichever services are enabled. */
+export function builtInKinds(): string[] {
+  const options = { groups: [], limits: GROUP_LIMITS, flare: FLARE_OPTIONS, audit: AUDIT_DEFAULTS }
+  // Definitions use the other options, and their dependencies, only when an actor starts.
+  const actors = defineActors(options as never, {} as NodeActorDeps)
+  return [EXTERNAL, ...[...actors, ...PORTS, stuckHandlersActor].map(({ kind }) => kind)]
+}
 
 /** The actors of a shard that must subscribe again when its failure detector restarts. */
 function livenessSubscribers(

@@ -3,7 +3,8 @@
  */
 
 import { flushCompileCache } from 'node:module'
-import { loadConfig } from '../node/config/load.ts'
+import { loadConfiguredActors } from '../node/actors/load.ts'
+import { loadParsedConfig } from '../node/config/load.ts'
 import { versionOfPackage } from '../node/config/own-files.ts'
 import { startNode } from '../node/start.ts'
 import { onParentExit, onShutdownSignal } from './shutdown.ts'
@@ -17,16 +18,17 @@ export interface NodeCommandOptions {
 
 /** Resolves once the node is running. The signal handlers exit the process. */
 export async function runNodeCommand(options: NodeCommandOptions): Promise<void> {
-  const config = loadConfig({
+  const parsed = loadParsedConfig({
     file: options.config,
     environment: process.env,
     sets: options.set,
   })
   // The parent was killed, so nothing waits for a graceful shutdown.
   onParentExit(() => process.exit(0))
+  const actors = await loadConfiguredActors(parsed)
   // Node writes the cache only on a clean exit, so a restart after a crash would compile again.
   flushCompileCache()
-  const node = await startNode(config, { ...options, version: versionOfPackage() })
+  const node = await startNode(parsed.config, { ...options, actors, version: versionOfPackage() })
   const shutdown = (force: boolean): void => {
     if (force) process.exit(130)
     node.stop().then(

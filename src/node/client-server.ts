@@ -1,5 +1,6 @@
 /** Wires up and opens the client server of one thread. */
 
+import type { UserActorDeps } from '../actors/user/definitions.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
 import {
@@ -98,6 +99,7 @@ export async function startClientServer(
   shard: number,
   ready: ReadyShard,
   roster: () => Roster | undefined,
+  _actors: UserActorDeps,
 ): Promise<NodeClientServer> {
   const { tree, client } = spec
   const { log, meter, host } = ready

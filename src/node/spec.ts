@@ -19,6 +19,7 @@ import { advertisedAddress, localAddress } from './config/addresses.ts'
 import type { NodeConfig } from './config/schema.ts'
 import type { Identity } from './data-directory.ts'
 import type { ConnectionLimits } from './file-limit.ts'
+import type { Incident } from './actors/guard.ts'
 import type { InvitingNode } from './join/contacts.ts'
 
 export interface NodeTokens {
@@ -37,6 +38,11 @@ export interface NodeSpec {
   readonly roster: { current: Roster | undefined; confirmed: Roster | undefined }
   readonly version: string
   readonly tree: NodeActorOptions
+  /** Absolute paths. Each thread imports them. */
+  readonly actorFiles: readonly string[]
+  readonly handlerTimeoutMs: number
+  /** Updated in place, so that a restarted worker starts with the newest. */
+  readonly incidents: { current: readonly Incident[] }
   readonly data: string
   readonly storeDirectory: string
   /** False only with `unsafe.noSync`. */
@@ -107,6 +113,9 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       whenFull: config.audit.whenFull,
       capacity: AUDIT_BUFFER_RECORDS,
     },
+    actorFiles: config.actors,
+    handlerTimeoutMs: config.limits.handlerTimeoutMs,
+    incidents: { current: [] },
     data: config.data,
     storeDirectory: `${config.data}/store`,
     sync: !config.unsafe.noSync,

@@ -2,6 +2,8 @@
 
 import { join } from 'node:path'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
+import type { UserActorDeps } from '../actors/user/definitions.ts'
+import { IncidentLog } from './actors/incidents.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
@@ -38,6 +40,8 @@ import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
 export interface StartOptions extends JoinOptions {
   readonly version: string
+  /** The definitions in the config's actor files. */
+  readonly actors: UserActorDeps
 }
 
 export interface RunningNode {
@@ -55,6 +59,9 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const maxConnections = connectionLimits(openFileLimit(), file.shards)
   const telemetry = openTelemetry(file.log.level, file.node, 0)
   const { log } = telemetry
+  if (file.actors.length > 0 && file.shards === 0) {
+    log.warn({}, 'shards is 0, so a handler that does not return blocks the node and cannot be stopped')
+  }
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership
   if (!options.rejoin) checkNotRecovering(config.data)
@@ -93,8 +100,11 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   // A sole member waits for no peer, so this is its last chance to detect that it is in the wrong
   // cluster.
   if (membership.admission.isSoleMember) await links.probed
-  const thread = setUpThread(spec, 0, shareRoster(spec, membership), telemetry)
-  const shards = await startShards(spec, thread)
+  const rosterAccess = shareRoster(spec, membership)
+  const incidents = new IncidentLog({ spec, ...telemetry, roster: rosterAccess.roster })
+  const thread = setUpThread(spec, 0, rosterAccess, { actors: options.actors, incidents }, telemetry)
+  const shards = await startShards(spec, thread, incidents)
+  incidents.attach(shards)
   shards.attach(links)
   nodeLinks.deliverTo({
     up: (peer) => {
@@ -156,7 +166,7 @@ function watchCertificates({
   })
 }
 
-async function startShards(spec: NodeSpec, thread: NodeThread): Promise<NodeShards> {
+async function startShards(spec: NodeSpec, thread: NodeThread, incidents: IncidentLog): Promise<NodeShards> {
   restrictDataDirectory(spec.data, thread.log)
   checkLogDamage(spec, thread.log)
   try {
@@ -167,6 +177,9 @@ async function startShards(spec: NodeSpec, thread: NodeThread): Promise<NodeShar
       config: spec,
       deps: thread,
       faults: spec.faults,
+      ...(spec.actorFiles.length > 0 && {
+        activities: { limitMs: spec.handlerTimeoutMs, onAbort: (abort) => incidents.report(abort) },
+      }),
       fatal: (reason) => logAndExit(thread.log, reason, EXIT_FATAL),
     })
   } catch (error) {

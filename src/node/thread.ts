@@ -8,6 +8,12 @@ import type { TlsIdentity } from '../rpc/tls.ts'
 import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
+import { type Incident, UserCodeGuard } from './actors/guard.ts'
+import { INCIDENTS, type IncidentLog } from './actors/incidents.ts'
+import { logStrayErrors } from './actors/stray-errors.ts'
+import type { UserActorDeps } from '../actors/user/definitions.ts'
+import type { ActivitySlot } from '../runtime/threads/activity-slot.ts'
+import { defineIncidentReceiver } from './actors/incidents.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { startClientServer } from './client-server.ts'
 import { monitorEventLoopLag } from './event-loop-lag.ts'
@@ -32,6 +38,14 @@ export interface NodeThread extends ShardDeps, RosterAccess {
   disk(): StoreStats
 }
 
+export interface UserCode {
+  readonly actors: UserActorDeps
+  /** Only on a worker thread. */
+  readonly slot?: ActivitySlot
+  /** Only on the main thread. */
+  readonly incidents?: IncidentLog
+}
+
 /** Call once per thread. */
 export function openTelemetry(
   level: LogLevel,
@@ -46,14 +60,22 @@ export function setUpThread(
   spec: NodeSpec,
   shard: number,
   rosterAccess: RosterAccess,
+  user: UserCode,
   { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
 ): NodeThread {
   const { tree } = spec
   let store: Store | undefined
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
+  const guard = new UserCodeGuard(spec.incidents.current, user.slot)
+  const actors = defineActors(tree, { disk, ...rosterAccess, ...user.actors, runUserCode: guard.run })
+  if (spec.actorFiles.length > 0) {
+    actors.push(defineIncidentReceiver(user.incidents))
+    logStrayErrors(log, meter)
+  }
   return {
-    program: { actors: defineActors(tree, { disk, ...rosterAccess }), ports: PORTS },
+    program: { actors, ports: PORTS },
+    controlHandlers: { [INCIDENTS]: (data) => guard.update(data as Incident[]) },
     frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,
@@ -71,7 +93,7 @@ export function setUpThread(
       // Workers serve the clients. The main thread does so only if there are no workers.
       const servesClients = shard > 0 || tree.workers === 0
       const server = servesClients
-        ? await startClientServer(spec, shard, ready, rosterAccess.roster)
+        ? await startClientServer(spec, shard, ready, rosterAccess.roster, user.actors)
         : undefined
       ready.serve(REPORT, () => shardReport(ready, server))
       ready.serve(DRAIN_METRICS, () => meter.drain())

@@ -181,7 +181,9 @@ function encodeResult(definition: Definition | undefined, result: ReplyEnvelope[
     return [replyStatus.encode('ok'), resultSchema(definition, true).encode(result.value)]
   }
   const error =
-    result.reason === 'rejected' ? resultSchema(definition, false).encode(result.error) : thrown.encode(result.thrown)
+    result.reason === 'rejected'
+      ? resultSchema(definition, false).encode(result.error)
+      : thrown.encode(result.thrown)
   return [replyStatus.encode(result.reason), error]
 }
 

@@ -21,7 +21,13 @@ import { type Deadline, Deadlines } from './deadlines.ts'
 import type { Host, LinkMessages } from './host.ts'
 import { estimateSize } from './mailbox.ts'
 import type { Registry } from './placement.ts'
-import { type Address, type AskFailure, formatAddress, type Message, type Thrown } from './protocol.ts'
+import {
+  type Address,
+  type AskFailure,
+  formatAddress,
+  type Message,
+  type Thrown,
+} from './protocol.ts'
 
 /**
  * The treatment of messages within a shard. Tests and the simulator use `freeze` to catch mutation,
@@ -182,7 +188,13 @@ export class Router {
     const atMs = this.#host.clock.monotonicMs()
     this.deadLetters.add({ reason, kind: kindOf(envelope), to, from, atMs })
     if (envelope.type !== 'request') return
-    this.route(replyTo(envelope, { ok: false, reason: FAILURES[reason] ?? 'failed', ...(thrown && { thrown }) }))
+    this.route(
+      replyTo(envelope, {
+        ok: false,
+        reason: FAILURES[reason] ?? 'failed',
+        ...(thrown && { thrown }),
+      }),
+    )
   }
 
   flush(): void {

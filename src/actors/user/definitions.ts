@@ -62,7 +62,12 @@ function kindProblem(
   return undefined
 }
 
-function durableProblem({ state, version, migrations, handlers }: DurableActor): string | undefined {
+function durableProblem({
+  state,
+  version,
+  migrations,
+  handlers,
+}: DurableActor): string | undefined {
   if (typeof state?.safeParse !== 'function') return 'state must be a schema, like z.object({})'
   if (!Number.isSafeInteger(version) || version < 1) return 'version must be a positive integer'
   const stray = Object.keys(migrations).find((from) => !(Number(from) < version))

@@ -27,7 +27,7 @@ export function defineLocalActors(
     create(parent) {
       const { kind, key } = parent.self
       const run = <T>(handler: string, code: () => T): T =>
-        runUserCode({ kind, key, handler, input: '' }, () => synchronous(handler, code()))
+        runUserCode({ kind, key, handler }, () => synchronous(handler, code()))
       const context = new LocalContext(parent, protocols, run)
       const actor = run('(create)', () => definition.create(context))
       if (actor?.handlers === undefined) throw new TypeError('create must return { handlers }')

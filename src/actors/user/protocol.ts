@@ -7,8 +7,8 @@ import { declareActor, message } from '../../runtime/index.ts'
 export const stuckHandlersActor = declareActor('stuck-handlers', {
   stopped: message({
     actorKind: text(64),
-    key: text(1024),
-    handler: text(256),
+    key: text(2048),
+    handler: text(2048),
     checksum: count,
     reason: text(1024),
   }),

@@ -2,12 +2,7 @@
 
 import type { NodeName } from '../../base/ids.ts'
 import { MalformedMessage } from '../../base/schema.ts'
-import type {
-  ActorErrorCode,
-  ActorId,
-  ActorOutcome,
-  CallResult,
-} from '../../core/durable/types.ts'
+import type { ActorErrorCode, ActorId, ActorOutcome, CallResult } from '../../core/durable/types.ts'
 import type { ActorDefinition, AskResult, ExternalCaller } from '../../runtime/index.ts'
 import { fromJson, toJsonText } from './json.ts'
 
@@ -55,29 +50,35 @@ export class LocalActorRouter {
    * `Rejected`, whose message is the error as JSON.
    */
   call(call: LocalCall, done: (outcome: Outcome) => void): void {
+    const outcome = this.#send(call, done)
+    if (outcome !== undefined) done(outcome)
+  }
+
+  /** Returns the outcome if it is known at once. Otherwise it goes to `done`. */
+  #send(call: LocalCall, done: (outcome: Outcome) => void): Outcome | undefined {
     const { actor, handler, input, node = this.#options.node } = call
     const { kind, key } = actor
     const definition = this.#options.actors.find((other) => other.kind === kind)
     if (definition === undefined) {
-      return done(problem('not-found', `there is no node-local actor of kind ${kind}`))
+      return problem('not-found', `there is no node-local actor of kind ${kind}`)
     }
     const { protocol, keys, onDemand } = definition
     const message = Object.hasOwn(protocol, handler) ? protocol[handler] : undefined
     if (message === undefined) {
       const known = Object.keys(protocol).join(', ')
-      return done(problem('not-found', `${kind} has no message ${handler}; it has: ${known}`))
+      return problem('not-found', `${kind} has no message ${handler}; it has: ${known}`)
     }
     if (key.length > MAX_KEY_LENGTH) {
-      return done(problem('invalid', `the key is longer than ${MAX_KEY_LENGTH} characters`))
+      return problem('invalid', `the key is longer than ${MAX_KEY_LENGTH} characters`)
     }
     if (keys.length > 0 && onDemand === undefined && !keys.includes(key)) {
-      return done(problem('not-found', `${kind} has no key ${key}; it has: ${keys.join(', ')}`))
+      return problem('not-found', `${kind} has no key ${key}; it has: ${keys.join(', ')}`)
     }
     if (input.length > MAX_INPUT_LENGTH) {
-      return done(problem('invalid', `the input is longer than ${MAX_INPUT_LENGTH} characters`))
+      return problem('invalid', `the input is longer than ${MAX_INPUT_LENGTH} characters`)
     }
     if (!this.#external.isConnected(node)) {
-      return done(problem('unavailable', `node ${node} is not connected`))
+      return problem('unavailable', `node ${node} is not connected`)
     }
     let fields: unknown
     try {
@@ -87,7 +88,7 @@ export class LocalActorRouter {
         error instanceof MalformedMessage
           ? `${error.path || 'it'} must be ${error.expected}`
           : 'it is not JSON'
-      return done(problem('invalid', `invalid input for ${kind}.${handler}: ${reason}`))
+      return problem('invalid', `invalid input for ${kind}.${handler}: ${reason}`)
     }
     const to = definition.ref(node, key)
     const body = { kind: handler, ...(fields as object) } as never
@@ -96,10 +97,10 @@ export class LocalActorRouter {
       this.#external.ask(to, body, this.#options.timeoutMs, (result) =>
         done(outcomeOf(result, name)),
       )
-    } else {
-      this.#external.send(to, body)
-      done({ ok: true, value: { type: 'returned', reply: '' } })
+      return undefined
     }
+    this.#external.send(to, body)
+    return { ok: true, value: { type: 'returned', reply: '' } }
   }
 }
 

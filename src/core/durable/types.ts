@@ -74,6 +74,8 @@ export interface ActorPage {
 /** Names the code that is about to run. `handler` is the name of a handler or of a timer. */
 export interface UserCodeLabel extends ActorId {
   readonly handler: string
+  /** The input as JSON, or a timer's ID. It tells the call that got stuck from other calls. */
+  readonly input?: string
 }
 
 /**

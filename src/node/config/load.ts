@@ -7,7 +7,7 @@ import { dirname, resolve } from 'node:path'
 import { readTextFile } from './document.ts'
 import { ConfigError, type ConfigProblem, nearest, type Violation } from './problem.ts'
 import { findViolations } from './rules.ts'
-import { configSchema, keysBelow, type NodeConfig } from './schema.ts'
+import { type ConfigInput, configSchema, keysBelow, type NodeConfig } from './schema.ts'
 import { type ConfigSources, type Environment, type MergedConfig, mergeSources } from './sources.ts'
 import { readTlsFiles } from './tls-files.ts'
 
@@ -18,7 +18,10 @@ export interface LoadOptions {
 }
 
 /** Also validates the TLS files. Paths in the result are absolute. */
-export function loadConfig({ file, environment, sets }: LoadOptions): NodeConfig {
+export const loadConfig = (options: LoadOptions): NodeConfig => loadParsedConfig(options).config
+
+/** Like `loadConfig`, but also tells where each value came from. */
+export function loadParsedConfig({ file, environment, sets }: LoadOptions): ParsedConfig {
   const { config, merged } = parseConfig({
     file,
     text: readTextFile(file, 'create one with `plasma init`'),
@@ -26,13 +29,13 @@ export function loadConfig({ file, environment, sets }: LoadOptions): NodeConfig
     sets,
   })
   if (config.tls !== undefined) throwIfInvalid(readTlsFiles(config.tls).problems, merged)
-  return config
+  return { config, merged }
 }
 
 /** Validates config text without reading any file. */
 export const checkConfig = (sources: ConfigSources): NodeConfig => parseConfig(sources).config
 
-interface ParsedConfig {
+export interface ParsedConfig {
   readonly config: NodeConfig
   readonly merged: MergedConfig
 }
@@ -44,7 +47,10 @@ function parseConfig(sources: ConfigSources): ParsedConfig {
     throw new ConfigError(parsed.error.issues.flatMap((issue) => toProblems(issue, merged)))
   }
   throwIfInvalid(findViolations(parsed.data), merged)
-  return { config: withAbsolutePaths(parsed.data, dirname(sources.file)), merged }
+  const config = withAbsolutePaths(parsed.data, dirname(sources.file))
+  // Only a worker thread can be stopped if a handler does not return.
+  const needsWorker = config.actors.length > 0 && (merged.values as ConfigInput).shards !== 0
+  return { config: needsWorker ? { ...config, shards: config.shards || 1 } : config, merged }
 }
 
 function throwIfInvalid(violations: readonly Violation[], merged: MergedConfig): void {
@@ -61,7 +67,8 @@ function throwIfInvalid(violations: readonly Violation[], merged: MergedConfig):
 
 function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   const data = resolve(directory, config.data)
-  if (config.tls === undefined) return { ...config, data }
+  const actors = config.actors.map((file) => resolve(directory, file))
+  if (config.tls === undefined) return { ...config, data, actors }
   const { cert, key, ca, clientAuth, issuerCert, issuerKey } = config.tls
   const tls = {
     cert: resolve(directory, cert),
@@ -71,7 +78,7 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
     ...(issuerCert !== undefined && { issuerCert: resolve(directory, issuerCert) }),
     ...(issuerKey !== undefined && { issuerKey: resolve(directory, issuerKey) }),
   }
-  return { ...config, data, tls }
+  return { ...config, data, actors, tls }
 }
 
 interface Issue {

@@ -153,6 +153,9 @@ const limits = z
     requestTimeoutMs: integer(100, 600_000)
       .default(7_000)
       .describe('Server-side request timeout, in milliseconds'),
+    handlerTimeoutMs: integer(100, 600_000)
+      .default(2_000)
+      .describe("Milliseconds after which a user's handler that has not returned is stopped"),
     keepRevisions: integer(0, Number.MAX_SAFE_INTEGER)
       .default(0)
       .describe(
@@ -293,7 +296,7 @@ const shards = z
   .default('auto')
   .transform((given) => (given === 'auto' ? shardsFor(availableParallelism()) : given))
   .describe(
-    'Number of worker threads that run actors. auto uses half of the cores, at most 4, and none with up to two cores. 0 runs everything on the main thread',
+    'Number of worker threads that run actors. auto uses half of the cores, at most 4, and none with up to two cores, but at least 1 with actor files. 0 runs everything on the main thread',
   )
 
 /**
@@ -318,6 +321,10 @@ export const configSchema = z.strictObject({
   iam: iam.prefault({}),
   audit: audit.prefault({}),
   links,
+  actors: z
+    .array(z.string().min(1), { error: 'must be a list of files, like [./bank.ts]' })
+    .default([])
+    .describe('TypeScript or JavaScript files that export actor definitions, relative to this file'),
   shards,
   log: log.prefault({}),
   raft: raft.prefault({}),

@@ -73,6 +73,8 @@ export interface WorkerTask {
   readonly workers: number
   /** Enables the `crash` and `throw` requests. */
   readonly faults: boolean
+  /** The memory of the thread's `ActivitySlot`. */
+  readonly activity: SharedArrayBuffer
   /** The control channel to the main thread. */
   readonly main: MessagePort
   /** Channels to the shards that are running. Others connect later. */

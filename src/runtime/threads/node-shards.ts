@@ -23,7 +23,7 @@ import {
   type ToMain,
   TRANSFER_BYTES,
 } from './protocol.ts'
-import { type ResourceLimits, ShardSupervisor, type WorkerModule } from './shard-supervisor.ts'
+import { type ActivityWatch, type ResourceLimits, ShardSupervisor, type WorkerModule } from './shard-supervisor.ts'
 import { Mesh, ShardRunner } from './thread-host.ts'
 
 export interface NodeShardsOptions {
@@ -42,6 +42,8 @@ export interface NodeShardsOptions {
   readonly restart?: RestartPolicy
   /** A worker that does not respond for this long is logged. */
   readonly watchdogMs?: number
+  /** Limits the activities that workers announce in their `ActivitySlot`. */
+  readonly activities?: ActivityWatch
   /** A worker that takes longer than this to stop is terminated. */
   readonly stopMs?: number
   onEvent?(shard: number, event: ActorEvent): void
@@ -153,7 +155,7 @@ export class NodeShards implements LinkEvents {
   }
 
   #supervise(shard: number): ShardSupervisor {
-    const { module, deps, resourceLimits, restart, watchdogMs } = this.#options
+    const { module, deps, resourceLimits, restart, watchdogMs, activities } = this.#options
     if (module === undefined) throw new Error('worker shards need a module to run')
     return new ShardSupervisor({
       shard,
@@ -161,6 +163,7 @@ export class NodeShards implements LinkEvents {
       resourceLimits,
       restart: restart ?? RESTART,
       watchdogMs: watchdogMs ?? 5000,
+      activities,
       log: deps.log,
       createTask: () => this.#createTask(shard),
       onMessage: (message) => this.#onMessage(shard, message),
@@ -170,7 +173,7 @@ export class NodeShards implements LinkEvents {
   }
 
   /** Creates a worker's task, with new channels to all other shards. */
-  #createTask(shard: number): Omit<WorkerTask, 'main'> {
+  #createTask(shard: number): Omit<WorkerTask, 'main' | 'activity'> {
     const { node, workers, faults, config } = this.#options
     const main = new MessageChannel()
     this.#mesh.connect(shard, main.port1)

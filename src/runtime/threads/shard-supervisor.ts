@@ -1,13 +1,15 @@
 /**
  * Supervises one worker shard. A crashed thread is replaced with exponential backoff, and its
- * actors recover from disk. Too many crashes stop the node. An unresponsive thread is only logged.
+ * actors recover from disk. Too many crashes stop the node. An unresponsive thread is only logged,
+ * unless it is in an activity that has exceeded its limit.
  */
 
-import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
+import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
 import { Piscina } from 'piscina'
 import type { Log } from '../../base/ports.ts'
 import type { RestartPolicy } from '../actor.ts'
 import { RestartWindow } from '../restart-window.ts'
+import { ActivitySlot, OverrunDetector } from './activity-slot.ts'
 import type { WorkerTask } from './deps.ts'
 import { type ControlResponse, FATAL_EXIT, type ToMain, type ToWorker } from './protocol.ts'
 
@@ -23,6 +25,10 @@ class WorkerHandle {
   readonly ready: Promise<void>
   /** Resolves when the task has finished or the thread has exited. */
   readonly ended: Promise<WorkerEnd>
+  readonly slot = new ActivitySlot()
+  /** The activity for which the thread was terminated. */
+  overrun: string | undefined
+  readonly #thread: Worker | undefined
   readonly #main: MessagePort
   readonly #pending = new Map<number, OnResponse>()
   readonly #onMessage: (message: ToMain) => void
@@ -30,15 +36,17 @@ class WorkerHandle {
   #isReady = false
   #resolveReady: () => void = () => {}
 
-  constructor(pool: Piscina, task: Omit<WorkerTask, 'main'>, onMessage: (message: ToMain) => void) {
+  constructor(pool: Piscina, task: Omit<WorkerTask, 'main' | 'activity'>, onMessage: (message: ToMain) => void) {
     const { port1, port2 } = new MessageChannel()
+    // The pool has exactly one thread, and replaces it only after a failure.
+    this.#thread = pool.threads[0]
     this.#main = port1
     this.#onMessage = onMessage
     this.ready = new Promise((resolve) => {
       this.#resolveReady = resolve
     })
     port1.on('message', (message: ToMain) => this.#dispatch(message))
-    this.ended = this.#run(pool, { ...task, main: port2 })
+    this.ended = this.#run(pool, { ...task, main: port2, activity: this.slot.memory })
   }
 
   get isReady(): boolean {
@@ -47,6 +55,11 @@ class WorkerHandle {
 
   send(message: ToWorker, transfer: readonly (MessagePort | ArrayBuffer)[] = []): void {
     this.#main.postMessage(message, transfer)
+  }
+
+  terminateFor(activity: string): void {
+    this.overrun ??= activity
+    void this.#thread?.terminate()
   }
 
   /** Never rejects. If the worker ends first, the result is an error response. */
@@ -59,15 +72,13 @@ class WorkerHandle {
   }
 
   async #run(pool: Piscina, task: WorkerTask): Promise<WorkerEnd> {
-    // The pool has exactly one thread, and replaces it only after a failure.
-    const thread = pool.threads[0]
     const transferList = [task.main, ...task.mesh.map((channel) => channel.port)]
     let end: WorkerEnd = { type: 'stopped' }
     try {
       await pool.run(task, { transferList })
     } catch (error) {
       // Another thread may run the shard only after this one has exited.
-      await thread?.terminate()
+      await this.#thread?.terminate()
       end = { type: 'crashed', reason: (error as Error).message }
     }
     this.#drainPort()
@@ -112,15 +123,33 @@ export interface ResourceLimits {
   readonly maxYoungGenerationSizeMb?: number
 }
 
+/** A thread has ended during an activity. */
+export interface Abort {
+  readonly shard: number
+  readonly activity: string
+  /** Why the thread ended by itself. Undefined if it was terminated for exceeding the limit. */
+  readonly crash: string | undefined
+}
+
+export interface ActivityWatch {
+  readonly limitMs: number
+  /** Runs before the thread is replaced. The end of that thread does not count toward the restart policy. */
+  onAbort(abort: Abort): void
+}
+
+/** How often an activity must be seen before it counts as having exceeded its limit. */
+const CHECKS_PER_LIMIT = 10
+
 interface ShardSupervisorOptions {
   readonly shard: number
   readonly module: WorkerModule
   readonly resourceLimits: ResourceLimits | undefined
   readonly restart: RestartPolicy
   readonly watchdogMs: number
+  readonly activities: ActivityWatch | undefined
   readonly log: Log
   /** Called for each new thread. */
-  createTask(): Omit<WorkerTask, 'main'>
+  createTask(): Omit<WorkerTask, 'main' | 'activity'>
   onMessage(message: ToMain): void
   /** The thread has crashed and will be replaced. */
   onCrash(reason: string): void
@@ -216,17 +245,36 @@ export class ShardSupervisor {
       this.#options.onMessage(message)
     })
     this.#worker = worker
+    const activityWatch = this.#watchActivities(worker)
     void worker.ended.then((end) => {
+      clearInterval(activityWatch)
       this.#worker = undefined
-      if (end.type === 'crashed' && !this.#stopping) this.#handleCrash(end.reason)
+      if (end.type === 'stopped') return
+      this.crashes++
+      if (!this.#stopping && !this.#fatal) this.#handleCrash(worker, end.reason)
     })
     return worker
   }
 
-  #handleCrash(reason: string): void {
-    const { shard, log } = this.#options
-    this.crashes++
-    if (this.#fatal) return
+  #watchActivities(worker: WorkerHandle): NodeJS.Timeout | undefined {
+    const { activities } = this.#options
+    if (activities === undefined) return undefined
+    const detector = new OverrunDetector(worker.slot, CHECKS_PER_LIMIT)
+    const check = (): void => {
+      const activity = detector.check()
+      if (activity !== undefined) worker.terminateFor(activity)
+    }
+    return setInterval(check, activities.limitMs / CHECKS_PER_LIMIT).unref()
+  }
+
+  #handleCrash({ overrun, slot }: WorkerHandle, reason: string): void {
+    const { shard, log, activities, restart } = this.#options
+    const activity = overrun ?? slot.read()
+    if (activity !== undefined && activities !== undefined) {
+      activities.onAbort({ shard, activity, crash: overrun === undefined ? reason : undefined })
+      this.#replace(reason, restart.delayMs)
+      return
+    }
     if (reason.endsWith(`code: ${FATAL_EXIT}`)) {
       this.#options.fatal(`shard ${shard} exited with a fatal error but reported no reason`)
       return
@@ -237,6 +285,10 @@ export class ShardSupervisor {
       return
     }
     log.error({ shard, reason, delay }, 'shard crashed; restarting it')
+    this.#replace(reason, delay)
+  }
+
+  #replace(reason: string, delay: number): void {
     this.#options.onCrash(reason)
     this.#backoff = setTimeout(() => {
       // The pool does not replace a thread whose module failed to load.

@@ -1,0 +1,78 @@
+/** Runs users' code on one thread: it names that code to the watchdog, and skips code that got stuck. */
+
+import { crc32 } from 'node:zlib'
+import type { RunUserCode, UserCodeLabel } from '../../core/durable/types.ts'
+import type { ActivitySlot } from '../../runtime/threads/activity-slot.ts'
+import { runAs } from './stray-errors.ts'
+
+/** A handler with this many recent incidents is not run for any key or input. */
+const SUSPEND_AFTER = 3
+
+interface Site {
+  readonly actorKind: string
+  readonly key: string
+  readonly handler: string
+  /** The CRC-32 of the input. */
+  readonly checksum: number
+}
+
+/** A call of users' code that has cost a node a worker thread. */
+export interface Incident extends Site {
+  /** Completes a sentence whose subject is the handler. */
+  readonly reason: string
+}
+
+/** The key is last, because it may contain anything. */
+const formatSite = ({ actorKind, handler, checksum, key }: Site): string =>
+  `${actorKind}\0${handler}\0${checksum}\0${key}`
+
+/** Reads the name of an activity that `UserCodeGuard` has begun. */
+export function parseSite(activity: string): Site {
+  const [actorKind = '', handler = '', checksum, ...key] = activity.split('\0')
+  return { actorKind, handler, checksum: Number(checksum) || 0, key: key.join('\0') }
+}
+
+const namedError = (name: string, message: string): Error =>
+  Object.assign(new Error(message), { name })
+
+export class UserCodeGuard {
+  readonly #slot: ActivitySlot | undefined
+  #incidents: readonly Incident[]
+
+  constructor(incidents: readonly Incident[], slot: ActivitySlot | undefined) {
+    this.#incidents = incidents
+    this.#slot = slot
+  }
+
+  update(incidents: readonly Incident[]): void {
+    this.#incidents = incidents
+  }
+
+  /** Throws an error named `HandlerStuck` or `HandlerSuspended` instead of running known bad code. */
+  readonly run: RunUserCode = <T>(label: UserCodeLabel, code: () => T): T => {
+    const { kind: actorKind, key, handler, input } = label
+    const site = { actorKind, key, handler, checksum: input ? crc32(input) : 0 }
+    if (this.#incidents.length > 0) this.#check(site)
+    this.#slot?.begin(formatSite(site))
+    try {
+      return runAs(label, code)
+    } finally {
+      this.#slot?.end()
+    }
+  }
+
+  #check({ actorKind, key, handler, checksum }: Site): void {
+    const incidents = this.#incidents.filter(
+      (incident) => incident.actorKind === actorKind && incident.handler === handler,
+    )
+    const same = incidents.find((other) => other.key === key && other.checksum === checksum)
+    if (same !== undefined) {
+      throw namedError('HandlerStuck', `handler ${handler} of ${actorKind}/${key} ${same.reason}`)
+    }
+    if (incidents.length < SUSPEND_AFTER) return
+    throw namedError(
+      'HandlerSuspended',
+      `handler ${handler} of ${actorKind} is suspended, because ${incidents.length} of its recent calls had to be stopped`,
+    )
+  }
+}
