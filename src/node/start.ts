@@ -3,7 +3,6 @@
 import { join } from 'node:path'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
-import { IncidentLog } from './actors/incidents.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
@@ -16,6 +15,7 @@ import { NodeShards } from '../runtime/threads/node-shards.ts'
 import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { type AccessControl, closeAudit } from './access-control.ts'
+import { IncidentLog } from './actors/incidents.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
 import { MEMBERS } from './client-server.ts'
 import { ClientUrlStore } from './client-urls.ts'
@@ -60,7 +60,10 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const telemetry = openTelemetry(file.log.level, file.node, 0)
   const { log } = telemetry
   if (file.actors.length > 0 && file.shards === 0) {
-    log.warn({}, 'shards is 0, so a handler that does not return blocks the node and cannot be stopped')
+    log.warn(
+      {},
+      'shards is 0, so a handler that does not return blocks the node and cannot be stopped',
+    )
   }
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership
@@ -102,7 +105,13 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   if (membership.admission.isSoleMember) await links.probed
   const rosterAccess = shareRoster(spec, membership)
   const incidents = new IncidentLog({ spec, ...telemetry, roster: rosterAccess.roster })
-  const thread = setUpThread(spec, 0, rosterAccess, { actors: options.actors, incidents }, telemetry)
+  const thread = setUpThread(
+    spec,
+    0,
+    rosterAccess,
+    { actors: options.actors, incidents },
+    telemetry,
+  )
   const shards = await startShards(spec, thread, incidents)
   incidents.attach(shards)
   shards.attach(links)
@@ -166,7 +175,11 @@ function watchCertificates({
   })
 }
 
-async function startShards(spec: NodeSpec, thread: NodeThread, incidents: IncidentLog): Promise<NodeShards> {
+async function startShards(
+  spec: NodeSpec,
+  thread: NodeThread,
+  incidents: IncidentLog,
+): Promise<NodeShards> {
   restrictDataDirectory(spec.data, thread.log)
   checkLogDamage(spec, thread.log)
   try {

@@ -1,19 +1,18 @@
 /** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
 
 import { defineActors, PORTS } from '../actors/tree.ts'
+import type { UserActorDeps } from '../actors/user/definitions.ts'
 import { MetricsRegistry } from '../base/metrics-registry.ts'
 import type { LogLevel } from '../base/ports.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
+import type { ActivitySlot } from '../runtime/threads/activity-slot.ts'
 import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
 import { type Incident, UserCodeGuard } from './actors/guard.ts'
-import { INCIDENTS, type IncidentLog } from './actors/incidents.ts'
+import { defineIncidentReceiver, INCIDENTS, type IncidentLog } from './actors/incidents.ts'
 import { logStrayErrors } from './actors/stray-errors.ts'
-import type { UserActorDeps } from '../actors/user/definitions.ts'
-import type { ActivitySlot } from '../runtime/threads/activity-slot.ts'
-import { defineIncidentReceiver } from './actors/incidents.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { startClientServer } from './client-server.ts'
 import { monitorEventLoopLag } from './event-loop-lag.ts'
@@ -68,7 +67,12 @@ export function setUpThread(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   const guard = new UserCodeGuard(spec.incidents.current, user.slot)
-  const actors = defineActors(tree, { disk, ...rosterAccess, ...user.actors, runUserCode: guard.run })
+  const actors = defineActors(tree, {
+    disk,
+    ...rosterAccess,
+    ...user.actors,
+    runUserCode: guard.run,
+  })
   if (spec.actorFiles.length > 0) {
     actors.push(defineIncidentReceiver(user.incidents))
     logStrayErrors(log, meter)

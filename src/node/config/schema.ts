@@ -324,7 +324,9 @@ export const configSchema = z.strictObject({
   actors: z
     .array(z.string().min(1), { error: 'must be a list of files, like [./bank.ts]' })
     .default([])
-    .describe('TypeScript or JavaScript files that export actor definitions, relative to this file'),
+    .describe(
+      'TypeScript or JavaScript files that export actor definitions, relative to this file',
+    ),
   shards,
   log: log.prefault({}),
   raft: raft.prefault({}),

@@ -93,10 +93,13 @@ async function reply(
         ? undefined
         : { ca: spec.tls?.identity.ca, issuer: typeof found === 'string' ? undefined : found },
     dataBytes: thread.disk().diskBytes,
-    warnings,
+    warnings: config.actors.length === 0 ? warnings : [...warnings, ACTORS_WARNING],
   }
   return { type: 'welcome', welcome }
 }
+
+const ACTORS_WARNING =
+  'the cluster runs actor files, which joining does not copy; this node must list the same files under actors'
 
 function tlsObstacle(
   issuer: object | string | undefined,

@@ -23,7 +23,12 @@ import {
   type ToMain,
   TRANSFER_BYTES,
 } from './protocol.ts'
-import { type ActivityWatch, type ResourceLimits, ShardSupervisor, type WorkerModule } from './shard-supervisor.ts'
+import {
+  type ActivityWatch,
+  type ResourceLimits,
+  ShardSupervisor,
+  type WorkerModule,
+} from './shard-supervisor.ts'
 import { Mesh, ShardRunner } from './thread-host.ts'
 
 export interface NodeShardsOptions {

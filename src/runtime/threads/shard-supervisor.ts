@@ -4,7 +4,12 @@
  * unless it is in an activity that has exceeded its limit.
  */
 
-import { MessageChannel, type MessagePort, receiveMessageOnPort, type Worker } from 'node:worker_threads'
+import {
+  MessageChannel,
+  type MessagePort,
+  receiveMessageOnPort,
+  type Worker,
+} from 'node:worker_threads'
 import { Piscina } from 'piscina'
 import type { Log } from '../../base/ports.ts'
 import type { RestartPolicy } from '../actor.ts'
@@ -36,7 +41,11 @@ class WorkerHandle {
   #isReady = false
   #resolveReady: () => void = () => {}
 
-  constructor(pool: Piscina, task: Omit<WorkerTask, 'main' | 'activity'>, onMessage: (message: ToMain) => void) {
+  constructor(
+    pool: Piscina,
+    task: Omit<WorkerTask, 'main' | 'activity'>,
+    onMessage: (message: ToMain) => void,
+  ) {
     const { port1, port2 } = new MessageChannel()
     // The pool has exactly one thread, and replaces it only after a failure.
     this.#thread = pool.threads[0]

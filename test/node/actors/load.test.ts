@@ -1,0 +1,85 @@
+/** The config key `actors`, and the errors for files that cannot be loaded. */
+
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { loadConfiguredActors } from '../../../src/node/actors/load.ts'
+import { loadParsedConfig } from '../../../src/node/config/load.ts'
+import { PACKAGE_ROOT } from '../../../src/node/config/own-files.ts'
+
+const root = mkdtempSync(join(tmpdir(), 'plasma-actors-'))
+after(() => rmSync(root, { recursive: true, force: true }))
+
+const IMPORT = "import { defineActor, defineDurableActor, z } from 'plasma/actors'\n"
+const durable = (kind: string, more = ''): string =>
+  `defineDurableActor({ kind: '${kind}', state: z.object({}), handlers: {}, ${more} })\n`
+const local = (kind: string, more = ''): string =>
+  `defineActor({ kind: '${kind}', protocol: {}, create: () => ({ handlers: {} }), ${more} })\n`
+
+/** Writes a project whose config lists all files, also those that are undefined and so missing. */
+function project(files: Record<string, string | undefined>, sets: string[] = [], linked = true) {
+  const directory = mkdtempSync(join(root, 'p'))
+  mkdirSync(join(directory, 'node_modules'))
+  if (linked) symlinkSync(PACKAGE_ROOT, join(directory, 'node_modules/plasma'))
+  const config = `cluster: { name: test, secret: not a secret }
+actors: [${Object.keys(files)}]
+node: n1
+data: data
+access: open
+client: { port: 0 }
+http: { port: 0 }
+links: { host: 127.0.0.1, port: 0 }`
+  const all = { ...files, 'package.json': '{ "type": "module" }', 'n1.yaml': config }
+  for (const [name, text] of Object.entries(all)) {
+    if (text !== undefined) writeFileSync(join(directory, name), text)
+  }
+  return loadParsedConfig({ file: join(directory, 'n1.yaml'), environment: {}, sets })
+}
+
+test('all exported definitions of all files are loaded, each once', async () => {
+  const { durableActors, localActors } = await loadConfiguredActors(
+    project({
+      'a.ts': `${IMPORT}export const n: number = 1\nexport const a = ${durable('a')}`,
+      'b.js': `${IMPORT}export { a } from './a.ts'\nexport default ${local('b')}`,
+    }),
+  )
+  const kinds = [durableActors, localActors].map((actors) => actors.map(({ kind }) => kind))
+  assert.deepEqual(kinds, [['a'], ['b']])
+})
+
+test('actor files get a worker thread, unless shards is 0', () => {
+  assert.ok(project({ 'a.ts': '' }).config.shards >= 1)
+  assert.equal(project({ 'a.ts': '' }, ['shards=0']).config.shards, 0)
+})
+
+test('each problem is reported with its file and line', async () => {
+  const exported = (definition: string): string => `${IMPORT}export default ${definition}`
+  const cases: [Parameters<typeof project>, RegExp][] = [
+    [[{ 'a.ts': undefined }], /n1\.yaml:2: actors: .*a\.ts is not a file/],
+    [[{ 'a.ts': 'export const a = 1' }], /n1\.yaml:2: actors: .*a\.ts exports no actor/],
+    [[{ 'a.ts': '\nconst a: = 1' }], /a\.ts:2: SyntaxError/],
+    [[{ 'a.js': '\n\nconst a = = 1' }], /a\.js:3: SyntaxError/],
+    [[{ 'a.ts': '\nenum A { b }' }], /a\.ts:2: .*erasableSyntaxOnly/],
+    [[{ 'a.ts': "\nthrow new RangeError('early')" }], /a\.ts:2: RangeError: early$/],
+    [[{ 'a.ts': `${IMPORT}z.string().parse(1)` }], /a\.ts:2: ZodError/],
+    [[{ 'a.ts': "\nimport './b'" }], /a\.ts:2: cannot find .*b; .*extension/],
+    [[{ 'a.ts': `\n${IMPORT}` }, [], false], /a\.ts:2: cannot find plasma; run npm install/],
+    [
+      [{ 'a.ts': exported(durable('a')), 'b.ts': exported(local('a')) }],
+      /b\.ts:2: actor a: this kind is defined twice/,
+    ],
+    [[{ 'a.ts': exported(local('raft-group')) }], /a\.ts:2: actor raft-group: .*built in/],
+    [[{ 'a.ts': exported(durable('Bank')) }], /a\.ts:2: actor Bank: a kind is a lowercase/],
+    [[{ 'a.ts': exported(durable('a', 'handlers: { f() {} }')) }], /f has no input schema/],
+    [[{ 'a.ts': exported(local('a', "placement: 'main'")) }], /only for built-in actors/],
+    [
+      [{ 'a.ts': exported(durable('a')) }, ['flare.enabled=false']],
+      /^--set flare\.enabled: .*durable actor a/,
+    ],
+  ]
+  for (const [args, message] of cases) {
+    await assert.rejects(loadConfiguredActors(project(...args)), { name: 'ConfigError', message })
+  }
+})
