@@ -88,8 +88,13 @@ test('a message kind must be in the protocol, with the same type', () => {
   assertMalformed(append, KIND, 'get', /get must be a message of log/)
   assertMalformed(get, KIND, 'append', /append must be a request of log/)
   assertMalformed(found, KIND, 'append', /append must be a known request/)
-  assertMalformed(found, FROM_KIND, 'unknown', /get must be a known request/)
   assert.throws(() => codec.encode(messageOf({ kind: 'unknown' })), /no such message/)
+})
+
+test('a reply from an unknown actor kind becomes a failure', () => {
+  const decoded = codec.decode(codec.encode(found).with(FROM_KIND, 'unknown'))
+  assert.ok(decoded.type === 'reply' && !decoded.result.ok)
+  assert.equal(decoded.result.reason, 'failed')
 })
 
 test('a request that declares no error cannot be rejected', () => {

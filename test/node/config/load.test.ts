@@ -63,7 +63,8 @@ describe('a valid config', () => {
     assert.deepEqual([config.raft.tickMs, config.unsafe.noSync], [100, false])
   })
   it('has the same default limits as the Raft groups and the API', () => {
-    const { limits, raft } = load(VALID)
+    const { limits: all, raft } = load(VALID)
+    const { handlerTimeoutMs: _, ...limits } = all
     const defaults: Readonly<Record<string, number>> = { ...ETCD_LIMITS, ...GROUP_LIMITS }
     for (const [name, value] of Object.entries(limits)) assert.equal(value, defaults[name], name)
     assert.deepEqual(
