@@ -200,7 +200,7 @@ export class LocalContext implements Context<Protocol> {
     this.#parent.stop(actor, key)
   }
 
-  mark(name: string): void {
+  mark(name: Parameters<Context['mark']>[0]): void {
     this.#parent.mark(name)
   }
 
