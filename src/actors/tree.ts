@@ -13,6 +13,7 @@ import { defineLeaseExpirer } from './chainfire/lease-expirer/actor.ts'
 import { defineWatchHub } from './chainfire/watch-hub/actor.ts'
 import { defineWatchServer } from './chainfire/watch-server/actor.ts'
 import { watchClientPort } from './chainfire/watch-server/protocol.ts'
+import { defineDurableHost } from './durable/actor.ts'
 import { defineFailureDetector } from './failure-detector/actor.ts'
 import type { ResubscribeProtocol } from './failure-detector/protocol.ts'
 import { defineClock } from './flaredb/clock/actor.ts'
@@ -51,6 +52,7 @@ export function defineActors(
     flare && defineStore(options, flare, nodeDeps),
     flare && defineRegion(options, nodeDeps),
     flare && defineRegionSupervisor(),
+    flare && defineDurableHost(options, nodeDeps, flare),
     audit && defineAudit(options, nodeDeps, audit),
     ...defineLocalActors(nodeDeps.localActors ?? [], nodeDeps.runUserCode),
   ].filter((definition) => definition !== undefined)

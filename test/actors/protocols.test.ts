@@ -39,6 +39,7 @@ const key = Uint8Array.of(1, 2)
 const value = Uint8Array.of(3, 4, 5)
 const empty = new Uint8Array()
 const scalars = { text: 'a', number: -1.5, flag: true }
+const writeErrors = [{ reason: 'undetermined' }, { reason: 'not-leader', leader: node }]
 
 const CUSTOM_SAMPLES: CustomSamples = {
   'append.entries': [
@@ -58,7 +59,9 @@ const CUSTOM_SAMPLES: CustomSamples = {
       { key, action: 'delete', value: empty, ttlMs: 0, expect: 0n },
     ],
   ],
-  'region.write.error': [{ reason: 'undetermined' }, { reason: 'not-leader', leader: node }],
+  'region.write.error': writeErrors,
+  'call-actors.error': writeErrors,
+  'deliver-messages.error': writeErrors,
   details: [{}, scalars],
   resource: [
     { kind: 'key', id: 'a' },

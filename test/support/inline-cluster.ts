@@ -9,7 +9,12 @@ import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
 import type { AuditOptions } from '../../src/actors/iam/audit/protocol.ts'
 import { membershipActor } from '../../src/actors/membership/protocol.ts'
-import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../../src/actors/options.ts'
+import {
+  GROUP_LIMITS,
+  type GroupLimits,
+  type NodeActorDeps,
+  type NodeActorOptions,
+} from '../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
@@ -52,6 +57,8 @@ export interface ClusterOptions {
   readonly flare?: FlareOptions
   readonly audit?: AuditOptions
   readonly log?: Log
+  /** Called at each start of a node. */
+  readonly userActors?: (name: NodeName) => Pick<NodeActorDeps, 'durableActors' | 'runUserCode'>
   /** How messages pass between actors on one shard. Default: `encode`. */
   readonly local?: ShardProgram['local']
   /** Wraps each actor definition, to observe or disturb its actors. */
@@ -121,6 +128,7 @@ export class InlineCluster {
       roster: () => this.roster(name),
       confirmedRoster: () => this.roster(name),
       saveRoster: (roster) => this.#rosters.set(name, roster),
+      ...this.#options.userActors?.(name),
     })
     const actors = definitions.map(this.#options.wrapActor ?? ((definition) => definition))
     const program = { actors, ports: PORTS }

@@ -246,6 +246,16 @@ export const regionError: Schema<RegionError> = union('reason', {
 
 const quotaUsage: Schema<QuotaUsage> = struct({ max: count, used: count })
 
+/** `undetermined`: the write is in a Raft log, and this peer cannot tell whether it will commit. */
+export type RegionWriteError = RegionError | { readonly reason: 'undetermined' }
+
+const optionalError = optional(regionError)
+
+export const writeError: Schema<RegionWriteError> = {
+  encode: (error) => optionalError.encode(error.reason === 'undetermined' ? undefined : error),
+  decode: (value) => optionalError.decode(value) ?? { reason: 'undetermined' },
+}
+
 export const quota: Schema<Quota> = struct({
   namespace,
   name: text(MAX_NAME_LENGTH),

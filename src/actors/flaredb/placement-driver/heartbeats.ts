@@ -1,6 +1,7 @@
 /** Processes store heartbeats with their region heartbeats, and notifies peers that were removed. */
 
 import type { NodeName } from '../../../base/ids.ts'
+import { ACTORS_NAMESPACE_ID } from '../../../core/durable/keys.ts'
 import {
   applyRegionHeartbeat,
   applyStepDowns,
@@ -67,7 +68,7 @@ export class StoreHeartbeats {
     if (cluster.merged.has(id)) notifyRemoved(context, store, withoutPeers(descriptor))
     else if (cluster.namespaceOf(namespace) === undefined) {
       // A higher id belongs to a namespace that a newer leader created, not to a dropped one.
-      const dropped = namespace < cluster.ids.nextNamespace
+      const dropped = namespace !== ACTORS_NAMESPACE_ID && namespace < cluster.ids.nextNamespace
       if (dropped) notifyRemoved(context, store, withoutPeers(descriptor))
     } else if (
       knownDescriptor !== undefined &&

@@ -1,6 +1,7 @@
 /** Creates, configures and drops namespaces, bootstraps their first region, and reports their usage. */
 
 import type { NodeName } from '../../../base/ids.ts'
+import { ACTORS_NAMESPACE } from '../../../core/durable/keys.ts'
 import { modeOf } from '../../../core/flaredb/eventual/types.ts'
 import { pickStores } from '../../../core/flaredb/placement/cluster-view.ts'
 import { requestMode } from '../../../core/flaredb/placement/mode-change.ts'
@@ -42,7 +43,8 @@ export class Namespaces {
 
   readonly handlers: Handlers<NamespaceRequests> = {
     'list-namespaces': ({ name }, caller) => {
-      const create = name === DEFAULT_NAMESPACE && !this.#state.cluster.namespaces.has(name)
+      const isImplicit = name === DEFAULT_NAMESPACE || name === ACTORS_NAMESPACE
+      const create = isImplicit && !this.#state.cluster.namespaces.has(name)
       if (create && this.#create(name, 'strong', caller) === undefined) return
       this.#replyWithList(name, caller)
     },
@@ -58,7 +60,7 @@ export class Namespaces {
     },
     'drop-namespace': ({ name, unlessLimited }, caller) => {
       const { cluster, context } = this.#state
-      const quota = this.#find(name, caller)?.quota
+      const quota = this.#findUnreserved(name, caller)?.quota
       if (quota === undefined) return
       if (unlessLimited && (quota.bytes > 0 || quota.keys > 0)) {
         const text = `namespace ${name} has limits; ask a system administrator to drop it or to remove them`
@@ -79,7 +81,7 @@ export class Namespaces {
       this.#replyWithList(name, caller)
     },
     'set-namespace-mode': ({ name, mode }, caller) => {
-      const record = this.#find(name, caller)
+      const record = this.#findUnreserved(name, caller)
       if (record === undefined) return
       const updated = requestMode(record, mode)
       if (typeof updated === 'string') {
@@ -141,6 +143,13 @@ export class Namespaces {
     const record = this.#state.cluster.namespaces.get(name)
     if (record === undefined) reject(caller, 'not-found', `there is no namespace ${name}`)
     return record
+  }
+
+  #findUnreserved(name: string, caller: AnyCaller): NamespaceRecord | undefined {
+    if (name !== ACTORS_NAMESPACE) return this.#find(name, caller)
+    const text = `namespace ${name} holds the durable actors; it cannot be dropped or change its mode`
+    reject(caller, 'invalid', text)
+    return undefined
   }
 
   #replyWithList(name: string | undefined, caller: DriverCaller<'list-namespaces'>): void {

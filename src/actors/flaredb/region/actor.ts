@@ -18,6 +18,7 @@ import {
   handleRequests,
   ScopedContext,
 } from '../../../runtime/index.ts'
+import { durableRequests } from '../../durable/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { escalateCorruption, type RecoveredRaft, recoverRaft } from '../../raft-host/log-store.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
@@ -52,8 +53,9 @@ export function defineRegion(
 function unavailable(error: RegionError): Handlers<RegionProtocol> {
   return {
     ...handleAll(regionProtocol, () => {}),
-    ...handleRequests({ ...regionClientProtocol, ...regionAdminProtocol }, (_, caller) =>
-      caller.rejectNow(error),
+    ...handleRequests(
+      { ...regionClientProtocol, ...regionAdminProtocol, ...durableRequests },
+      (_, caller) => caller.rejectNow(error),
     ),
     ...rejectEventual(error),
     order: (_, caller) => caller.rejectNow(error.reason),

@@ -22,6 +22,7 @@ import { Applier, type ApplyObserver } from './applier.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { Commands } from './commands.ts'
 import { ConsistencyCheck } from './consistency-check.ts'
+import { DurableHost } from './durable-host.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
 import { EventualReplica, rejectEventual } from './eventual/replica.ts'
 import { convertedStateOps } from './eventual/row-store.ts'
@@ -74,6 +75,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   readonly #consistency: ConsistencyCheck
   readonly #heartbeat: Heartbeat
   readonly #applier: Applier
+  readonly #durableHost: DurableHost
   #merged = false
   #removal: 'removed' | 'dropped' | undefined
   #leaderReported = false
@@ -99,6 +101,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     this.modeChange = new ModeChange(replica, leadership, () => this.eventual)
     this.#heartbeat = new Heartbeat(replica)
     this.#applier = new Applier(replica, this)
+    this.#durableHost = new DurableHost(replica, leadership)
     this.handlers = this.#createHandlers()
   }
 
@@ -118,6 +121,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   /** Call it at the end of every input, until `stop`. */
   afterInput(): void {
     this.#heartbeat.advance()
+    this.#durableHost.advance()
     this.replica.host.keepTicking()
   }
 
@@ -125,6 +129,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   stop(): void {
     this.replica.host.stop()
     this.#stopServing()
+    this.#durableHost.advance()
     this.modeChange.stop()
     this.modeChange.cleaner.stop()
     this.eventual?.stop()
@@ -134,6 +139,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     const { host, raft } = this.replica
     return {
       ...host.handlers,
+      ...this.#durableHost.handlers,
       ...handleAll(eventualProtocol, (message, sender) =>
         dispatch(this.eventual?.handlers ?? STRONG_MODE, message, sender),
       ),

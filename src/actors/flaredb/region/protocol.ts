@@ -14,13 +14,11 @@ import {
   nothing,
   oneOf,
   optional,
-  type Schema,
   struct,
   text,
   union,
 } from '../../../base/schema.ts'
 import type { ReplicaStatus } from '../../../core/flaredb/placement/recovery.ts'
-import type { RegionError } from '../../../core/flaredb/region/types.ts'
 import {
   declareActor,
   type MessageOf,
@@ -28,6 +26,7 @@ import {
   nodeNameSchema,
   request,
 } from '../../../runtime/index.ts'
+import { durableRequests } from '../../durable/protocol.ts'
 import { livenessProtocol } from '../../failure-detector/protocol.ts'
 import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
 import { peer } from '../../raft-host/schemas.ts'
@@ -48,18 +47,9 @@ import {
   regionMode,
   regionQuery,
   timestamp,
+  writeError,
 } from '../schemas.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
-
-/** `undetermined`: the write is in a Raft log, and this peer cannot tell whether it will commit. */
-export type RegionWriteError = RegionError | { readonly reason: 'undetermined' }
-
-const optionalError = optional(regionError)
-
-const writeError: Schema<RegionWriteError> = {
-  encode: (error) => optionalError.encode(error.reason === 'undetermined' ? undefined : error),
-  decode: (value) => optionalError.decode(value) ?? { reason: 'undetermined' },
-}
 
 /** Client requests to the leader of a strong region. */
 export const regionClientProtocol = {
@@ -205,6 +195,8 @@ export const regionProtocol = {
   campaign: message({}, { lane: 'consensus' }),
   /** The region probably has no leader. One peer, chosen by region id, campaigns immediately. */
   'campaign-in-turn': message({}, { lane: 'system' }),
+
+  ...durableRequests,
 }
 
 export type RegionProtocol = typeof regionProtocol

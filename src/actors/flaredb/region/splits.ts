@@ -5,6 +5,7 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { ACTORS_NAMESPACE_ID, checkSplitKey, splitKeyOf } from '../../../core/durable/keys.ts'
 import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
 import type { Size, SplitEntry } from '../../../core/flaredb/region/entry.ts'
 import {
@@ -57,7 +58,8 @@ export class Splits {
   /** Checks size and load. */
   tick(): void {
     const { context, load, state, size, adminPending } = this.#replica
-    const hotKey = load.pollSplitKey()
+    const hotRow = load.pollSplitKey()
+    const hotKey = hotRow && this.#splitKeyOf(hotRow)
     if (this.#attempt !== undefined || adminPending || state.mode.sealed) return
     if (context.nowMs < this.#notBeforeMs || this.#leadership.evaluator === undefined) return
     const fillRatio = this.#fillRatio(size)
@@ -74,7 +76,9 @@ export class Splits {
     if (this.#replica.adminPending) return 'a split or merge is in progress'
     const { keys, children } = order
     if (keys.length > 0) {
-      const problem = validateSplit(this.#replica.descriptor, order)
+      const problem =
+        validateSplit(this.#replica.descriptor, order) ??
+        (this.#hasActors ? keys.map(checkSplitKey).find(Boolean) : undefined)
       if (problem !== undefined) return problem
     } else if (children.length === 0) return 'a split needs ids for its new regions'
     const target = keys.length > 0 ? keys : children.length + 1
@@ -93,6 +97,15 @@ export class Splits {
     return Math.max(bytes / splitBytes, rows / splitRows)
   }
 
+  get #hasActors(): boolean {
+    return this.#replica.descriptor.namespace === ACTORS_NAMESPACE_ID
+  }
+
+  /** The rows of a durable actor stay in one region. */
+  #splitKeyOf(row: Bytes): Bytes {
+    return this.#hasActors ? splitKeyOf(row) : row
+  }
+
   #isInterior(key: Bytes): boolean {
     const { descriptor } = this.#replica
     return containsKey(descriptor, key) && !equalBytes(descriptor.from, key)
@@ -108,10 +121,10 @@ export class Splits {
     const size = { rows: 0, bytes: 0 }
     scanRanges(context, [range], {
       isCancelled: () => attempt !== this.#attempt,
-      onRows(rows) {
+      onRows: (rows) => {
         for (const [key, value] of rows) {
           const bytes = key.length + value.length
-          sample.add(isEventual ? eventualKeyOf(key) : versionOf(key).key, bytes)
+          sample.add(isEventual ? eventualKeyOf(key) : this.#splitKeyOf(versionOf(key).key), bytes)
           size.bytes += bytes
         }
         size.rows += rows.length

@@ -7,9 +7,9 @@
 import {
   type RegionMessage,
   type RegionProtocol,
-  type RegionWriteError,
   regionActor,
 } from '../../../actors/flaredb/region/protocol.ts'
+import type { RegionWriteError } from '../../../actors/flaredb/schemas.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import type {
   CommandResult,
@@ -31,7 +31,14 @@ const MODE_CHANGE_DELAY_MS = 50
 /** How long a node that did not reply is the last choice among replicas. */
 const AVOID_NODE_MS = 3000
 
-type Kind = 'read' | 'changes' | 'write' | 'compute-digest' | 'eventual-read' | 'eventual-write'
+type Kind =
+  | 'read'
+  | 'changes'
+  | 'write'
+  | 'compute-digest'
+  | 'eventual-read'
+  | 'eventual-write'
+  | 'call-actors'
 
 type RegionError =
   /** Locate the keys again and resend. `maybeApplied` is set only for idempotent requests. */

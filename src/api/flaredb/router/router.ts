@@ -9,6 +9,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
+import { ACTORS_NAMESPACE } from '../../../core/durable/keys.ts'
 import type {
   IdempotencyKey,
   Namespace,
@@ -82,6 +83,11 @@ const QUEUE_SHARE = 7 / 8
 const COMMIT_UNDETERMINED = errorOutcome(
   'undetermined',
   'the reply to this commit was lost, so it may have been applied; read before writing again',
+)
+
+const RESERVED_NAMESPACE = errorOutcome(
+  'invalid',
+  `namespace ${ACTORS_NAMESPACE} holds the durable actors; use "plasma actor" or the actor client`,
 )
 
 export class FlareRouter {
@@ -319,6 +325,10 @@ export class FlareRouter {
     fail: OnFailure,
     run: (id: NamespaceId, backoff: TracedBackoff) => void,
   ): void {
+    if (name === ACTORS_NAMESPACE) {
+      fail(RESERVED_NAMESPACE)
+      return
+    }
     const { cache, timestamps } = this.#clients
     const backoff = this.#createBackoff()
     const checkMode = (reloaded: boolean): Done<Namespace> =>

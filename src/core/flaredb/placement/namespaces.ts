@@ -2,6 +2,7 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { peerId } from '../../../base/ids.ts'
+import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../durable/keys.ts'
 import type { Quota } from '../region/limits.ts'
 import {
   type Namespace,
@@ -64,7 +65,7 @@ export function createNamespace(
   stores: readonly StoreRecord[],
 ): Namespace {
   const namespace: Namespace = {
-    id: namespaceId(ids.allocateNamespace()),
+    id: name === ACTORS_NAMESPACE ? ACTORS_NAMESPACE_ID : namespaceId(ids.allocateNamespace()),
     name,
     mode,
     modeEpoch: 1,

@@ -4,6 +4,7 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
+import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../durable/keys.ts'
 import type { ReplicaMeta } from '../region/replica-state.ts'
 import type { NamespaceId } from '../region/types.ts'
 import type { ClusterState } from './cluster-state.ts'
@@ -37,7 +38,9 @@ export function restartOnStore(
   const { next, nextNamespace } = cluster.ids
   const byNamespace = Map.groupBy(regions, ({ descriptor }) => descriptor.namespace)
   // A lower ID without a record is that of a dropped namespace.
-  const unknown = [...byNamespace].filter(([id]) => id >= nextNamespace)
+  const unknown = [...byNamespace].filter(([id]) =>
+    id === ACTORS_NAMESPACE_ID ? cluster.namespaceOf(id) === undefined : id >= nextNamespace,
+  )
   for (const [id, held] of unknown) adoptNamespace(cluster, id, held)
   const usedIds = regions.flatMap(({ descriptor: { id, peers } }) => [
     id,
@@ -67,7 +70,7 @@ const highest = (numbers: readonly number[]): number => numbers.reduce((a, b) =>
 
 function adoptNamespace(cluster: ClusterState, id: NamespaceId, held: readonly LocalRegion[]) {
   const { mode, epoch } = held.map(({ mode }) => mode).reduce((a, b) => (b.epoch > a.epoch ? b : a))
-  let name = `recovered-${id}`
+  let name = id === ACTORS_NAMESPACE_ID ? ACTORS_NAMESPACE : `recovered-${id}`
   while (cluster.namespaces.has(name)) name += '-1'
   const namespace = { id, name, mode, modeEpoch: epoch, to: undefined }
   const value = { namespace, quota: { bytes: 0, keys: 0 }, change: undefined }

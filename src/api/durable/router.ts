@@ -1,0 +1,211 @@
+/**
+ * Routes requests for durable actors to the leaders of their regions, and retries them until the
+ * deadline. Like FlareDB's router, it belongs to one shard, holds only caches, and never throws.
+ */
+
+import { keyBytes, keyText } from '../../base/bytes.ts'
+import type { NodeName } from '../../base/ids.ts'
+import {
+  ACTORS_NAMESPACE,
+  ACTORS_NAMESPACE_ID,
+  actorOfRow,
+  actorRow,
+  afterActor,
+  checkActorKey,
+  checkKind,
+  kindRange,
+  parseRow,
+} from '../../core/durable/keys.ts'
+import { checkSize, MAX_INPUT_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
+import { actorRecord, snapshotOf } from '../../core/durable/record.ts'
+import type {
+  ActorCall,
+  ActorErrorCode,
+  ActorId,
+  ActorOutcome,
+  ActorPage,
+  ActorSnapshot,
+  CallResult,
+} from '../../core/durable/types.ts'
+import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
+import type { Timestamp } from '../../core/flaredb/region/types.ts'
+import type { ExternalCaller } from '../../runtime/index.ts'
+import { Backoff } from '../backoff.ts'
+import { type Clients, createClients } from '../flaredb/router/clients.ts'
+import { andThen, type OnFailure, type ProblemReason } from '../flaredb/router/outcome.ts'
+import { Reader } from '../flaredb/router/reader.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import { CallBatcher } from './call-batcher.ts'
+
+type Done<T> = (outcome: ActorOutcome<T>) => void
+
+export interface DurableRouterOptions {
+  readonly node: NodeName
+  /** The longest that a request may take, including retries. */
+  readonly timeoutMs: number
+}
+
+const LIST_PAGE_ROWS = 1000
+
+/** All others are `unavailable`. */
+const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
+  overloaded: 'overloaded',
+  'no-space': 'no-space',
+  quota: 'no-space',
+  invalid: 'invalid',
+}
+
+export class DurableRouter {
+  readonly #clients: Clients
+  readonly #batcher: CallBatcher
+  readonly #timeoutMs: number
+
+  private constructor(clients: Clients, batcher: CallBatcher, timeoutMs: number) {
+    this.#clients = clients
+    this.#batcher = batcher
+    this.#timeoutMs = timeoutMs
+  }
+
+  static create(
+    external: ExternalCaller,
+    { node, timeoutMs }: DurableRouterOptions,
+  ): DurableRouter {
+    const clients = createClients(external, node)
+    return new DurableRouter(clients, new CallBatcher(clients), timeoutMs)
+  }
+
+  /** Returns a view of this router whose requests take at most `timeoutMs`. */
+  within(timeoutMs: number): DurableRouter {
+    return new DurableRouter(this.#clients, this.#batcher, Math.min(timeoutMs, this.#timeoutMs))
+  }
+
+  openSession(done: Done<Timestamp>): void {
+    this.#clients.timestamps.next(
+      this.#createBackoff(),
+      andThen(failWith(done), (value) => done({ ok: true, value })),
+    )
+  }
+
+  /** After any problem but `undetermined`, this request has not applied the call. */
+  call(call: ActorCall, done: Done<CallResult>): void {
+    const { cache, timestamps } = this.#clients
+    let mayBeApplied = false
+    const finish: Done<CallResult> = (outcome) => {
+      if (outcome.ok || !mayBeApplied) done(outcome)
+      else done(problem('undetermined', `the call may have been applied: ${outcome.problem.text}`))
+    }
+    const fail = failWith(finish)
+    this.#begin(checkCall(call), finish, (backoff) => {
+      const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(actorRow(call.actor)) }
+      const attempt = (): void =>
+        cache.locate(
+          position,
+          backoff,
+          andThen(fail, (region) =>
+            this.#batcher.send(region, call, backoff, (response) => {
+              if (response.type === 'failed') fail(response.failure)
+              else if (response.type === 'retry') {
+                mayBeApplied ||= response.maybeApplied
+                backoff.retry(response.afterMs, response.failure, attempt, fail)
+              } else if (response.value.type !== 'rejected')
+                finish({ ok: true, value: response.value })
+              else finish(problem(response.value.code, response.value.text))
+            }),
+          ),
+        )
+      // The eviction of a session from the future would expire all sessions until then.
+      timestamps.validate(call.id.session, backoff, fail, attempt)
+    })
+  }
+
+  /** A linearizable read that runs no user code. The value is undefined if there is no such actor. */
+  inspect(actor: ActorId, done: Done<ActorSnapshot | undefined>): void {
+    this.#begin(checkActor(actor), done, (backoff) =>
+      this.#reader(backoff).get(
+        [keyBytes(actorRow(actor))],
+        undefined,
+        andThen(failWith(done), ([row]) =>
+          done({ ok: true, value: row && snapshotOf(actorRecord.decode(row.value)) }),
+        ),
+      ),
+    )
+  }
+
+  /** Lists the keys above `after` in the order of their UTF-8 bytes. Only the last page can be empty. */
+  list(kind: string, after: string | undefined, done: Done<ActorPage>): void {
+    const error = after === undefined ? checkKind(kind) : checkActor({ kind, key: after })
+    this.#begin(error, done, (backoff) => {
+      const range = kindRange(kind)
+      const options = { limit: LIST_PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
+      const scan = (from: string): void =>
+        this.#reader(backoff).scan(
+          { from: keyBytes(from), to: keyBytes(range.to), ...options },
+          andThen(failWith(done), ({ rows, next }) => {
+            const keys = unpackRows(rows).flatMap(({ key, value }) => {
+              const row = parseRow(key)
+              const exists = row.type === 'record' && snapshotOf(actorRecord.decode(value))
+              return exists ? [actorOfRow(row.actor).key] : []
+            })
+            if (keys.length > 0 || next === undefined) {
+              done({ ok: true, value: { keys, more: next !== undefined } })
+              return
+            }
+            // An actor can have very many cursors, and a region as many index entries.
+            const [owner = '', rest] = keyText(next).split('\0')
+            scan(rest === undefined ? owner : afterActor(owner))
+          }),
+        )
+      scan(after === undefined ? range.from : afterActor(actorRow({ kind, key: after })))
+    })
+  }
+
+  #createBackoff(): TracedBackoff {
+    return new Backoff(this.#clients.external, this.#timeoutMs)
+  }
+
+  #reader(backoff: TracedBackoff): Reader {
+    return new Reader(this.#clients, ACTORS_NAMESPACE_ID, 'strong', backoff)
+  }
+
+  /** Fails an invalid request. The first valid one creates the namespace. */
+  #begin(
+    error: string | undefined,
+    done: Done<never>,
+    run: (backoff: TracedBackoff) => void,
+  ): void {
+    if (error !== undefined) {
+      done(problem('invalid', error))
+      return
+    }
+    const backoff = this.#createBackoff()
+    const next = andThen(failWith(done), () => run(backoff))
+    this.#clients.cache.getNamespace(ACTORS_NAMESPACE, backoff, next)
+  }
+}
+
+const problem = (code: ActorErrorCode, text: string): ActorOutcome<never> => ({
+  ok: false,
+  problem: { code, text },
+})
+
+const failWith =
+  (done: Done<never>): OnFailure =>
+  ({ problem: { reason, text } }) =>
+    done(problem(CODES[reason] ?? 'unavailable', text))
+
+const checkActor = ({ kind, key }: ActorId): string | undefined =>
+  checkKind(kind) ?? checkActorKey(key)
+
+function checkCall({ actor, handler, input, id }: ActorCall): string | undefined {
+  const { session, sequence, ackedBelow } = id
+  if (handler === '' || handler.length > MAX_NAME_LENGTH) {
+    return `a handler's name has 1 to ${MAX_NAME_LENGTH} characters`
+  }
+  if (session <= 0n) return 'the call has no session; open one first'
+  // An actor stores `sequence + 1`.
+  const isValid = Number.isSafeInteger(sequence + 1) && Number.isInteger(ackedBelow)
+  if (!isValid || ackedBelow < 0 || ackedBelow > sequence) {
+    return 'the sequence number must be below 2^53 - 1, and must not be acknowledged already'
+  }
+  return checkActor(actor) ?? checkSize('the input', input, MAX_INPUT_BYTES)
+}

@@ -1,0 +1,170 @@
+/** Applies calls, messages and timers to an actor's record. User code runs behind `Environment`. */
+
+import type { Mark } from '../../base/marks.ts'
+import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
+import { type Delivery, enqueue, fitsOutbox } from './outbox.ts'
+import type { ActorRecord, PendingTimer, Send } from './record.ts'
+import { addResult, lookUpResult } from './sessions.ts'
+import type { ActorCall, ActorId, ActorProblem, CallResult, UserCodeLabel } from './types.ts'
+
+/** One run of a handler or timer. */
+export interface Invocation extends UserCodeLabel {
+  readonly input: string
+  readonly source: 'call' | 'message' | 'timer'
+  readonly sender: ActorId | undefined
+}
+
+type Threw = Extract<CallResult, { type: 'threw' }>
+/** The code did not run, or must be treated as if it had not. */
+type Rejected = { readonly type: 'rejected' } & ActorProblem
+
+export type CallOutcome = CallResult | Rejected
+
+export type InvocationResult =
+  | {
+      readonly type: 'returned'
+      readonly reply: string
+      readonly state: string
+      readonly stateVersion: number
+      /** All pending timers. */
+      readonly timers: readonly PendingTimer[]
+      readonly sends: readonly Send[]
+    }
+  | Threw
+  | Rejected
+
+export interface Environment {
+  /** Cluster time in Unix milliseconds. */
+  readonly nowMs: number
+  readonly limits: DurableLimits
+  /** False once the current input has done its share of work. */
+  readonly hasBudget: boolean
+  invoke(invocation: Invocation, record: ActorRecord): InvocationResult
+  /** Reports what became of a message or timer. */
+  observe(invocation: Invocation, outcome: CallOutcome): void
+  mark(name: Mark): void
+}
+
+interface Applied {
+  readonly record: ActorRecord
+  readonly outcome: CallOutcome
+}
+
+const SESSION_EXPIRED: Rejected = {
+  type: 'rejected',
+  code: 'session-expired',
+  text: 'the actor no longer has the results of this session; open a new session',
+}
+
+const OUTBOX_FULL: Rejected = {
+  type: 'rejected',
+  code: 'overloaded',
+  text: "the actor's outbox is full; retry later, or inspect the actor to see which receiver is behind",
+}
+
+/**
+ * Also records a call that throws or changes nothing. Otherwise a delayed attempt could take effect
+ * after the caller was told that the call had none.
+ */
+export function applyCall(before: ActorRecord, call: ActorCall, environment: Environment): Applied {
+  const known = lookUpResult(before, call.id)
+  if (known !== 'new') {
+    environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
+    return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
+  }
+  const { actor, handler, input } = call
+  const { kind, key } = actor
+  const invocation = { kind, key, handler, input, source: 'call', sender: undefined } as const
+  const applied = run(before, invocation, environment)
+  const { record, outcome } = applied
+  if (outcome.type === 'rejected') return applied
+  const { sessions, evicted } = addResult(record, call.id, outcome, environment.limits)
+  return { record: { ...record, sessions, evicted }, outcome }
+}
+
+/** Applies the messages above `cursor`, up to the first that must wait. Returns the new cursor. */
+export function applyMessages(
+  before: ActorRecord,
+  cursor: number,
+  { from, to, messages }: Delivery,
+  environment: Environment,
+): { readonly record: ActorRecord; readonly cursor: number } {
+  let record = before
+  let applied = cursor
+  for (const { sequence, handler, input } of messages) {
+    if (sequence <= applied) {
+      environment.mark('durable.duplicate-message')
+      continue
+    }
+    const invocation = { ...to, handler, input, source: 'message', sender: from } as const
+    const next = consume(record, invocation, environment)
+    if (typeof next === 'string') break
+    record = next
+    applied = sequence
+    if (!environment.hasBudget) break
+  }
+  return { record, cursor: applied }
+}
+
+/** Runs the timers that are due, earliest first. Returns `before` itself if none could run. */
+export function applyTimers(
+  before: ActorRecord,
+  actor: ActorId,
+  environment: Environment,
+): ActorRecord {
+  const due = before.timers.filter(({ dueMs }) => dueMs <= environment.nowMs)
+  let record = before
+  for (const timer of due.sort((a, b) => a.dueMs - b.dueMs)) {
+    const timers = record.timers.filter((other) => other !== timer)
+    // An earlier timer has cancelled or replaced it.
+    if (timers.length === record.timers.length) continue
+    const next = consume(
+      { ...record, timers },
+      { ...actor, handler: timer.name, input: timer.id, source: 'timer', sender: undefined },
+      environment,
+    )
+    if (next === 'overloaded') break
+    if (typeof next === 'string') continue
+    record = next
+    if (!environment.hasBudget) break
+  }
+  return record
+}
+
+/** Runs a message or timer. Returns an error code if it must be tried again later. */
+function consume(
+  before: ActorRecord,
+  invocation: Invocation,
+  environment: Environment,
+): ActorRecord | ActorProblem['code'] {
+  const applied = run(before, invocation, environment)
+  // The sender's schema accepted an input that the receiver's does not. Waiting would not help.
+  const outcome: CallOutcome =
+    applied.outcome.type === 'rejected' && applied.outcome.code === 'invalid'
+      ? { type: 'threw', name: 'TypeError', message: applied.outcome.text }
+      : applied.outcome
+  environment.observe(invocation, outcome)
+  if (outcome.type === 'rejected') return outcome.code
+  if (outcome.type === 'returned') return applied.record
+  const failure = {
+    handler: invocation.handler,
+    input: abbreviate(invocation.input),
+    message: outcome.message,
+    atMs: environment.nowMs,
+  }
+  return { ...before, failures: [...before.failures, failure].slice(-MAX_FAILURES) }
+}
+
+function run(record: ActorRecord, invocation: Invocation, environment: Environment): Applied {
+  const result = environment.invoke(invocation, record)
+  if (result.type !== 'returned') return { record, outcome: result }
+  const { reply, state, stateVersion, timers, sends } = result
+  if (!fitsOutbox(record.outbox, sends, invocation.source === 'message', environment.limits)) {
+    environment.mark('durable.outbox-full')
+    return { record, outcome: OUTBOX_FULL }
+  }
+  return {
+    record: enqueue({ ...record, state, stateVersion, timers }, sends, environment.nowMs),
+    outcome: { type: 'returned', reply },
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * The rows of durable actors in FlareDB.
+ *
+ *     kind/key                       an actor's record
+ *     kind/key \0 c sender           the last message from that sender that the actor has applied
+ *     start \0 h                     the header of the region that begins at `start`
+ *     start \0 w due kind/key        an entry of that region's wake-up index
+ *
+ * Actor keys and region bounds contain no zero byte. A row is therefore always in the same region as
+ * the part of its key before the first one.
+ */
+
+import { type Bytes, type KeyText, keyText } from '../../base/bytes.ts'
+import { namespaceId } from '../flaredb/region/types.ts'
+import { checkSize, MAX_ACTOR_KEY_BYTES, MAX_NAME_LENGTH, utf8Length } from './limits.ts'
+import type { ActorId } from './types.ts'
+
+/** Users cannot create a namespace with this name or ID. It is created on first use. */
+export const ACTORS_NAMESPACE = '_actors'
+export const ACTORS_NAMESPACE_ID = namespaceId(0)
+
+/** A region's start key is part of the keys of its index. */
+const MAX_SPLIT_KEY_BYTES = 1024
+const DUE_DIGITS = 14
+const KIND = /^[a-z][a-z0-9-]*$/
+
+/** Returns an error message if `kind` is not a valid kind. */
+export function checkKind(kind: unknown): string | undefined {
+  if (typeof kind === 'string' && kind.length <= MAX_NAME_LENGTH && KIND.test(kind))
+    return undefined
+  return (
+    `an actor's kind must be 1 to ${MAX_NAME_LENGTH} lowercase letters, digits and hyphens, ` +
+    'and start with a letter, such as bank-account'
+  )
+}
+
+/** Returns an error message if `key` is not a valid key. */
+export function checkActorKey(key: unknown): string | undefined {
+  if (typeof key !== 'string' || key === '') return "an actor's key must be a non-empty string"
+  if (key.includes('\0') || !key.isWellFormed())
+    return "an actor's key must be valid Unicode without U+0000"
+  return checkSize("the actor's key", key, MAX_ACTOR_KEY_BYTES)
+}
+
+/** Returns an error message if a region may not begin at `key`. */
+export function checkSplitKey(key: Bytes): string | undefined {
+  if (!key.includes(0) && key.length <= MAX_SPLIT_KEY_BYTES) return undefined
+  return (
+    `a split key in ${ACTORS_NAMESPACE} has at most ${MAX_SPLIT_KEY_BYTES} bytes ` +
+    'and no zero byte, such as account/m'
+  )
+}
+
+/** The highest key at or below a row's at which a region may begin. */
+export function splitKeyOf(row: Bytes): Bytes {
+  const end = row.indexOf(0)
+  return end < 0 ? row : row.subarray(0, end)
+}
+
+export const actorRow = ({ kind, key }: ActorId): KeyText => `${kind}/${toUtf8(key)}`
+
+/** The lowest key above all rows of an actor. */
+export const afterActor = (actor: KeyText): KeyText => `${actor}\x01`
+
+/** The range of the rows of one kind. */
+export const kindRange = (kind: string) => ({ from: `${kind}/`, to: `${kind}0` })
+
+export const cursorRow = (receiver: KeyText, sender: ActorId): KeyText =>
+  `${receiver}\0c${actorRow(sender)}`
+
+export const headerRow = (start: KeyText): KeyText => `${start}\0h`
+
+export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
+  `${start}\0w${dueMs.toString(16).padStart(DUE_DIGITS, '0')}${actor}`
+
+export const wakeRange = (start: KeyText) => ({ from: wakeRow(start, 0, ''), to: `${start}\0x` })
+
+export function actorOfRow(row: KeyText): ActorId {
+  const slash = row.indexOf('/')
+  return { kind: row.slice(0, slash), key: fromUtf8(row.slice(slash + 1)) }
+}
+
+/** `actor` is the row of an actor's record, and `start` the start key of a region. */
+export type ParsedRow =
+  | { readonly type: 'record' | 'cursor'; readonly actor: KeyText }
+  | { readonly type: 'header'; readonly start: KeyText }
+  | {
+      readonly type: 'wake'
+      readonly start: KeyText
+      readonly dueMs: number
+      readonly actor: KeyText
+    }
+
+export function parseRow(key: Bytes): ParsedRow {
+  const row = keyText(key)
+  const end = row.indexOf('\0')
+  if (end < 0) return { type: 'record', actor: row }
+  const start = row.slice(0, end)
+  if (row[end + 1] === 'c') return { type: 'cursor', actor: start }
+  if (row[end + 1] === 'h') return { type: 'header', start }
+  return { type: 'wake', start, dueMs: dueOf(start, row), actor: row.slice(end + 2 + DUE_DIGITS) }
+}
+
+/** The due time in a key of the wake-up index of the region that begins at `start`. */
+export const dueOf = ({ length }: KeyText, row: KeyText): number =>
+  Number.parseInt(row.slice(length + 2, length + 2 + DUE_DIGITS), 16)
+
+// The core has no TextEncoder, and percent-encoding is UTF-8.
+const toUtf8 = (text: string): KeyText =>
+  utf8Length(text) === text.length
+    ? text
+    : encodeURIComponent(text).replace(/%(..)/g, (_, hex: string) =>
+        String.fromCharCode(Number.parseInt(hex, 16)),
+      )
+
+const fromUtf8 = (text: KeyText): string =>
+  decodeURIComponent(text.replace(/[%\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`))

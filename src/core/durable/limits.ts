@@ -1,0 +1,98 @@
+/** The limits of durable actors. Together they keep an actor's record below FlareDB's 1 MiB per value. */
+
+const KIB = 1024
+const MIB = 1024 * KIB
+
+/** Kinds, handlers and timers. */
+export const MAX_NAME_LENGTH = 63
+export const MAX_ACTOR_KEY_BYTES = 512
+/** As JSON text. */
+export const MAX_INPUT_BYTES = 64 * KIB
+export const MAX_REPLY_BYTES = 64 * KIB
+export const MAX_STATE_BYTES = 256 * KIB
+/** Pending timers per actor. */
+export const MAX_TIMERS = 256
+export const MAX_TIMER_ID_BYTES = 256
+/** 100 years. */
+export const MAX_TIMER_DELAY_MS = 100 * 365 * 24 * 60 * 60 * 1000
+/** The messages that one handler may send, which is half of an outbox. */
+export const MAX_SENDS = 1024
+export const MAX_SEND_BYTES = 192 * KIB
+/** The failures that an actor keeps, and the characters of their inputs and of error messages. */
+export const MAX_FAILURES = 8
+export const MAX_ERROR_LENGTH = 500
+
+/** Results that an actor keeps for retries: of one session, and of all. */
+export const MAX_SESSION_RESULTS = 256
+export const MAX_RESULTS = 2048
+
+/** The replies to one request must fit in a frame. */
+export const MAX_CALLS_PER_REQUEST = 48
+export const MAX_DELIVERIES_PER_REQUEST = 128
+export const MAX_MESSAGES_PER_DELIVERY = 64
+/** A request, or a delivery, ends with the item that reaches this size. */
+export const REQUEST_BYTES = 128 * KIB
+
+/** The limits that tests and the simulator lower. None may be raised above its default. */
+export interface DurableLimits {
+  /** The records in memory, per shard. */
+  readonly cacheBytes: number
+  /** An actor leaves the cache when it has not been used for this long. */
+  readonly idleMs: number
+  /** Calls and messages that wait for their turn, per region. */
+  readonly queueBytes: number
+  /** Messages that are being delivered, per region. */
+  readonly deliveryBytes: number
+  /** The calls, deliveries and wake-ups in one commit. */
+  readonly batchJobs: number
+  /** The handlers that one input runs. Those of an actor with a large state count several times. */
+  readonly sliceHandlers: number
+  /** The rows of one scan. */
+  readonly pageRows: number
+  /** Sessions per actor, and the size of their stored replies. */
+  readonly sessions: number
+  readonly sessionBytes: number
+  /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
+  readonly outboxMessages: number
+  /** The delay before an actor tries its messages and timers again. It grows to ten times as much. */
+  readonly retryMs: number
+}
+
+export const DURABLE_LIMITS: DurableLimits = {
+  cacheBytes: 64 * MIB,
+  idleMs: 60_000,
+  queueBytes: 8 * MIB,
+  deliveryBytes: 2 * MIB,
+  batchJobs: 512,
+  sliceHandlers: 32,
+  pageRows: 1024,
+  sessions: 256,
+  sessionBytes: 128 * KIB,
+  outboxMessages: MAX_SENDS,
+  retryMs: 1000,
+}
+
+const NON_ASCII = /[^\0-\x7f]/
+
+/** The size of a well-formed string in UTF-8. */
+export function utf8Length(text: string): number {
+  if (!NON_ASCII.test(text)) return text.length
+  let bytes = 0
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i)
+    const isSurrogate = unit >= 0xd800 && unit <= 0xdfff
+    bytes += unit < 0x80 ? 1 : unit < 0x800 || isSurrogate ? 2 : 3
+  }
+  return bytes
+}
+
+/** Returns an error message if `text` is larger than `maxBytes`. `what` is its subject. */
+export function checkSize(what: string, text: string, maxBytes: number): string | undefined {
+  if (3 * text.length <= maxBytes) return undefined
+  const bytes = utf8Length(text)
+  return bytes > maxBytes ? `${what} has ${bytes} bytes; the limit is ${maxBytes}` : undefined
+}
+
+/** Shortens a text to `MAX_ERROR_LENGTH` characters. */
+export const abbreviate = (text: string, length = MAX_ERROR_LENGTH): string =>
+  (text.length > length ? `${text.slice(0, length - 1)}…` : text).toWellFormed()

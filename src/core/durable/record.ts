@@ -1,0 +1,169 @@
+/** The values that durable actors store. Records are immutable. */
+
+import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
+import {
+  branded,
+  count,
+  id,
+  list,
+  optional,
+  type Schema,
+  struct,
+  text,
+  union,
+} from '../../base/schema.ts'
+import { NO_TS } from '../flaredb/region/timestamps.ts'
+import type { Timestamp } from '../flaredb/region/types.ts'
+import {
+  MAX_ACTOR_KEY_BYTES,
+  MAX_ERROR_LENGTH,
+  MAX_FAILURES,
+  MAX_INPUT_BYTES,
+  MAX_NAME_LENGTH,
+  MAX_REPLY_BYTES,
+  MAX_RESULTS,
+  MAX_SENDS,
+  MAX_SESSION_RESULTS,
+  MAX_STATE_BYTES,
+  MAX_TIMER_ID_BYTES,
+  MAX_TIMERS,
+} from './limits.ts'
+import type { ActorId, ActorSnapshot, CallResult } from './types.ts'
+
+export type PendingTimer = ActorSnapshot['timers'][number]
+export type Failure = ActorSnapshot['failures'][number]
+
+export interface Send {
+  readonly to: ActorId
+  readonly handler: string
+  readonly input: string
+  /** An upper bound on its stored size. */
+  readonly bytes: number
+}
+
+export interface OutboxMessage extends Send {
+  /** Increases with each message of the sender, whatever its receiver. */
+  readonly sequence: number
+  readonly sentMs: number
+}
+
+export interface StoredResult {
+  readonly sequence: number
+  /** Undefined if it was dropped to save space. The call was applied. */
+  readonly result: CallResult | undefined
+  /** The size of the result's text. */
+  readonly bytes: number
+}
+
+export interface Session {
+  readonly id: Timestamp
+  /** Calls below this sequence number are no longer run. */
+  readonly ackedBelow: number
+  readonly results: readonly StoredResult[]
+}
+
+export interface SessionTable {
+  /** Least recently used first. */
+  readonly sessions: readonly Session[]
+  /** The highest ID of an evicted session. */
+  readonly evicted: Timestamp
+}
+
+export interface ActorRecord extends SessionTable {
+  /** JSON text. Empty, with version 0, until a handler has returned. */
+  readonly state: string
+  readonly stateVersion: number
+  readonly timers: readonly PendingTimer[]
+  readonly outbox: readonly OutboxMessage[]
+  readonly lastSequence: number
+  readonly failures: readonly Failure[]
+  /** The due time of the actor's entry in the wake-up index, if it has one. */
+  readonly wakeMs: number | undefined
+}
+
+export const NEW_RECORD: ActorRecord = {
+  state: '',
+  stateVersion: 0,
+  timers: [],
+  outbox: [],
+  lastSequence: 0,
+  failures: [],
+  wakeMs: undefined,
+  sessions: [],
+  evicted: NO_TS,
+}
+
+export const nameSchema = text(MAX_NAME_LENGTH)
+export const inputSchema = text(MAX_INPUT_BYTES)
+export const errorSchema = text(MAX_ERROR_LENGTH)
+export const actorIdSchema: Schema<ActorId> = struct({
+  kind: nameSchema,
+  key: text(MAX_ACTOR_KEY_BYTES),
+})
+export const callResultSchema: Schema<CallResult> = union('type', {
+  returned: struct({ reply: text(MAX_REPLY_BYTES) }),
+  threw: struct({ name: nameSchema, message: errorSchema }),
+})
+
+const timestamp: Schema<Timestamp> = branded(id)
+
+const session = struct<Session>({
+  id: timestamp,
+  ackedBelow: count,
+  results: list(
+    struct({ sequence: count, result: optional(callResultSchema), bytes: count }),
+    MAX_SESSION_RESULTS,
+  ),
+})
+
+const outboxMessage = struct<OutboxMessage>({
+  to: actorIdSchema,
+  handler: nameSchema,
+  input: inputSchema,
+  bytes: count,
+  sequence: count,
+  sentMs: count,
+})
+
+export const actorRecord: RecordCodec<ActorRecord> = recordCodec(
+  struct<ActorRecord>({
+    state: text(MAX_STATE_BYTES),
+    stateVersion: count,
+    timers: list(
+      struct({ name: nameSchema, id: text(MAX_TIMER_ID_BYTES), dueMs: count }),
+      MAX_TIMERS,
+    ),
+    outbox: list(outboxMessage, 2 * MAX_SENDS),
+    lastSequence: count,
+    failures: list(
+      struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
+      MAX_FAILURES,
+    ),
+    wakeMs: optional(count),
+    sessions: list(session, MAX_RESULTS),
+    evicted: timestamp,
+  }),
+)
+
+/** The value of a cursor (a sequence number) and of a header (an epoch version). */
+export const numberRecord: RecordCodec<number> = recordCodec(count)
+
+export const sumBytes = (items: readonly { readonly bytes: number }[]): number =>
+  items.reduce((sum, { bytes }) => sum + bytes, 0)
+
+/** An upper bound on the size of a record, both encoded and in memory. */
+export function recordBytes({ state, timers, outbox, failures, sessions }: ActorRecord): number {
+  let bytes = 256 + 3 * state.length + sumBytes(outbox) + 128 * outbox.length
+  bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH)
+  for (const { id } of timers) bytes += 128 + 3 * id.length
+  for (const { results } of sessions) bytes += 128 * (1 + results.length) + sumBytes(results)
+  return bytes
+}
+
+/** Returns undefined for an actor that has only recorded failed calls. */
+export function snapshotOf(record: ActorRecord): ActorSnapshot | undefined {
+  const { state, stateVersion, timers, outbox, failures } = record
+  if (state === '' && failures.length === 0) return undefined
+  const messages = outbox.map(({ to, handler }) => ({ to, handler }))
+  return { state: state || '{}', stateVersion, timers, outbox: messages, failures }
+}

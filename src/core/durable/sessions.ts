@@ -1,0 +1,71 @@
+/**
+ * An actor's table of call results, by which it applies a retried call once (Raft dissertation,
+ * section 6.3). Whatever is evicted to bound the table, the calls that it covered are never run again.
+ */
+
+import { laterTs } from '../flaredb/region/timestamps.ts'
+import type { IdempotencyKey } from '../flaredb/region/types.ts'
+import { type DurableLimits, MAX_RESULTS, MAX_SESSION_RESULTS, utf8Length } from './limits.ts'
+import { type Session, type SessionTable, sumBytes } from './record.ts'
+import type { CallResult } from './types.ts'
+
+/** `new`: the call was never applied. `expired`: it may have been. */
+export function lookUpResult(
+  { sessions, evicted }: SessionTable,
+  key: IdempotencyKey,
+): CallResult | 'new' | 'expired' {
+  const session = sessions.findLast(({ id }) => id === key.session)
+  if (session === undefined) return key.session <= evicted ? 'expired' : 'new'
+  const stored = session.results.find(({ sequence }) => sequence === key.sequence)
+  if (stored !== undefined) return stored.result ?? 'expired'
+  return key.sequence < session.ackedBelow ? 'expired' : 'new'
+}
+
+/** Adds the result of a `new` call. */
+export function addResult(
+  table: SessionTable,
+  key: IdempotencyKey,
+  result: CallResult,
+  limits: DurableLimits,
+): SessionTable {
+  const known = table.sessions.findLast(({ id }) => id === key.session)
+  const sessions = table.sessions.filter((session) => session !== known)
+  sessions.push(addToSession(known, key, result))
+  let { evicted } = table
+  let count = sessions.reduce((sum, { results }) => sum + results.length, 0)
+  while (sessions.length > limits.sessions || count > MAX_RESULTS) {
+    const { id, results } = sessions.shift() as Session
+    evicted = laterTs(evicted, id)
+    count -= results.length
+  }
+  return { sessions: dropReplies(sessions, limits.sessionBytes), evicted }
+}
+
+function addToSession(
+  known: Session | undefined,
+  key: IdempotencyKey,
+  result: CallResult,
+): Session {
+  const bytes = utf8Length(result.type === 'returned' ? result.reply : result.name + result.message)
+  const all = [...(known?.results ?? []), { sequence: key.sequence, result, bytes }]
+  let ackedBelow = Math.max(known?.ackedBelow ?? 0, key.ackedBelow)
+  if (all.length > MAX_SESSION_RESULTS) {
+    ackedBelow = Math.max(ackedBelow, Math.min(...all.map(({ sequence }) => sequence)) + 1)
+  }
+  const results = all.filter(({ sequence }) => sequence >= ackedBelow)
+  return { id: key.session, ackedBelow, results }
+}
+
+/** Drops the oldest replies but keeps their sequence numbers, so that other calls are unaffected. */
+function dropReplies(sessions: readonly Session[], maxBytes: number): readonly Session[] {
+  let excess = sessions.reduce((sum, { results }) => sum + sumBytes(results), -maxBytes)
+  if (excess <= 0) return sessions
+  return sessions.map((session) => ({
+    ...session,
+    results: session.results.map((stored) => {
+      if (excess <= 0 || stored.bytes === 0) return stored
+      excess -= stored.bytes
+      return { sequence: stored.sequence, result: undefined, bytes: 0 }
+    }),
+  }))
+}

@@ -1,0 +1,118 @@
+/** Durable actors over real regions on inline nodes. */
+
+import assert from 'node:assert/strict'
+import { inspect } from 'node:util'
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
+import { DurableRouter } from '../../src/api/durable/router.ts'
+import type { NodeName } from '../../src/base/ids.ts'
+import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/keys.ts'
+import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
+import type {
+  ActorCall,
+  ActorOutcome,
+  ActorSnapshot,
+  CallResult,
+} from '../../src/core/durable/types.ts'
+import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
+import type { RegionId, RoutedRegion } from '../../src/core/flaredb/region/types.ts'
+import { FlareWorld } from './flare-world.ts'
+import type { RegionClusterOptions } from './region-cluster.ts'
+
+export interface DurableWorldOptions extends Partial<RegionClusterOptions> {
+  readonly actors: readonly DurableActor[] | (() => readonly DurableActor[])
+  readonly durable?: Partial<DurableLimits>
+}
+
+export class DurableWorld extends FlareWorld {
+  constructor({ actors, durable, region, ...options }: DurableWorldOptions) {
+    super({
+      flare: {
+        ...FLARE_OPTIONS,
+        region: { ...FLARE_OPTIONS.region, ...region },
+        durable: { ...DURABLE_LIMITS, ...durable },
+      },
+      userActors: () => ({ durableActors: typeof actors === 'function' ? actors() : actors }),
+      ...options,
+    })
+  }
+
+  /** Makes a request through a new router, so that it also works after a restart. */
+  request<T>(
+    send: (router: DurableRouter, done: (outcome: ActorOutcome<T>) => void) => void,
+    node = this.cluster.names[0] as NodeName,
+  ): Promise<ActorOutcome<T>> {
+    const external = this.cluster.node(node).external(1)
+    const router = DurableRouter.create(external, { node, timeoutMs: 15_000 })
+    return this.cluster.resolve(new Promise((resolve) => send(router, resolve)), 60_000)
+  }
+
+  /** The first call of a new session. `actor` is `kind/key`. */
+  async newCall(actor: string, handler: string, input?: unknown): Promise<ActorCall> {
+    const [kind = '', key = ''] = actor.split('/')
+    const session = unwrap<ActorCall['id']['session']>(
+      await this.request((router, done) => router.openSession(done)),
+    )
+    const id = { session, sequence: 1, ackedBelow: 0 }
+    return { actor: { kind, key }, handler, input: JSON.stringify(input) ?? '', id }
+  }
+
+  send(call: ActorCall, node?: NodeName): Promise<ActorOutcome<CallResult>> {
+    return this.request((router, done) => router.call(call, done), node)
+  }
+
+  /** Sends the calls together. */
+  async sendAll(calls: readonly ActorCall[]): Promise<ActorOutcome<CallResult>[]> {
+    const outcomes: ActorOutcome<CallResult>[] = []
+    const all = await this.request<typeof outcomes>((router, done) => {
+      for (const call of calls) {
+        router.call(call, (outcome) => {
+          if (outcomes.push(outcome) === calls.length) done({ ok: true, value: outcomes })
+        })
+      }
+    })
+    return unwrap(all)
+  }
+
+  /** Returns the reply of a call that must succeed. */
+  async call(actor: string, handler: string, input?: unknown): Promise<unknown> {
+    const result = unwrap(await this.send(await this.newCall(actor, handler, input)))
+    assert.ok(result.type === 'returned', inspect(result))
+    return result.reply === '' ? undefined : JSON.parse(result.reply)
+  }
+
+  async snapshot(actor: string, node?: NodeName): Promise<ActorSnapshot | undefined> {
+    const [kind = '', key = ''] = actor.split('/')
+    return unwrap(await this.request((router, done) => router.inspect({ kind, key }, done), node))
+  }
+
+  /** Reads the state without involving the host. */
+  async state(actor: string, node?: NodeName): Promise<unknown> {
+    return JSON.parse((await this.snapshot(actor, node))?.state ?? 'null')
+  }
+
+  /** Waits until the actors' namespace has this many regions, all with leaders. */
+  async regions(count: number): Promise<readonly RoutedRegion[]> {
+    for (let waited = 0; waited < 30_000; waited += 200) {
+      const regions = await this.cluster.routes(ACTORS_NAMESPACE_ID)
+      if (regions.length === count && regions.every(({ leader }) => leader)) return regions
+      await this.cluster.world.advance(200)
+    }
+    return assert.fail(`there are not ${count} regions`)
+  }
+
+  /** Retries while the region is busy. */
+  async operate(region: RegionId, action: RegionAction): Promise<void> {
+    for (let tries = 0; ; tries++) {
+      const result = await this.outcome(this.flare().addOperator(region, action))
+      if (result.ok) return
+      assert.ok(tries < 50, inspect(result))
+      await this.cluster.world.advance(200)
+    }
+  }
+}
+
+export function unwrap<T>(outcome: ActorOutcome<T>): T {
+  assert.ok(outcome.ok, inspect(outcome))
+  return outcome.value
+}
