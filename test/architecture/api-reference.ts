@@ -1,0 +1,152 @@
+/**
+ * `npm run api`: generates docs/reference/api from the declaration files that the package ships.
+ * `--check` fails if the pages are out of date.
+ *
+ * TypeDoc needs a compiler API that TypeScript 7 does not have. The compiler's output is regular
+ * enough to split without a parser: only top-level statements begin in the first column.
+ */
+
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import manifest from '../../package.json' with { type: 'json' }
+
+const ROOT = join(import.meta.dirname, '../..')
+/** The documented exports, each with the page that explains it. */
+const PAGES = { actors: 'actors.md', sim: 'simulator.md', client: 'actors.md' } as const
+
+interface Declaration {
+  readonly name: string
+  readonly comment: string
+  readonly code: string
+  readonly file?: string
+}
+
+/** A name in another module, or `*` for that whole module. */
+interface Reference {
+  readonly from: string
+  readonly name: string
+}
+
+interface Module {
+  readonly declarations: Map<string, Declaration>
+  readonly references: Map<string, Reference>
+  readonly exported: string[]
+}
+
+const STATEMENT = /^(?:\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\n)?(\w.*(?:\n[ }\])>].*)*)/gm
+const DECLARATION = /^(export )?(?:declare )?(?:abstract )?(?:function|const|class|interface|type) (\w+)/
+const REFERENCES = /^(import|export) (?:type )?(?:\{(.*)\}|\* as (\w+)) from ['"](.+)['"]/
+
+function parse(file: string): Module {
+  const module: Module = { declarations: new Map(), references: new Map(), exported: [] }
+  for (const [, doc = '', code = ''] of readFileSync(file, 'utf8').matchAll(STATEMENT)) {
+    const [, isExported, name] = DECLARATION.exec(code) ?? []
+    const [, keyword, list, namespace, specifier = ''] = REFERENCES.exec(code) ?? []
+    if (name !== undefined) {
+      // Overloads are separate statements.
+      const earlier = module.declarations.get(name)
+      const comment = earlier?.comment || doc.replace(/^ \* ?/gm, '').trim()
+      const both = [earlier?.code ?? [], tidy(code)].flat().join('\n')
+      module.declarations.set(name, { name, comment, code: both, file })
+      if (isExported && earlier === undefined) module.exported.push(name)
+    } else if (keyword !== undefined) {
+      const from = specifier.startsWith('.')
+        ? join(dirname(file), specifier.replace(/\.[jt]s$/, '.d.ts'))
+        : specifier
+      for (const item of list?.split(',') ?? [`* as ${namespace}`]) {
+        const [name = '', alias = name] = item.trim().replace('type ', '').split(' as ')
+        if (name === '') continue
+        module.references.set(alias, { from, name })
+        if (keyword === 'export') module.exported.push(alias)
+      }
+    } else if (code.startsWith('export *')) {
+      throw new Error(`${file}: list the exported names instead of export *`)
+    }
+  }
+  return module
+}
+
+const tidy = (code: string): string =>
+  code
+    .replace(/^(export )?(declare )?/, '')
+    .replace(/^ +#private;\n/gm, '')
+    .replace(/import\(['"][^'"]+['"]\)\./g, '')
+    .replace(/^ +/gm, (indent) => indent.slice(Math.floor(indent.length / 4) * 2))
+    .replace(/;$/gm, '')
+
+const modules = new Map<string, Module>()
+
+function moduleOf(file: string): Module {
+  if (!modules.has(file)) modules.set(file, parse(file))
+  return modules.get(file) as Module
+}
+
+/** Follows imports and re-exports. A namespace yields all its members. */
+function resolve(file: string, name: string): Declaration[] {
+  const { declarations, references } = moduleOf(file)
+  const own = declarations.get(name)
+  const reference = references.get(name)
+  if (own !== undefined || reference === undefined) return own ? [own] : []
+  const { from } = reference
+  if (!from.endsWith('.d.ts')) {
+    return [{ name, comment: `From the package ${from}.`, code: `export { ${name} } from '${from}'` }]
+  }
+  if (reference.name !== '*') return resolve(from, reference.name)
+  return exportsOf(from).map((member) => ({ ...member, name: `${name}.${member.name}` }))
+}
+
+const exportsOf = (file: string): Declaration[] =>
+  moduleOf(file).exported.flatMap((name) => resolve(file, name))
+
+/** The package's own types that these declarations name. */
+function typesUsedBy(declarations: readonly Declaration[]): Declaration[] {
+  const used = declarations.flatMap(({ code, file }) => {
+    const names = code.replace(/\/\*\*[\s\S]*?\*\//g, '').match(/\b[A-Z]\w+/g) ?? []
+    return file === undefined ? [] : names.flatMap((name) => resolve(file, name))
+  })
+  return [...new Set(used)].filter((type) => type.file && !declarations.includes(type))
+}
+
+function section(title: string, declarations: readonly Declaration[], intro = ''): string[] {
+  if (declarations.length === 0) return []
+  const sorted = declarations.toSorted((a, b) => a.name.localeCompare(b.name, 'en'))
+  const entries = sorted.flatMap(({ name, comment, code }) => [
+    `### ${name}`,
+    comment,
+    `\`\`\`ts\n${code}\n\`\`\``,
+  ])
+  return [`## ${title}`, intro, ...entries]
+}
+
+function page(name: keyof typeof PAGES, directory: string): string {
+  const entry = manifest.exports[`./${name}`].types.replace('./dist', directory)
+  const exported = exportsOf(entry)
+  const isType = ({ code }: Declaration): boolean => /^(interface|type) /.test(code)
+  const blocks = [
+    `# plasma/${name}`,
+    `Generated from the type declarations by \`npm run api\`. For an explanation, see [${PAGES[name]}](../${PAGES[name]}).`,
+    ...section('Values', exported.filter((declaration) => !isType(declaration))),
+    ...section('Types', exported.filter(isType)),
+    ...section('Related types', typesUsedBy(exported), 'These appear above, but are not exported.'),
+  ]
+  return `${blocks.filter((block) => block !== '').join('\n\n')}\n`
+}
+
+const directory = mkdtempSync(join(tmpdir(), 'plasma-api-'))
+try {
+  const args = ['-p', 'tsconfig.build.json', '--noCheck', '--outDir', directory]
+  execFileSync(join(ROOT, 'node_modules/.bin/tsc'), args, { cwd: ROOT, stdio: 'inherit' })
+  for (const name of Object.keys(PAGES) as (keyof typeof PAGES)[]) {
+    const path = `docs/reference/api/${name}.md`
+    const [file, text] = [join(ROOT, path), page(name, directory)]
+    if (!process.argv.includes('--check')) writeFileSync(file, text)
+    else if (!existsSync(file) || readFileSync(file, 'utf8') !== text) {
+      console.error(`${path} is stale: run \`npm run api\``)
+      process.exitCode = 1
+    }
+  }
+} finally {
+  rmSync(directory, { recursive: true })
+}
