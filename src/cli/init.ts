@@ -34,6 +34,8 @@ export interface InitOptions {
   readonly tls?: boolean
   /** Where to write the CA's key. Default: it is discarded. */
   readonly caKey?: string
+  /** Actor files, relative to the config files. */
+  readonly actors?: readonly string[]
 }
 
 interface NewCluster {
@@ -59,7 +61,8 @@ export async function initCluster(directory: string, options: InitOptions): Prom
   const cluster = newCluster(options)
   const configs = cluster.names.map((name, i) => ({
     path: join(directory, `${name}.yaml`),
-    text: configText(i, cluster),
+    text:
+      configText(i, cluster) + (options.actors ? `actors: [${options.actors.join(', ')}]\n` : ''),
     secret: true,
   }))
   validateConfig(configs[0]?.text as string)

@@ -31,6 +31,12 @@ const program = new Command('plasma')
   .exitOverride()
 
 program
+  .command('new')
+  .description('Create a project with an actor, a simulation test and a local cluster')
+  .argument('<directory>', 'a new or empty directory')
+  .action(async (directory: string) => (await import('./new.ts')).runNew(directory))
+
+program
   .command('init')
   .description('Generate the config files of a new cluster')
   .argument('[directory]', 'output directory', '.')

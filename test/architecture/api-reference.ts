@@ -36,7 +36,8 @@ interface Module {
 }
 
 const STATEMENT = /^(?:\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\n)?(\w.*(?:\n[ }\])>].*)*)/gm
-const DECLARATION = /^(export )?(?:declare )?(?:abstract )?(?:function|const|class|interface|type) (\w+)/
+const DECLARATION =
+  /^(export )?(?:declare )?(?:abstract )?(?:function|const|class|interface|type) (\w+)/
 const REFERENCES = /^(import|export) (?:type )?(?:\{(.*)\}|\* as (\w+)) from ['"](.+)['"]/
 
 function parse(file: string): Module {
@@ -91,7 +92,9 @@ function resolve(file: string, name: string): Declaration[] {
   if (own !== undefined || reference === undefined) return own ? [own] : []
   const { from } = reference
   if (!from.endsWith('.d.ts')) {
-    return [{ name, comment: `From the package ${from}.`, code: `export { ${name} } from '${from}'` }]
+    return [
+      { name, comment: `From the package ${from}.`, code: `export { ${name} } from '${from}'` },
+    ]
   }
   if (reference.name !== '*') return resolve(from, reference.name)
   return exportsOf(from).map((member) => ({ ...member, name: `${name}.${member.name}` }))
@@ -127,7 +130,10 @@ function page(name: keyof typeof PAGES, directory: string): string {
   const blocks = [
     `# plasma/${name}`,
     `Generated from the type declarations by \`npm run api\`. For an explanation, see [${PAGES[name]}](../${PAGES[name]}).`,
-    ...section('Values', exported.filter((declaration) => !isType(declaration))),
+    ...section(
+      'Values',
+      exported.filter((declaration) => !isType(declaration)),
+    ),
     ...section('Types', exported.filter(isType)),
     ...section('Related types', typesUsedBy(exported), 'These appear above, but are not exported.'),
   ]
