@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Wall clocks jump and monotonic clocks drift. No lease may expire early.
 schedule: 1
 name: leases under clock skew

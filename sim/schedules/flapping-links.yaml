@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Links flap faster than the election timeout. Pre-vote must keep the affected node from disrupting
 # the others.
 schedule: 1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # A quiescent leader stops receiving from its followers. It must step down although the clients are
 # idle.
 schedule: 1

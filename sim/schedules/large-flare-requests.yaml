@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Single requests scan, count, watch, delete and drop far more keys than fit in a slice, while a
 # replica catches up on them. No input may exceed the bound on its work.
 schedule: 1

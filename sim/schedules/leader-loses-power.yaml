@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # The leader repeatedly loses power during a sync. Acknowledged writes must survive.
 schedule: 1
 name: the leader loses power between append and sync

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Large values pass through the log, the links and the disks while a follower catches up from the
 # log and by snapshot, and the leader loses power.
 schedule: 1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Frames are dropped, delayed and reordered for 18 s, and the leader is paused periodically.
 schedule: 1
 name: a lossy network

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # All initial members of a FlareDB cluster are replaced. The whole cluster loses power on the way.
 schedule: 1
 name: no initial member is left

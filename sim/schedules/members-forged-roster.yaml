@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # n5 is cut off while n3 is removed, and n3 shows it a forged roster. It restarts with the forgery, and
 # then meets the others.
 schedule: 1

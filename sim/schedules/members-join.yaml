@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Nodes join in each role and catch up by snapshot. The node that records a step loses power.
 schedule: 1
 name: nodes join in each role

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # A dead node is replaced and the leader is removed. While one of the last three voters is down, the
 # removal of another must be refused.
 schedule: 1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # A store loses power right after sealing its replica of a merge source. The target may absorb the
 # source only after that store has restarted and its replica is durable.
 schedule: 1

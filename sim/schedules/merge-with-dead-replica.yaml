@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # A merge is requested just after a node has died. It must not block the removal of that node.
 schedule: 1
 name: a merge waits for a dead replica

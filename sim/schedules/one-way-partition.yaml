@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # The leader can send but not receive. It must detect that it has lost its quorum and step down.
 schedule: 1
 name: a leader can send but not receive

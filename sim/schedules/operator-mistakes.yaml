@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Nodes are started with the wrong config or data directory. Each such process must exit without
 # getting a link, and the others must keep serving.
 schedule: 1

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # Worker shards crash under load while their node stays up, and actors throw during turns.
 schedule: 1
 name: shards crash and actors throw

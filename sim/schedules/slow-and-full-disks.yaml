@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # A follower's disk becomes slow. Then the leader's disk fills up, and the node exits and restarts.
 schedule: 1
 name: slow and full disks

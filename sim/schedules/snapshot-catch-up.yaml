@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # A follower is down while the log is compacted. It catches up by snapshot under load and is
 # interrupted twice.
 schedule: 1

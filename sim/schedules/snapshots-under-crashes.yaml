@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # A follower needs several snapshots, so its state changes prefixes. It loses power during a
 # transfer, and again while it deletes the state that a snapshot has replaced.
 schedule: 1

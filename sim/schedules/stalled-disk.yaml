@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # The leader's disk stalls for 10 s, then a follower's. The other members must keep serving.
 schedule: 1
 name: stalled disks

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=schedule.schema.json
 # One of three disks is wiped. The node must not vote under its old identity, and rejoins as a new
 # member.
 schedule: 1

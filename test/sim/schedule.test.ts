@@ -1,15 +1,19 @@
 /** Tests parsing and generating schedules. */
 
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync } from 'node:fs'
+import { globSync, readFileSync } from 'node:fs'
 import { it } from 'node:test'
+import { fileURLToPath } from 'node:url'
 import { formatSchedule } from '../../sim/engine/faults/format.ts'
 import { FAULT_GENERATORS, generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { parseSchedule, ScheduleError } from '../../sim/engine/faults/parse.ts'
+import { scheduleJsonSchema } from '../../sim/engine/faults/schema.ts'
 import { SUITES, scheduleForSeed } from '../../sim/suites.ts'
+import { MARKS } from '../../src/base/marks.ts'
 
 const MEMBER_CHANGES = ['join', 'promote', 'remove', 'replace']
 const FOLDER = new URL('../../sim/schedules/', import.meta.url)
+const SCHEMA_FILE = new URL('schedule.schema.json', FOLDER)
 
 const problemsOf = (text: string): string => {
   try {
@@ -24,12 +28,48 @@ const problemsOf = (text: string): string => {
 const HEAD = 'schedule: 1\nname: x\nseed: 1\n'
 
 it('parses the bundled schedules', () => {
-  const files = readdirSync(FOLDER).filter((name) => name.endsWith('.yaml'))
+  const files = globSync('**/*.yaml', { cwd: fileURLToPath(FOLDER) })
   assert.ok(files.length >= 10, files.join())
   for (const file of files) {
-    const schedule = parseSchedule(file, readFileSync(new URL(file, FOLDER), 'utf8'))
-    assert.ok(schedule.timeline.length > 0, file)
+    const url = new URL(file, FOLDER)
+    const text = readFileSync(url, 'utf8')
+    assert.ok(parseSchedule(file, text).timeline.length > 0, file)
+    const schema = /^# yaml-language-server: \$schema=(.+)/.exec(text)?.[1] ?? ''
+    assert.equal(new URL(schema, url).href, SCHEMA_FILE.href, file)
+    if (file.startsWith('incidents')) assert.match(text, /^# Source: https:/m, file)
   }
+})
+
+it('the published JSON Schema is current', () => {
+  const fix = 'run `npm run -s sim -- schema > sim/schedules/schedule.schema.json`'
+  assert.deepEqual(JSON.parse(readFileSync(SCHEMA_FILE, 'utf8')), scheduleJsonSchema(), fix)
+})
+
+// The compiler rejects a mark that is not in the list.
+it('every listed coverage mark is still in the source', () => {
+  const root = fileURLToPath(new URL('../../src/', import.meta.url))
+  const source = globSync('{actors,core,storage}/**/*.ts', { cwd: root })
+    .map((file) => readFileSync(root + file, 'utf8'))
+    .join()
+  const prefixes = [...source.matchAll(/mark\(`([^$`]+)\$/g)].map(([, prefix = '']) => prefix)
+  const isBuilt = (mark: string): boolean =>
+    prefixes.some(
+      (prefix) => mark.startsWith(prefix) && source.includes(`'${mark.slice(prefix.length)}'`),
+    )
+  assert.deepEqual(
+    MARKS.filter((mark) => !source.includes(`'${mark}'`) && !isBuilt(mark)),
+    [],
+  )
+})
+
+it('writes one line for each step, with units and without defaults', () => {
+  const text = `${HEAD}cluster: { nodes: 5 }
+timeline:
+  - { at: 1.5s, for: 2m, partition: { groups: [ [ n1, n2 ], rest ] } }
+  - { on: { mark: raft.quiesced }, after: 250us, full-disk: { node: trigger, free: 3KiB } }
+expect: { all-steps: false, success: { min: 99.5% } }
+`
+  assert.equal(formatSchedule(parseSchedule('x.yaml', text)), text)
 })
 
 for (const suite of SUITES) {
@@ -79,6 +119,47 @@ it('reports an unknown fault, a missing unit and an unknown node', () => {
   )
   assert.match(problemsOf('schedule: 2\nname: x\nseed: 1\n'), /from 1 to 1/)
   assert.match(problemsOf('schedule: [\n'), /x\.yaml:\d+: not valid YAML/)
+})
+
+const CALL = 'at: 1s, call: { client: a,'
+const INVALID_STEPS = {
+  'on: { mark: raft.quiesed }, crash: { node: n1 }':
+    'unknown mark raft.quiesed; did you mean raft.quiesced?',
+  'at: 1s, throw: { node: n1, actor: raft-grup }':
+    'unknown actor raft-grup; did you mean raft-group?',
+  'at: 1s, crash: { node: [n1, leeder] }': 'unknown node leeder; did you mean leader?',
+  'at: 1s, for: 1s, partition: { groups: [n1, [n2, n7]] }':
+    'groups.1: unknown node n7; the last one is n3',
+  'at: 1s, for: 1s, partition: { from: rest, to: rest }': 'may use rest only once',
+  'at: 1s, for: 1s, partition: { from: n1 }': 'needs either from and to, or only groups',
+  'at: 1s, crash: { node: rest }': 'use all',
+  'at: 1s, crash: { node: trigger }': 'the step needs on',
+  'at: 1s, crash: { node: n1, point: durabel }': '"durabel" is not valid; did you mean durable?',
+  'at: 1s, crash: { node: n1 }, stop: { node: n1 }': 'stop: cannot be combined with crash',
+  'at: 1s, for: 5s, crash: { node: n1 }': 'set its restart instead',
+  'at: 1s, stall-disk: { node: leader }': 'stall-disk needs a duration',
+  'at: -1s, crash: { node: n1 }': 'must be from 0us to 1h, not "-1s"',
+  'crash: { node: n1 }': 'needs a time',
+  'at: 1s, on: { mark: raft.quiesced }, crash: { node: n1 }': 'at: cannot be combined with on',
+  'every: 1ms, until: 1h, crash: { node: n1 }': 'at most 10000 times',
+  'at: 1s, region: { action: split }': 'needs cluster.flare',
+  'at: 1s, join: { node: n2 }': 'set cluster.joining-nodes',
+  'at: 1s, for: 1s, pause-client: { client: c1 }': 'use idle',
+  [`${CALL} keep-alive: { lease: l } }`]: 'unknown lease l',
+  [`${CALL} node: all, get: { key: k } }`]: 'must be a single node',
+  [`${CALL} grant: { lease: l, ttl: 1500ms } }`]: 'must be a multiple of 1s',
+}
+
+it('rejects impossible steps with their line and a fix', () => {
+  for (const [step, expected] of Object.entries(INVALID_STEPS)) {
+    const problems = problemsOf(`${HEAD}timeline:\n  - { ${step} }\n`)
+    assert.match(problems, /^x\.yaml:5: timeline\.0[^\n]*$/, step)
+    assert.ok(problems.includes(expected), `${step}: ${problems}`)
+  }
+  assert.match(
+    problemsOf(`${HEAD}expect:\n  marks:\n    - region.mergd`),
+    /^x\.yaml:6: .*region\.merged\?$/,
+  )
 })
 
 it('generation is deterministic and covers every fault kind', () => {

@@ -83,7 +83,7 @@ const flare = mapping<FlareSpec>({
   ),
   deadMs: optional(
     'store-down-time',
-    milliseconds(1000, YEAR_MS),
+    milliseconds(3000, YEAR_MS),
     "Time after which a silent store's replicas are replaced",
     '30m',
   ),

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # Cloudflare, 1 January 2017. The leap second made wall clocks go back, a measured duration became
 # negative, and the DNS server panicked.
 # Source: https://blog.cloudflare.com/how-and-why-the-leap-second-affected-cloudflare-dns/

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # Cloudflare, 2 November 2020. A half-failed switch cut one etcd member off from the leader, but not
 # from the third member. It kept calling elections, and the cluster stopped accepting writes.
 # Source: https://blog.cloudflare.com/a-byzantine-failure-in-the-real-world/

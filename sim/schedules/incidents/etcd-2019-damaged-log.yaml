@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # etcd issue 11220, October 2019. After its host was powered off, a member found a wrong checksum in
 # its write-ahead log and could not start.
 # Source: https://github.com/etcd-io/etcd/issues/11220

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # etcd 3.5.0 to 3.5.2, March 2022. The applied index was not saved atomically with the data, so a
 # member that was killed under load could skip entries and diverge from the others.
 # Source: https://github.com/etcd-io/etcd/issues/13766

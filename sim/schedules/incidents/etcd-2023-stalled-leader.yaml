@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # etcd issue 15247, February 2023. A leader that was stuck in fdatasync did not notice that it had
 # been replaced, and revoked all leases although their clients kept renewing them.
 # Source: https://github.com/etcd-io/etcd/issues/15247

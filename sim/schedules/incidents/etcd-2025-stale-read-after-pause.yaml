@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # etcd issue 20418, July 2025. Members that were paused and resumed served stale linearizable reads.
 # Source: https://github.com/etcd-io/etcd/issues/20418
 # Modelled: a leader and then a follower are paused while a key changes. Each finds a read waiting

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # GitHub, 21 October 2018. The primary site was cut off for 43 s. The other sites promoted new
 # primaries, while the old ones had accepted writes that were not replicated.
 # Source: https://github.blog/news-insights/company-news/oct21-post-incident-analysis/

@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # GitLab, 31 January 2017. While repairing a secondary, an engineer removed the data directory of
 # the primary instead. Hours of data were lost.
 # Source: https://about.gitlab.com/blog/postmortem-of-database-outage-of-january-31/

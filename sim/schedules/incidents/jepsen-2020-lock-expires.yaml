@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # Jepsen's analysis of etcd 3.4.3, January 2020. A lock's lease can expire while its holder is
 # paused, so two clients believe that they hold it, and updates are lost.
 # Source: https://jepsen.io/analyses/etcd-3.4.3

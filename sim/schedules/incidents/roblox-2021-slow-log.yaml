@@ -1,3 +1,4 @@
+# yaml-language-server: $schema=../schedule.schema.json
 # Roblox, 28 to 31 October 2021. Among other causes, Consul's log store rewrote megabytes for each
 # append, so writes took seconds. Replacing the hardware did not help.
 # Source: https://about.roblox.com/newsroom/2022/01/roblox-return-to-service-10-28-10-31-2021
