@@ -55,7 +55,7 @@ export function readTextFile(file: string, fixIfMissing?: string): string {
 
 export function readDocument(file: string, text: string, options: ReadOptions = {}): ReadDocument {
   const lines = new LineCounter()
-  const document = parseDocument(text, { lineCounter: lines })
+  const document = parseDocument(text, { lineCounter: lines, logLevel: 'error' })
   const locationAt = (offset: number): string => `${file}:${lines.linePos(offset).line}`
   const { fix, replace } = options
   const problems = document.errors.map((error): ConfigProblem => {
