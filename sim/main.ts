@@ -25,7 +25,8 @@ Examples:
 "plasma sim [SUITE] --seed N" and "--seeds A..B" are short for "plasma sim seed".
 
 Exit codes: 0 pass, 1 safety violation, 2 inconclusive, 3 liveness violation,
-4 non-determinism, 5 invalid schedule or arguments, 6 the simulator failed.`
+4 non-determinism, 5 invalid schedule or arguments, 6 the simulator failed,
+7 a schedule's expectation was not met.`
 
 export function addSimCommands(sim: Command): void {
   // Commander's exit code 1 would mean a safety violation. Subcommands inherit this.

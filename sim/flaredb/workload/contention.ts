@@ -45,7 +45,9 @@ export class ContentionChecker {
     this.#scheduler = scheduler
     this.#calls = calls
     this.deadlineUs = scheduler.nowUs + TIMEOUT_US
-    const cycle = lists.map((key, i) => [key, lists[(i + 1) % lists.length] as string])
+    const cycle = lists.map((key, i) => [
+      ...new Set([key, lists[(i + 1) % lists.length] as string]),
+    ])
     const hot = lists.slice(-1)
     for (const [index, keys] of [hot, hot, ...cycle, lists, lists.toReversed()].entries()) {
       const router = connect()
