@@ -61,6 +61,7 @@ const LAYERS = {
     'src/rpc',
     'src/api',
     'src/node/config',
+    'src/client/actors',
   ],
   bench: ['src/base', 'src/core/iam', 'src/client', 'src/node/config', GENERATED],
 }

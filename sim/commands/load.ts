@@ -1,10 +1,13 @@
 /** Loads what the command line names: suites and schedule files. */
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
 import type { FuzzedSuite } from '../engine/failure/fuzz.ts'
 import { parseSchedule } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { runSchedule, SUITES, scheduleForSeed } from '../suites.ts'
+import type { DefinedSimulation } from '../user/define.ts'
+import { describeThrown, withUserFrames } from '../user/user-stack.ts'
 import { UsageError } from './arguments.ts'
 import { shellCommand } from './output.ts'
 
@@ -19,9 +22,29 @@ export async function loadSuite(name = 'chainfire'): Promise<FuzzedSuite> {
       replay: (file) => shellCommand('plasma', 'sim', 'run', file),
     }
   }
+  if (existsSync(name)) return loadModule(name)
   throw new UsageError(
     `unknown suite ${name}; give one of ${SUITES.join(', ')}, or the path of a module`,
   )
+}
+
+/** Goes by shape, because the module imports another copy of the simulator than this program's. */
+async function loadModule(path: string): Promise<FuzzedSuite> {
+  const module: { default?: Partial<DefinedSimulation> } = await import(
+    pathToFileURL(path).href
+  ).catch((error: unknown) => {
+    throw new UsageError(withUserFrames(`cannot load ${path}: ${describeThrown(error)}`, error))
+  })
+  const { run, scheduleForSeed } = module.default ?? {}
+  if (typeof run !== 'function' || typeof scheduleForSeed !== 'function') {
+    throw new UsageError(`${path} has no simulation; add export default defineSimulation({ … })`)
+  }
+  return {
+    name: path,
+    run,
+    scheduleForSeed,
+    replay: (file) => shellCommand('plasma', 'sim', 'run', file, '--suite', path),
+  }
 }
 
 /** Throws `ScheduleError` or `UsageError`. */

@@ -66,7 +66,7 @@ export class Simulation {
       this.#service.onExit(node)
       suite().onExit(node, shard)
     }
-    this.world = new World(schedule, { onExit, mark }, log, undefined, record)
+    this.world = new World(schedule, { onExit, mark, suite }, log, undefined, record)
     this.#service = new ServiceRecorder(this.world)
     this.injector = new Injector(this.world, schedule, {
       onFault: (kind, nodes) => this.#onFault(kind, nodes),

@@ -1,5 +1,6 @@
 /** What a suite adds to the engine: its workloads, recovery conditions and history checkers. */
 
+import type { defineActors } from '../../src/actors/tree.ts'
 import type { InjectorEvents } from './faults/injector.ts'
 import type { Counts, Violation } from './report.ts'
 import type { HistoryCall } from './trace/calls.ts'
@@ -50,6 +51,11 @@ export interface Suite
   /** Called after all nodes have shut down, also if a violation has aborted the run. */
   checkHistory(): readonly Violation[]
   summary(): HistorySummary
+
+  /** Replaces the function that lists a node's actors. It is called whenever a shard starts. */
+  readonly defineActors?: typeof defineActors
+  /** Whether an input that does too much work is a violation. Default: true. */
+  readonly boundsWork?: boolean
 
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void

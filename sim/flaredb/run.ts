@@ -61,7 +61,9 @@ export class FlareSuite implements Suite {
     this.#sim = sim
     this.#world = this.#sim.world
     this.#random = this.#world.randomness.stream('run', '')
-    this.#operator = new Operator(this.#world, this.#keys, () => this.#anyRouter())
+    const { accounts, lists, registers } = this.#keys
+    const splitKeys = () => [...accounts, ...lists, ...registers]
+    this.#operator = new Operator(this.#world, splitKeys, () => this.#anyRouter())
     this.#createClients()
     const tombstonesMs = schedule.cluster.flare?.tombstonesMs ?? 0
     const modeChanges = schedule.cluster.flare?.modeChanges === true

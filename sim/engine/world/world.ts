@@ -26,6 +26,7 @@ import { keyText } from '../checkers/timeline.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
 import type { SimMark } from '../marks.ts'
 import type { Violation } from '../report.ts'
+import type { Suite } from '../suite.ts'
 import { Recorder } from '../trace/recorder.ts'
 import type { RecordOptions } from '../trace/types.ts'
 import { NodeClock } from './clock.ts'
@@ -72,6 +73,7 @@ interface WorldEvents {
   onExit(node: string, shard: number | undefined): void
   /** A node reached a coverage mark. */
   mark(name: SimMark, node: string): void
+  suite?(): Pick<Suite, 'defineActors' | 'boundsWork'>
 }
 
 export class World {
@@ -322,10 +324,13 @@ export class World {
       flare: this.#options,
       ...(cluster.iam && { audit: auditOptions(name) }),
     }
+    const suite = this.#events.suite?.()
     return {
-      actors: defineActors(options, deps)
+      actors: (suite?.defineActors?.(options, deps) ?? defineActors(options, deps))
         .filter(({ kind }) => kind !== clockActor.kind || cluster.flare?.clusterTime !== false)
-        .map((definition) => this.#work.wrap(definition)),
+        .map((definition) =>
+          suite?.boundsWork === false ? definition : this.#work.wrap(definition),
+        ),
       ports: PORTS,
       local: cluster.messages,
       limits: { ...SHARD_SLICES, lazyMs: LAZY_MS[this.#schedule.seed % LAZY_MS.length] as number },

@@ -12,19 +12,18 @@ import { bytesOf } from '../../chainfire/workload/requests.ts'
 import type { FaultOf } from '../../engine/faults/schedule.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { World } from '../../engine/world/world.ts'
-import type { KeySpace } from './keys.ts'
 
 const RETRY_US = 300_000
 const TRIES = 5
 
 export class Operator {
   readonly #world: World
-  readonly #keys: KeySpace
+  readonly #keys: () => readonly string[]
   readonly #random: RandomStream
   readonly #router: () => FlareRouter | undefined
   #stopped = false
 
-  constructor(world: World, keys: KeySpace, router: () => FlareRouter | undefined) {
+  constructor(world: World, keys: () => readonly string[], router: () => FlareRouter | undefined) {
     this.#world = world
     this.#keys = keys
     this.#random = world.randomness.stream('operator', '')
@@ -90,9 +89,10 @@ export class Operator {
 
   /** Returns a random split key, or none to split in the middle. */
   #splitKeys(): Uint8Array[] {
-    if (this.#random.below(2) === 0) return []
-    const { accounts, lists, registers } = this.#keys
-    return [bytesOf(this.#random.pick([...accounts, ...lists, ...registers]))]
+    const keys = this.#keys()
+    return this.#random.below(2) === 0 || keys.length === 0
+      ? []
+      : [bytesOf(this.#random.pick(keys))]
   }
 
   #store(fault: FaultOf<'store'>, tries: number): void {

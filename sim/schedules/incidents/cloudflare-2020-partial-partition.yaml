@@ -11,7 +11,12 @@ workload: { clients: 4, watchers: 1, duration: 22s, think-time: 150ms }
 timeline:
   - { at: 2500ms, transfer: { node: n3 } }
   - { at: 4s, for: 15s, partition: { groups: [[n1, n2], [n2, n3]] } }
-  - { at: 5s, every: 1s, until: 18s, call: { client: api, node: n2, put: { key: /primary, value: db1 }, expect: ok } }
+  - {
+      at: 5s,
+      every: 1s,
+      until: 18s,
+      call: { client: api, node: n2, put: { key: /primary, value: db1 }, expect: ok },
+    }
   - { at: 10s, call: { client: cut-off, node: n1, get: { key: /primary }, expect: unavailable } }
   - { at: 22s, call: { client: cut-off, node: n1, get: { key: /primary }, returns: db1 } }
 expect:

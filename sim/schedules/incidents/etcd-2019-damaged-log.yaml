@@ -11,7 +11,10 @@ seed: 1
 workload: { clients: 3, watchers: 1, duration: 16s, think-time: 150ms }
 timeline:
   - { at: 2500ms, transfer: { node: n1 } }
-  - { at: 4900ms, call: { client: user, node: n1, put: { key: /config, value: saved }, expect: ok } }
+  - {
+      at: 4900ms,
+      call: { client: user, node: n1, put: { key: /config, value: saved }, expect: ok },
+    }
   - { at: 5s, corrupt-disk: { node: n1, part: log, damage: flip } }
   - { at: 16s, call: { client: user, node: n1, get: { key: /config }, returns: saved } }
 expect:

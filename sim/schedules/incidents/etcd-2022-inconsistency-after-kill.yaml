@@ -16,9 +16,18 @@ timeline:
   - { at: 5s, every: 3s, until: 8s, crash: { node: follower, point: durable, restart: 300ms } }
   - { at: 11s, crash: { node: leader, point: in-flight, restart: 300ms } }
   - { at: 16s, call: { client: check, put: { key: /last, value: same }, expect: ok } }
-  - { at: 17s, call: { client: check, node: n1, get: { key: /last, serializable: true }, returns: same } }
-  - { at: 17s, call: { client: check, node: n2, get: { key: /last, serializable: true }, returns: same } }
-  - { at: 17s, call: { client: check, node: n3, get: { key: /last, serializable: true }, returns: same } }
+  - {
+      at: 17s,
+      call: { client: check, node: n1, get: { key: /last, serializable: true }, returns: same },
+    }
+  - {
+      at: 17s,
+      call: { client: check, node: n2, get: { key: /last, serializable: true }, returns: same },
+    }
+  - {
+      at: 17s,
+      call: { client: check, node: n3, get: { key: /last, serializable: true }, returns: same },
+    }
 expect:
   outage: { max: 4s }
   success: { min: 90% }

@@ -11,10 +11,30 @@ workload: { clients: 4, watchers: 1, duration: 38s, think-time: 250ms }
 timeline:
   - { at: 2500ms, transfer: { node: n1 } }
   - { at: 3s, call: { client: service, node: n2, grant: { lease: session, ttl: 10s }, expect: ok } }
-  - { at: 3s, call: { client: service, node: n2, put: { key: /service, value: up, lease: session }, expect: ok } }
-  - { at: 4s, every: 2s, until: 38s, call: { client: service, node: n2, keep-alive: { lease: session }, expect: [ok, unavailable] } }
+  - {
+      at: 3s,
+      call:
+        {
+          client: service,
+          node: n2,
+          put: { key: /service, value: up, lease: session },
+          expect: ok,
+        },
+    }
+  - {
+      at: 4s,
+      every: 2s,
+      until: 38s,
+      call:
+        { client: service, node: n2, keep-alive: { lease: session }, expect: [ok, unavailable] },
+    }
   - { at: 5s, for: 30s, stall-disk: { node: n1 } }
-  - { at: 12s, every: 1s, until: 34s, call: { client: writer, node: n3, put: { key: /beat, value: x }, expect: ok } }
+  - {
+      at: 12s,
+      every: 1s,
+      until: 34s,
+      call: { client: writer, node: n3, put: { key: /beat, value: x }, expect: ok },
+    }
   - { at: 38s, call: { client: writer, node: n1, get: { key: /service }, returns: up } }
 expect:
   marks: [raft.disk-stalled]

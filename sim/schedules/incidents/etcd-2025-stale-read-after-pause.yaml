@@ -13,11 +13,19 @@ timeline:
   - { at: 3s, call: { client: writer, node: n2, put: { key: /x, value: first }, expect: ok } }
   - { at: 4s, for: 6s, pause: { node: n1 } }
   - { at: 9s, call: { client: writer, node: n2, put: { key: /x, value: second }, expect: ok } }
-  - { at: 9900ms, call: { client: reader, node: n1, get: { key: /x }, returns: second, expect: [ok, unavailable] } }
+  - {
+      at: 9900ms,
+      call:
+        { client: reader, node: n1, get: { key: /x }, returns: second, expect: [ok, unavailable] },
+    }
   - { at: 12s, transfer: { node: n2 } }
   - { at: 13s, for: 2s, pause: { node: n3 } }
   - { at: 14s, call: { client: writer, node: n2, put: { key: /x, value: third }, expect: ok } }
-  - { at: 14900ms, call: { client: reader, node: n3, get: { key: /x }, returns: third, expect: [ok, unavailable] } }
+  - {
+      at: 14900ms,
+      call:
+        { client: reader, node: n3, get: { key: /x }, returns: third, expect: [ok, unavailable] },
+    }
   - { at: 18s, call: { client: reader, node: n3, get: { key: /x }, returns: third } }
 expect:
   outage: { max: 5100ms }

@@ -14,9 +14,17 @@ timeline:
   - { at: 3s, transfer: { node: n1 } }
   - { at: 4900ms, call: { client: east, node: n1, put: { key: /row, value: before }, expect: ok } }
   - { at: 5s, for: 43s, partition: { groups: [[n1, n2], [n3, n4, n5]] } }
-  - { at: 5100ms, call: { client: east, node: n1, put: { key: /row, value: east }, expect: unavailable } }
+  - {
+      at: 5100ms,
+      call: { client: east, node: n1, put: { key: /row, value: east }, expect: unavailable },
+    }
   - { at: 10s, call: { client: west, node: n4, get: { key: /row }, returns: before } }
-  - { at: 10s, every: 2s, until: 46s, call: { client: west, node: n4, put: { key: /row, value: west }, expect: ok } }
+  - {
+      at: 10s,
+      every: 2s,
+      until: 46s,
+      call: { client: west, node: n4, put: { key: /row, value: west }, expect: ok },
+    }
   - { at: 20s, call: { client: east, node: n2, get: { key: /row }, expect: unavailable } }
   - { at: 52s, call: { client: east, node: n1, get: { key: /row }, returns: west } }
 expect:

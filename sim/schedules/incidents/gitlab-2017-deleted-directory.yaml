@@ -14,7 +14,10 @@ workload: { clients: 3, watchers: 1, duration: 20s, think-time: 150ms }
 timeline:
   - { at: 2500ms, transfer: { node: n1 } }
   - { at: 3s, stop: { node: n3, restart: 5s } }
-  - { at: 5900ms, call: { client: user, node: n1, put: { key: /project, value: saved }, expect: ok } }
+  - {
+      at: 5900ms,
+      call: { client: user, node: n1, put: { key: /project, value: saved }, expect: ok },
+    }
   - { at: 6s, wipe: { node: n1, restart: 500ms, rejoin: false } }
   - { at: 20s, call: { client: user, node: n1, get: { key: /project }, returns: saved } }
   - { at: 20s, call: { client: user, node: n3, get: { key: /project }, returns: saved } }

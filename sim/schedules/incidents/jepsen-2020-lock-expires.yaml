@@ -17,7 +17,12 @@ timeline:
         compare: [{ key: /lock, exists: false }]
         success: [{ put: { key: /lock, value: alice, lease: a } }]
       expect: ok
-  - { at: 3500ms, every: 500ms, until: 5s, call: { client: alice, keep-alive: { lease: a }, expect: ok } }
+  - {
+      at: 3500ms,
+      every: 500ms,
+      until: 5s,
+      call: { client: alice, keep-alive: { lease: a }, expect: ok },
+    }
   - { at: 5200ms, for: 5s, pause-client: { client: alice } }
   # Alice decides to write during the pause. The request leaves when she resumes.
   - at: 5300ms

@@ -16,5 +16,11 @@ timeline:
 expect:
   leader-changes: { max: 0 }
   windows:
-    - { from: 4s, to: 18s, success: { min: 85% }, latency: { p90: 2s }, outage: { min: 150ms, max: 3s } }
+    - {
+        from: 4s,
+        to: 18s,
+        success: { min: 85% },
+        latency: { p90: 2s },
+        outage: { min: 150ms, max: 3s },
+      }
     - { from: 19s, success: { min: 100% }, latency: { p99: 50ms } }

@@ -25,8 +25,14 @@ interface CommittedVersion {
 /** Prefixes the keys of namespaces other than the default one. */
 const OTHER_NAMESPACE = '\u0000'
 
+/** Returns the ID of a version row's namespace, or undefined for any other row. */
+export const versionNamespace = (row: Uint8Array): number | undefined =>
+  row[0] === DATA && row[ROW_TYPE_OFFSET] === VERSIONS
+    ? new DataView(row.buffer, row.byteOffset + 1, 4).getUint32(0)
+    : undefined
+
 function nameOf(row: Uint8Array, key: string): string {
-  const namespace = new DataView(row.buffer, row.byteOffset + 1, 4).getUint32(0)
+  const namespace = versionNamespace(row)
   return namespace === 1 ? key : `${OTHER_NAMESPACE}${namespace} ${key}`
 }
 
@@ -43,7 +49,7 @@ export class VersionObserver {
   newest = 0n
 
   onDurable(disk: string, op: StoreOp, atUs: number): void {
-    if (op.type !== 'put' || op.key[0] !== DATA || op.key[ROW_TYPE_OFFSET] !== VERSIONS) return
+    if (op.type !== 'put' || versionNamespace(op.key) === undefined) return
     const { key, commitTs } = readVersionKey(op.key)
     const name = nameOf(op.key, keyText(key))
     const versions = this.#rows.get(name) ?? new Map<bigint, SeenRow>()

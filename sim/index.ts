@@ -1,0 +1,17 @@
+/** The `plasma/sim` package export: runs your own actors in the deterministic simulator. */
+
+export { ActorError } from '../src/client/actors/error.ts'
+export { type DefinedSimulation, defineSimulation } from './user/define.ts'
+export { SimulationFailure, simulate } from './user/simulate.ts'
+export type {
+  CheckContext,
+  ClientContext,
+  FaultKind,
+  InvariantContext,
+  SeedOptions,
+  SimulatedRandom,
+  SimulationOptions,
+  SimulationResult,
+  TimelineStep,
+  WorkloadContext,
+} from './user/types.ts'

@@ -1,0 +1,140 @@
+/** The production client, with think times and a history of its calls. */
+
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import { strictJson } from '../../src/base/strict-json.ts'
+import { ActorClient, type CallOptions } from '../../src/client/actors/client.ts'
+import { ActorError } from '../../src/client/actors/error.ts'
+import type { Scheduler } from '../engine/world/scheduler.ts'
+import type { SimulatedTransport } from './transport.ts'
+
+export interface RecordedCall {
+  readonly client: string
+  /** The handler, or `inspect`. */
+  readonly type: string
+  /** As in `account/ada`. */
+  readonly actor: string
+  readonly input?: unknown
+  /** Set if the call repeats an undetermined one. */
+  readonly retryOf?: string
+  /** The node of the last attempt. */
+  node: string
+  readonly invokeUs: number
+  returnUs: number | undefined
+  outcome:
+    | { readonly ok: true; readonly value: unknown }
+    | { readonly ok: false; readonly code: string; readonly message: string }
+    | undefined
+}
+
+interface ClientSetup {
+  readonly name: string
+  readonly scheduler: Scheduler
+  readonly transport: SimulatedTransport
+  readonly timeoutMs: number
+  readonly history: RecordedCall[]
+  /** Waits before a call, unless another one is in flight. */
+  think(): Promise<void>
+}
+
+type Request = Pick<RecordedCall, 'type' | 'actor' | 'input' | 'retryOf'>
+
+export class RecordingClient extends ActorClient {
+  readonly #setup: ClientSetup
+  #calls = 0
+  #thinking = Promise.resolve()
+
+  constructor(setup: ClientSetup) {
+    super(setup.transport, { timeoutMs: setup.timeoutMs })
+    this.#setup = setup
+  }
+
+  get isBusy(): boolean {
+    return this.#calls > 0
+  }
+
+  override call(
+    kind: string,
+    key: string,
+    handler: string,
+    original?: unknown,
+    options: CallOptions = {},
+  ): Promise<unknown> {
+    // The caller may change the input during the think time.
+    const input = copy(original)
+    const request = {
+      type: handler,
+      actor: `${kind}/${key}`,
+      ...(input !== undefined && { input }),
+      ...(options.callId !== undefined && { retryOf: options.callId }),
+    }
+    return this.#record(
+      request,
+      () => super.call(kind, key, handler, input, options),
+      (callId) => this.call(kind, key, handler, input, { callId }),
+    )
+  }
+
+  override inspect(of: DurableActor | string, key: string): Promise<never> {
+    const kind = typeof of === 'string' ? of : of.kind
+    const request = { type: 'inspect', actor: `${kind}/${key}` }
+    return this.#record(request, () => super.inspect(kind, key)) as Promise<never>
+  }
+
+  #record(
+    request: Request,
+    send: () => Promise<unknown>,
+    repeat?: (callId: string) => Promise<unknown>,
+  ): Promise<unknown> {
+    const site = new Error()
+    const result = this.#run(request, send).catch((error: unknown) => {
+      if (!(error instanceof ActorError)) throw error
+      const { code, message, thrown, callId } = error
+      const recorded = new ActorError(code, message, {
+        ...(thrown && { thrown }),
+        ...(callId !== undefined && repeat && { callId, retry: () => repeat(callId) }),
+      })
+      recorded.stack = `${recorded.name}: ${message}${site.stack?.replace(/^.*/, '')}`
+      throw recorded
+    })
+    // A call that is not awaited must not fail whichever test is running when it rejects.
+    result.catch(() => {})
+    return result
+  }
+
+  async #run(request: Request, send: () => Promise<unknown>): Promise<unknown> {
+    const { name, scheduler, transport, history, think } = this.#setup
+    if (this.#calls++ === 0) this.#thinking = think()
+    await this.#thinking
+    const call: RecordedCall = {
+      client: name,
+      ...request,
+      node: transport.node,
+      invokeUs: scheduler.nowUs,
+      returnUs: undefined,
+      outcome: undefined,
+    }
+    history.push(call)
+    try {
+      const value = await send()
+      call.outcome = { ok: true, value: copy(value) }
+      return value
+    } catch (error) {
+      const { code = 'invalid', message } = error as Partial<ActorError> & Error
+      call.outcome = { ok: false, code, message }
+      throw error
+    } finally {
+      call.node = transport.node
+      call.returnUs = scheduler.nowUs
+      this.#calls--
+    }
+  }
+}
+
+/** Returns a value that is not JSON as it is, so that the client rejects it with its own message. */
+function copy(value: unknown): unknown {
+  try {
+    return value === undefined ? undefined : JSON.parse(strictJson(value, ''))
+  } catch {
+    return value
+  }
+}

@@ -1,0 +1,102 @@
+/** The simulated clients of one run, and the contexts through which user code reaches them. */
+
+import type { Simulation } from '../engine/simulation.ts'
+import type { RandomStream } from '../engine/world/random.ts'
+import { type RecordedCall, RecordingClient } from './client.ts'
+import type { Tasks } from './tasks.ts'
+import { SimulatedTransport } from './transport.ts'
+import type { ClientContext, SimulatedRandom } from './types.ts'
+
+const POLL_US = 100_000
+const ANY_ACTOR = { kind: 'any', key: 'any' }
+
+export class Clients {
+  /** In the order of invocation. */
+  readonly history: RecordedCall[] = []
+  readonly #sim: Simulation
+  readonly #tasks: Tasks
+  readonly #clients = new Map<string, RecordingClient>()
+  readonly #transports: SimulatedTransport[] = []
+
+  constructor(sim: Simulation, tasks: Tasks) {
+    this.#sim = sim
+    this.#tasks = tasks
+  }
+
+  /** Waits until calls can be served, so that a run without faults has no timeouts. */
+  async awaitCluster(): Promise<void> {
+    const transport = this.#connect('start')
+    while (!(await transport.inspect(ANY_ACTOR, 1000)).ok) await this.#tasks.sleep(POLL_US, 'poll')
+  }
+
+  create(name: string, timeoutMs: number, thinkTimeUs: number): ClientContext {
+    const { scheduler, randomness } = this.#sim.world
+    const pauses = randomness.stream('think', name)
+    const cluster = new RecordingClient({
+      name,
+      scheduler,
+      timeoutMs,
+      transport: this.#connect(name),
+      history: this.history,
+      think: () => this.#think(pauses, thinkTimeUs),
+    })
+    this.#clients.set(name, cluster)
+    return {
+      cluster,
+      random: simulatedRandom(randomness.stream('client', name)),
+      nowMs: () => scheduler.nowUs / 1000,
+      sleep: (ms) => {
+        if (!(typeof ms === 'number' && ms >= 0 && ms < 1e12)) {
+          throw new RangeError(`sleep() takes a number of milliseconds, not ${String(ms)}`)
+        }
+        // Time must pass, or a loop around `sleep(0)` would never reach a deadline.
+        return this.#tasks.sleep(Math.ceil(Math.max(ms, 1) * 1000), 'sleep')
+      },
+    }
+  }
+
+  /** Returns the names of the clients that have unfinished calls. */
+  busy(): string[] {
+    return [...this.#clients].flatMap(([name, client]) => (client.isBusy ? [name] : []))
+  }
+
+  nodesWithCalls(): string[] {
+    return this.#transports.flatMap((transport) => transport.nodesWithCalls())
+  }
+
+  onExit(node: string, shard: number | undefined): void {
+    for (const transport of this.#transports) transport.onExit(node, shard)
+  }
+
+  #connect(name: string): SimulatedTransport {
+    const transport = new SimulatedTransport(this.#sim, this.#tasks, name)
+    this.#transports.push(transport)
+    return transport
+  }
+
+  /** Half of the pauses end at a time that all clients share, so that their calls overlap. */
+  async #think(random: RandomStream, meanUs: number): Promise<void> {
+    const { nowUs } = this.#sim.world.scheduler
+    const isAligned = meanUs > 0 && random.below(2) === 0
+    const pauseUs = isAligned ? meanUs - (nowUs % meanUs) : random.below(2 * meanUs + 1)
+    await this.#tasks.sleep(Math.max(pauseUs, 100), 'think')
+    while (this.#sim.isIdle) await this.#tasks.sleep(POLL_US, 'poll')
+  }
+}
+
+function simulatedRandom(stream: RandomStream): SimulatedRandom {
+  const between = (low: number, high: number): number => {
+    if (![low, high].every(Number.isSafeInteger) || high < low || high - low >= 2 ** 32) {
+      throw new RangeError(`cannot choose an integer from ${low} to ${high}`)
+    }
+    return stream.between(low, high)
+  }
+  return Object.assign(() => stream.uint32() / 2 ** 32, {
+    between,
+    below: (bound: number) => between(0, bound - 1),
+    pick<T>(list: readonly T[]): T {
+      if (list.length === 0) throw new RangeError('cannot pick from an empty list')
+      return list[stream.below(list.length)] as T
+    },
+  })
+}

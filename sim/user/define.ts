@@ -1,0 +1,33 @@
+/** Turns the options of a user's simulation into schedules, and a function that runs them. */
+
+import type { Schedule } from '../engine/faults/schedule.ts'
+import { type RunSchedule, runSuite } from '../engine/run.ts'
+import { withActors } from './generate.ts'
+import { withGuards } from './guards.ts'
+import { checkOptions, schedulesOf } from './options.ts'
+import { UserSuite } from './suite.ts'
+import type { SimulationOptions } from './types.ts'
+
+/** The result of `defineSimulation`. Its methods are for `plasma sim`, and may change. */
+export interface DefinedSimulation<Shared = undefined> extends SimulationOptions<Shared> {
+  scheduleForSeed(seed: number): Schedule
+  readonly run: RunSchedule
+}
+
+/**
+ * Defines a simulation without running it. Pass the result to `simulate`, or make it the default export
+ * of a module for `plasma sim fuzz --suite`. Throws a `TypeError` if an option is invalid.
+ */
+export function defineSimulation<Shared = undefined>(
+  definition: SimulationOptions<Shared>,
+): DefinedSimulation<Shared> {
+  const options = checkOptions(definition)
+  return {
+    ...options,
+    scheduleForSeed: schedulesOf(options),
+    run: (schedule, runOptions) =>
+      withGuards(() =>
+        runSuite((sim) => new UserSuite(sim, options), withActors(schedule), runOptions),
+      ),
+  }
+}

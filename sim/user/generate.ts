@@ -1,0 +1,141 @@
+/** Generates the schedule of a simulation of actors from a seed. */
+
+import { must } from '../../src/base/assert.ts'
+import { FAULT_GENERATORS } from '../engine/faults/generate.ts'
+import {
+  type ClusterSpec,
+  NO_EXPECTATIONS,
+  nodeNames,
+  type Schedule,
+  type Step,
+} from '../engine/faults/schedule.ts'
+import { Randomness, type RandomStream } from '../engine/world/random.ts'
+import type { FaultKind } from './types.ts'
+
+/** The coverage mark at the end of the setup. Generated faults are timed from it. */
+export const WORKLOAD_STARTED = 'workload.started'
+
+const SECOND = 1_000_000
+export const FAULT_WINDOW_US = 8 * SECOND
+/** Longer pauses between a client's calls would make races between clients rare. */
+const MAX_THINK_US = 500_000
+
+export interface Shape {
+  readonly name: string
+  readonly nodes: number
+  readonly clients: number
+  readonly operations: number
+  readonly faults: readonly FaultKind[]
+}
+
+export function generateActorSchedule(seed: number, shape: Shape): Schedule {
+  const { name, nodes, clients, operations, faults } = shape
+  const randomness = new Randomness(seed)
+  const cluster = clusterOf(nodes, seed)
+  const skew = randomness.stream('clock', '')
+  const clocks = (faults.includes('clock') ? nodeNames(cluster) : []).map((node) => [
+    node,
+    { skewMs: skew.between(-2000, 2000), driftPpm: skew.between(-500, 500) },
+  ])
+  const thinkTimeMs = Math.ceil((clients * FAULT_WINDOW_US) / Math.max(1, operations) / 1000)
+  const thinkTimeUs = Math.min(MAX_THINK_US, thinkTimeMs * 1000)
+  return {
+    name: `${name} seed ${seed}`,
+    seed,
+    cluster,
+    clocks: Object.fromEntries(clocks),
+    workload: {
+      actors: true,
+      clients,
+      operations,
+      thinkTimeUs,
+      watchers: 2,
+      keys: 8,
+      valueBytes: 0,
+    },
+    timeline: [...new Set(faults)]
+      .flatMap((kind) => generateSteps(kind, randomness.stream('fault', kind), cluster, faults))
+      .sort((a, b) => a.atUs - b.atUs),
+    expect: NO_EXPECTATIONS,
+  }
+}
+
+/** Completes a schedule file that does not mention FlareDB, on which durable actors run. */
+export function withActors(schedule: Schedule): Schedule {
+  const { cluster, workload } = schedule
+  return {
+    ...schedule,
+    cluster: { ...cluster, flare: cluster.flare ?? clusterOf(1, 0).flare },
+    workload: { ...workload, actors: true },
+  }
+}
+
+const clusterOf = (nodes: number, seed: number): ClusterSpec => ({
+  nodes,
+  joiningNodes: 0,
+  shards: seed % 3 === 0 ? 2 : 0,
+  fidelity: 'faithful',
+  compactEntries: 1000,
+  keepEntries: 250,
+  disk: 'single',
+  messages: 'freeze',
+  iam: false,
+  flare: {
+    // Only `region` faults split regions. A small size would also limit the size of a state.
+    splitBytes: 64 * 1024 * 1024,
+    deadMs: 30 * 60_000,
+    keepVersionsMs: 600_000,
+    windowMs: 3000,
+    clusterTime: true,
+    merge: false,
+    tombstonesMs: 0,
+    modeChanges: false,
+    subscribers: 0,
+  },
+})
+
+/** Each seed uses about four of the kinds, as in swarm testing. */
+function generateSteps(
+  kind: FaultKind,
+  random: RandomStream,
+  cluster: ClusterSpec,
+  kinds: readonly FaultKind[],
+): Step[] {
+  const isFrequent = kind === 'lose-calls' || kind === 'region'
+  const isUsed = random.below(kinds.length) < (isFrequent ? 9 : 3)
+  return Array.from({ length: isUsed ? random.between(1, isFrequent ? 3 : 2) : 0 }, () => ({
+    atUs: random.below(FAULT_WINDOW_US / 1000) * 1000,
+    on: { mark: WORKLOAD_STARTED, occurrence: 1 },
+    ...generateFault(kind, random, cluster),
+  }))
+}
+
+function generateFault(
+  kind: FaultKind,
+  random: RandomStream,
+  cluster: ClusterSpec,
+): Pick<Step, 'fault' | 'forUs'> {
+  if (kind === 'region') {
+    const action = random.pick(['split', 'split', 'transfer', 'merge'] as const)
+    return { fault: { kind, action, tries: 3 }, forUs: 0 }
+  }
+  if (kind === 'lose-calls') {
+    const [requestPpm, replyPpm] = random.pick([
+      [200_000, 200_000],
+      [0, 500_000],
+      [0, 1_000_000],
+      [1_000_000, 0],
+    ] as const)
+    return { fault: { kind, requestPpm, replyPpm }, forUs: random.between(5, 40) * 100_000 }
+  }
+  const { fault, forUs } = must(FAULT_GENERATORS[kind], `no generator for ${kind}`)(random, cluster)
+  // Actors run on the leaders of regions, and `leader` is that of the system group.
+  const retarget = random.below(4) > 0
+  if (retarget && 'node' in fault && fault.node === 'leader') {
+    return { fault: { ...fault, node: 'region-leader' }, forUs }
+  }
+  if (retarget && 'from' in fault && fault.from === 'leader') {
+    return { fault: { ...fault, from: 'region-leader' }, forUs }
+  }
+  return { fault, forUs }
+}

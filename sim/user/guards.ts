@@ -1,0 +1,164 @@
+/**
+ * Reports the use of real clocks, randomness, timers and I/O in user code.
+ *
+ * While a simulation runs, the functions are replaced by proxies. Outside guarded code the proxies
+ * call the originals, so the test runner and other tests in the process are not affected.
+ */
+
+import { AsyncLocalStorage, createHook } from 'node:async_hooks'
+import crypto from 'node:crypto'
+import { syncBuiltinESMExports } from 'node:module'
+import timers from 'node:timers'
+import timerPromises from 'node:timers/promises'
+import { withUserFrames } from './user-stack.ts'
+
+type Source = 'clock' | 'random' | 'timer' | 'microtask' | 'io'
+
+/** What each kind of code should do instead. It may use a source that has no entry. */
+const ADVICE = {
+  durable: {
+    clock: 'use context.nowMs',
+    random: 'use context.random()',
+    timer: 'use context.setTimer()',
+    microtask: 'do the work in the handler, or use context.setTimer()',
+    io: 'do the I/O in a client, and pass the result to a handler',
+  },
+  local: {
+    clock: 'use context.nowMs or context.wallMs',
+    random: 'use context.random(bound)',
+    timer: 'use context.createTimer()',
+    microtask: 'use context.createTask()',
+    io: 'do the I/O in a client, and send the result in a message',
+  },
+  client: {
+    clock: 'use nowMs() from the argument',
+    random: 'use random() from the argument',
+    timer: 'use sleep() from the argument',
+    io: 'do the I/O before simulate(), and await only cluster and sleep()',
+  },
+} satisfies Record<string, Partial<Record<Source, string>>>
+
+export interface GuardedCode {
+  readonly type: keyof typeof ADVICE
+  /** As in `handler deposit of account/ada`. */
+  readonly name: string
+  report(message: string): void
+}
+
+const guarded = new AsyncLocalStorage<GuardedCode | undefined>()
+
+/** Guards `run`, and the continuations of the promises that it awaits. */
+export const runGuarded = <T>(code: GuardedCode, run: () => T): T => guarded.run(code, run)
+
+/** Thrown after the use has been reported, so catching it hides nothing. */
+export class NonDeterministicCall extends Error {
+  override readonly name = 'NonDeterministicCall'
+}
+
+function reportUse(source: Source, what: string): NonDeterministicCall | undefined {
+  const code = guarded.getStore()
+  const advice = code && (ADVICE[code.type] as Partial<Record<Source, string>>)[source]
+  if (code === undefined || advice === undefined) return undefined
+  // Node's own frames can be deep, and the user's come after them.
+  const limit = Error.stackTraceLimit
+  Error.stackTraceLimit = 30
+  const error = new NonDeterministicCall(
+    `${code.name} ${what}, which a simulation cannot repeat; ${advice}`,
+  )
+  Error.stackTraceLimit = limit
+  guarded.run(undefined, () => code.report(withUserFrames(error.message, error)))
+  return error
+}
+
+function forbid(source: Source, name: string): void {
+  const error = reportUse(source, `called ${name}`)
+  if (error) throw error
+}
+
+const TIMERS = ['setTimeout', 'setInterval', 'setImmediate']
+
+/** A function of a function, such as `hrtime.bigint`, comes before its owner. */
+const FUNCTIONS: readonly [Source, prefix: string, owner: () => object, keys: string[]][] = [
+  ['clock', 'Date.', () => Date, ['now']],
+  ['clock', 'performance.', () => performance, ['now']],
+  ['clock', 'process.hrtime.', () => process.hrtime, ['bigint']],
+  ['clock', 'process.', () => process, ['hrtime', 'uptime']],
+  ['random', 'Math.', () => Math, ['random']],
+  ['random', 'crypto.', () => globalThis.crypto, ['randomUUID', 'getRandomValues']],
+  ['random', 'crypto.', () => crypto, ['randomUUID', 'randomBytes', 'randomInt', 'randomFillSync']],
+  ['timer', '', () => globalThis, TIMERS],
+  ['timer', '', () => timers, TIMERS],
+  ['timer', '', () => timerPromises, TIMERS],
+  ['microtask', '', () => globalThis, ['queueMicrotask']],
+  ['io', '', () => globalThis, ['fetch']],
+]
+
+type Callable = (...args: unknown[]) => unknown
+
+/** Returns a function that restores the original. */
+function intercept(owner: object, key: string, traps: ProxyHandler<Callable>): () => void {
+  const isOwn = Object.hasOwn(owner, key)
+  const original = Reflect.get(owner, key) as Callable
+  const proxy = new Proxy(original, traps)
+  Reflect.set(owner, key, proxy)
+  return () => {
+    // A mock that was installed meanwhile stays.
+    if (Reflect.get(owner, key) !== proxy) return
+    if (isOwn) Reflect.set(owner, key, original)
+    else Reflect.deleteProperty(owner, key)
+  }
+}
+
+const forbidCalls = (source: Source, name: string): ProxyHandler<Callable> => ({
+  apply(target, self, args) {
+    forbid(source, name)
+    return Reflect.apply(target, self, args)
+  },
+})
+
+const DATE_TRAPS: ProxyHandler<Callable> = {
+  ...forbidCalls('clock', 'Date()'),
+  construct(target, args, newTarget) {
+    if (args.length === 0) forbid('clock', 'new Date()')
+    return Reflect.construct(target, args, newTarget)
+  },
+}
+
+/** The resources of work that completes in real time. Writes to the console are not among them. */
+const REAL_WORK = /^(FS|FILEHANDLE|DIRHANDLE|TCP|UDP|GET|QUERY|HTTP|PROCESS|WORKER|ZLIB)|REQUEST$/
+
+/** Sees what the proxies cannot: I/O, and timer functions that were copied before the run. */
+const resources = createHook({
+  init(_id, type) {
+    if (type === 'PROMISE') return
+    if (type === 'Timeout' || type === 'Immediate') reportUse('timer', 'started a real timer')
+    else if (REAL_WORK.test(type)) reportUse('io', `started real I/O (${type})`)
+  },
+})
+
+function install(): () => void {
+  const restores = FUNCTIONS.flatMap(([source, prefix, owner, keys]) =>
+    keys.map((key) => intercept(owner(), key, forbidCalls(source, `${prefix}${key}()`))),
+  )
+  restores.push(intercept(globalThis, 'Date', DATE_TRAPS))
+  syncBuiltinESMExports()
+  resources.enable()
+  return () => {
+    resources.disable()
+    for (const restore of restores.reverse()) restore()
+    syncBuiltinESMExports()
+  }
+}
+
+let runs = 0
+let uninstall = (): void => {}
+
+/** `runGuarded` has an effect only while such a run is in progress. */
+export async function withGuards<T>(run: () => Promise<T>): Promise<T> {
+  if (runs++ === 0) uninstall = install()
+  try {
+    return await run()
+  } finally {
+    if (--runs === 0) uninstall()
+  }
+}

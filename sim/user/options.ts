@@ -1,0 +1,121 @@
+/** Checks the options of a simulation, and fills in the defaults. */
+
+import { inspect } from 'node:util'
+import { userActorDeps } from '../../src/actors/user/definitions.ts'
+import { suggest } from '../engine/faults/fields.ts'
+import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
+import { generateActorSchedule } from './generate.ts'
+import {
+  FAULT_KINDS,
+  type FaultKind,
+  type SeedOptions,
+  type SimulationOptions,
+  type TimelineStep,
+} from './types.ts'
+
+// biome-ignore lint/suspicious/noExplicitAny: nothing here depends on the type of `shared`
+type Options = SimulationOptions<any> & SeedOptions
+/** A test of a value, and what the test demands. */
+type Rule = readonly [isValid: (value: unknown) => boolean, expected: string]
+
+const isFunction = (value: unknown): boolean => typeof value === 'function'
+const isMapping = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
+const integer = (low: number, high: number): Rule => [
+  (value) => Number.isInteger(value) && Number(value) >= low && Number(value) <= high,
+  `an integer from ${low} to ${high}`,
+]
+const FUNCTION: Rule = [isFunction, 'a function']
+const PATH: Rule = [(value) => typeof value === 'string' && value !== '', 'a path']
+
+const RULES: Readonly<Record<keyof Options, Rule>> = {
+  name: [(value) => typeof value === 'string' && /^.{1,200}$/.test(value), 'a short line of text'],
+  actors: [(value) => Array.isArray(value) && value.length > 0, 'a list of actor definitions'],
+  nodes: integer(1, 7),
+  clients: integer(1, 64),
+  operations: integer(1, 1_000_000),
+  faults: [
+    (value) =>
+      Array.isArray(value) &&
+      (value.every((fault) => typeof fault === 'string') || value.every(isMapping)),
+    'a list of either fault kinds or timeline steps',
+  ],
+  timeoutMs: integer(100, 600_000),
+  stageLimitMs: integer(10_000, 86_400_000),
+  setup: FUNCTION,
+  workload: FUNCTION,
+  invariants: [
+    (value) => isMapping(value) && Object.values(value).every(isFunction),
+    'an object of functions',
+  ],
+  check: FUNCTION,
+  seeds: integer(1, 1_000_000),
+  seed: integer(0, Number.MAX_SAFE_INTEGER),
+  schedule: PATH,
+  directory: PATH,
+  shrinkMs: integer(0, 86_400_000),
+}
+
+export const invalidOptions = (problem: string): TypeError =>
+  new TypeError(`invalid simulation: ${problem}`)
+
+/** Returns a copy of the options. Throws a `TypeError` that names the first invalid one. */
+export function checkOptions<T extends Options>(given: T): T {
+  if (!isMapping(given)) throw invalidOptions('pass an object with actors and a workload')
+  // The result of `defineSimulation` may be passed again, with changes.
+  const { run: _, scheduleForSeed: __, ...rest } = given as T & Record<string, unknown>
+  const options = ('scheduleForSeed' in given ? rest : { ...given }) as T
+  const known = Object.keys(RULES)
+  for (const key of Object.keys(options).filter((each) => !known.includes(each))) {
+    throw invalidOptions(`unknown option ${key}; ${suggest(key, known)}`)
+  }
+  for (const [key, [isValid, expected]] of Object.entries(RULES)) {
+    const value = options[key as keyof Options]
+    if (value === undefined ? key !== 'actors' && key !== 'workload' : isValid(value)) continue
+    throw invalidOptions(`${key} must be ${expected}, not ${inspect(value, { depth: 1 })}`)
+  }
+  if ([options.seeds, options.seed, options.schedule].filter((v) => v !== undefined).length > 1) {
+    throw invalidOptions('set only one of seeds, seed and schedule')
+  }
+  for (const fault of options.faults ?? []) {
+    if (typeof fault !== 'string' || FAULT_KINDS.includes(fault)) continue
+    throw invalidOptions(`unknown fault ${fault}; ${suggest(fault, FAULT_KINDS)}`)
+  }
+  try {
+    userActorDeps(options.actors)
+  } catch (error) {
+    throw invalidOptions((error as Error).message)
+  }
+  return options
+}
+
+const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''
+
+/** Returns the generator of schedules. Throws a `TypeError` if the timeline is invalid. */
+export function schedulesOf(options: Options): (seed: number) => Schedule {
+  const { nodes = 3, clients = 3, operations = 100, faults = FAULT_KINDS } = options
+  const shape = { name: nameOf(options), nodes, clients, operations }
+  if (faults.every((fault) => typeof fault === 'string')) {
+    return (seed) => generateActorSchedule(seed, { ...shape, faults: faults as FaultKind[] })
+  }
+  const timeline = parseTimeline(faults as TimelineStep[], nodes)
+  return (seed) => ({ ...generateActorSchedule(seed, { ...shape, faults: [] }), timeline })
+}
+
+function parseTimeline(timeline: readonly TimelineStep[], nodes: number): Schedule['timeline'] {
+  const file = {
+    ...{ schedule: 1, name: 'faults', seed: 1, timeline, expect: { 'all-steps': false } },
+    ...{ cluster: { nodes, flare: {} }, workload: { actors: true } },
+  }
+  try {
+    return parseSchedule('faults', JSON.stringify(file)).timeline
+  } catch (error) {
+    if (!(error instanceof ScheduleError)) throw error
+    const problems = error.problems.map(
+      ({ path, message }) => `${path.replace(/^timeline\.(\d+)/, 'faults[$1]')}: ${message}`,
+    )
+    throw invalidOptions(problems.join('\n'))
+  }
+}

@@ -1,0 +1,116 @@
+/** Runs a user's simulation from a test, and explains its first failure. */
+
+import { readFileSync } from 'node:fs'
+import { relative } from 'node:path'
+import { Counters } from '../engine/coverage.ts'
+import { explainFailure } from '../engine/failure/explain.ts'
+import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
+import type { RunReport } from '../engine/report.ts'
+import { defineSimulation } from './define.ts'
+import { invalidOptions } from './options.ts'
+import type { SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
+import { userFile, userFrames } from './user-stack.ts'
+
+const REPLAY_VARIABLE = 'PLASMA_SIM_SCHEDULE'
+
+/** A run that failed. The message explains the failure, and how to replay it. */
+export class SimulationFailure extends Error {
+  override readonly name = 'SimulationFailure'
+  /**
+   * What failed: `invariant.NAME`; `setup`, `workload` or `check`, with the line that threw;
+   * `determinism`; `liveness`; or one of Plasma's own checks.
+   */
+  declare readonly violation: string
+  /** The seed of the first run that failed. */
+  declare readonly seed: number
+  /** The path of the smallest schedule that was found to fail in the same way. */
+  declare readonly scheduleFile: string
+  /** The path of the diagram. Undefined if the run could not be repeated. */
+  declare readonly htmlFile: string | undefined
+  /** The shell command that runs the schedule again. */
+  declare readonly replay: string
+}
+
+/**
+ * Runs actors and their clients on a simulated cluster with faults, once per seed. Rejects with a
+ * `SimulationFailure` at the first run that fails, or with a `TypeError` if an option is invalid.
+ */
+export async function simulate<Shared = undefined>(
+  options: SimulationOptions<Shared> & SeedOptions,
+): Promise<SimulationResult> {
+  const site = new Error()
+  const { run, scheduleForSeed } = atCallSite(site, () => defineSimulation(options))
+  const replayed = process.env[REPLAY_VARIABLE] || undefined
+  const file = replayed ?? options.schedule
+  const written = file === undefined ? undefined : atCallSite(site, () => readSchedule(file))
+  const { seed, seeds = 20, directory = '.plasma/sim', shrinkMs = 30_000 } = options
+  const reports: RunReport[] = []
+  for (let i = 1; i <= (written || seed !== undefined ? 1 : seeds); i++) {
+    const schedule = written ?? scheduleForSeed(seed ?? i)
+    const report = await run(schedule)
+    reports.push(report)
+    if (report.verdict === 'pass') continue
+    const test = userFile(site) ?? relative('', process.argv[1] ?? '')
+    const replay = (path: string): string =>
+      `${REPLAY_VARIABLE}=${quote(path)} node --test ${quote(test)}`
+    const budget = replayed || shrinkMs === 0 ? { attempts: 0 } : { ms: shrinkMs }
+    const explained = await explainFailure(run, schedule, report, { budget, directory, replay })
+    const fields = {
+      violation: explained.report.violations[0]?.invariant,
+      seed: schedule.seed,
+      scheduleFile: explained.file,
+      htmlFile: explained.html,
+      replay: replay(explained.file),
+    }
+    const failure = new SimulationFailure(explained.text)
+    // Not enumerable, or the test runner would print them after the message that contains them.
+    for (const [key, value] of Object.entries(fields))
+      Object.defineProperty(failure, key, { value })
+    throw withStackOf(site, failure)
+  }
+  return totalsOf(reports)
+}
+
+function readSchedule(file: string): Schedule {
+  try {
+    return parseSchedule(file, readFileSync(file, 'utf8'))
+  } catch (error) {
+    const { message } = error as Error
+    throw invalidOptions(
+      error instanceof ScheduleError ? message : `cannot read ${file}: ${message}`,
+    )
+  }
+}
+
+function totalsOf(reports: readonly RunReport[]): SimulationResult {
+  const faults = new Counters()
+  for (const report of reports) faults.merge(report.faults)
+  return {
+    operations: reports.reduce((sum, { counts }) => sum + counts.operations, 0),
+    undetermined: reports.reduce((sum, { counts }) => sum + counts.indeterminate, 0),
+    faults: faults.counts(),
+    longestOutageMs: reports.reduce((ms, report) => Math.max(ms, outageMs(report)), 0),
+    hashes: reports.map(({ hash }) => hash),
+  }
+}
+
+function outageMs({ service: { longestOutage } }: RunReport): number {
+  return Math.round((longestOutage.toUs - longestOutage.fromUs) / 1000)
+}
+
+function atCallSite<T>(site: Error, run: () => T): T {
+  try {
+    return run()
+  } catch (error) {
+    throw error instanceof Error ? withStackOf(site, error) : error
+  }
+}
+
+function withStackOf(site: Error, error: Error): Error {
+  error.stack = [`${error.name}: ${error.message}`, ...userFrames(site)].join('\n    ')
+  return error
+}
+
+const quote = (word: string): string =>
+  /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`

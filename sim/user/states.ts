@@ -1,0 +1,90 @@
+/**
+ * Tracks the committed record of every durable actor, from the rows that replicas write.
+ *
+ * A row counts when the first replica applies it, not when it is durable. A message is sent only after
+ * that, so the records never include the effect of a message without its cause.
+ */
+
+import { regionActor } from '../../src/actors/flaredb/region/protocol.ts'
+import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'
+import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
+import { ACTORS_NAMESPACE_ID, actorOfRow, parseRow } from '../../src/core/durable/keys.ts'
+import { actorRecord } from '../../src/core/durable/record.ts'
+import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
+import type { StoreOp } from '../../src/storage/store.ts'
+import { versionNamespace } from '../engine/checkers/regions/version-observer.ts'
+
+interface Committed {
+  readonly commitTs: bigint
+  readonly text: string
+  /** Undefined until a handler has returned. */
+  readonly state: unknown
+  readonly messages: number
+  readonly timers: number
+}
+
+export class CommittedStates {
+  /** By kind and key. */
+  readonly #kinds = new Map<string, Map<string, Committed>>()
+  readonly #onChange: () => void
+
+  /** `onChange` is called after each write that changes a state. */
+  constructor(onChange: () => void) {
+    this.#onChange = onChange
+  }
+
+  /** Returns a definition of the same actor, whose writes are observed if it is a region. */
+  observe(definition: ActorDefinition): ActorDefinition {
+    if (definition.kind !== regionActor.kind) return definition
+    return {
+      ...definition,
+      create: (context) => {
+        const overrides = {
+          write: (ops: readonly StoreOp[]) => context.write(this.#apply(ops)),
+          writeLazily: (ops: readonly StoreOp[]) => context.writeLazily(this.#apply(ops)),
+        }
+        return definition.create(Object.assign(new ScopedContext(context), overrides))
+      },
+    }
+  }
+
+  statesOf(kind: string): Map<string, unknown> {
+    const actors = [...(this.#kinds.get(kind) ?? [])]
+    return new Map(actors.flatMap(([key, { state }]) => (state ? [[key, state] as const] : [])))
+  }
+
+  /** Returns `kind/key` for all actors, or for those with pending messages or timers. */
+  names(having?: 'messages' | 'timers'): string[] {
+    return [...this.#kinds].flatMap(([kind, actors]) =>
+      [...actors].flatMap(([key, actor]) => (!having || actor[having] > 0 ? `${kind}/${key}` : [])),
+    )
+  }
+
+  #apply(ops: readonly StoreOp[]): readonly StoreOp[] {
+    let hasChanged = false
+    for (const op of ops) {
+      if (op.type !== 'put' || versionNamespace(op.key) !== ACTORS_NAMESPACE_ID) continue
+      hasChanged = this.#applyVersion(op.key, op.value) || hasChanged
+    }
+    if (hasChanged) this.#onChange()
+    return ops
+  }
+
+  #applyVersion(storeKey: Uint8Array, value: Uint8Array): boolean {
+    const { key: rowKey, commitTs } = versionOf(storeKey)
+    const row = parseRow(rowKey)
+    if (row.type !== 'record') return false
+    const { kind, key } = actorOfRow(row.actor)
+    const actors = this.#kinds.get(kind) ?? new Map<string, Committed>()
+    const known = actors.get(key)
+    if (known !== undefined && known.commitTs >= commitTs) return false
+    const version = readVersionRow([storeKey, value])
+    if (version.kind !== 'put') return false
+    const { state: text, outbox, timers } = actorRecord.decode(version.value)
+    const hasChanged = text !== (known?.text ?? '')
+    const state = hasChanged ? JSON.parse(text, (_, part) => Object.freeze(part)) : known?.state
+    actors.set(key, { commitTs, text, state, messages: outbox.length, timers: timers.length })
+    this.#kinds.set(kind, actors)
+    return hasChanged
+  }
+}

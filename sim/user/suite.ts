@@ -1,0 +1,274 @@
+/** Runs a user's actors, workload, invariants and check as a suite of the engine. */
+
+import { inspect } from 'node:util'
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
+import { defineActors } from '../../src/actors/tree.ts'
+import { type UserActor, userActorDeps } from '../../src/actors/user/definitions.ts'
+import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
+import type { RunUserCode } from '../../src/core/durable/types.ts'
+import type { ActorDefinition } from '../../src/runtime/index.ts'
+import type { FaultOf } from '../engine/faults/schedule.ts'
+import type { Violation } from '../engine/report.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
+import type { SimNode } from '../engine/world/node.ts'
+import { Operator } from '../flaredb/workload/operator.ts'
+import { Clients } from './clients.ts'
+import { WORKLOAD_STARTED } from './generate.ts'
+import { runGuarded } from './guards.ts'
+import { CommittedStates } from './states.ts'
+import { Tasks } from './tasks.ts'
+import type { InvariantContext, SimulationOptions } from './types.ts'
+
+const MAX_STATES_TEXT = 1000
+const MAX_OPERATIONS_AT_ONCE = 1_000_000
+/** The errors that do not come from an outage. */
+const ANSWERS = ['threw', 'invalid', 'not-found', 'incompatible']
+
+export class UserSuite<Shared> implements Suite {
+  /** A user's states and messages may be larger than the simulator's tiny slices. */
+  readonly boundsWork: boolean = false
+  protected readonly sim: Simulation
+  protected readonly clients: Clients
+  protected readonly committed = new CommittedStates(() => this.#checkInvariants())
+  readonly #options: SimulationOptions<Shared>
+  readonly #tasks: Tasks
+  readonly #operator: Operator
+  readonly #limitMs: number
+  /** Set once the setup has returned. */
+  #setup: { readonly shared: Shared } | undefined
+  #started = false
+
+  constructor(sim: Simulation, options: SimulationOptions<Shared>) {
+    this.sim = sim
+    this.#options = options
+    this.#limitMs = options.stageLimitMs ?? 60_000
+    this.#tasks = new Tasks(sim.world)
+    this.clients = new Clients(sim, this.#tasks)
+    const random = sim.world.randomness.stream('run', '')
+    this.#operator = new Operator(
+      sim.world,
+      () => this.splitKeys(),
+      () => {
+        const target = sim.pickShard(random)
+        const timeoutMs = 5000
+        return target && FlareRouter.create(target.shard.external, { node: target.node, timeoutMs })
+      },
+    )
+  }
+
+  defineActors(
+    options: NodeActorOptions,
+    deps: NodeActorDeps,
+    actors: readonly UserActor[] = this.#options.actors,
+  ): ActorDefinition[] {
+    const userDeps = userActorDeps(actors)
+    const report = (message: string): void => this.sim.world.reportViolation('determinism', message)
+    const runUserCode: RunUserCode = ({ kind, key, handler }, run) => {
+      const type = userDeps.durableActors.some((actor) => actor.kind === kind) ? 'durable' : 'local'
+      return runGuarded({ type, name: `handler ${handler} of ${kind}/${key}`, report }, run)
+    }
+    return defineActors(options, { ...deps, ...userDeps, runUserCode }).map((definition) =>
+      this.committed.observe(definition),
+    )
+  }
+
+  *setup(): Iterable<Phase> {
+    this.#tasks.start('setup', 'the start of the cluster', () => this.clients.awaitCluster())
+    yield this.#returned()
+    const context = this.clients.create('setup', this.#limitMs, 0)
+    this.#tasks.start('setup', 'setup', async () => {
+      this.#setup = { shared: (await this.#options.setup?.(context)) as Shared }
+    })
+    yield this.#returned()
+  }
+
+  start(): void {
+    if (this.#setup === undefined) return
+    const { shared } = this.#setup
+    const { sim } = this
+    const { workload, timeoutMs = 2000 } = this.#options
+    this.#started = true
+    this.#checkInvariants()
+    sim.world.mark(WORKLOAD_STARTED, 'n1')
+    const instant = { atUs: 0, operations: 0 }
+    // In a schedule with a duration, a loop that awaits nothing would never end.
+    const running = (): boolean => {
+      const { nowUs } = sim.world.scheduler
+      if (nowUs > instant.atUs) Object.assign(instant, { atUs: nowUs, operations: 0 })
+      return ++instant.operations <= MAX_OPERATIONS_AT_ONCE && sim.takeOperation()
+    }
+    for (let client = 0; client < sim.schedule.workload.clients; client++) {
+      const name = `c${client}`
+      const context = this.clients.create(name, timeoutMs, sim.schedule.workload.thinkTimeUs)
+      this.#tasks.start('workload', `the workload of ${name}`, () =>
+        workload({ ...context, client, shared, running }),
+      )
+    }
+  }
+
+  get workloadDeadlineUs(): number {
+    return this.#deadlineUs()
+  }
+
+  get finished(): boolean {
+    return !this.#started || this.#tasks.unfinished.length === 0 || this.#tasks.isIdle
+  }
+
+  stop(): void {
+    this.#operator.end()
+  }
+
+  *recovery(): Iterable<Phase> {
+    try {
+      if (this.#setup === undefined) return
+      yield this.#returned()
+      yield this.#phase(() => this.unmet())
+      const { shared } = this.#setup
+      const context = this.clients.create('check', this.#limitMs, 0)
+      this.#tasks.start('check', 'check', async () => {
+        const read = new Set<DurableActor>()
+        const result = await this.#options.check?.({ ...context, ...this.#view(shared, read) })
+        if (result === false) this.#reportFalse('check', 'check', read)
+      })
+      yield this.#returned()
+    } finally {
+      this.#started = false
+      this.#tasks.close()
+    }
+  }
+
+  /** Returns what has yet to happen before the check can run. */
+  protected unmet(): string[] {
+    const senders = this.committed.names('messages').slice(0, 5)
+    return [
+      ...this.sim.unmetMembership(),
+      ...this.clients.busy().map((name) => `${name} has a call in flight`),
+      ...senders.map((name) => `${name} has messages that are not delivered`),
+    ]
+  }
+
+  protected splitKeys(): string[] {
+    return this.committed.names()
+  }
+
+  checkHistory(): Violation[] {
+    return []
+  }
+
+  summary(): HistorySummary {
+    const calls = this.clients.history
+    const failedWith = (code: string): number =>
+      calls.filter(({ outcome }) => outcome?.ok === false && outcome.code === code).length
+    return {
+      calls,
+      // Without a node, because the client moves a call to another one if its node exits.
+      served: calls.map(({ client, type, invokeUs, returnUs, outcome }) => ({
+        client,
+        invokeUs,
+        returnUs,
+        write: type !== 'inspect',
+        ok: outcome !== undefined && (outcome.ok || ANSWERS.includes(outcome.code)),
+      })),
+      indeterminate: failedWith('undetermined'),
+      totals: { actors: this.committed.names().length, 'calls that threw': failedWith('threw') },
+    }
+  }
+
+  onExit(node: string, shard: number | undefined): void {
+    this.clients.onExit(node, shard)
+  }
+
+  nodesWithCalls(): string[] {
+    return this.clients.nodesWithCalls()
+  }
+
+  isLeader(node: SimNode): boolean {
+    return this.sim.world.leadsRegion(node)
+  }
+
+  submitAdminRequest(fault: FaultOf<'region' | 'store'>): void {
+    this.#operator.submit(fault)
+  }
+
+  #deadlineUs(): number {
+    return this.sim.world.scheduler.nowUs + this.#limitMs * 1000
+  }
+
+  #phase(unmet: () => readonly string[], isHopeless = (): boolean => false): Phase {
+    const { scheduler } = this.sim.world
+    const limit = ` after ${this.#limitMs} ms (stageLimitMs)`
+    return {
+      deadlineUs: this.#deadlineUs(),
+      get done() {
+        return isHopeless() || unmet().length === 0
+      },
+      violations: () =>
+        unmet().map((message) => ({
+          invariant: 'liveness',
+          message: isHopeless() ? message : `${message}${limit}`,
+          atUs: scheduler.nowUs,
+        })),
+    }
+  }
+
+  /** Waits for all tasks. */
+  #returned(): Phase {
+    const tasks = this.#tasks
+    const describe = (name: string): string =>
+      tasks.isIdle
+        ? `${name} awaits a promise that the simulation cannot settle; await only cluster and sleep()`
+        : `${name} has not returned`
+    return this.#phase(
+      () => tasks.unfinished.map(describe),
+      () => tasks.isIdle,
+    )
+  }
+
+  /** Adds the kinds whose states are used to `read`. */
+  #view(shared: Shared, read: Set<DurableActor>): InvariantContext<Shared> {
+    return {
+      shared,
+      states: (actor) => {
+        if (!this.#options.actors.some((each) => 'durable' in each && each.kind === actor?.kind)) {
+          throw new TypeError('states() takes a durable actor that is listed in actors')
+        }
+        read.add(actor)
+        return this.committed.statesOf(actor.kind) as never
+      },
+    }
+  }
+
+  #checkInvariants(): void {
+    if (!this.#started || this.#setup === undefined || this.sim.world.hasViolation) return
+    const { shared } = this.#setup
+    for (const [key, invariant] of Object.entries(this.#options.invariants ?? {})) {
+      const [stage, name] = [`invariant.${key}`, `invariant ${key}`]
+      const read = new Set<DurableActor>()
+      try {
+        const result = this.#tasks.guard(name, () => invariant(this.#view(shared, read)))
+        if (result === false) this.#reportFalse(stage, name, read)
+        if (!(result instanceof Promise)) continue
+        result.catch(() => {})
+        this.sim.world.reportViolation(stage, `${name} must not be async; use check for calls`)
+      } catch (error) {
+        this.#tasks.reportThrown(stage, name, error, this.#describe(read))
+      }
+    }
+  }
+
+  #reportFalse(stage: string, name: string, read: Set<DurableActor>): void {
+    this.sim.world.reportViolation(stage, `${name} returned false${this.#describe(read)}`)
+  }
+
+  #describe(kinds: Set<DurableActor>): string {
+    const lines = [...kinds].flatMap(({ kind }) =>
+      [...this.committed.statesOf(kind)].map(
+        ([key, state]) => `\n    ${kind}/${key} is ${inspect(state, { breakLength: Infinity })}`,
+      ),
+    )
+    const text = lines.join('')
+    return text.length > MAX_STATES_TEXT ? `${text.slice(0, MAX_STATES_TEXT)}…` : text
+  }
+}

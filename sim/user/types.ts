@@ -1,0 +1,140 @@
+/** The types of a user's simulation. All durations are milliseconds of virtual time. */
+
+import type { DurableActor, StateOf } from '../../src/actors/durable/definition.ts'
+import type { UserActor } from '../../src/actors/user/definitions.ts'
+import type { ActorClient } from '../../src/client/actors/client.ts'
+
+/** The kinds of faults that a seed can generate. */
+export const FAULT_KINDS = [
+  'crash',
+  'crash-shard',
+  'stop',
+  'pause',
+  'partition',
+  'flap',
+  'disconnect',
+  'degrade-network',
+  'lose-calls',
+  'slow-disk',
+  'stall-disk',
+  'clock',
+  'region',
+] as const
+export type FaultKind = (typeof FAULT_KINDS)[number]
+
+/** A step as in a schedule file, such as `{ at: '5s', crash: { node: 'n1' } }`. */
+export type TimelineStep = Readonly<Record<string, unknown>>
+
+/** Random numbers that the seed determines. */
+export interface SimulatedRandom {
+  /** Returns a number in [0, 1), like `Math.random()`. */
+  (): number
+  /** Returns an integer from 0 to `bound - 1`. */
+  below(bound: number): number
+  /** Returns an integer from `low` to `high`, inclusive. */
+  between(low: number, high: number): number
+  /** Returns an element of a list that is not empty. */
+  pick<T>(list: readonly T[]): T
+}
+
+/** What simulated client code uses instead of real connections, clocks and randomness. */
+export interface ClientContext {
+  /** The same client as in production, on a simulated network. */
+  readonly cluster: ActorClient
+  readonly random: SimulatedRandom
+  /** Waits in virtual time. */
+  sleep(ms: number): Promise<void>
+  /** Returns the virtual time since the start of the run. */
+  nowMs(): number
+}
+
+export interface WorkloadContext<Shared> extends ClientContext {
+  /** The number of this client, from 0. */
+  readonly client: number
+  /** What `setup` returned in this run. */
+  readonly shared: Shared
+  /** Takes one of the run's `operations`. Returns false when none is left: `while (running())`. */
+  running(): boolean
+}
+
+export interface InvariantContext<Shared> {
+  /**
+   * Returns the committed states of a kind's actors, by key. If they include the effect of a message,
+   * they include the call that sent it. The states are frozen.
+   */
+  states<A extends DurableActor>(actor: A): ReadonlyMap<string, StateOf<A>>
+  /** What `setup` returned in this run. */
+  readonly shared: Shared
+}
+
+export interface CheckContext<Shared> extends ClientContext, InvariantContext<Shared> {}
+
+/**
+ * What to simulate. The functions run again for every seed, and many times while a failure is shrunk,
+ * so they must keep their variables in `shared` and not outside.
+ */
+export interface SimulationOptions<Shared = undefined> {
+  /** Shown in reports, and used in file names. Default: the kind of the first actor. */
+  readonly name?: string
+  /** The durable and node-local actors that every node loads. */
+  readonly actors: readonly UserActor[]
+  /** From 1 to 7. Default: 3. */
+  readonly nodes?: number
+  /** The number of concurrent copies of `workload`, from 1 to 64. Default: 3. */
+  readonly clients?: number
+  /** How often `running()` returns true, over all clients. Default: 100. */
+  readonly operations?: number
+  /** The kinds of faults that each seed chooses from, or a fixed timeline. Default: all kinds. */
+  readonly faults?: readonly FaultKind[] | readonly TimelineStep[]
+  /** The timeout of the workload's calls. It is short, so that faults outlast it. Default: 2000. */
+  readonly timeoutMs?: number
+  /**
+   * The limit for each stage: `setup`, the faults, the end of the workloads, the delivery of the
+   * remaining messages, and `check`. Default: 60 000.
+   */
+  readonly stageLimitMs?: number
+  /** Runs once, before the generated faults. It returns the value of `shared`. */
+  setup?(context: ClientContext): Shared | Promise<Shared>
+  /** Runs once per client, during the faults. If it throws, the run fails. */
+  workload(context: WorkloadContext<NoInfer<Shared>>): Promise<unknown>
+  /** Checked after `setup`, whenever a state changes. One fails if it throws or returns false. */
+  readonly invariants?: Readonly<
+    Record<string, (context: InvariantContext<NoInfer<Shared>>) => unknown>
+  >
+  /**
+   * Runs when the faults are healed, the workloads have returned and all messages are delivered.
+   * Timers may still be pending. It fails if it throws or returns false.
+   */
+  check?(context: CheckContext<NoInfer<Shared>>): unknown
+}
+
+/** Which runs to make. Set at most one of `seeds`, `seed` and `schedule`. */
+export interface SeedOptions {
+  /** Runs the seeds from 1 to this number. Default: 20. */
+  readonly seeds?: number
+  /** Runs one seed. */
+  readonly seed?: number
+  /**
+   * Runs a schedule file, which replaces `nodes`, `clients`, `operations` and `faults`. The variable
+   * `PLASMA_SIM_SCHEDULE` does the same for every simulation in the process.
+   */
+  readonly schedule?: string
+  /** Where the schedule and the page of a failure are written. Default: `.plasma/sim`. */
+  readonly directory?: string
+  /** The limit for shrinking a failure, in real milliseconds. Default: 30 000. */
+  readonly shrinkMs?: number
+}
+
+/** The totals of runs that all passed. */
+export interface SimulationResult {
+  /** The calls of the clients. */
+  readonly operations: number
+  /** The calls that ended with the error `undetermined`. */
+  readonly undetermined: number
+  /** The injected faults by kind. */
+  readonly faults: Readonly<Record<string, number>>
+  /** The longest time in any run in which calls were waiting or failing and none succeeded. */
+  readonly longestOutageMs: number
+  /** The trace hash of each run. Equal hashes mean identical runs. */
+  readonly hashes: readonly string[]
+}

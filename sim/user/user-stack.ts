@@ -1,0 +1,40 @@
+/** Describes errors by the user's source lines, without the frames of Plasma and of Node. */
+
+import { join, sep } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { inspect } from 'node:util'
+import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
+
+const OWN_CODE = ['src', 'dist', 'sim/engine', 'sim/user', 'node_modules']
+  .map((directory) => join(PACKAGE_ROOT, directory, sep))
+  .flatMap((path) => [path, pathToFileURL(path).href])
+
+const POSITION = /([^\s(]+:\d+):\d+\)?$/
+
+/** Returns lines such as `at transfer (bank.ts:12:5)`, innermost first. */
+export function userFrames(error: unknown): string[] {
+  const stack = error instanceof Error ? (error.stack ?? '') : ''
+  const directory = join(process.cwd(), sep)
+  return stack
+    .split('\n')
+    .filter((line) => /^ {4}at /.test(line) && POSITION.test(line) && !/[ (]node:/.test(line))
+    .filter((line) => !OWN_CODE.some((path) => line.includes(path)))
+    .map((line) => line.trim().replace(pathToFileURL(directory).href, '').replace(directory, ''))
+}
+
+/** Returns `file:line` of the innermost frame of the user. */
+export const userLine = (error: unknown): string | undefined =>
+  POSITION.exec(userFrames(error)[0] ?? '')?.[1]
+
+/** Returns the file of the outermost frame of the user. */
+export function userFile(error: unknown): string | undefined {
+  const file = POSITION.exec(userFrames(error).at(-1) ?? '')?.[1]?.replace(/:\d+$/, '')
+  if (file === undefined) return undefined
+  return file.startsWith('file:') ? fileURLToPath(file) : decodeURI(file)
+}
+
+export const withUserFrames = (text: string, error: unknown): string =>
+  [text.trimEnd(), ...userFrames(error)].join('\n    ')
+
+export const describeThrown = (error: unknown): string =>
+  error instanceof Error ? `${error.name}: ${error.message}` : inspect(error)
