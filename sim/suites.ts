@@ -1,6 +1,8 @@
 /** The simulator's suites. Each generates a schedule from a seed. */
 
 import { ChainfireSuite } from './chainfire/run.ts'
+import { generateDurableSchedule } from './durable/generate.ts'
+import { DurableSuite } from './durable/run.ts'
 import { generateSchedule } from './engine/faults/generate.ts'
 import type { Schedule } from './engine/faults/schedule.ts'
 import { type RunSchedule, runSuite } from './engine/run.ts'
@@ -12,8 +14,18 @@ import {
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule } from './iam/generate.ts'
+import { withActors } from './user/generate.ts'
 
-export const SUITES = ['chainfire', 'flare', 'merge', 'eventual', 'mode', 'feed', 'iam'] as const
+export const SUITES = [
+  'chainfire',
+  'flare',
+  'merge',
+  'eventual',
+  'mode',
+  'feed',
+  'iam',
+  'actors',
+] as const
 export type Suite = (typeof SUITES)[number]
 
 const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => Schedule>> = {
@@ -24,6 +36,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   mode: generateModeSchedule,
   feed: generateFeedSchedule,
   iam: generateIamSchedule,
+  actors: generateDurableSchedule,
 }
 
 export const scheduleForSeed = (
@@ -33,6 +46,9 @@ export const scheduleForSeed = (
 ): Schedule => GENERATORS[suite ?? 'chainfire'](seed, operations)
 
 export const runSchedule: RunSchedule = (schedule, options) => {
+  if (schedule.workload.actors) {
+    return runSuite((sim) => new DurableSuite(sim), withActors(schedule), options)
+  }
   const Service = schedule.cluster.flare === undefined ? ChainfireSuite : FlareSuite
   return runSuite((sim) => new Service(sim), schedule, options)
 }

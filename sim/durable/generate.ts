@@ -1,0 +1,58 @@
+/** Generates schedules for the `actors` suite: a user's faults, more of them, and small regions. */
+
+import type { FlareSpec, Schedule, Step } from '../engine/faults/schedule.ts'
+import { Randomness, type RandomStream } from '../engine/world/random.ts'
+import { FAULT_WINDOW_US, generateActorSchedule, WORKLOAD_STARTED } from '../user/generate.ts'
+import { FAULT_KINDS } from '../user/types.ts'
+
+const OPERATIONS = 250
+const THROWING_ACTORS = ['durable-host', 'durable-host', 'region']
+
+export function generateDurableSchedule(seed: number, operations = OPERATIONS): Schedule {
+  const random = new Randomness(seed).stream('durable', '')
+  const nodes = random.below(5) === 0 ? 5 : 3
+  const shape = { name: 'actors', nodes, clients: random.between(4, 7), operations }
+  const base = generateActorSchedule(seed, { ...shape, faults: FAULT_KINDS })
+  const compactEntries = random.pick([20, 60, 1000])
+  return {
+    ...base,
+    cluster: {
+      ...base.cluster,
+      compactEntries,
+      keepEntries: compactEntries / 4,
+      disk: random.pick(['single', 'separate-log'] as const),
+      messages: seed % 4 === 0 ? 'encode' : 'freeze',
+      flare: {
+        ...(base.cluster.flare as FlareSpec),
+        splitBytes: random.pick([64, 128, 1024]) * 1024,
+        keepVersionsMs: 6000,
+        merge: random.below(4) === 0,
+      },
+    },
+    timeline: [...base.timeline, ...generateSteps(random)].sort((a, b) => a.atUs - b.atUs),
+  }
+}
+
+function generateSteps(random: RandomStream): Step[] {
+  const some = (most: number, fault: () => Step['fault']): Step[] =>
+    Array.from({ length: random.below(most + 1) }, () => ({
+      atUs: random.below(FAULT_WINDOW_US),
+      on: { mark: WORKLOAD_STARTED, occurrence: 1 },
+      forUs: 0,
+      fault: fault(),
+    }))
+  const node = 'region-leader'
+  const point = () => random.pick(['queued', 'in-flight', 'durable'] as const)
+  return [
+    ...some(4, () => ({ kind: 'region', action: 'split', tries: 3 })),
+    ...some(3, () => ({ kind: 'region', action: 'merge', tries: 3 })),
+    ...some(4, () => ({ kind: 'region', action: 'transfer', tries: 3 })),
+    ...some(2, () => ({ kind: 'crash', node, point: point(), restartUs: 300_000 })),
+    ...some(2, () => ({
+      kind: 'throw',
+      node,
+      point: point(),
+      actor: random.pick(THROWING_ACTORS),
+    })),
+  ]
+}

@@ -1,0 +1,141 @@
+/**
+ * The suite of durable actors. It is a user's simulation with tiny limits, a rolling upgrade, and
+ * checkers of the history.
+ */
+
+import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
+import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/keys.ts'
+import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
+import type { ActorDefinition } from '../../src/runtime/index.ts'
+import type { Violation } from '../engine/report.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import type { RandomStream } from '../engine/world/random.ts'
+import { UserSuite } from '../user/suite.ts'
+import type { CheckContext } from '../user/types.ts'
+import { checkCalls } from './checkers/calls.ts'
+import {
+  checkBounds,
+  checkFailures,
+  checkMessages,
+  checkTimers,
+  hasCauses,
+} from './checkers/effects.ts'
+import { type LedgerState, ledgerV1, ledgerV2, logOf } from './ledger.ts'
+import { KEYS, workload } from './workload.ts'
+
+/** The final state of each actor that the cluster lists, by key. */
+type FinalStates = Map<string, LedgerState>
+
+/** Each seed lowers about half of the limits. */
+function generateLimits(random: RandomStream): DurableLimits {
+  const small: DurableLimits = {
+    cacheBytes: random.pick([1, 16 * 1024]),
+    idleMs: 200,
+    queueBytes: 2048,
+    deliveryBytes: 1024,
+    batchJobs: random.between(1, 3),
+    sliceHandlers: 1,
+    pageRows: 2,
+    sessions: random.between(2, 3),
+    sessionBytes: 16,
+    outboxMessages: 8,
+    retryMs: 200,
+  }
+  const chosen = Object.entries(small).filter(() => random.below(2) === 0)
+  return { ...DURABLE_LIMITS, ...Object.fromEntries(chosen) }
+}
+
+async function readFinalStates({ cluster }: CheckContext<undefined>, finals: FinalStates) {
+  for await (const key of cluster.list('ledger')) {
+    // Migrates an actor that was not used since the upgrade.
+    await cluster.call('ledger', key, 'length')
+    finals.set(key, (await cluster.inspect('ledger', key))?.state as LedgerState)
+  }
+}
+
+export class DurableSuite extends UserSuite<undefined> {
+  override readonly boundsWork = true
+  readonly #finals: FinalStates
+  readonly #limits: DurableLimits
+  /** Shards that start after this time run version 2. */
+  #upgradeUs: number
+  /** The last process of each node that has run version 1. */
+  readonly #oldProcesses = new Map<string, number>()
+
+  constructor(sim: Simulation) {
+    const finals: FinalStates = new Map()
+    super(sim, {
+      actors: [ledgerV2],
+      workload,
+      invariants: {
+        causal: ({ states }) => hasCauses(logsOf(states(ledgerV2) as FinalStates)),
+      },
+      check: (context) => readFinalStates(context, finals),
+    })
+    const random = sim.world.randomness.stream('durable', 'limits')
+    this.#finals = finals
+    this.#limits = generateLimits(random)
+    this.#upgradeUs = random.pick([0, 1, 1]) * random.between(1, 10_000_000)
+  }
+
+  override defineActors(options: NodeActorOptions, deps: NodeActorDeps): ActorDefinition[] {
+    const { world } = this.sim
+    const isOld = world.scheduler.nowUs < this.#upgradeUs
+    if (isOld) this.#oldProcesses.set(options.node, world.node(options.node).process)
+    const flare = options.flare && { ...options.flare, durable: this.#limits }
+    return super.defineActors({ ...options, flare }, deps, [isOld ? ledgerV1 : ledgerV2])
+  }
+
+  /** Completes the upgrade. Healing starts the nodes again. */
+  override stop(): void {
+    super.stop()
+    this.#upgradeUs = 0
+    for (const [name, process] of this.#oldProcesses) {
+      const node = this.sim.world.node(name)
+      if (!node.up || node.process !== process) continue
+      node.crash()
+      this.sim.world.onExit(name)
+    }
+  }
+
+  protected override unmet(): string[] {
+    const timers = this.committed.names('timers').map((name) => `${name} has a pending timer`)
+    return [...super.unmet(), ...timers]
+  }
+
+  /** Adds keys among an actor's rows, which the cluster must refuse. */
+  protected override splitKeys(): string[] {
+    return super.splitKeys().flatMap((name) => [name, name, `${name}\0c`])
+  }
+
+  override checkHistory(): Violation[] {
+    const { world, violations } = this.sim
+    const disks = world.flare?.disks
+    const regions = (disks?.ids() ?? []).flatMap((id) => disks?.newest(id) ?? [])
+    const splits = checkBounds(regions.filter(({ namespace }) => namespace === ACTORS_NAMESPACE_ID))
+    if (violations.length > 0) return splits
+    const logs = logsOf(this.#finals)
+    // The final reads have their own checks.
+    const history = this.clients.history.filter(({ client }) => client !== 'check')
+    for (const [key, state] of this.#finals) {
+      if (!('entries' in state)) {
+        splits.push({ invariant: 'durable.migration', message: `ledger/${key} was not migrated` })
+      }
+    }
+    return [
+      ...splits,
+      ...[...logs].flatMap(([key, log]) => checkFailures(key, log)),
+      ...KEYS.flatMap((key) =>
+        checkCalls(
+          history.filter(({ actor }) => actor === `ledger/${key}`),
+          logs.get(key) ?? [],
+        ),
+      ),
+      ...checkMessages(logs),
+      ...[...logs].flatMap(([key, log]) => checkTimers(key, log)),
+    ]
+  }
+}
+
+const logsOf = (states: FinalStates) =>
+  new Map(KEYS.map((key) => [key, states.has(key) ? logOf(states.get(key) as LedgerState) : []]))
