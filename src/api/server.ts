@@ -28,6 +28,7 @@ import { leaseService } from './chainfire/lease-service.ts'
 import type { Membership } from './chainfire/membership.ts'
 import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
+import { type ActorServiceDeps, actorService } from './durable/service.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
 import type { Gate } from './gate/gate.ts'
@@ -50,6 +51,7 @@ export interface ClientServerOptions {
   readonly tls: TlsIdentity | undefined
   readonly chainfire: Chainfire
   readonly flare: AsyncFlareRouter
+  readonly actors: ActorServiceDeps
   readonly policy: PolicyCache
   readonly tokens: TokenComponents
   /** Whether etcd clients must authenticate. */
@@ -115,6 +117,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
     ...flare,
     ...iamServices(deps),
     membershipService(deps.membership),
+    actorService(deps.actors, meter),
     health,
   ]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))

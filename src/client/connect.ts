@@ -1,5 +1,7 @@
-/** The client for Chainfire and IAM. */
+/** The client for actors, Chainfire and IAM. */
 
+import type { Calls, DurableActor } from '../actors/durable/definition.ts'
+import { Actors } from './actors/actors.ts'
 import { Cluster } from './chainfire/cluster.ts'
 import { Kv } from './chainfire/kv.ts'
 import { Lease } from './chainfire/lease.ts'
@@ -25,6 +27,7 @@ export interface ConnectOptions {
 }
 
 export class PlasmaClient {
+  readonly actors: Actors
   readonly kv: Kv
   readonly lease: Lease
   readonly cluster: Cluster
@@ -36,6 +39,7 @@ export class PlasmaClient {
 
   constructor({ endpoints, tls, token, timeoutMs = 10_000 }: ConnectOptions) {
     this.#endpoints = new Endpoints({ endpoints, tls, token, timeoutMs })
+    this.actors = new Actors(this.#endpoints, timeoutMs)
     this.kv = new Kv(this.#endpoints)
     this.lease = new Lease(this.#endpoints)
     this.cluster = new Cluster(this.#endpoints)
@@ -43,6 +47,11 @@ export class PlasmaClient {
     this.invites = new Invites(this.#endpoints)
     this.iam = new Iam(this.#endpoints)
     this.tokens = new Tokens(this.#endpoints)
+  }
+
+  /** Returns a durable actor's handlers as methods, which reject with `ActorError`. */
+  actor<A extends DurableActor>(definition: A, key: string): Calls<A> {
+    return this.actors.actor(definition, key)
   }
 
   /** Watches a key or range until `signal` aborts or the caller stops iterating. */

@@ -206,6 +206,29 @@ export class Endpoints {
     return { response: result.response, maybeApplied }
   }
 
+  /**
+   * Sends a request once, for a caller with its own retries. Rejects with `CallFailed`. Later
+   * requests go to another endpoint, unless this one rejected the request itself.
+   */
+  async attempt<Request, Response>(
+    service: string,
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+  ): Promise<Response> {
+    const call = { path: pathOf(service, method), method, request, repeatable: false, options: {} }
+    const deadline = Date.now() + timeoutMs
+    const connection = this.current()
+    try {
+      await awaitConnection(connection, deadline)
+      return await unary(connection, call, deadline)
+    } catch (error) {
+      const isRejection = error instanceof CallFailed && error.outcome === 'refused'
+      if (!isRejection && connection === this.current()) this.rotate()
+      throw error
+    }
+  }
+
   close(): void {
     for (const { client } of this.#clients) client.close()
   }

@@ -56,8 +56,8 @@ export function failureOf(endpoint: string, error: ServiceError): CallFailed {
   return new CallFailed(endpoint, error.code, text, outcomeOf(error.code, text))
 }
 
-/** FlareDB, IAM and the membership service prefix their status messages with a reason. */
-const REASON_PREFIX = /^(?:flaredb|iam|membership): ([a-z-]+): /
+/** All services but etcd's prefix their status messages with a reason. */
+const REASON_PREFIX = /^(?:actor|flaredb|iam|membership): ([a-z-]+): /
 const reasonIn = (text: string): string | undefined => REASON_PREFIX.exec(text)?.[1]
 const NOT_APPLIED_REASONS = new Set(['unavailable', 'overloaded'])
 

@@ -1,6 +1,7 @@
 /** `plasma/client`: calls the actors of a cluster. */
 
-export type { CallOptions, InspectedActor } from './actors/client.ts'
+export type { Actors, LoadedKind } from './actors/actors.ts'
+export type { ActorClient, CallOptions, InspectedActor } from './actors/client.ts'
 export { ActorError, type ActorFailureCode } from './actors/error.ts'
 export { type ConnectOptions, connect, PlasmaClient } from './connect.ts'
 export type { ClientTls, TokenSource } from './endpoints.ts'

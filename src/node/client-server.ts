@@ -26,6 +26,7 @@ import {
   closeAudit,
   createAccessControl,
 } from './access-control.ts'
+import { actorServiceDeps } from './actor-service.ts'
 import type { ClientUrls } from './client-urls.ts'
 import { clientAuthOf } from './config/tls-files.ts'
 import { ticketContacts } from './join/contacts.ts'
@@ -99,7 +100,7 @@ export async function startClientServer(
   shard: number,
   ready: ReadyShard,
   roster: () => Roster | undefined,
-  _actors: UserActorDeps,
+  actors: UserActorDeps,
 ): Promise<NodeClientServer> {
   const { tree, client } = spec
   const { log, meter, host } = ready
@@ -115,6 +116,14 @@ export async function startClientServer(
     tls: spec.tls?.identity,
     chainfire,
     flare,
+    actors: actorServiceDeps(ready.external, {
+      ...actors,
+      node: tree.node,
+      timeoutMs: routerTimeoutMs(tree),
+      hasFlare: tree.flare !== undefined,
+      secrets: spec.tokens.secrets,
+      roster,
+    }),
     policy,
     tokens,
     audit,

@@ -62,6 +62,7 @@ export async function populate(target: Target): Promise<void> {
   const ops = [LONGEST_KEY, 'k', 'l'].map((key) => ({ key, put: 'v' }))
   await callOk(target, 'flaredb.v1.Kv/Batch', { namespace: STRONG, ops })
   await callOk(target, 'flaredb.v1.KvRaw/RawBatchWrite', { namespace: EVENTUAL, ops })
+  await callOk(target, 'plasma.v1.Actors/Call', await deposit(target))
   await create(
     target,
     { org: { id: 'acme' } },
@@ -101,6 +102,14 @@ const reservation = async (target: Target) => ({
 const session = async (target: Target): Promise<Tree> => ({
   session: { session: await timestamp(target), sequence: 1n, answered_below: 1n },
 })
+
+const ACCOUNT = { kind: 'account', key: 'k' }
+
+async function deposit(target: Target): Promise<Tree> {
+  const { session } = await callOk(target, 'plasma.v1.Actors/OpenSession')
+  const id = { session: Buffer.from(session, 'base64'), sequence: 1n, acked_below: 1n }
+  return { ...ACCOUNT, ...id, handler: 'deposit', input: '{"amount":1}' }
+}
 
 const version = async (target: Target, key: string): Promise<bigint> =>
   BigInt((await callOk(target, 'flaredb.v1.Kv/Put', { namespace: STRONG, key })).version)
@@ -220,6 +229,15 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     }),
   }),
   'plasma.v1.Membership/ListInvites': audited({}),
+  'plasma.v1.Actors/Call': writes('actors/', deposit),
+  'plasma.v1.Actors/CallLocal': reads({
+    node: 'n2',
+    kind: 'greeter',
+    handler: 'greet',
+    input: '{"name":"ada"}',
+  }),
+  'plasma.v1.Actors/Inspect': reads(ACCOUNT),
+  'plasma.v1.Actors/List': reads({ kind: 'account', after: 'a' }),
   'etcdserverpb.Auth/Authenticate': [
     {
       rejected: 'with open access, authentication is not enabled',

@@ -14,6 +14,8 @@ import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { CACHED_RECORDS } from '../../src/actors/iam/rows.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
+import type { DurableRouter } from '../../src/api/durable/router.ts'
+import type { ActorServiceDeps } from '../../src/api/durable/service.ts'
 import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { OPEN_GATE } from '../../src/api/gate/gate.ts'
 import { oauthRoutes } from '../../src/api/iam/oauth/routes.ts'
@@ -23,12 +25,19 @@ import type { ClientServer } from '../../src/api/server.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { type Log, NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
+import { ACTORS_NAMESPACE } from '../../src/core/durable/keys.ts'
+import type { ActorOutcome, ActorPage, ActorSnapshot } from '../../src/core/durable/types.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import { type AccessControl, createAccessControl } from '../../src/node/access-control.ts'
 import { flareRouter } from '../../src/node/routers.ts'
 import { serve } from '../../src/rpc/http.ts'
 import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
-import { membershipOf, openServerOn } from '../support/client-server.ts'
+import {
+  actorServiceOf,
+  BANK_ACTORS,
+  membershipOf,
+  openServerOn,
+} from '../support/client-server.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { testSpec } from '../support/node-spec.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
@@ -69,6 +78,7 @@ export class Target {
   readonly #log: Log
   readonly #accessControl: AccessControl
   readonly #flare: AsyncFlareRouter
+  readonly #actors: ActorServiceDeps
   #server!: ClientServer
   #http!: Server
   #session!: ClientHttp2Session
@@ -81,7 +91,12 @@ export class Target {
     const cluster = { name: 'test', secret: 'a secret of this test', nodes: ['n1', 'n2', 'n3'] }
     const spec = testSpec({ access, cluster, audit: { allows: 1 } })
     const audit = spec.tree.audit && { ...spec.tree.audit, signingSeed: new Uint8Array(32) }
-    const options = { nodes: 3, flare: FLARE_OPTIONS, log: this.#log }
+    const options = {
+      nodes: 3,
+      flare: FLARE_OPTIONS,
+      log: this.#log,
+      userActors: () => BANK_ACTORS,
+    }
     this.#cluster = new InlineCluster({ ...options, ...(audit && { audit }) })
     const external = this.#cluster.node(N1).external(1)
     this.#accessControl = createAccessControl(spec, {
@@ -91,6 +106,7 @@ export class Target {
       roster: () => this.#cluster.roster(N1),
     })
     this.#flare = flareRouter(spec, external)
+    this.#actors = actorServiceOf(this.#cluster, N1)
   }
 
   static async start(access: Access): Promise<Target> {
@@ -129,6 +145,7 @@ export class Target {
       ...deps,
       membership,
       flare: this.#flare,
+      actors: this.#actors,
     })
     const rest = restRoutes({ gate, services: iamServices(deps), maxRequestBytes: 1536 * 1024 })
     this.#http = createServer(serve({ ...oauthRoutes(tokens), ...rest }, this.#log))
@@ -255,6 +272,7 @@ export class Target {
     const all = { from: EMPTY, to: EMPTY, limit: 1000, reverse: false, keysOnly: true }
     const sections = views.map(async ({ namespace: { id, name, mode, to }, quota }) => {
       const namespaceEntry = [`placement/namespace/${name}`, inspect([id, to ?? mode, quota])]
+      if (name === ACTORS_NAMESPACE) return [namespaceEntry, ...(await this.#accounts())]
       const page = await this.wait(
         mode === 'strong'
           ? this.#flare.scan(name, { ...all, readTs: undefined })
@@ -270,6 +288,21 @@ export class Target {
       return [namespaceEntry, ...rows]
     })
     return (await Promise.all(sections)).flat()
+  }
+
+  async #accounts(): Promise<string[][]> {
+    const router = this.#actors.durable as DurableRouter
+    const read = <T>(start: (done: (outcome: ActorOutcome<T>) => void) => void): Promise<T> =>
+      this.#unwrap(new Promise(start))
+    const kind = 'account'
+    const { keys } = await read<ActorPage>((done) => router.list(kind, undefined, done))
+    const entries = keys.map(async (key) => {
+      const actor = await read<ActorSnapshot | undefined>((done) =>
+        router.inspect({ kind, key }, done),
+      )
+      return [`actors/${key}`, actor?.state ?? '']
+    })
+    return Promise.all(entries)
   }
 
   /** Restarts the other nodes, so that they must decode their Raft logs, and lets timers fire. */

@@ -1,5 +1,6 @@
 /** A client server on one inline node, for tests of the API and the client libraries. */
 
+import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { type Membership, memberIdOf } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
@@ -18,11 +19,13 @@ import {
 } from '../../src/api/server.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
+import { actorServiceDeps } from '../../src/node/actor-service.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
 import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
 
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
+import { bankAccount, greeter } from './bank-actors.ts'
 import { type InlineCluster, type RunningInline, runInline } from './inline-cluster.ts'
 import { fixedRoster } from './roster.ts'
 
@@ -84,6 +87,19 @@ export const membershipOf = (cluster: InlineCluster, node: NodeName): Membership
 
 const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
 
+export const BANK_ACTORS = userActorDeps([bankAccount, greeter])
+
+/** The actor service on a node of an inline cluster that runs FlareDB and `BANK_ACTORS`. */
+export const actorServiceOf = (cluster: InlineCluster, node: NodeName) =>
+  actorServiceDeps(cluster.node(node).external(1), {
+    ...BANK_ACTORS,
+    ...identity,
+    node,
+    timeoutMs: 30_000,
+    hasFlare: true,
+    roster: () => cluster.roster(node),
+  })
+
 /** Opens a client server on the given router, with test defaults for everything else. */
 export function openServerOn(
   chainfire: Chainfire,
@@ -104,6 +120,12 @@ export function openServerOn(
     tls: undefined,
     chainfire,
     flare: createAsyncFlareRouter(UNREACHABLE_CALLER, { node: nodeName('n1'), timeoutMs: 1000 }),
+    actors: actorServiceDeps(UNREACHABLE_CALLER, {
+      ...BANK_ACTORS,
+      ...identity,
+      ...SINGLE_NODE,
+      hasFlare: false,
+    }),
     policy,
     tokens: createTokenComponents({ ...identity, ...host, policy, bootstrap, audit: undefined }),
     authEnabled: false,

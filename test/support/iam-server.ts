@@ -24,7 +24,7 @@ import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Method } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
-import { membershipOf, openServerOn } from './client-server.ts'
+import { actorServiceOf, BANK_ACTORS, membershipOf, openServerOn } from './client-server.ts'
 import { autoAdvanceTime, InlineCluster } from './inline-cluster.ts'
 
 export interface IamServer {
@@ -63,7 +63,12 @@ export const startAuthenticatingServer = (
 
 async function run(records: readonly PolicyRecord[], clock: Clock | undefined): Promise<IamServer> {
   const auditOptions = { ...AUDIT_DEFAULTS, signingSeed: new Uint8Array(32) }
-  const cluster = new InlineCluster({ nodes: 1, flare: FLARE_OPTIONS, audit: auditOptions })
+  const cluster = new InlineCluster({
+    nodes: 1,
+    flare: FLARE_OPTIONS,
+    audit: auditOptions,
+    userActors: () => BANK_ACTORS,
+  })
   const node = await cluster.leader()
   await cluster.leader(20_000, SYSTEM)
   const time = autoAdvanceTime(cluster)
@@ -115,6 +120,7 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     policy,
     gate,
     flare,
+    actors: actorServiceOf(cluster, node),
     membership,
     audit,
     ...(clock && { tokens, authEnabled: true }),

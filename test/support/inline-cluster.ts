@@ -58,7 +58,9 @@ export interface ClusterOptions {
   readonly audit?: AuditOptions
   readonly log?: Log
   /** Called at each start of a node. */
-  readonly userActors?: (name: NodeName) => Pick<NodeActorDeps, 'durableActors' | 'runUserCode'>
+  readonly userActors?: (
+    name: NodeName,
+  ) => Pick<NodeActorDeps, 'durableActors' | 'localActors' | 'runUserCode'>
   /** How messages pass between actors on one shard. Default: `encode`. */
   readonly local?: ShardProgram['local']
   /** Wraps each actor definition, to observe or disturb its actors. */

@@ -1,4 +1,4 @@
-/** A node with IAM and the projects acme/shop and acme/bank, each with its keys and its namespace. */
+/** A node with IAM and the projects acme/shop and acme/bank, each with its keys, namespace and actors. */
 
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import { type IamServer, startIamServer } from './iam-server.ts'
@@ -27,7 +27,13 @@ export const runTwoTenants = (...extraRecords: readonly PolicyRecord[]): Promise
     org('acme'),
     binding('acme/admin', user('acme-admin'), 'OrgAdmin', { org: 'acme' }),
     ...['shop', 'bank'].flatMap((name) => [
-      project(`acme/${name}`, `key/${name}/*`, `namespace/${name}`),
+      project(
+        `acme/${name}`,
+        `key/${name}/*`,
+        `namespace/${name}`,
+        `actor/account/${name}-*`,
+        `actor/${name}/*`,
+      ),
       account(`${name}-admin`),
       account(`${name}-member`),
       inProject(name, `${name}-admin`, 'ProjectAdmin'),

@@ -271,6 +271,9 @@ export const HELP: Readonly<Record<string, string>> = {
     'Times that the log of administrative changes did not match the signed checkpoint of this node. Alert on any increase.',
   plasma_audit_checkpoints_unpublished_total:
     'Signed audit checkpoints that could not be stored in the system group. The next checkpoint supersedes them.',
+  plasma_actor_kind_info: 'The kinds of actors that this node has loaded, as labels.',
+  plasma_actor_calls_total:
+    'Calls of clients to actors through this node, by outcome: returned, threw or failed.',
   plasma_flare_requests_total: 'FlareDB requests by namespace, method and outcome.',
   plasma_flare_namespace_regions:
     'Regions in a namespace. Reported by the placement driver leader.',

@@ -14,11 +14,15 @@ const RESPONSE_MARGIN_MS = 100
 export function routerFor(flare: AsyncFlareRouter, call: Call): AsyncFlareRouter {
   const trace = new RequestTrace(call.fields[LEADER_HINT_REQUEST] !== undefined)
   call.trace = trace
+  return flare.within(budgetMsOf(call), trace)
+}
+
+/** The time that a handler has for a call. It is infinite if the call has no deadline. */
+export function budgetMsOf(call: Call): number {
   const header = call.fields['grpc-timeout']
   const timeoutMs = header === undefined ? undefined : parseTimeout(header)
-  const budgetMs =
-    timeoutMs === undefined ? undefined : Math.max(timeoutMs - RESPONSE_MARGIN_MS, timeoutMs / 2)
-  return flare.within(budgetMs ?? Number.POSITIVE_INFINITY, trace)
+  if (timeoutMs === undefined) return Number.POSITIVE_INFINITY
+  return Math.max(timeoutMs - RESPONSE_MARGIN_MS, timeoutMs / 2)
 }
 
 const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {

@@ -109,7 +109,7 @@ const ETCD_DENIED = new Status(Code.PERMISSION_DENIED, 'etcdserver: permission d
 const RATE_LIMITED = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 
 /** The kinds that a project owns through its resource patterns. No pattern moves a lease or the system into a project. */
-const OWNED_BY_PATTERN: ReadonlySet<string> = new Set(['key', 'namespace'])
+const OWNED_BY_PATTERN: ReadonlySet<string> = new Set(['actor', 'key', 'namespace'])
 
 export interface IamGateDeps {
   readonly policy: GatePolicy

@@ -110,7 +110,7 @@ export function subjectOfRequest(
 /**
  * Resource kinds that this cluster stores. For other kinds, the client names the org and project.
  */
-const STORED_KINDS = new Set(['key', 'lease', 'namespace', 'system'])
+const STORED_KINDS = new Set(['actor', 'key', 'lease', 'namespace', 'system'])
 
 /** Parses a resource and resolves its owning project, as the gate does. */
 export const parseTarget = (resource: wire.ResourceRef | undefined, policy: Locator) =>

@@ -48,13 +48,9 @@ export class ActorClient {
 
   /** Returns an actor's handlers as methods, without a request. Concurrent calls are not ordered. */
   actor<A extends DurableActor>(definition: A, key: string): Calls<A> {
-    const calls: Record<string, (input: unknown) => Promise<unknown>> = {}
-    for (const handler of Object.keys(definition.handlers)) {
-      // `await` would call it.
-      if (handler === 'then') continue
-      calls[handler] = (input) => this.call(definition.kind, key, handler, input)
-    }
-    return calls as Calls<A>
+    return methodsFor(definition.handlers, (handler, input) =>
+      this.call(definition.kind, key, handler, input),
+    ) as Calls<A>
   }
 
   /** Calls a handler by name, and returns its reply. Retries never apply the call twice. */
@@ -173,10 +169,19 @@ const NO_TIME_LEFT: TransportProblem = {
   text: 'timed out while opening a session',
 }
 
+/** Returns one method per handler, except for `then`, which `await` would call. */
+export function methodsFor(
+  handlers: object,
+  call: (handler: string, input: unknown) => Promise<unknown>,
+): object {
+  const names = Object.keys(handlers).filter((name) => name !== 'then')
+  return Object.fromEntries(names.map((name) => [name, (input: unknown) => call(name, input)]))
+}
+
 const kindOf = (of: DurableActor | string): string => (typeof of === 'string' ? of : of.kind)
 
 /** UTF-8 would replace a lone surrogate, and so map different keys to one actor. */
-function checkKey(key: string): string {
+export function checkKey(key: string): string {
   if (typeof key === 'string' && !/\p{Surrogate}/u.test(key)) return key
   throw new ActorError('invalid', "an actor's key must be a string of valid Unicode")
 }

@@ -51,6 +51,7 @@ function requestOf(rpc: string, overrides: object = {}): object {
     ...EMPTY_REQUESTS.get(rpc),
     ...keys,
     namespace: 'shop',
+    kind: 'shop',
     name: rpc.startsWith('v3') ? keys.key : 'shop',
     compare: [keys],
     mutations: [{ namespace: 'shop' }],

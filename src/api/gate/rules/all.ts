@@ -2,6 +2,7 @@
 
 import { HealthDefinition } from '../../../rpc/proto/grpc/health/v1/health.ts'
 import { ServerReflectionDefinition } from '../../../rpc/proto/grpc/reflection/v1/reflection.ts'
+import { ACTOR_RULES } from './actors.ts'
 import { CHAINFIRE_RULES } from './chainfire.ts'
 import { FLARE_RULES } from './flaredb.ts'
 import { IAM_RULES } from './iam.ts'
@@ -24,6 +25,7 @@ const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
 
 /** By `service/method`. */
 export const RULES: ReadonlyMap<string, AnyRule> = new Map([
+  ...ACTOR_RULES,
   ...CHAINFIRE_RULES,
   ...FLARE_RULES,
   ...IAM_RULES,

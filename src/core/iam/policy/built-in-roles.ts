@@ -11,8 +11,20 @@ const role = (id: string, title: string, ...actions: readonly string[]): RoleRec
 })
 
 const READ_RECORDS = ['iam:*:get', 'iam:*:list']
-const DATA_READ = ['chainfire:*:read', 'chainfire:*:watch', 'flare:*:read', 'flare:*:watch']
-const DATA = ['chainfire:kv:*', 'chainfire:lease:*', 'chainfire:lock:*', 'flare:row:*']
+const DATA_READ = [
+  'chainfire:*:read',
+  'chainfire:*:watch',
+  'flare:*:read',
+  'flare:*:watch',
+  'actor:*:read',
+]
+const DATA = [
+  'chainfire:kv:*',
+  'chainfire:lease:*',
+  'chainfire:lock:*',
+  'flare:row:*',
+  'actor:*:call',
+]
 
 export const SYSTEM_ADMIN = 'SystemAdmin'
 

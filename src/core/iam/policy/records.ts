@@ -14,7 +14,7 @@ export interface ProjectRecord {
   /** For example `acme/shop`. */
   readonly id: string
   readonly title: string
-  /** Patterns of the keys and namespaces that the project owns. */
+  /** Patterns of the keys, namespaces and actors that the project owns. */
   readonly resources: readonly string[]
 }
 

@@ -1,0 +1,157 @@
+/** `plasma.v1.Actors`, the service behind the actor client and `plasma actor`. */
+
+import { nodeName } from '../../base/ids.ts'
+import type { Meter } from '../../base/ports.ts'
+import type { ActorErrorCode, ActorOutcome, CallResult } from '../../core/durable/types.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
+import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
+import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
+import { type ActorKind, ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
+import { budgetMsOf } from '../flaredb/calls.ts'
+import { callerOf } from '../gate/gate.ts'
+import { toNumber } from '../limits.ts'
+import type { LocalActorRouter } from '../local-actors/router.ts'
+import { responseOf, storedActorOf } from './formats/results.ts'
+import type { DurableRouter } from './router.ts'
+import { SessionSigner } from './session-signer.ts'
+
+export interface ActorServiceDeps {
+  /** Undefined if FlareDB is disabled. */
+  readonly durable: DurableRouter | undefined
+  readonly local: LocalActorRouter
+  /** The kinds that this node has loaded. */
+  readonly kinds: readonly ActorKind[]
+  /** The cluster secrets, the current one first. */
+  readonly secrets: readonly string[]
+  isMember(node: string): boolean
+}
+
+const CODES: Readonly<Record<ActorErrorCode | 'disabled', CodeNumber>> = {
+  unavailable: Code.UNAVAILABLE,
+  undetermined: Code.UNKNOWN,
+  overloaded: Code.RESOURCE_EXHAUSTED,
+  'no-space': Code.RESOURCE_EXHAUSTED,
+  'not-found': Code.NOT_FOUND,
+  invalid: Code.INVALID_ARGUMENT,
+  incompatible: Code.FAILED_PRECONDITION,
+  'session-expired': Code.FAILED_PRECONDITION,
+  disabled: Code.FAILED_PRECONDITION,
+}
+
+/** A text may quote the request, and clients accept only 8 KiB of metadata, percent-encoded. */
+const MAX_TEXT_LENGTH = 600
+
+function statusOf(code: keyof typeof CODES, text: string): Status {
+  const short = text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}…` : text
+  return new Status(CODES[code], `actor: ${code}: ${short.toWellFormed()}`)
+}
+
+const DISABLED = statusOf(
+  'disabled',
+  'durable actors are stored in FlareDB, which is disabled; set flare.enabled to true',
+)
+/** After a change of the cluster secret or of the caller's credential, a client needs a new session. */
+const FOREIGN_SESSION = statusOf(
+  'session-expired',
+  'the session was not opened by this principal, or the cluster secret has changed',
+)
+
+type Start<T> = (done: (outcome: ActorOutcome<T>) => void) => void
+
+function respond<T, Response>(
+  start: Start<T>,
+  convert: (value: T) => Response,
+): Promise<Response | Status> {
+  return new Promise((resolve) =>
+    start((outcome) =>
+      resolve(
+        outcome.ok ? convert(outcome.value) : statusOf(outcome.problem.code, outcome.problem.text),
+      ),
+    ),
+  )
+}
+
+function countersOf(kind: string) {
+  const name = (outcome: string) => `plasma_actor_calls_total{kind="${kind}",outcome="${outcome}"}`
+  return { returned: name('returned'), threw: name('threw'), failed: name('failed') }
+}
+
+function principalOf(call: Call): string {
+  const caller = callerOf(call)
+  return caller === undefined ? '' : subjectOf(caller.principal)
+}
+
+export function actorService(deps: ActorServiceDeps, meter: Meter): readonly Method[] {
+  const signer = new SessionSigner(deps.secrets)
+  const kinds = new Map(deps.kinds.map((each) => [each.kind, each]))
+  const counters = new Map(deps.kinds.map(({ kind }) => [kind, countersOf(kind)]))
+  for (const { kind, durable } of deps.kinds) {
+    meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="${durable ? 'durable' : 'local'}"}`, 1)
+  }
+
+  /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
+  function routerFor(call: Call, kind: string): DurableRouter | Status {
+    if (kinds.get(kind)?.durable === false) {
+      return statusOf('invalid', `${kind} is node-local; it can only be called, on a named node`)
+    }
+    return deps.durable?.within(budgetMsOf(call)) ?? DISABLED
+  }
+
+  function respondToCall(kind: string, start: Start<CallResult>) {
+    const counted: Start<CallResult> = (done) =>
+      start((outcome) => {
+        const result = outcome.ok ? outcome.value.type : 'failed'
+        // Only loaded kinds count, or clients could create any label.
+        const name = counters.get(kind)?.[result]
+        if (name !== undefined) meter.count(name)
+        done(outcome)
+      })
+    return respond(counted, responseOf)
+  }
+
+  return service(ActorsDefinition, {
+    async openSession(_, call) {
+      const router = routerFor(call, '')
+      if (router instanceof Status) return router
+      return respond(router.openSession.bind(router), (session) => ({
+        session: signer.sign(session, principalOf(call)),
+      }))
+    },
+
+    async call({ kind, key, handler, input, ...request }, call) {
+      const router = routerFor(call, kind)
+      if (router instanceof Status) return router
+      const session = signer.verify(request.session, principalOf(call))
+      if (session === undefined) return FOREIGN_SESSION
+      const sequence = toNumber(request.sequence)
+      const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
+      const actorCall = { actor: { kind, key }, handler, input, id }
+      return respondToCall(kind, (done) => router.call(actorCall, done))
+    },
+
+    async callLocal({ node, kind, key, handler, input }) {
+      if (kinds.get(kind)?.durable) {
+        return statusOf('invalid', `${kind} is durable; call it without naming a node`)
+      }
+      if (!deps.isMember(node)) return statusOf('not-found', `no member is named "${node}"`)
+      const localCall = { node: nodeName(node), actor: { kind, key }, handler, input }
+      return respondToCall(kind, (done) => deps.local.call(localCall, done))
+    },
+
+    async inspect(id, call) {
+      const router = routerFor(call, id.kind)
+      if (router instanceof Status) return router
+      return respond(router.inspect.bind(router, id), (snapshot) => ({
+        actor: snapshot && storedActorOf(snapshot),
+      }))
+    },
+
+    async list({ kind, after }, call) {
+      const router = routerFor(call, kind)
+      if (router instanceof Status) return router
+      return respond(router.list.bind(router, kind, after), (page) => page)
+    },
+
+    listKinds: async () => ({ kinds: deps.kinds }),
+  })
+}

@@ -1,0 +1,163 @@
+/** The actor client's sessions, retries and errors, over a scripted transport. */
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { z } from 'zod'
+import { defineDurableActor, handler } from '../../src/actors/durable/definition.ts'
+import { ActorClient } from '../../src/client/actors/client.ts'
+import { ActorError } from '../../src/client/actors/error.ts'
+import { CALL_WINDOW } from '../../src/client/actors/sequencer.ts'
+import type {
+  ActorTransport,
+  TransportOutcome,
+  TransportProblem,
+} from '../../src/client/actors/transport.ts'
+import type { ActorCall, CallResult } from '../../src/core/durable/types.ts'
+import { timestamp } from '../../src/core/flaredb/region/types.ts'
+import { collect } from '../support/collect.ts'
+
+const counter = defineDurableActor({
+  kind: 'counter',
+  state: z.object({ count: z.number().default(0) }),
+  handlers: { add: handler(z.number(), (state, amount) => (state.count += amount)) },
+})
+
+type Step = TransportProblem['code'] | CallResult
+
+const SEVEN: CallResult = { type: 'returned', reply: '7' }
+const ok = <T>(value: T) => ({ ok: true, value }) as const
+
+/** Each attempt takes one step. The last step repeats. */
+function scripted(...script: (Step | Promise<Step>)[]) {
+  const calls: ActorCall[] = []
+  let [nowMs, sessions] = [0, 0n]
+  const transport: ActorTransport = {
+    openSession: async () => ok(timestamp(++sessions)),
+    async call(call): Promise<TransportOutcome<CallResult>> {
+      calls.push(call)
+      const step = await ((script.length > 1 ? script.shift() : script[0]) as Step)
+      return typeof step === 'string'
+        ? { ok: false, problem: { code: step, text: step } }
+        : ok(step)
+    },
+    inspect: async () =>
+      ok({ state: '{"count":7}', stateVersion: 1, timers: [], outbox: [], failures: [] }),
+    list: async (_, after) =>
+      ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
+    nowMs: () => nowMs,
+    async sleep(ms) {
+      nowMs += ms
+    },
+  }
+  const client = new ActorClient(transport, { timeoutMs: 2000 })
+  /** The session and sequence number of each attempt. */
+  const ids = () => calls.map(({ id }) => `${id.session}/${id.sequence}`)
+  return { client, ada: client.actor(counter, 'ada'), script, calls, ids, transport }
+}
+
+async function failure(call: Promise<unknown>): Promise<ActorError> {
+  const error = await call.catch((error: unknown) => error)
+  assert.ok(error instanceof ActorError)
+  return error
+}
+
+describe('the actor client', () => {
+  it('types calls and states, and its handle is not thenable', async () => {
+    const { client, ada } = scripted(SEVEN)
+    assert.equal((await (await Promise.resolve(ada)).add(1)) satisfies number, 7)
+    // @ts-expect-error: the input is a number
+    await ada.add('1')
+    assert.equal((await client.inspect(counter, 'ada'))?.state.count, 7)
+    assert.deepEqual(await collect(client.list(counter)), ['a', 'b', 'c'])
+  })
+
+  it('retries with the same ID', async () => {
+    const { ada, ids } = scripted('unavailable', 'undetermined', 'overloaded', SEVEN)
+    assert.equal(await ada.add(1), 7)
+    assert.deepEqual(ids(), ['1/1', '1/1', '1/1', '1/1'])
+  })
+
+  it("reports a handler's exception, even after a lost attempt", async () => {
+    const thrown = { name: 'RangeError', message: 'too much' }
+    const error = await failure(scripted('undetermined', { type: 'threw', ...thrown }).ada.add(1))
+    assert.deepEqual([error.code, error.message, error.thrown], ['threw', 'too much', thrown])
+  })
+
+  it('is undetermined exactly if an attempt may have been applied', async () => {
+    for (const code of ['unavailable', 'overloaded', 'denied', 'invalid', 'no-space'] as const) {
+      const { ada, transport } = scripted(code)
+      assert.equal((await failure(ada.add(1))).code, code)
+      assert.ok(transport.nowMs() <= 2000)
+      assert.equal((await failure(scripted('undetermined', code).ada.add(1))).code, 'undetermined')
+    }
+  })
+
+  it('changes an expired session only if no attempt may have been applied', async () => {
+    const fresh = scripted('unavailable', 'session-expired', SEVEN)
+    assert.equal(await fresh.ada.add(1), 7)
+    assert.deepEqual(fresh.ids(), ['1/1', '1/1', '2/1'])
+    const lost = scripted('undetermined', 'session-expired', SEVEN)
+    assert.equal((await failure(lost.ada.add(1))).code, 'undetermined')
+    assert.deepEqual(lost.ids(), ['1/1', '1/1'])
+  })
+
+  it('keeps the session of a lost attempt when another call finds it expired', async () => {
+    const lost = Promise.withResolvers<Step>()
+    const { client, ada, ids } = scripted(lost.promise, 'session-expired', SEVEN)
+    const first = ada.add(1)
+    await client.actor(counter, 'bob').add(1)
+    lost.resolve('undetermined')
+    await first
+    assert.deepEqual(ids(), ['1/1', '1/2', '2/2', '1/1'])
+  })
+
+  it('never acknowledges an undetermined call, so that it can be repeated', async () => {
+    const { client, ada, ids } = scripted('undetermined', 'denied', SEVEN)
+    const error = await failure(ada.add(1))
+    await ada.add(1)
+    assert.equal(await error.retry(), 7)
+    assert.equal(await client.call('counter', 'ada', 'add', 1, { callId: error.callId }), 7)
+    assert.deepEqual(ids(), ['1/1', '1/1', '2/2', '1/1', '1/1'])
+  })
+
+  it('holds calls back while the oldest to the same actor is in flight', async () => {
+    const slow = Promise.withResolvers<Step>()
+    const { client, ada, calls } = scripted(slow.promise, SEVEN)
+    const pending = Array.from({ length: CALL_WINDOW + 1 }, () => ada.add(1))
+    await setImmediate()
+    assert.equal(calls.length, CALL_WINDOW)
+    assert.ok(calls.every(({ id }) => id.ackedBelow === 1))
+    await client.actor(counter, 'bob').add(1)
+    slow.resolve(SEVEN)
+    await Promise.all(pending)
+    assert.equal(calls.at(-1)?.id.ackedBelow, CALL_WINDOW + 2)
+  })
+
+  it('refuses input that JSON would change', async () => {
+    const { client, calls } = scripted(SEVEN)
+    const circular: unknown[] = []
+    circular.push(circular)
+    const cases: [unknown, RegExp][] = [
+      [{ a: [Number.NaN] }, /^input\.a\[0\] is NaN/],
+      [[undefined], /^input\[0\] is undefined/],
+      [{ at: new Date() }, /^input\.at is an instance of Date/],
+      [new Map(), /^input is an instance of Map/],
+      [1n, /^input is a bigint/],
+      [{ toJSON: () => 1 }, /^input\.toJSON is a function/],
+      [circular, /^input is circular/],
+    ]
+    for (const [input, message] of cases) {
+      await assert.rejects(client.call('counter', 'ada', 'add', input), {
+        code: 'invalid',
+        message,
+      })
+    }
+    await assert.rejects(client.call('counter', '\ud800', 'add', 1), { code: 'invalid' })
+    await client.call('counter', 'ada', 'add', { a: null, omitted: undefined })
+    assert.deepEqual(
+      calls.map(({ input }) => input),
+      ['{"a":null}'],
+    )
+  })
+})

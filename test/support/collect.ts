@@ -1,0 +1,7 @@
+/** `Array.fromAsync`, which the TypeScript target lacks. */
+
+export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = []
+  for await (const item of items) all.push(item)
+  return all
+}
