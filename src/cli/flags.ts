@@ -58,6 +58,9 @@ export function parseCount(name: string, text: string, max?: number): number {
   return number
 }
 
+/** Node's timers take at most 2^31 - 1 ms. */
+export const MAX_TIMEOUT_SECONDS = 2_000_000
+
 /** Parses seconds into milliseconds. The result is never 0, which would mean no limit. */
 export const parseDurationMs = (name: string, text: string, maxSeconds?: number): number =>
   Math.max(1, Math.round(1000 * parseNumber(name, text, maxSeconds)))

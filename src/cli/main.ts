@@ -148,6 +148,9 @@ program
 const member = program.command('member').description('List, add and remove the nodes of a cluster')
 if (isInvoked('member')) (await import('./membership/command.ts')).addMemberCommands(member)
 
+const actor = program.command('actor').description('Call, list and inspect actors')
+if (isInvoked('actor')) (await import('./actors/command.ts')).addActorCommands(actor)
+
 const flare = program
   .command('flare')
   .description('Use and manage FlareDB: keys, namespaces, regions and stores')

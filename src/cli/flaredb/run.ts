@@ -15,6 +15,7 @@ import { NodeError } from '../../node/error.ts'
 import { credentialsOf } from '../credentials.ts'
 import {
   type ConnectionFlags,
+  MAX_TIMEOUT_SECONDS,
   parseDurationMs,
   parseEndpoints,
   withConnectionFlags,
@@ -22,9 +23,6 @@ import {
 import { EXIT, jsonOf, Output } from '../output.ts'
 import { renewedTokenOf } from '../token.ts'
 import { AnyNamespace } from './any-namespace.ts'
-
-/** Node's timers take at most 2^31 - 1 ms. */
-const MAX_TIMEOUT_SECONDS = 2_000_000
 
 export interface Session {
   readonly db: FlareClient

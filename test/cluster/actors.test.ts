@@ -1,0 +1,137 @@
+/** Users' actors on three real nodes with IAM, through the client and the command line. */
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
+import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import { bankAccount } from '../support/bank-actors.ts'
+import { runProgram } from '../support/child.ts'
+import { type TestCluster, until } from '../support/cluster.ts'
+import { collect } from '../support/collect.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { account } from '../support/policy-requests.ts'
+import { PLASMA } from '../support/program.ts'
+
+const ACTORS = join(import.meta.dirname, '../support/bank-actors.ts')
+const OWNERS = ['ada', 'bob', 'cy', 'di']
+
+describe('actors on three nodes', { timeout: 180_000 }, () => {
+  let cluster: TestCluster
+  let client: PlasmaClient
+
+  before(async () => {
+    const started = await startIamCluster({ sets: ['shards=1', `actors=["${ACTORS}"]`] })
+    cluster = started.cluster
+    const token = await createFirstAdministrator(started)
+    client = connect({ endpoints: cluster.endpoints, token, timeoutMs: 60_000 })
+  })
+  after(async () => {
+    client?.close()
+    await cluster?.stop()
+  })
+
+  function actorCommand(args: readonly string[], token = cluster.token) {
+    const env = { PLASMA_ENDPOINTS: cluster.endpoints.join(','), PLASMA_TOKEN: token }
+    return runProgram(process.execPath, [PLASMA, 'actor', ...args], { env })
+  }
+
+  it('plasma actor calls, lists and inspects, and has an exit code for each failure', async () => {
+    assert.equal(await client.actor(bankAccount, 'cli').deposit({ amount: 2 }), 2)
+    const cases: [args: string, code: number, output: RegExp][] = [
+      ['call account other deposit {"amount":5}', 0, /^5\n$/],
+      ['call greeter x greet {"name":"ada"} --node n2', 0, /^"n2 greets ada"\n$/],
+      ['list', 0, /^{"kind":"account","durable":true,"handlers":\["deposit",/],
+      ['list account --limit 1', 0, /^{"kind":"account","key":"cli"}\n/],
+      ['inspect account cli', 0, /"state":{"balance":2}/],
+      ['inspect account absent', 2, /account\/absent has no stored state/],
+      ['call account cli transfer {"to":"x","amount":9}', 3, /threw RangeError: insufficient/],
+      ['call account cli deposit {"amount":9007199254740993}', 1, /would be rounded/],
+    ]
+    const check = async ([args, expected, output]: (typeof cases)[number]) => {
+      const { code, stdout, stderr } = await actorCommand(args.split(' '))
+      assert.equal(code, expected, `${args}: ${stderr}`)
+      assert.match(code === 0 ? stdout : stderr, output)
+    }
+    await Promise.all(cases.map(check))
+  })
+
+  it('IAM denies a call without permission', async () => {
+    await client.iam.create(account('eve'))
+    const key = { label: '', scope: '', expiresMs: 0n, publicKey: new Uint8Array() }
+    const { secret } = await client.tokens.createCredential({ principal: 'user/eve', ...key })
+    const eve = connect({ endpoints: cluster.endpoints, token: secret })
+    try {
+      await assert.rejects(eve.actor(bankAccount, 'eve').deposit({ amount: 1 }), {
+        code: 'denied',
+        message: /user\/eve may not actor:durable:call on actor\/account\/eve/,
+      })
+    } finally {
+      eve.close()
+    }
+    assert.equal(await client.actors.inspect(bankAccount, 'eve'), undefined)
+  })
+
+  async function leadingNode(): Promise<number> {
+    const db = connectFlare({ endpoints: cluster.endpoints, token: cluster.token })
+    try {
+      const [region] = await collect(db.admin.regions('_actors'))
+      return cluster.nodes.findIndex(({ name }) => name === region?.leader)
+    } finally {
+      db.close()
+    }
+  }
+
+  it('acknowledged calls and transfers survive kill -9 of the leader, and are applied once', async () => {
+    const expected = new Map(OWNERS.map((owner) => [owner, 0]))
+    const add = (owner: string, amount: number) =>
+      expected.set(owner, (expected.get(owner) ?? 0) + amount)
+    let transfers = 0
+    let isRunning = true
+    const work = async (worker: number): Promise<void> => {
+      const [from, to] = [worker, worker + 1].map((i) => OWNERS[i % OWNERS.length]) as [
+        string,
+        string,
+      ]
+      const owner = client.actor(bankAccount, from)
+      while (isRunning) {
+        await owner.deposit({ amount: 1000 + worker })
+        add(from, 1000 + worker)
+        await owner.transfer({ to, amount: 1 + worker })
+        add(from, -1 - worker)
+        add(to, 1 + worker)
+        transfers++
+      }
+    }
+    const progress = (goal = transfers + 200) =>
+      until(
+        60_000,
+        () => `only ${transfers} of ${goal} transfers`,
+        () => transfers >= goal,
+      )
+    const interrupt = async (): Promise<void> => {
+      await until(
+        30_000,
+        () => 'no leader',
+        async () => (await leadingNode()) >= 0,
+      )
+      await progress()
+      await cluster.kill(await leadingNode())
+      await progress()
+    }
+    await Promise.all([
+      ...Array.from({ length: 32 }, (_, worker) => work(worker)),
+      interrupt().finally(() => (isRunning = false)),
+    ])
+
+    const inspectAll = () =>
+      Promise.all(OWNERS.map((key) => client.actors.inspect(bankAccount, key)))
+    await until(
+      30_000,
+      () => 'messages remain unsent',
+      async () => (await inspectAll()).every((actor) => actor?.outbox.length === 0),
+    )
+    const balances = (await inspectAll()).map((actor) => actor?.state.balance)
+    assert.deepEqual(balances, [...expected.values()])
+  })
+})
