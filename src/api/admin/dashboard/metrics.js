@@ -72,6 +72,36 @@ export function linkTo(metrics, peer) {
   }
 }
 
+/**
+ * The kinds of actors that the scraped node has loaded, by name. Failures count since it started. Calls count where
+ * they arrive, and the rest where the actor runs.
+ * @param {MetricHistory} history
+ */
+export function actorKinds(history) {
+  const metrics = history.latest?.metrics ?? new Map()
+  const kinds = select(metrics, 'plasma_actor_kind_info').map(({ labels }) => {
+    const { kind = '', type } = labels
+    const isDurable = type === 'durable'
+    const calls = 'plasma_actor_calls_total'
+    const background = isDurable ? ['plasma_actor_messages_total', 'plasma_actor_timers_total'] : []
+    const [messageRate, timerRate] = background.map((name) => history.rate(name, { kind }))
+    const threw = [calls, ...background].map((name) =>
+      sum(metrics, name, { kind, outcome: 'threw' }),
+    )
+    return {
+      kind,
+      isDurable,
+      active: isDurable ? sum(metrics, 'plasma_actor_active', { kind }) : undefined,
+      callRate: history.rate(calls, { kind }),
+      messageRate,
+      timerRate,
+      threw: threw.reduce((total, count) => total + count),
+      failed: sum(metrics, calls, { kind, outcome: 'failed' }),
+    }
+  })
+  return kinds.sort((a, b) => a.kind.localeCompare(b.kind))
+}
+
 /** Undefined if the metric has no samples. @param {Metrics} metrics @param {string} name */
 export function max(metrics, name) {
   const values = select(metrics, name).map(({ value }) => value)

@@ -1,4 +1,4 @@
-/** The tables of nodes and Raft groups, and the summaries of Chainfire, FlareDB and IAM. */
+/** The tables of nodes, actors and Raft groups, and the summaries of Chainfire, FlareDB and IAM. */
 
 import { groupNames, groupOf, latestRevision, leaderOf } from './cluster.js'
 import {
@@ -10,7 +10,7 @@ import {
   NO_VALUE,
   setChildren,
 } from './display.js'
-import { linkTo, max, sum } from './metrics.js'
+import { actorKinds, linkTo, max, sum } from './metrics.js'
 
 /**
  * @typedef {import('./cluster.js').Report} Report
@@ -24,12 +24,13 @@ import { linkTo, max, sum } from './metrics.js'
 /** Members report at slightly different times, so a smaller apply lag is normal under load. */
 const LAG_WARNING_ENTRIES = 1_000
 /** In each table, the columns after these are numeric. */
-const TEXT_COLUMNS = { nodes: 3, groups: 2 }
+const TEXT_COLUMNS = { nodes: 3, actors: 2, groups: 2 }
 const EMPTY_CELL = { text: NO_VALUE, style: 'muted' }
 
 /** @param {Scrape} scrape @param {MetricHistory} history */
 export function renderTables(scrape, history) {
   renderNodes(scrape)
+  renderActors(history)
   renderGroups(scrape.report)
   renderSummary('chainfire-summary', chainfireSummary(scrape))
   renderSummary('flaredb-summary', flaredbSummary(scrape.report))
@@ -119,6 +120,23 @@ function storeCells(store) {
   ]
   // The values of a store that is not live are from its last heartbeat.
   return texts.map((text) => ({ text, style: store.contact === 'live' ? '' : 'muted' }))
+}
+
+/** @param {MetricHistory} history */
+function renderActors(history) {
+  /** @param {number | undefined} value @returns {Cell} */
+  const cell = (value, style = '') =>
+    value === undefined ? EMPTY_CELL : { text: formatNumber(value), style: value > 0 ? style : '' }
+  const rows = actorKinds(history).map((each) => [
+    { text: each.kind },
+    { text: each.isDurable ? 'durable' : 'node-local' },
+    ...[each.active, each.callRate, each.messageRate, each.timerRate].map((value) => cell(value)),
+    cell(each.threw, 'warning'),
+    cell(each.failed, 'warning'),
+  ])
+  byId('actors-section').hidden = rows.length === 0
+  const rates = ['Calls/s', 'Messages/s', 'Timers/s']
+  renderTable('actors', ['Kind', 'Type', 'Active', ...rates, 'Exceptions', 'Failed calls'], rows)
 }
 
 /** @param {Report} report */
