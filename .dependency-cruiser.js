@@ -63,7 +63,14 @@ const LAYERS = {
     'src/node/config',
     'src/client/actors',
   ],
-  bench: ['src/base', 'src/core/iam', 'src/client', 'src/node/config', GENERATED],
+  bench: [
+    'src/base',
+    'src/core/iam',
+    'src/actors/index.ts',
+    'src/client',
+    'src/node/config',
+    GENERATED,
+  ],
 }
 
 /** Shared code inside layers that also contain services. It may not import any of them. */
@@ -87,14 +94,20 @@ const PACKAGES = {
   '@hyperswarm/secret-stream': ['src/net/swarm'],
   'udx-native': ['src/net/swarm'],
   msgpackr: ['src/base/msgpack.ts'],
-  piscina: ['src/runtime/threads', 'sim/commands/pool.ts'],
+  piscina: ['src/runtime/threads', 'sim/commands/pool.ts', 'bench/rows/actors.ts'],
   '@bufbuild/protobuf': ['src/rpc'],
   jose: ['src/api/iam'],
   'prom-client': ['src/api/admin'],
   '@grpc/grpc-js': ['src/client', 'bench/clients'],
   pino: ['src/node'],
   yaml: ['src/node/config', 'sim/engine/faults'],
-  zod: ['src/node/config', 'sim/engine/faults', 'src/actors/index.ts', 'src/actors/durable'],
+  zod: [
+    'src/node/config',
+    'sim/engine/faults',
+    'src/actors/index.ts',
+    'src/actors/durable',
+    'bench/actors.ts',
+  ],
   asn1js: ['src/cli'],
   'cli-table3': ['src/cli'],
   commander: ['sim/main.ts', 'sim/commands', 'sim/measure', 'src/cli'],

@@ -31,6 +31,8 @@ const PROGRAM = [
   'src/node/worker.ts',
   'sim/commands/worker.ts',
   'bench/runner.ts',
+  'bench/actors.ts',
+  'bench/echo.ts',
 ]
 /** The sources of the package's exports. */
 const LIBRARIES = Object.values(manifest.exports).flatMap((target) =>

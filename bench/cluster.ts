@@ -27,6 +27,8 @@ export interface ClusterOptions {
 /** What a row may change about its clusters. Rows that share them must agree. */
 export interface RowSettings {
   readonly usesIam?: boolean
+  /** The files of the actors that Plasma's nodes load. */
+  readonly actors?: readonly string[]
   readonly etcdFlags?: readonly string[]
 }
 
@@ -62,7 +64,7 @@ export class Cluster {
     system: string,
     parent: string,
     options: ClusterOptions,
-    { usesIam = false, etcdFlags = [] }: RowSettings = {},
+    { usesIam = false, actors = [], etcdFlags = [] }: RowSettings = {},
   ) {
     const directory = mkdtempSync(join(parent, 'cluster-'))
     const ports = await freePorts(2 * NAMES.length)
@@ -73,7 +75,12 @@ export class Cluster {
       peerPort: ports[2 * i + 1] as number,
     }))
     const isEtcd = system === 'etcd'
-    const sets = [system, `access=${usesIam ? 'iam' : 'open'}`, ...options.sets]
+    const sets = [
+      system,
+      `access=${usesIam ? 'iam' : 'open'}`,
+      `actors=${JSON.stringify(actors)}`,
+      ...options.sets,
+    ]
     const nodes = members.map((member) => {
       const command = isEtcd
         ? [...etcdCommand(member, members, options.etcd), ...etcdFlags]

@@ -46,6 +46,8 @@ interface Rule {
   /** By default, the row's own metric is compared with etcd's. */
   readonly subject?: string
   readonly score?: Score
+  /** Compares with this score instead of another result. */
+  readonly reference?: number
   readonly baseline?: (result: Result) => Partial<Pick<Result, 'row' | 'system'>> | undefined
 }
 
@@ -76,12 +78,23 @@ const RULES: readonly Rule[] = [
     subject: 'rate, to shards=0',
     baseline: ({ system }) => (system === 'shards=0' ? undefined : { system: 'shards=0' }),
   },
+  { rows: ['actors-local'], target: 1, subject: 'rate, to 1,000,000/s', reference: 1_000_000 },
+  {
+    rows: ['actors-call'],
+    target: 0.7,
+    subject: "rate, to FlareDB's puts",
+    baseline: ({ system }) => ({ row: 'actors-put', system }),
+  },
 ]
 
 /** Above 1, `result` is better than etcd. Undefined for etcd itself, or if either failed. */
 export function ratioToEtcd(results: readonly Result[], result: Result): number | undefined {
   if (result.system === 'etcd') return undefined
-  return ratioOf(result, find(results, { ...result, system: 'etcd' }), SCORES[result.metric])
+  const score = SCORES[result.metric]
+  return ratioOf(
+    scoreOf(result, score),
+    scoreOf(find(results, { ...result, system: 'etcd' }), score),
+  )
 }
 
 /** Omits the goals for which the run lacks a row or a system. */
@@ -95,8 +108,9 @@ export function evaluateGoals(results: readonly Result[]): Goal[] {
     const { subject = metric, score = SCORES[metric], [level]: minimum } = rule
     const difference = rule.baseline === undefined ? { system: 'etcd' } : rule.baseline(result)
     const baseline = difference && find(results, { ...result, ...difference })
-    if (minimum === undefined || baseline === undefined || !rule.rows.includes(row)) return []
-    const ratio = ratioOf(result, baseline, score)
+    const isComparable = baseline !== undefined || rule.reference !== undefined
+    if (minimum === undefined || !isComparable || !rule.rows.includes(row)) return []
+    const ratio = ratioOf(scoreOf(result, score), rule.reference ?? scoreOf(baseline, score))
     return [{ level, row, subject, system, minimum, ratio, isMet: (ratio ?? 0) >= minimum }]
   }
   return (['floor', 'target'] as const).flatMap((level) =>
@@ -107,9 +121,9 @@ export function evaluateGoals(results: readonly Result[]): Goal[] {
 const find = (results: readonly Result[], { row, system, keys }: Result): Result | undefined =>
   results.find((other) => other.row === row && other.system === system && other.keys === keys)
 
-function ratioOf(result: Result, baseline: Result | undefined, score: Score): number | undefined {
-  if (!result.measurement || !baseline?.measurement || result.error || baseline.error) {
-    return undefined
-  }
-  return score(result.measurement) / score(baseline.measurement)
-}
+/** Undefined if the result is missing or failed. */
+const scoreOf = (result: Result | undefined, score: Score): number | undefined =>
+  result?.measurement && !result.error ? score(result.measurement) : undefined
+
+const ratioOf = (score: number | undefined, baseline: number | undefined): number | undefined =>
+  score === undefined || baseline === undefined ? undefined : score / baseline

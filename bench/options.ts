@@ -19,11 +19,11 @@ const DEFAULT_NAMES = [...new Set(DEFAULT_ROWS.map(({ name }) => name))]
 const OPTIONAL_NAMES = OPTIONAL_ROWS.map(({ name }) => name)
 const DEFAULT_SYSTEMS = 'etcd,shards=0,shards=2'
 
-export const USAGE = `Usage: plasma bench [options]
+export const USAGE = `Usage: plasma bench [ROW...] [options]
 
 Compares Plasma with etcd 3.5, on three local nodes each. A terminal gets tables, and a pipe JSON.
 
-  --rows LIST      rows to run; the first word of a name, such as ycsb, selects all that share it
+  --rows LIST      rows to run, like ROW; the first word of a name, such as ycsb, selects all that share it
   --systems LIST   etcd, or shards=N for Plasma (default: ${DEFAULT_SYSTEMS})
   --scale FACTOR   multiplies the size of all data and the length of all rounds (default: 1)
   --etcd FILE      the etcd executable (default: etcd on PATH)
@@ -35,8 +35,9 @@ Other rows: ${OPTIONAL_NAMES.join(', ')}`
 
 /** Returns undefined for `--help`. Throws if the arguments are invalid. */
 export function parseOptions(args: readonly string[]): Options | undefined {
-  const { values } = parseArgs({
+  const { values, positionals } = parseArgs({
     args: [...args],
+    allowPositionals: true,
     options: {
       help: { type: 'boolean', short: 'h' },
       rows: { type: 'string' },
@@ -52,10 +53,14 @@ export function parseOptions(args: readonly string[]): Options | undefined {
   if (!(scale > 0 && Number.isFinite(scale))) {
     throw new Error(`--scale must be a positive number, not "${values.scale}"`)
   }
-  const systems = [...new Set(values.systems.split(','))]
-  const unknown = systems.find((system) => !/^(etcd|shards=\d+)$/.test(system))
+  const given = [...new Set(values.systems.split(','))]
+  const unknown = given.find((system) => !/^(etcd|shards=\d+)$/.test(system))
   if (unknown !== undefined) throw new Error(`unknown system "${unknown}"`)
-  const rows = values.rows?.split(',').flatMap(matchingRows) ?? DEFAULT_NAMES
+  const words = [...positionals, ...(values.rows?.split(',') ?? [])]
+  const rows = words.length > 0 ? words.flatMap(matchingRows) : DEFAULT_NAMES
+  const needsEtcd = rows.some((row) => !OPTIONAL_NAMES.includes(row))
+  const systems = given.filter((system) => needsEtcd || system !== 'etcd')
+  if (systems.length === 0) throw new Error('these rows have no counterpart in etcd')
   return { rows, systems, scale, etcd: values.etcd, sets: values.set, out: values.out }
 }
 

@@ -100,7 +100,9 @@ function summaryTable(report: Report): Table {
       )
     }),
   ])
-  const names = systems.map((system) => (system === 'etcd' ? system : `Plasma, ${system}`))
+  const names = systems.map((system) =>
+    system.startsWith('shards=') ? `Plasma, ${system}` : system,
+  )
   return { title: 'Summary', rows: [['Workload', ...names], ...rows] }
 }
 

@@ -21,6 +21,9 @@ export interface Measurement {
   readonly diskBytes: number
 }
 
+/** The system of a row that uses no node. */
+export const BASELINE = 'Node.js'
+
 export interface Result {
   readonly row: string
   readonly title: string

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from './cluster.ts'
 import type { Options } from './options.ts'
-import { type Measurement, type Result, rateOf } from './result.ts'
+import { BASELINE, type Measurement, type Result, rateOf } from './result.ts'
 import { DEFAULT_ROWS, OPTIONAL_ROWS } from './rows/index.ts'
 import type { Row, Workload } from './rows/row.ts'
 import { withTimeout } from './wait.ts'
@@ -56,9 +56,11 @@ class Trial {
   }
 
   runRound(): Promise<void> {
-    return this.#step(RUN_TIMEOUT_SECONDS, async (cluster) => {
+    const { timeoutSeconds = RUN_TIMEOUT_SECONDS, withoutNodes } = this.#row
+    return this.#step(timeoutSeconds, async (cluster) => {
       const { measurement, error } = await measure(cluster, this.#workload as Workload)
-      this.#rounds.push(measurement)
+      const own = { cpuMicros: measurement.clientCpuMicros, peakBytes: 0, growthBytes: 0 }
+      this.#rounds.push(withoutNodes ? { ...measurement, ...own } : measurement)
       this.#error ??= error
     })
   }
@@ -82,7 +84,7 @@ class Trial {
       title,
       metric,
       keys: keys?.(options.scale),
-      system: this.#system,
+      system: this.#row.withoutNodes ? BASELINE : this.#system,
       measurement: hasFinished ? median : undefined,
       elections,
       rounds: rounds.map(rateOf),
@@ -160,7 +162,9 @@ process.on('disconnect', () => process.kill(0, 'SIGKILL'))
 const rows = [...DEFAULT_ROWS, ...OPTIONAL_ROWS].filter(({ name }) => options.rows.includes(name))
 for (const [i, row] of rows.entries()) {
   const systems = options.systems.filter((system) => !(row.plasmaOnly && system === 'etcd'))
-  const trials = systems.map((system) => new Trial(row, system))
+  const trials = systems
+    .slice(0, row.withoutNodes ? 1 : undefined)
+    .map((system) => new Trial(row, system))
   for (const trial of trials) await trial.prepare()
   for (let round = 0; round < (row.inRounds ? 1 + ROUNDS : 1); round++) {
     for (const trial of trials) await trial.runRound()

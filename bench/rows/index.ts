@@ -1,5 +1,6 @@
 /** All rows, in running order. */
 
+import { ACTOR_ROWS } from './actors.ts'
 import { CONTENTION_ROWS } from './contention.ts'
 import { GROWTH_ROWS } from './growth.ts'
 import { IAM_ROW } from './iam.ts'
@@ -20,4 +21,4 @@ export const DEFAULT_ROWS: readonly Row[] = [
 ]
 
 /** These have no counterpart in etcd, and run only if `--rows` names them. */
-export const OPTIONAL_ROWS: readonly Row[] = [IAM_ROW, ...IDLE_REGION_ROWS]
+export const OPTIONAL_ROWS: readonly Row[] = [IAM_ROW, ...IDLE_REGION_ROWS, ...ACTOR_ROWS]

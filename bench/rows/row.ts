@@ -15,6 +15,10 @@ export interface Row extends RowSettings {
   /** Runs a warm-up round and three more, alternating between the systems, instead of once. */
   readonly inRounds?: boolean
   readonly plasmaOnly?: boolean
+  /** Measures the load generator's own process, once, as a baseline for other rows. */
+  readonly withoutNodes?: boolean
+  /** The limit of one round at scale 1. Default: 60. */
+  readonly timeoutSeconds?: number
   /** For a point of a growth curve, the number of keys. */
   readonly keys?: (scale: number) => number
   /** Loads the data and connects. This is not measured. */

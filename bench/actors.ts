@@ -1,0 +1,60 @@
+/** The actors that the nodes of the benchmark load. They use only `plasma/actors`. */
+
+import { z } from 'zod'
+import {
+  type Caller,
+  declareActor,
+  defineActor,
+  defineDurableActor,
+  field,
+  handler,
+  message,
+  request,
+} from '../src/actors/index.ts'
+
+export const counter = defineDurableActor({
+  kind: 'counter',
+  state: z.object({ count: z.number().default(0) }),
+  handlers: { add: handler(z.number(), (state, amount) => (state.count += amount)) },
+})
+
+const PINGER = declareActor('pinger', {
+  /** Replies with the number of messages that both actors received. */
+  exchange: request({ messages: field.int }, { reply: field.int }),
+  pong: message({ count: field.int }),
+})
+
+/** Actors with the same key run on the same thread. */
+export const ponger = defineActor({
+  kind: 'ponger',
+  keys: [''],
+  protocol: { ping: message({ count: field.int }) },
+  create(context) {
+    const peer = PINGER.ref(context.self.node, '')
+    return {
+      handlers: { ping: ({ count }) => context.send(peer, { kind: 'pong', count: count + 1 }) },
+    }
+  },
+})
+
+export const pinger = defineActor({
+  ...PINGER,
+  keys: [''],
+  create(context) {
+    const peer = ponger.ref(context.self.node, '')
+    let pending: { messages: number; caller: Caller<number> } | undefined
+    return {
+      handlers: {
+        exchange({ messages }, caller) {
+          pending = { messages, caller }
+          context.send(peer, { kind: 'ping', count: 1 })
+        },
+        pong({ count }) {
+          if (count < (pending?.messages ?? 0))
+            context.send(peer, { kind: 'ping', count: count + 1 })
+          else pending?.caller.reply(count)
+        },
+      },
+    }
+  },
+})
