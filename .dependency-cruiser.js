@@ -51,6 +51,14 @@ const LAYERS = {
     'src/api',
   ],
   'src/cli': ['src/base', 'src/core/iam', 'src/client', 'src/node', 'sim/main.ts', 'bench/main.ts'],
+  'src/cli/sim': [
+    'src/base',
+    'src/client',
+    'src/node',
+    'src/cli',
+    'sim/engine',
+    'sim/commands/output.ts',
+  ],
   sim: [
     'src/base',
     'src/core',

@@ -10,6 +10,7 @@ import {
   type SeedRange,
   UsageError,
 } from './commands/arguments.ts'
+import type { RunReal } from './commands/run.ts'
 import { EXIT } from './engine/report.ts'
 import { SUITES } from './suites.ts'
 
@@ -20,6 +21,7 @@ const HELP = `
 Examples:
   plasma sim seed 7 --suite flare
   plasma sim run incident.yaml --html incident.html
+  plasma sim run incident.yaml --real
   plasma sim fuzz --minutes 10 --suite ./bank.sim.ts
 
 "plasma sim [SUITE] --seed N" and "--seeds A..B" are short for "plasma sim seed".
@@ -28,13 +30,13 @@ Exit codes: 0 pass, 1 safety violation, 2 inconclusive, 3 liveness violation,
 4 non-determinism, 5 invalid schedule or arguments, 6 the simulator failed,
 7 a schedule's expectation was not met.`
 
-export function addSimCommands(sim: Command): void {
+export function addSimCommands(sim: Command, runReal: RunReal): void {
   // Commander's exit code 1 would mean a safety violation. Subcommands inherit this.
   sim.exitOverride(({ exitCode, code, message }) => {
     throw new CommanderError(exitCode === 0 ? 0 : INVALID, code, message)
   })
   sim.helpCommand(true).addHelpText('after', HELP)
-  addRunCommands(sim)
+  addRunCommands(sim, runReal)
   addSearchCommands(sim)
 
   sim
@@ -54,7 +56,7 @@ export function addSimCommands(sim: Command): void {
     })
 }
 
-function addRunCommands(sim: Command): void {
+function addRunCommands(sim: Command, runReal: RunReal): void {
   const runSeeds = (seeds: SeedRange, flags: object): Promise<void> =>
     exitWith(async () => (await import('./commands/run.ts')).runSeeds(seeds, flags))
   const withSeedFlags = (command: Command): Command =>
@@ -84,8 +86,12 @@ function addRunCommands(sim: Command): void {
     .description('Run schedule files')
     .argument('<files...>', 'schedules in YAML')
     .option('--suite <module>', 'module whose default export is the simulation to run them with')
+    .addOption(new Option('--real', 'run them against real processes').conflicts(['suite', 'html']))
     .action((files: string[], flags) =>
-      exitWith(async () => (await import('./commands/run.ts')).runFiles(files, flags)),
+      exitWith(async () => {
+        const { runFiles, runRealFiles } = await import('./commands/run.ts')
+        return flags.real ? runRealFiles(files, flags, runReal) : runFiles(files, flags)
+      }),
     )
 }
 

@@ -61,6 +61,21 @@ export async function runFiles(paths: readonly string[], flags: RunFlags): Promi
   return worst
 }
 
+/** Plays a schedule against real processes, which the simulator cannot start. Returns the exit code. */
+export type RunReal = (schedule: Schedule, output: Output) => Promise<number>
+
+export async function runRealFiles(
+  paths: readonly string[],
+  flags: OutputFlags,
+  runReal: RunReal,
+): Promise<number> {
+  let worst: number = EXIT.pass
+  for (const schedule of paths.map((path) => readSchedule(path))) {
+    worst = Math.max(worst, await runReal(schedule, new Output(flags)))
+  }
+  return worst
+}
+
 /** Runs a schedule and prints its report. A run that fails or is drawn is repeated to record it. */
 async function runOne(
   { run }: FuzzedSuite,

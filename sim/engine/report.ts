@@ -119,7 +119,10 @@ export const ineffectiveReason = (suite: string | undefined): string =>
 const MAX_VIOLATIONS = 3
 
 /** Lists the violations and, for a recorded run, what led to the first one and how to replay it. */
-export function formatFailure({ violations, trace }: RunReport): string {
+export function formatFailure({
+  violations,
+  trace,
+}: Pick<RunReport, 'violations' | 'trace'>): string {
   const lines = violations.slice(0, MAX_VIOLATIONS).map(({ invariant, message, atUs }) => {
     const time = atUs === undefined ? '' : ` at ${formatTime(atUs)}`
     return `  ${invariant}${time}: ${message.replaceAll('\n', '\n    ')}`

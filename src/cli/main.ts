@@ -175,7 +175,10 @@ program
   })
 
 const sim = program.command('sim').description('Run the deterministic simulator')
-if (isInvoked('sim')) (await import('../../sim/main.ts')).addSimCommands(sim)
+if (isInvoked('sim')) {
+  const { addSimCommands } = await import('../../sim/main.ts')
+  addSimCommands(sim, async (...args) => (await import('./sim/run.ts')).runReal(...args))
+}
 
 program
   .command('bench')

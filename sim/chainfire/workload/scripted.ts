@@ -3,8 +3,8 @@
 import type { Outcome } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { Command, Compare, RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
+import { mismatch, type Observation } from '../../engine/faults/call-results.ts'
 import type {
-  CallResult,
   ScriptedCall,
   ScriptedCompare,
   ScriptedRequest,
@@ -32,13 +32,6 @@ interface ClientState {
   readonly queue: DueCall[]
   pauses: number
   pending: { readonly due: DueCall; readonly connection: Connection } | undefined
-}
-
-interface Observation {
-  readonly result: CallResult
-  readonly value?: string
-  /** Why the call was not served. */
-  readonly reason?: string
 }
 
 export class ScriptedClients {
@@ -156,19 +149,6 @@ export class ScriptedClients {
     }
     this.#continue(client)
   }
-}
-
-/** Describes how a result differs from the expected one, if it does. */
-function mismatch(call: ScriptedCall, { result, value, reason }: Observation): string | undefined {
-  const { client, request, returns } = call
-  const expected = call.expect ?? (returns === undefined ? [result] : ['ok'])
-  const subject = `the ${request.kind} of ${client}`
-  if (!expected.includes(result)) {
-    const detail = reason ?? (value === undefined ? undefined : JSON.stringify(value))
-    return `${subject} ended with ${result}${detail ? ` (${detail})` : ''}; expected ${expected.join(' or ')}`
-  }
-  if (result !== 'ok' || returns === undefined || value === returns) return undefined
-  return `${subject} returned ${JSON.stringify(value)}; expected ${JSON.stringify(returns)}`
 }
 
 function observe(call: Call): Observation {

@@ -1,0 +1,26 @@
+/** Compares the result of a scripted call with the one that its step expects. */
+
+import type { CallResult, ScriptedCall } from './schedule.ts'
+
+export interface Observation {
+  readonly result: CallResult
+  readonly value?: string
+  /** Why the call was not served. */
+  readonly reason?: string
+}
+
+/** Describes how a result differs from the expected one, if it does. */
+export function mismatch(
+  call: ScriptedCall,
+  { result, value, reason }: Observation,
+): string | undefined {
+  const { client, request, returns } = call
+  const expected = call.expect ?? (returns === undefined ? [result] : ['ok'])
+  const subject = `the ${request.kind} of ${client}`
+  if (!expected.includes(result)) {
+    const detail = reason ?? (value === undefined ? undefined : JSON.stringify(value))
+    return `${subject} ended with ${result}${detail ? ` (${detail})` : ''}; expected ${expected.join(' or ')}`
+  }
+  if (result !== 'ok' || returns === undefined || value === returns) return undefined
+  return `${subject} returned ${JSON.stringify(value)}; expected ${JSON.stringify(returns)}`
+}

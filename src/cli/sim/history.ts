@@ -1,0 +1,111 @@
+/** Records the calls of a real run, and checks them without any knowledge of the nodes' state. */
+
+import {
+  type RegisterCall,
+  searchLinearization,
+} from '../../../sim/engine/checkers/register-search.ts'
+import type { ServiceCall } from '../../../sim/engine/checkers/service.ts'
+import type { Violation } from '../../../sim/engine/report.ts'
+import { CallFailed } from '../../client/failure.ts'
+import { FlareError, Undetermined } from '../../client/flaredb/index.ts'
+import { type Clock, formatSeconds } from './clock.ts'
+
+const SEARCH_STEPS = 1_000_000
+/** How many calls on a key are listed before the one that is not linearizable. */
+const EARLIER_CALLS = 6
+
+export type Outcome<T> = { readonly invokeUs: number; readonly endUs: number } & (
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly error: Error; readonly indeterminate: boolean }
+)
+
+interface KeyCall extends RegisterCall {
+  /** The client, and its node if it has one. */
+  readonly caller: string
+}
+
+export class History {
+  /** The calls that were made while the timeline ran. */
+  readonly calls: ServiceCall[] = []
+  readonly violations: Violation[] = []
+  indeterminate = 0
+  readonly #clock: Clock
+  readonly #registers = new Map<string, KeyCall[]>()
+  readonly #ignored = new Set<string>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  get keys(): string[] {
+    return [...this.#registers.keys()]
+  }
+
+  ignoreKey(key: string): void {
+    this.#ignored.add(key)
+  }
+
+  /** Rejects only with errors that do not come from the cluster. */
+  async call<T>(write: boolean, send: () => Promise<T>): Promise<Outcome<T>> {
+    const { nowUs: invokeUs, hasEnded } = this.#clock
+    const result = await send().then(
+      (value) => ({ ok: true, value }) as const,
+      (error: unknown) => {
+        if (!(error instanceof CallFailed || error instanceof FlareError)) throw error
+        const isUnknown =
+          error instanceof CallFailed ? error.outcome === 'unknown' : error instanceof Undetermined
+        return { ok: false, error, indeterminate: write && isUnknown } as const
+      },
+    )
+    const endUs = this.#clock.nowUs
+    if (!hasEnded) {
+      this.calls.push({ invokeUs, endUs, write, ok: result.ok })
+      if (!result.ok && result.indeterminate) this.indeterminate++
+    }
+    return { invokeUs, endUs, ...result }
+  }
+
+  /** Adds a call to the history of a key, unless it certainly had no effect. */
+  addRegisterCall(
+    caller: string,
+    key: string,
+    outcome: Outcome<unknown>,
+    action: RegisterCall['action'],
+  ): void {
+    if (this.#ignored.has(key) || (!outcome.ok && !outcome.indeterminate)) return
+    const calls = this.#registers.get(key) ?? []
+    this.#registers.set(key, calls)
+    const returnUs = outcome.ok ? outcome.endUs : undefined
+    calls.push({ caller, invokeUs: outcome.invokeUs, returnUs, action })
+  }
+
+  /** Adds violations, and returns the keys on which the search gave up. */
+  checkRegisters(): string[] {
+    const undecided: string[] = []
+    for (const [key, calls] of this.#registers) {
+      const result = searchLinearization(calls, SEARCH_STEPS + 10 * calls.length)
+      if (result.verdict === 'unknown') undecided.push(key)
+      if (result.verdict !== 'not linearizable') continue
+      const { call } = result
+      const atUs = call.returnUs as number
+      const earlier = calls
+        .filter((other) => other !== call && other.invokeUs <= atUs)
+        .sort((a, b) => a.invokeUs - b.invokeUs)
+      const lines = [...earlier.slice(-EARLIER_CALLS), call].map(describeCall)
+      const message = [`no order of the calls on ${key} explains the last of these:`, ...lines]
+      this.violations.push({ invariant: 'linearizable', message: message.join('\n    '), atUs })
+    }
+    return undecided
+  }
+}
+
+function describeCall({ caller, invokeUs, returnUs, action }: KeyCall): string {
+  const show = (value: string | undefined): string => JSON.stringify(value) ?? 'nothing'
+  const end = returnUs === undefined ? 'no response' : formatSeconds(returnUs)
+  const prefix = `${formatSeconds(invokeUs)} to ${end}, ${caller}:`
+  if (action.type === 'read') return `${prefix} get returned ${show(action.value)}`
+  if (action.type === 'write')
+    return `${prefix} ${action.value === undefined ? 'delete' : `put ${show(action.value)}`}`
+  const result = action.done === false ? ' failed' : ''
+  return `${prefix} compare-and-set from ${show(action.from)} to ${show(action.to)}${result}`
+}

@@ -1,0 +1,166 @@
+/** Makes a schedule's administrative requests: membership changes, and region and store operations. */
+
+import { execFile } from 'node:child_process'
+import { mkdtempSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import type { FaultOf } from '../../../sim/engine/faults/schedule.ts'
+import type { RandomStream } from '../../../sim/engine/world/random.ts'
+import { equalBytes } from '../../base/bytes.ts'
+import type { PlasmaClient } from '../../client/connect.ts'
+import type { FlareClient, Region } from '../../client/flaredb/index.ts'
+import type { ClusterMember, NewMember } from '../../client/membership/members.ts'
+import { loadNodeConfigs } from '../node-configs.ts'
+import { retryFor } from '../smoke/check.ts'
+import { TEMP_HOST } from '../temp-configs.ts'
+import type { RealCluster } from './cluster.ts'
+import type { RealNode } from './node.ts'
+
+const CHANGE_TIMEOUT_MS = 60_000
+const RETRY_MS = 300
+
+/** Each method retries while its request is rejected, and finally rejects with the last reason. */
+export class Operator {
+  readonly #cluster: RealCluster
+  readonly #flare: FlareClient
+  readonly #random: RandomStream
+
+  constructor(cluster: RealCluster, flare: FlareClient, random: RandomStream) {
+    this.#cluster = cluster
+    this.#flare = flare
+    this.#random = random
+  }
+
+  join(node: RealNode, role: NonNullable<NewMember['role']>): Promise<void> {
+    return this.#admit(node, (members) => members.find(({ name }) => name === node.name), { role })
+  }
+
+  async replace(old: RealNode, by: RealNode): Promise<void> {
+    const { id } = await this.#change(async (_, members) => memberOf(members, old))
+    old.role = undefined
+    await this.#admit(by, (members) => members.find(({ replaces }) => replaces === id), {
+      replaces: id,
+    })
+  }
+
+  async promote(node: RealNode): Promise<void> {
+    await this.#change(async (client, members) => {
+      if (memberOf(members, node).role !== 'voter') await client.members.promote(node.name)
+    })
+  }
+
+  async remove(node: RealNode): Promise<void> {
+    const { id } = await this.#change(async (_, members) => memberOf(members, node))
+    const { role } = node
+    // The node may exit before the response arrives.
+    node.role = undefined
+    try {
+      await this.#change(async (client, members) => {
+        const isStaying = members.some((member) => member.id === id && member.state !== 'leaving')
+        if (isStaying) await client.members.remove(id)
+      })
+    } catch (error) {
+      if (node.configured) node.role = role
+      throw error
+    }
+  }
+
+  /** Reserves a place unless an earlier attempt did, and runs `plasma join` with a ticket for it. */
+  async #admit(
+    node: RealNode,
+    findPlace: (members: readonly ClusterMember[]) => ClusterMember | undefined,
+    request: NewMember,
+  ): Promise<void> {
+    const { ticket, role } = await this.#change(async (client, members) => {
+      const place =
+        findPlace(members) ?? (await client.members.add({ name: node.name, ...request })).member
+      return { ...(await client.invites.create({ member: place.id })), role: place.role }
+    })
+    const directory = mkdtempSync(join(this.#cluster.directory, `${node.name}-`))
+    const flags = ['--name', node.name, '--host', TEMP_HOST, '--port', String(node.ports.client)]
+    const args = [process.argv[1] as string, 'join', ticket, directory, '--no-start', ...flags]
+    await node.lose()
+    await promisify(execFile)(process.execPath, args, { signal: this.#cluster.stopped }).catch(
+      (error: { stderr?: string }) => {
+        throw new Error(`plasma join failed: ${error.stderr?.trim().split('\n').at(-1)}`)
+      },
+    )
+    Object.assign(node, { configured: loadNodeConfigs(directory, [])[0], role })
+    await node.start()
+  }
+
+  /** `attempt` must be safe to repeat. */
+  #change<T>(
+    attempt: (client: PlasmaClient, members: readonly ClusterMember[]) => Promise<T>,
+  ): Promise<T> {
+    return retryFor(CHANGE_TIMEOUT_MS, async () => {
+      const serving = this.#cluster.members.filter((node) => node.isListening && !node.isPaused)
+      if (serving.length === 0) throw new Error('no member is up')
+      const { client } = this.#random.pick(serving)
+      const { members, stale } = await client.members.list()
+      if (stale) throw new Error('the cluster has no leader')
+      return attempt(client, members)
+    })
+  }
+
+  setStore({ node, state }: FaultOf<'store'>): Promise<void> {
+    return retryFor(CHANGE_TIMEOUT_MS, () => this.#flare.admin.setStore(node, state))
+  }
+
+  regions(): Promise<Region[]> {
+    return regionsOf(this.#flare)
+  }
+
+  changeRegion({ action, tries }: FaultOf<'region'>): Promise<void> {
+    const { admin } = this.#flare
+    const pick = <T>(what: string, list: readonly T[]): T => {
+      if (list.length === 0) throw new Error(`there is no ${what}`)
+      return this.#random.pick(list)
+    }
+    return retryFor((tries - 1) * RETRY_MS, async () => {
+      const regions = await this.regions()
+      const { id, peers, leader, startKey, endKey } = pick('region', regions)
+      const stores = peers.map(({ store }) => store)
+      switch (action) {
+        case 'split':
+          return admin.split(id)
+        case 'transfer':
+          return admin.transfer(
+            id,
+            pick(
+              'follower',
+              stores.filter((store) => store !== leader),
+            ),
+          )
+        case 'move': {
+          const others = this.#cluster.members.filter(({ name }) => !stores.includes(name))
+          return admin.move(
+            id,
+            pick('replica', stores),
+            pick('store without a replica', others).name,
+          )
+        }
+        case 'merge': {
+          const touch = (end: Uint8Array, start: Uint8Array): boolean =>
+            end.length > 0 && equalBytes(end, start)
+          const adjacent = regions.filter(
+            (other) => touch(endKey, other.startKey) || touch(other.endKey, startKey),
+          )
+          return admin.merge(id, pick('adjacent region', adjacent).id)
+        }
+      }
+    })
+  }
+}
+
+export async function regionsOf({ admin }: FlareClient): Promise<Region[]> {
+  const regions: Region[] = []
+  for await (const region of admin.regions('default')) regions.push(region)
+  return regions
+}
+
+function memberOf(members: readonly ClusterMember[], node: RealNode): ClusterMember {
+  const member = members.find(({ name }) => name === node.name)
+  if (member === undefined) throw new Error(`${node.name} is not a member`)
+  return member
+}

@@ -1,0 +1,99 @@
+/** The result of a real run, as data and as text. */
+
+import {
+  checkLimits,
+  formatService,
+  measure,
+  type ServiceMeasures,
+} from '../../../sim/engine/checkers/service.ts'
+import type { Schedule } from '../../../sim/engine/faults/schedule.ts'
+import {
+  formatFailure,
+  mostSevereFirst,
+  type RunReport,
+  type Violation,
+  verdictOf,
+} from '../../../sim/engine/report.ts'
+import {
+  type Differences,
+  differencesOf,
+  formatDifferences,
+  whyUnsupported,
+} from './differences.ts'
+import type { History } from './history.ts'
+
+/** What was observed besides the calls. */
+export interface Observed {
+  readonly violations: readonly Violation[]
+  readonly leaderChangesUs: readonly number[]
+  /** How often each kind of fault was injected. */
+  readonly faults: Readonly<Record<string, number>>
+  /** The steps that were attempted and had no effect. */
+  readonly failedSteps: readonly Violation[]
+  readonly approximated: readonly string[]
+}
+
+export interface RealReport
+  extends Differences,
+    Pick<RunReport, 'name' | 'verdict' | 'faults' | 'violations'> {
+  /** Why the absence of violations would prove nothing. */
+  readonly doubts: readonly string[]
+  readonly counts: {
+    readonly operations: number
+    readonly completed: number
+    readonly indeterminate: number
+  }
+  readonly service: ServiceMeasures
+}
+
+/** Checks the history. */
+export function reportOf(schedule: Schedule, history: History, observed: Observed): RealReport {
+  const { name, expect, timeline } = schedule
+  const { calls, indeterminate } = history
+  const { leaderChangesUs, faults, failedSteps } = observed
+  const undecided = history.checkRegisters()
+  const violations = mostSevereFirst([
+    ...observed.violations,
+    ...history.violations,
+    ...checkLimits(expect, { calls, leaderChangesUs }),
+    ...(expect.allSteps ? failedSteps : []),
+  ])
+  const hasSteps =
+    Object.keys(faults).length > 0 ||
+    timeline.some((step) => step.fault.kind === 'call' && !whyUnsupported(step))
+  const doubts = [
+    ...undecided.map((key) => `the search for an order of the calls on ${key} gave up`),
+    ...(calls.some(({ ok, write }) => ok && write) ? [] : ['no write succeeded']),
+    ...(timeline.length > 0 && !hasSteps ? ['no step was applied'] : []),
+  ]
+  const { skipped, approximated } = differencesOf(schedule)
+  return {
+    name,
+    verdict: violations.length === 0 && doubts.length > 0 ? 'unknown' : verdictOf(violations),
+    doubts,
+    counts: {
+      operations: calls.length,
+      completed: calls.filter(({ ok }) => ok).length,
+      indeterminate,
+    },
+    service: measure({ calls, leaderChangesUs }),
+    faults,
+    skipped: [...skipped, ...failedSteps.map(({ message }) => message)],
+    approximated: [...approximated, ...observed.approximated],
+    violations,
+  }
+}
+
+export function formatReport(report: RealReport): string {
+  const { name, verdict, counts, service, violations } = report
+  const faults = Object.entries(report.faults).map(([kind, times]) => `${kind} ${times}`)
+  return [
+    `${name}: ${verdict === 'unknown' ? 'inconclusive' : verdict} on real processes`,
+    ...report.doubts.map((doubt) => `  ${doubt}`),
+    `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${service.leaderChanges} leader changes`,
+    `  ${formatService(service)}`,
+    `  faults: ${faults.join(', ') || 'none'}`,
+    ...formatDifferences(report),
+    ...(violations.length > 0 ? [formatFailure(report)] : []),
+  ].join('\n')
+}

@@ -1,0 +1,59 @@
+/** The verdicts of `plasma sim run --real` on recorded histories. */
+
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { parseSchedule } from '../../sim/engine/faults/parse.ts'
+import { Clock } from '../../src/cli/sim/clock.ts'
+import { History } from '../../src/cli/sim/history.ts'
+import { formatReport, reportOf } from '../../src/cli/sim/report.ts'
+import { CallFailed, type FailureOutcome } from '../../src/client/failure.ts'
+
+/** A put with its outcome, or a get with the value that it returned. */
+type Call = { put: string; fails?: FailureOutcome } | { get: string }
+
+async function report(calls: readonly Call[], more = ''): Promise<string> {
+  const history = new History(new Clock())
+  for (const [i, call] of calls.entries()) {
+    const outcome = await history.call('put' in call, async () => {
+      if ('put' in call && call.fails) throw new CallFailed('n1', 14, 'failed', call.fails)
+    })
+    const action =
+      'put' in call
+        ? { type: 'write' as const, value: call.put }
+        : { type: 'read' as const, value: call.get }
+    const invokeUs = i * 10
+    history.addRegisterCall('c1', 'k', { ...outcome, invokeUs, endUs: invokeUs + 1 }, action)
+  }
+  const schedule = parseSchedule('s.yaml', `schedule: 1\nname: s\nseed: 1\n${more}`)
+  const observed = {
+    violations: [],
+    leaderChangesUs: [],
+    faults: {},
+    failedSteps: [],
+    approximated: [],
+  }
+  return formatReport(reportOf(schedule, history, observed))
+}
+
+it('a write without a response may take effect later, but a rejected one may not', async () => {
+  const calls = (fails: FailureOutcome): Call[] => [
+    { put: 'a' },
+    { put: 'b', fails },
+    { get: 'a' },
+    { get: 'b' },
+  ]
+  assert.match(await report(calls('unknown')), /^s: pass/)
+  assert.match(await report(calls('not-done')), /^s: safety.*linearizable.*c1: get returned "b"$/s)
+})
+
+it('a run that shows nothing is inconclusive', async () => {
+  assert.match(await report([]), /^s: inconclusive.*no write succeeded/s)
+  assert.match(await report([{ put: 'a', fails: 'unknown' }]), /^s: inconclusive/)
+  const onlyClock = 'timeline: [{ at: 1s, clock: { node: n1, jump: 1s } }]'
+  assert.match(await report([{ put: 'a' }], onlyClock), /^s: inconclusive.*no step was applied/s)
+})
+
+it("a schedule's limits apply", async () => {
+  const limits = 'expect: { leader-changes: { min: 1 } }'
+  assert.match(await report([{ put: 'a' }], limits), /^s: expectation.*expected at least 1/s)
+})
