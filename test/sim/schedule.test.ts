@@ -51,10 +51,15 @@ it('every listed coverage mark is still in the source', () => {
   const source = globSync('{actors,core,storage}/**/*.ts', { cwd: root })
     .map((file) => readFileSync(root + file, 'utf8'))
     .join()
-  const prefixes = [...source.matchAll(/mark\(`([^$`]+)\$/g)].map(([, prefix = '']) => prefix)
+  const templates = [...source.matchAll(/mark\(`([^`]+)`/g)].map(
+    ([, template = '']) => new RegExp(`^${template.replace(/\$\{[^}]+\}/g, '(.+)')}$`),
+  )
   const isBuilt = (mark: string): boolean =>
-    prefixes.some(
-      (prefix) => mark.startsWith(prefix) && source.includes(`'${mark.slice(prefix.length)}'`),
+    templates.some((template) =>
+      template
+        .exec(mark)
+        ?.slice(1)
+        .every((part) => source.includes(`'${part}'`)),
     )
   assert.deepEqual(
     MARKS.filter((mark) => !source.includes(`'${mark}'`) && !isBuilt(mark)),

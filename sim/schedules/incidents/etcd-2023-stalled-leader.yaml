@@ -33,12 +33,12 @@ timeline:
       at: 12s,
       every: 1s,
       until: 34s,
-      call: { client: writer, node: n3, put: { key: /beat, value: x }, expect: ok },
+      call: { client: writer, node: n3, put: { key: /counter, value: x }, expect: ok },
     }
   - { at: 38s, call: { client: writer, node: n1, get: { key: /service }, returns: up } }
 expect:
   marks: [raft.disk-stalled]
-  outage: { max: 7s }
+  outage: { max: 4s }
   windows:
     - { from: 5s, to: 12s, leader-changes: { min: 1, max: 1 } }
     - { from: 12s, leader-changes: { max: 0 }, outage: { max: 1100ms } }

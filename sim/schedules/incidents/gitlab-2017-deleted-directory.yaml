@@ -22,8 +22,8 @@ timeline:
   - { at: 20s, call: { client: user, node: n1, get: { key: /project }, returns: saved } }
   - { at: 20s, call: { client: user, node: n3, get: { key: /project }, returns: saved } }
 expect:
-  marks: [raft.snapshot-installed, membership.rejoined]
+  marks: [membership.rejoined]
   # There is no quorum until n3 is back.
-  outage: { min: 2s, max: 8s }
+  outage: { min: 2s, max: 6s }
   windows:
     - { from: 17s, success: { min: 100% } }

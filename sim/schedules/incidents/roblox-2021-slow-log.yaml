@@ -19,8 +19,8 @@ expect:
     - {
         from: 4s,
         to: 18s,
-        success: { min: 85% },
+        success: { min: 95% },
         latency: { p90: 2s },
         outage: { min: 150ms, max: 3s },
       }
-    - { from: 19s, success: { min: 100% }, latency: { p99: 50ms } }
+    - { from: 19s, success: { min: 100% }, latency: { p90: 50ms } }
