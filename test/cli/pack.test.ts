@@ -14,6 +14,7 @@ import { freePorts } from '../support/ports.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const INSTALL_MS = 150_000
+const INSTALL_FLAGS = ['--prefer-offline', '--no-audit', '--no-fund']
 /** The PATH without this repository's node_modules, as a user would have it. */
 const PATH = (process.env.PATH ?? '')
   .split(delimiter)
@@ -37,8 +38,12 @@ describe('the packed package', () => {
     assert.equal(packed.code, 0, packed.stderr)
     const [tarball] = readdirSync(directory)
     writeFileSync(join(directory, 'package.json'), '{ "name": "user", "private": true }')
-    const flags = ['--prefer-offline', '--no-audit', '--no-fund']
-    const result = await npm(directory, 'install', ...flags, join(directory, tarball as string))
+    const result = await npm(
+      directory,
+      'install',
+      ...INSTALL_FLAGS,
+      join(directory, tarball as string),
+    )
     assert.equal(result.code, 0, result.stderr)
   })
   after(async () => {
@@ -152,6 +157,31 @@ decide(1, 2)`
     assert.equal(result.code, 0, result.stdout)
   })
 
+  it('creates a project that type-checks, passes its test and runs its actor', async (t) => {
+    const project = join(directory, 'project')
+    const inProject = async (...[program = '', ...args]: string[]): Promise<string> => {
+      const result = await runProgram(program, args, {
+        cwd: project,
+        env: { PATH },
+        timeoutMs: INSTALL_MS,
+      })
+      assert.equal(result.code, 0, result.stdout + result.stderr)
+      return result.stdout
+    }
+    assert.match((await plasma('new', 'project')).stdout, /npm install/)
+    assert.match((await plasma('new', 'project')).stderr, /project is not empty/)
+    // The Node binary is found in the parent directory, which saves a second copy.
+    await inProject('npm', 'install', ...INSTALL_FLAGS, '--omit=optional', '--omit=dev')
+    const types = ['--typeRoots', join(ROOT, 'node_modules/@types'), '--skipLibCheck', 'false']
+    await inProject(join(ROOT, 'node_modules/.bin/tsc'), ...types)
+    assert.match(await inProject('npm', 'test'), /pass 1/)
+    const own = await startNode(project, 'cluster', 'cluster.nodes=[n1]', 'links.bootstrap=[]')
+    t.after(() => own.stop('SIGKILL'))
+    const call = ['actor', 'call', 'counter', 'a', 'add', '{"by":2}', '--timeout', '30']
+    const { client } = readReady(project, 'cluster')
+    assert.equal(await inProject('npx', 'plasma', ...call, '-e', client), '2\n')
+  })
+
   it('shuts down cleanly on SIGTERM', async () => {
     const { pid } = readReady(directory)
     const { code } = (await node?.stop()) ?? {}
@@ -181,21 +211,30 @@ decide(1, 2)`
   })
 })
 
-async function startNode(directory: string): Promise<Child> {
+async function startNode(directory: string, configs = 'mine', ...more: string[]): Promise<Child> {
   const ports = await freePorts(3)
   const sets = ['client', 'http', 'links'].flatMap((section, i) => [
     '--set',
     `${section}.port=${ports[i]}`,
   ])
-  const args = ['node', '-c', 'mine/n1.yaml', ...sets]
+  const args = [
+    'node',
+    '-c',
+    `${configs}/n1.yaml`,
+    ...sets,
+    ...more.flatMap((set) => ['--set', set]),
+  ]
   const launcher = join(directory, 'node_modules/.bin/plasma')
   const node = new Child(launcher, args, { cwd: directory, env: { PATH }, exitWithParent: true })
   await node.waitForLine(/"msg":"ready"/, 60_000)
   return node
 }
 
-function readReady(directory: string): { client: string; http: string; pid: number } {
-  const file = join(directory, 'mine/data/n1/ready.json')
+function readReady(
+  directory: string,
+  configs = 'mine',
+): { client: string; http: string; pid: number } {
+  const file = join(directory, configs, 'data/n1/ready.json')
   assert.ok(existsSync(file), `${file} does not exist`)
   return JSON.parse(readFileSync(file, 'utf8'))
 }
