@@ -27,7 +27,7 @@ export async function runFuzz(flags: FuzzFlags): Promise<number> {
   )
   // An unusable directory must not be noticed only after the first failure.
   await mkdir(directory, { recursive: true })
-  const pool = new RunPool(jobs, flags.timeout * 1000)
+  const pool = new RunPool(jobs)
   let endMs = performance.now() + flags.minutes * 60_000
   const interrupt = (): void => {
     endMs = 0
@@ -35,7 +35,10 @@ export async function runFuzz(flags: FuzzFlags): Promise<number> {
   }
   process.once('SIGINT', interrupt)
   const fuzzer = new Fuzzer({
-    suites: suites.map((suite) => ({ ...suite, run: pool.runner(suite.name) })),
+    suites: suites.map((suite) => ({
+      ...suite,
+      run: pool.runner(suite.name, flags.timeout * 1000),
+    })),
     firstSeed: from,
     jobs,
     directory,

@@ -12,11 +12,9 @@ const MAX_HEAP_MIB = 2048
 
 export class RunPool {
   readonly #pool: Piscina<RunTask, RunReport>
-  readonly #timeoutMs: number
 
   /** Start at most `threads` runs at a time, because the timeout includes the wait for a thread. */
-  constructor(threads: number, timeoutMs: number, worker = packageFile('sim/commands/worker.ts')) {
-    this.#timeoutMs = timeoutMs
+  constructor(threads: number, worker = packageFile('sim/commands/worker.ts')) {
     this.#pool = new Piscina({
       filename: pathToFileURL(worker).href,
       minThreads: threads,
@@ -28,9 +26,9 @@ export class RunPool {
   }
 
   /** The returned function throws `RunAborted` if its thread had to be replaced. */
-  runner(suite: string): RunSchedule {
+  runner(suite: string, timeoutMs: number): RunSchedule {
     return async (schedule, { record } = {}) => {
-      const signal = AbortSignal.timeout(this.#timeoutMs)
+      const signal = AbortSignal.timeout(timeoutMs)
       try {
         return await this.#pool.run(
           { suite, schedule, options: record ? { record } : {} },
@@ -39,7 +37,7 @@ export class RunPool {
       } catch (error) {
         throw new RunAborted(
           signal.aborted
-            ? `the run did not end within ${this.#timeoutMs / 1000} s; look for an endless loop, or raise --timeout`
+            ? `the run did not end within ${timeoutMs / 1000} s; look for an endless loop, or raise --timeout`
             : `the run ended its thread: ${error instanceof Error ? error.message : error}`,
         )
       }

@@ -53,10 +53,7 @@ export async function runFiles(paths: readonly string[], flags: RunFlags): Promi
   let worst: number = EXIT.pass
   for (const { path, schedule } of files) {
     const report = await runOne(suite, schedule, suite.replay(path), flags)
-    const missing = new Set(schedule.expect.marks.filter((mark) => !(mark in report.marks)))
-    for (const mark of missing)
-      new Output(flags).message(`${path}: expected coverage mark ${mark} was not reached`)
-    worst = Math.max(worst, EXIT[report.verdict], missing.size > 0 ? EXIT.unknown : EXIT.pass)
+    worst = Math.max(worst, EXIT[report.verdict])
   }
   return worst
 }

@@ -24,9 +24,9 @@ export async function runShrink(path: string | undefined, flags: ShrinkFlags): P
   const output = new Output(flags)
   const suite = await loadSuite(flags.suite)
   const schedule = path === undefined ? suite.scheduleForSeed(flags.seed ?? 0) : readSchedule(path)
-  const pool = new RunPool(1, flags.timeout * 1000)
+  const pool = new RunPool(1)
   try {
-    const run = pool.runner(suite.name)
+    const run = pool.runner(suite.name, flags.timeout * 1000)
     output.progress(`running ${schedule.name}`)
     const report = await run(schedule)
     if (report.verdict === 'pass') {

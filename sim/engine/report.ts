@@ -6,7 +6,7 @@ import { formatExplanation } from './trace/format.ts'
 import type { Trace } from './trace/types.ts'
 import type { Violation } from './violation.ts'
 
-export { idsOf, type Violation } from './violation.ts'
+export { idsOf, shownBy, type Violation } from './violation.ts'
 
 export const EXIT = {
   pass: 0,

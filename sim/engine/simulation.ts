@@ -185,7 +185,7 @@ export class Simulation {
     ]
   }
 
-  report({ calls, served, indeterminate, totals }: HistorySummary): RunReport {
+  report({ calls, otherCalls = [], served, indeterminate, totals }: HistorySummary): RunReport {
     const { scheduler, nodes } = this.world
     const history = this.#service.history(served, !this.violations.every(isExpectation))
     const service = measure(history)
@@ -199,7 +199,7 @@ export class Simulation {
       name: this.schedule.name,
       nodes: nodes.map(({ name }) => name),
       violations,
-      calls,
+      calls: [...calls, ...otherCalls].sort((a, b) => a.invokeUs - b.invokeUs),
     })
     return {
       name: this.schedule.name,

@@ -30,6 +30,8 @@ export interface ServedCall extends TimedCall {
 /** A suite's contribution to the report. */
 export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'> {
   readonly calls: readonly TimedCall[]
+  /** The calls of side workloads. They appear in a recording, but are not counted. */
+  readonly otherCalls?: readonly HistoryCall[]
   /** The calls from which outages and latencies are measured. */
   readonly served: readonly ServedCall[]
 }

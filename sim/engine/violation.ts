@@ -22,3 +22,14 @@ export interface CallId {
 /** The value of `Violation.calls` for these calls, without their arguments and results. */
 export const idsOf = (...calls: readonly CallId[]): CallId[] =>
   calls.map(({ client, invokeUs, returnUs }) => ({ client, invokeUs, returnUs }))
+
+/** The fields of a violation that these calls show. Its time is when the last of them returned. */
+export function shownBy(
+  ...involved: readonly (CallId | undefined)[]
+): Pick<Violation, 'atUs' | 'calls'> {
+  const calls = idsOf(...involved.filter((call) => call !== undefined))
+  if (calls.length === 0) return {}
+  // A call that never returned could have taken effect at any later time.
+  const returnsUs = calls.flatMap(({ returnUs }) => returnUs ?? [])
+  return { calls, ...(returnsUs.length > 0 && { atUs: Math.max(...returnsUs) }) }
+}

@@ -249,6 +249,7 @@ export class FlareSuite implements Suite {
     const txns = calls.filter((call) => call.type === 'txn')
     return {
       calls,
+      otherCalls: [...(this.#eventual?.history ?? []), ...(this.#modeChange?.history ?? [])],
       served: servedCalls(calls),
       indeterminate: calls.filter(
         (call) => (call.type === 'write' || call.type === 'txn') && isIndeterminate(call),

@@ -37,7 +37,7 @@ export function cutAtViolation({ schedule, report }: Failing): Schedule {
 
 /** Removes the expectations, which a smaller run need not meet, unless one of them is what fails. */
 export function withoutExpectations({ schedule, report }: Failing): Schedule {
-  const isViolated = report.violations[0]?.invariant.startsWith('expect')
+  const isViolated = report.verdict === 'expectation'
   const kept = isViolated ? schedule.expect : NO_EXPECTATIONS
   return { ...schedule, expect: { ...kept, marks: [], allSteps: schedule.expect.allSteps } }
 }

@@ -42,6 +42,8 @@ export class RunAborted extends Error {
 
 /** Each round tries these variants of every candidate. */
 const ROUNDS = [[0], [0, 1, 2], [0, 3, 4, 5, 6]]
+/** A run in which nothing happens can violate these too, and would explain nothing. */
+const FAILS_WHEN_EMPTY = ['expect.mark', 'expect.step', 'expect.call']
 /** Above this, the budget goes to the faults alone. */
 const FEW_FAULTS = 5
 
@@ -76,6 +78,8 @@ export async function shrink(
   failing: Failing,
   options: ShrinkOptions,
 ): Promise<Failing & { readonly attempts: number }> {
+  if (FAILS_WHEN_EMPTY.includes(failureKind(failing.report) ?? ''))
+    return { ...failing, attempts: 0 }
   const search = new Search(run, failing, options)
   await search.cut()
   for (const variants of ROUNDS) {

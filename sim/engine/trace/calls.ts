@@ -10,7 +10,17 @@ export interface HistoryCall extends CallId {
   readonly type?: string
 }
 
-const RESULT_FIELDS = ['outcome', 'rows', 'row', 'reads', 'status', 'accepted']
+const RESULT_FIELDS = [
+  'outcome',
+  'rows',
+  'row',
+  'reads',
+  'status',
+  'accepted',
+  'first',
+  'subBatches',
+  'version',
+]
 const OTHER_FIELDS = ['client', 'node', 'type', 'invokeUs', 'returnUs']
 const KEY_FIELDS = ['key', 'keys', 'readKeys']
 

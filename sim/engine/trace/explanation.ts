@@ -10,9 +10,8 @@ const MAX_MESSAGES = 16
 
 /** The time up to which a run must be recorded to explain the violation. */
 export function explainedUntilUs({ atUs, calls = [] }: Violation): number | undefined {
-  const times = [atUs, ...calls.map((call) => call.returnUs ?? call.invokeUs)]
-  const known = times.filter((time) => time !== undefined)
-  return known.length === 0 ? undefined : Math.max(...known)
+  if (atUs === undefined) return undefined
+  return Math.max(atUs, ...calls.map((call) => call.returnUs ?? call.invokeUs))
 }
 
 /**

@@ -6,7 +6,7 @@
  */
 
 import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 import {
   type FlareCall,
   isIndeterminate,
@@ -73,8 +73,8 @@ const commitsOf = ({ key, value }: Write, versions: VersionObserver): bigint[] =
     .filter((each) => each.value === value)
     .map(({ commitTs }) => commitTs)
 
-const violation = ({ client, returnUs }: FlareCall, message: string): Violation => ({
+const violation = (call: FlareCall, message: string): Violation => ({
   invariant: 'flare.once',
-  message: `${client}: ${message}`,
-  ...(returnUs === undefined ? {} : { atUs: returnUs }),
+  message: `${call.client}: ${message}`,
+  ...shownBy(call),
 })

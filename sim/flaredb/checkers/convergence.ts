@@ -12,7 +12,7 @@ import {
 } from '../../engine/checkers/regions/eventual-observer.ts'
 import { formatRegion } from '../../engine/checkers/regions/stored-regions.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 import { ALL_EVENTUAL, EventualKeys, readEventualRow } from '../../engine/world/decoders.ts'
 import type { World } from '../../engine/world/world.ts'
 import type { EventualCall, EventualReadCall, EventualWriteCall } from '../workload/history.ts'
@@ -128,13 +128,11 @@ export function checkEventualCalls(
   )
 }
 
-function checkWrite(
-  { client, ops, after, subBatches, returnUs }: EventualWriteCall,
-  observer: EventualObserver,
-) {
+function checkWrite(call: EventualWriteCall, observer: EventualObserver) {
+  const { client, ops, after, subBatches, returnUs } = call
   const violations: Violation[] = []
   const report = (invariant: string, message: string): void => {
-    violations.push({ invariant: `eventual.${invariant}`, message })
+    violations.push({ invariant: `eventual.${invariant}`, message, ...shownBy(call) })
   }
   for (const { ops: positions, version } of subBatches) {
     if (after !== undefined && version <= after) {
@@ -155,16 +153,14 @@ function checkWrite(
   return violations
 }
 
-function checkRead(
-  { client, rows, returnUs }: EventualReadCall,
-  observer: EventualObserver,
-): Violation[] {
+function checkRead(call: EventualReadCall, observer: EventualObserver): Violation[] {
+  const { client, rows, returnUs } = call
   return (rows ?? []).flatMap(({ key, value, version }) => {
     const durable = observer
       .rowsOf(key)
       .find((row) => row.version === version && row.value === value)
     if (durable !== undefined && durable.atUs <= (returnUs ?? 0)) return []
     const message = `${client} read ${key} = ${value} at ${version}, which was not durable`
-    return [{ invariant: 'eventual.read', message }]
+    return [{ invariant: 'eventual.read', message, keys: [key], ...shownBy(call) }]
   })
 }

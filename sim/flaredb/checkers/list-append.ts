@@ -5,7 +5,7 @@
  * snapshot isolation allows only cycles with two adjacent `rw` edges.
  */
 
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 import type { TxnCall } from '../workload/history.ts'
 import { elementsIn } from '../workload/keys.ts'
 import { findCycle } from './cycles.ts'
@@ -26,8 +26,8 @@ interface List {
 
 export function checkListAppend(calls: readonly TxnCall[]): Violation[] {
   const violations: Violation[] = []
-  const report = (anomaly: string, message: string): void => {
-    violations.push({ invariant: `flare.isolation.${anomaly}`, message })
+  const report: Report = (anomaly, message, ...involved) => {
+    violations.push({ invariant: `flare.isolation.${anomaly}`, message, ...shownBy(...involved) })
   }
   const writers = writersOf(calls, report)
   const lists = listsOf(calls, report)
@@ -38,11 +38,12 @@ export function checkListAppend(calls: readonly TxnCall[]): Violation[] {
   addRealTime(calls, committed, edges)
   for (const list of lists) addList(list, calls, committed, writers, edges, report)
   const cycle = violations.length === 0 ? findCycle(withoutTwoRw(edges)) : undefined
-  if (cycle !== undefined) report(...describe(cycle, edges, calls))
+  if (cycle !== undefined)
+    report(...describe(cycle, edges, calls), ...cycle.map((state) => calls[Math.floor(state / 2)]))
   return violations
 }
 
-type Report = (anomaly: string, message: string) => void
+type Report = (anomaly: string, message: string, ...involved: (TxnCall | undefined)[]) => void
 
 const elementKey = (key: string, element: string): string => `${key} ${element}`
 
@@ -57,7 +58,8 @@ function writersOf(calls: readonly TxnCall[], report: Report): ReadonlyMap<strin
   const writers = new Map<string, number>()
   for (const [i, { appends }] of calls.entries()) {
     for (const { key, element } of appends) {
-      if (writers.has(elementKey(key, element))) report('history', `${element} was appended twice`)
+      if (writers.has(elementKey(key, element)))
+        report('history', `${element} was appended twice`, calls[i])
       writers.set(elementKey(key, element), i)
     }
   }
@@ -67,13 +69,13 @@ function writersOf(calls: readonly TxnCall[], report: Report): ReadonlyMap<strin
 /** Returns the longest read of each list. Every other read must be a prefix of it. */
 function listsOf(calls: readonly TxnCall[], report: Report): List[] {
   const longest = new Map<string, readonly string[]>()
-  for (const { reads } of calls) {
-    for (const { key, value } of reads) {
+  for (const call of calls) {
+    for (const { key, value } of call.reads) {
       const elements = elementsIn(value)
       const known = longest.get(key) ?? []
       const [short, long] = elements.length < known.length ? [elements, known] : [known, elements]
       if (!short.every((element, i) => element === long[i])) {
-        report('incompatible-order', `${key} was read as [${short}] and as [${long}]`)
+        report('incompatible-order', `${key} was read as [${short}] and as [${long}]`, call)
       }
       longest.set(key, long)
     }
@@ -82,24 +84,31 @@ function listsOf(calls: readonly TxnCall[], report: Report): List[] {
 }
 
 function checkReads(
-  { reads, client }: TxnCall,
+  call: TxnCall,
   self: number,
   calls: readonly TxnCall[],
   writers: ReadonlyMap<string, number>,
   report: Report,
 ): void {
+  const { reads, client } = call
   for (const { key, value } of reads) {
     const elements = elementsIn(value)
     if (new Set(elements).size < elements.length)
-      report('duplicate', `${client} read ${key} as [${value}]`)
+      report('duplicate', `${client} read ${key} as [${value}]`, call)
     for (const element of elements) {
       const writer = writers.get(elementKey(key, element))
       const writerCall = writer === undefined ? undefined : calls[writer]
       if (writerCall === undefined)
-        report('garbage', `${client} read ${element} in ${key}, which was never written`)
+        report('garbage', `${client} read ${element} in ${key}, which was never written`, call)
       else if (isAborted(writerCall))
-        report('aborted-read', `${client} read ${element} of an aborted transaction`)
-      else if (writer === self) report('internal', `${client} read ${element} before it wrote it`)
+        report(
+          'aborted-read',
+          `${client} read ${element} of an aborted transaction`,
+          call,
+          writerCall,
+        )
+      else if (writer === self)
+        report('internal', `${client} read ${element} before it wrote it`, call)
     }
     const last = elements.at(-1)
     const writer = last === undefined ? undefined : writers.get(elementKey(key, last))
@@ -109,6 +118,8 @@ function checkReads(
       report(
         'intermediate-read',
         `${client} read ${key} up to ${last}, in the middle of a transaction`,
+        call,
+        calls[writer],
       )
     }
   }
@@ -167,7 +178,12 @@ function addList(
     const other = readers.get(length)
     if (other !== undefined) {
       const clients = `${calls[other]?.client} and ${call.client}`
-      report('lost-update', `${clients} both appended to ${key} after its first ${length} elements`)
+      report(
+        'lost-update',
+        `${clients} both appended to ${key} after its first ${length} elements`,
+        call,
+        calls[other],
+      )
     }
     readers.set(length, reader)
   }

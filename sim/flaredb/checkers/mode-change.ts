@@ -4,13 +4,13 @@
  * changes, except between two eventual writes.
  */
 
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 import type { ModeChangeCall, ModeChangeRead, ModeChangeWrite } from '../workload/history.ts'
 
 export function checkModeChanges(calls: readonly ModeChangeCall[]): Violation[] {
   const violations: Violation[] = []
-  const report = (invariant: string, message: string): void => {
-    violations.push({ invariant: `mode-change.${invariant}`, message })
+  const report: Report = (invariant, message, ...involved) => {
+    violations.push({ invariant: `mode-change.${invariant}`, message, ...shownBy(...involved) })
   }
   for (const [key, keyCalls] of Map.groupBy(calls, (call) => call.key)) {
     const writes = keyCalls
@@ -25,7 +25,7 @@ export function checkModeChanges(calls: readonly ModeChangeCall[]): Violation[] 
   return violations
 }
 
-type Report = (invariant: string, message: string) => void
+type Report = (invariant: string, message: string, ...involved: ModeChangeCall[]) => void
 
 /** Returns the write with the highest version among those acknowledged before `beforeUs`. */
 function latest(writes: readonly ModeChangeWrite[], beforeUs: number): ModeChangeWrite | undefined {
@@ -54,12 +54,17 @@ function checkRead(
         (write.status !== 'applied' || write.version >= newest.version),
     )
     if (!deleted)
-      report('lost', `${client} did not find ${key} after ${formatWrite(newest)} was acknowledged`)
+      report(
+        'lost',
+        `${client} did not find ${key} after ${formatWrite(newest)} was acknowledged`,
+        read,
+        newest,
+      )
     return
   }
   const writer = writes.find(({ value }) => value === row.value)
   if (writer === undefined) {
-    report('unwritten', `${client} read ${key} = ${row.value}, which was never written`)
+    report('unwritten', `${client} read ${key} = ${row.value}, which was never written`, read)
     return
   }
   if (mode === 'eventual' || newest === undefined || writer.status !== 'applied') return
@@ -67,6 +72,8 @@ function checkRead(
     report(
       'stale',
       `${client} read ${key} = ${formatWrite(writer)} after ${formatWrite(newest)} was acknowledged`,
+      read,
+      newest,
     )
   }
 }
@@ -88,6 +95,8 @@ function checkOrder(
   report(
     'order',
     `${key} = ${formatWrite(write)} was invoked after ${formatWrite(before)} was acknowledged`,
+    write,
+    before,
   )
 }
 
@@ -101,6 +110,7 @@ function checkCompareAndSet(key: string, writes: readonly ModeChangeWrite[], rep
     report(
       'compared',
       `version ${expect} of ${key} was replaced by both ${successes.map(formatWrite).join(' and ')}`,
+      ...successes,
     )
   }
 }

@@ -5,12 +5,13 @@
  */
 
 import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 import type { FlareCall, ReadCall, TxnCall, WriteCall } from '../workload/history.ts'
 
 /** What one call observed about one key. */
 interface Observation {
   readonly key: string
+  readonly client: string
   readonly invokeUs: number
   readonly returnUs: number
   readonly label: string
@@ -34,14 +35,14 @@ export function checkRegisters(
 /** `keys` lists all keys, which a scan implicitly reads. */
 function observationsOf(call: FlareCall, keys: readonly string[]): Observation[] {
   if (call.returnUs === undefined) return []
-  const span = { invokeUs: call.invokeUs, returnUs: call.returnUs }
+  const span = { client: call.client, invokeUs: call.invokeUs, returnUs: call.returnUs }
   if (call.type === 'write') return writeObservations(call, span)
   if (call.type === 'txn') return txnObservations(call, span)
   if ((call.type !== 'get' && call.type !== 'scan') || call.readTs !== undefined) return []
   return readObservations(call, call.type === 'get' ? call.keys : keys, span)
 }
 
-type Span = Pick<Observation, 'invokeUs' | 'returnUs'>
+type Span = Pick<Observation, 'client' | 'invokeUs' | 'returnUs'>
 
 function writeObservations({ client, key, value, outcome }: WriteCall, span: Span): Observation[] {
   if (outcome === undefined || 'reason' in outcome) return []
@@ -89,8 +90,13 @@ function checkKey(
   let floor = 0n
   let floorObservation: Observation | undefined
   let next = 0
-  const report = (message: string, { returnUs }: Observation): void => {
-    violations.push({ invariant: 'flare.linearizable', message, atUs: returnUs })
+  const report = (message: string, ...involved: (Observation | undefined)[]): void => {
+    violations.push({
+      invariant: 'flare.linearizable',
+      message,
+      keys: [key],
+      ...shownBy(...involved),
+    })
   }
   for (const observation of observations.toSorted((a, b) => a.invokeUs - b.invokeUs)) {
     for (; (byReturn[next]?.returnUs ?? Number.POSITIVE_INFINITY) < observation.invokeUs; next++) {
@@ -105,6 +111,7 @@ function checkKey(
       report(
         `${observation.label} did not find ${key} after ${floorObservation?.label} at ${floor}`,
         observation,
+        floorObservation,
       )
       continue
     }
@@ -116,6 +123,7 @@ function checkKey(
       report(
         `${observation.label} of ${key} at ${position} was invoked after ${floorObservation?.label} at ${floor} returned`,
         observation,
+        floorObservation,
       )
     }
     if (observation.version === undefined) continue

@@ -4,7 +4,7 @@
  */
 
 import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 import type { FlareCall, ObservedRow, ReadCall } from '../workload/history.ts'
 import { balanceIn, type KeySpace, OPENING_BALANCE } from '../workload/keys.ts'
 
@@ -40,7 +40,7 @@ export function checkBank({ accounts }: KeySpace, versions: VersionObserver): Vi
     const sum = values.reduce((all, value) => all + balanceIn(value), 0)
     if (sum === total) continue
     const message = `the total balance at ${readTs} is ${sum}, expected ${total}`
-    return [{ invariant: 'flare.bank', message }]
+    return [{ invariant: 'flare.bank', message, keys: accounts }]
   }
   return []
 }
@@ -82,7 +82,7 @@ function report(call: FlareCall, message: string | undefined, violations: Violat
   violations.push({
     invariant: 'flare.snapshot',
     message: `${call.client}: ${message}`,
-    ...(call.returnUs === undefined ? {} : { atUs: call.returnUs }),
+    ...shownBy(call),
   })
 }
 
@@ -92,6 +92,6 @@ export function checkStale(calls: readonly FlareCall[]): Violation[] {
     if (call.type !== 'stale' || !call.accepted) return []
     const { region, version } = call
     const message = `region ${region} accepted a write with stale epoch version ${version}`
-    return [{ invariant: 'region.G4', message, atUs: call.invokeUs }]
+    return [{ invariant: 'region.G4', message, ...shownBy(call) }]
   })
 }

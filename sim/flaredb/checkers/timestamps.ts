@@ -3,9 +3,10 @@
  * increase in real-time order.
  */
 
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 
 export interface TimestampCall {
+  readonly client?: string
   readonly node: string
   readonly invokeUs: number
   /** Undefined if the call failed or never returned. */
@@ -25,7 +26,7 @@ function checkUnique(completed: readonly TimestampCall[]): Violation[] {
     const before = byFirst[i] as TimestampCall
     return before.first + BigInt(before.count) <= call.first
       ? []
-      : [violation('T1', `${formatCall(before)} overlaps ${formatCall(call)}`, call)]
+      : [violation('T1', `${formatCall(before)} overlaps ${formatCall(call)}`, call, before)]
   })
 }
 
@@ -47,6 +48,7 @@ function checkOrder(completed: readonly TimestampCall[]): Violation[] {
           'T2',
           `${formatCall(call)} was requested after ${formatCall(highest)} returned`,
           call,
+          highest,
         ),
       )
     }
@@ -57,7 +59,10 @@ function checkOrder(completed: readonly TimestampCall[]): Violation[] {
 const formatCall = ({ node, first, count, invokeUs, returnUs }: TimestampCall): string =>
   `${count} timestamps from ${first} on ${node} (${invokeUs} to ${returnUs} µs)`
 
-const violation = (invariant: string, message: string, { returnUs }: TimestampCall): Violation =>
-  returnUs === undefined ? { invariant, message } : { invariant, message, atUs: returnUs }
+const violation = (invariant: string, message: string, ...calls: TimestampCall[]): Violation => ({
+  invariant,
+  message,
+  ...shownBy(...calls.map((call) => ({ client: call.node, ...call }))),
+})
 
 const compare = (a: bigint, b: bigint): number => (a < b ? -1 : a > b ? 1 : 0)

@@ -154,7 +154,7 @@ const THINK_TIME_US = 90_000
 export class EventualWorkload {
   readonly #world: World
   readonly #router: () => FlareRouter | undefined
-  readonly #history: EventualCall[] = []
+  readonly history: EventualCall[] = []
   readonly #clients: EventualClient[] = []
   #issued = 0
   #stopped = false
@@ -166,7 +166,7 @@ export class EventualWorkload {
     const { scheduler, randomness } = world
     const context = {
       scheduler,
-      calls: this.#history,
+      calls: this.history,
       keys: Array.from({ length: KEYS }, (_, i) => `e${String(i).padStart(2, '0')}`),
       thinkTimeUs: THINK_TIME_US,
       connect: () => this.#router(),
@@ -212,10 +212,10 @@ export class EventualWorkload {
   check(): Violation[] {
     const { flare } = this.#world
     if (flare === undefined) return []
-    return [...checkEventualCalls(this.#history, flare.eventual), ...checkConverged(this.#world)]
+    return [...checkEventualCalls(this.history, flare.eventual), ...checkConverged(this.#world)]
   }
 
   get operations(): number {
-    return this.#history.length
+    return this.history.length
   }
 }

@@ -216,7 +216,7 @@ const MIN_CHANGE_INTERVAL_US = 2_500_000
 export class ModeChangeWorkload {
   readonly #world: World
   readonly #router: () => FlareRouter | undefined
-  readonly #history: ModeChangeCall[] = []
+  readonly history: ModeChangeCall[] = []
   readonly #clients: ModeChangeClient[] = []
   readonly #keys = Array.from({ length: KEYS }, (_, i) => `turn${String(i).padStart(2, '0')}`)
   readonly #random: RandomStream
@@ -235,7 +235,7 @@ export class ModeChangeWorkload {
     this.#random = randomness.stream('turning', '')
     const context = {
       scheduler,
-      calls: this.#history,
+      calls: this.history,
       keys: this.#keys,
       thinkTimeUs: THINK_TIME_US,
       connect: () => this.#router(),
@@ -275,7 +275,7 @@ export class ModeChangeWorkload {
   }
 
   check(): Violation[] {
-    return checkModeChanges([...this.#history, ...(this.#finalReads ?? [])])
+    return checkModeChanges([...this.history, ...(this.#finalReads ?? [])])
   }
 
   /** Requests the other mode, or sometimes reverts a change that is in progress. */
