@@ -1,5 +1,6 @@
 /** Selects the few events of a recorded run that explain a violation. */
 
+import { EXTERNAL } from '../../../src/runtime/placement.ts'
 import type { Violation } from '../violation.ts'
 import { type HistoryCall, keysOf } from './calls.ts'
 import type { TraceEvent } from './types.ts'
@@ -92,7 +93,10 @@ function causesOf(events: readonly TraceEvent[], end: number): number[] {
   let event = events[end]
   while (event !== undefined && chain.length < MAX_MESSAGES) {
     const cause = event.cause === undefined ? undefined : events[event.cause]
-    const isInternal = event.name === 'task' || event.type === 'disk'
+    const isInternal =
+      event.name === 'task' ||
+      event.type === 'disk' ||
+      (event.type === 'timer' && event.actor === EXTERNAL)
     if (event.id === end || !isInternal) chain.push(event.id)
     if (event.name === 'timer' && cause?.name === 'timer') break
     event = cause

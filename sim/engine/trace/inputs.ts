@@ -193,12 +193,12 @@ export class InputRecorder {
     const input = (): Input => {
       const { kind, ...fields } = message
       // Raft's messages all travel in one kind of envelope.
-      const inner = (fields as { message?: { type?: unknown } }).message
-      const isEnvelope = typeof inner?.type === 'string'
+      const inner = (fields as { message?: { kind?: unknown } }).message
+      const isEnvelope = typeof inner?.kind === 'string'
       return {
         type: 'message',
-        name: isEnvelope ? `${kind}.${inner.type}` : kind,
-        detail: `from ${nameOf(from)}: ${describe(isEnvelope ? { ...inner, type: '' } : fields)}`,
+        name: isEnvelope ? `${kind}.${inner.kind}` : kind,
+        detail: `from ${nameOf(from)}: ${describe(isEnvelope ? { ...inner, kind: '', from: '', to: '' } : fields)}`,
         cause: this.#inFlight.take(this.#inFlight.messageKey(from, to, message)),
       }
     }
