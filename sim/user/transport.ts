@@ -94,7 +94,7 @@ export class SimulatedTransport implements ActorTransport {
     send: Send<T>,
     code: 'unavailable' | 'undetermined' = 'unavailable',
   ): Promise<TransportOutcome<T>> {
-    const { scheduler } = this.#sim.world
+    const { scheduler, recorder } = this.#sim.world
     const target = this.#connect()
     return this.#tasks.wait((resolve) => {
       if (target === undefined) {
@@ -119,9 +119,11 @@ export class SimulatedTransport implements ActorTransport {
       this.#attempts.add(attempt)
       this.#deliver('request', attempt, () => {
         if (!this.#isRunning(target)) return attempt.fail(`${target.node} closed the connection`)
-        send(target, Math.max(1, Math.floor(timeoutMs) - REPLY_MARGIN_MS), (outcome) =>
-          this.#deliver('reply', attempt, () => finish(outcome)),
-        )
+        recorder?.onTransfer('request', this.#name, target.node)
+        send(target, Math.max(1, Math.floor(timeoutMs) - REPLY_MARGIN_MS), (outcome) => {
+          recorder?.onTransfer('reply', this.#name, target.node)
+          this.#deliver('reply', attempt, () => finish(outcome))
+        })
       })
     })
   }

@@ -15,7 +15,7 @@ import {
   withSteps,
 } from './reductions.ts'
 
-/** No run starts once either limit is reached. With `attempts` alone, the result is deterministic. */
+/** The search ends at either limit. With `attempts` alone, the result is deterministic. */
 export interface ShrinkBudget {
   /** Real time. */
   readonly ms?: number | undefined
@@ -108,8 +108,9 @@ class Search {
     this.best = failing
   }
 
-  /** It nearly always succeeds, so it may exceed the budget by one run. */
+  /** It nearly always succeeds, so it runs even if the time is over. */
   async cut(): Promise<void> {
+    if (this.attempts === this.#options.budget.attempts) return
     await this.#try(cutAtViolation(this.best))
   }
 

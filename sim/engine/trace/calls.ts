@@ -22,7 +22,7 @@ const RESULT_FIELDS = [
   'version',
 ]
 const OTHER_FIELDS = ['client', 'node', 'type', 'invokeUs', 'returnUs']
-const KEY_FIELDS = ['key', 'keys', 'readKeys']
+const KEY_FIELDS = ['actor', 'key', 'keys', 'readKeys']
 
 export function describeInvoke(call: HistoryCall): string {
   const fields = fieldsOf(call, (name) => ![...RESULT_FIELDS, ...OTHER_FIELDS].includes(name))
@@ -41,10 +41,10 @@ const fieldsOf = (call: HistoryCall, matches: (name: string) => boolean): [strin
 function describeFields(call: HistoryCall, fields: readonly [string, unknown][]): string {
   const only = fields.length === 1 ? fields[0]?.[1] : undefined
   // The inputs and replies of actors are the user's data.
-  return describe(typeof only === 'object' ? only : Object.fromEntries(fields), 'handler' in call)
+  return describe(typeof only === 'object' ? only : Object.fromEntries(fields), 'actor' in call)
 }
 
-/** The keys that a call names in its arguments, and its actor as `kind/key`. */
+/** The keys and actors that a call names in its arguments. */
 export function keysOf(call: HistoryCall): Set<string> {
   const keys = new Set<string>()
   const visit = (value: unknown, isKey: boolean): void => {
@@ -53,7 +53,6 @@ export function keysOf(call: HistoryCall): Set<string> {
     } else if (Array.isArray(value)) {
       for (const item of value) visit(item, isKey)
     } else if (typeof value === 'object' && value !== null) {
-      if ('kind' in value && 'key' in value) keys.add(`${value.kind}/${value.key}`)
       for (const [name, field] of Object.entries(value)) {
         if (!RESULT_FIELDS.includes(name)) visit(field, KEY_FIELDS.includes(name))
       }

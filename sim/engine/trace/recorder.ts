@@ -1,10 +1,10 @@
 /** Records a run, and assembles its `Trace`. Recording changes nothing in the run. */
 
-import { EXTERNAL } from '../../../src/runtime/placement.ts'
 import type { Violation } from '../violation.ts'
 import type { Scheduler } from '../world/scheduler.ts'
-import { describeInvoke, describeReturn, type HistoryCall } from './calls.ts'
-import { EventLog, type RecordedEvent } from './event-log.ts'
+import type { HistoryCall } from './calls.ts'
+import { ClientEvents, type Transfer } from './client-events.ts'
+import { EventLog } from './event-log.ts'
 import { explain, involvedCalls } from './explanation.ts'
 import { InputRecorder } from './inputs.ts'
 import { SpanRecorder } from './spans.ts'
@@ -19,6 +19,8 @@ export class Recorder {
   readonly spans: SpanRecorder
   readonly #log: EventLog
   readonly #options: RecordOptions
+  /** They grow with the history, which the suite keeps anyway. */
+  readonly #transfers: Transfer[] = []
 
   constructor(scheduler: Scheduler, options: RecordOptions) {
     this.#options = options
@@ -28,6 +30,11 @@ export class Recorder {
     if (!options.entries) return
     scheduler.onEntry = ({ node, kind, digest = 0 }, message) =>
       this.#log.addEntry(`${node} ${kind} (${digest}) ${message}`)
+  }
+
+  /** For clients whose calls have a latency. */
+  onTransfer(type: Transfer['type'], client: string, node: string): void {
+    this.#transfers.push({ type, client, node, atUs: this.#log.nowUs })
   }
 
   /** Call it once, after the run. */
@@ -42,7 +49,7 @@ export class Recorder {
     const shown = calls.filter(
       (call) => involved.includes(call) || (call.returnUs ?? call.invokeUs) >= fromUs,
     )
-    const clients = new ClientEvents(this.#log.added, shown, inputs, endUs)
+    const clients = new ClientEvents(this.#log.added, shown, inputs, this.#transfers, endUs)
     const recorded = [...inputs, ...faults, ...clients.events].sort(
       (a, b) => a.atUs - b.atUs || a.id - b.id,
     )
@@ -78,63 +85,5 @@ export class Recorder {
       endUs,
       ...(this.#options.entries && { entries: this.#log.entries }),
     }
-  }
-}
-
-/**
- * The invokes and returns of calls. A simulated client calls its node's request handlers directly,
- * so a call is linked to what those did on that node at the same virtual microsecond.
- */
-class ClientEvents {
-  readonly events: RecordedEvent[] = []
-  readonly #ids = new Map<HistoryCall, number[]>()
-  /** Event IDs by time and node. Some workloads do not record the node. */
-  readonly #invokes = new Map<string, number>()
-  readonly #externalInputs = new Map<string, number>()
-  readonly #firstId: number
-
-  constructor(
-    firstId: number,
-    calls: readonly HistoryCall[],
-    inputs: readonly RecordedEvent[],
-    endUs: number,
-  ) {
-    this.#firstId = firstId
-    for (const { actor, atUs, process, id } of inputs) {
-      if (actor === EXTERNAL) this.#externalInputs.set(`${atUs} ${process}`, id).set(`${atUs} `, id)
-    }
-    for (const call of calls) if (call.invokeUs <= endUs) this.#addCall(call, endUs)
-  }
-
-  idsOf(call: HistoryCall): readonly number[] {
-    return this.#ids.get(call) ?? []
-  }
-
-  /** The candidates for an event's cause, the best first. */
-  causesOf({ cause }: RecordedEvent): number[] {
-    const { atUs, node } = cause?.external ?? {}
-    return [
-      this.#invokes.get(`${atUs} ${node}`),
-      this.#invokes.get(`${atUs} `),
-      cause?.event,
-      // An `await` continues after the input that settled its promise.
-      this.#externalInputs.get(`${atUs} ${node}`),
-    ].filter((id) => id !== undefined)
-  }
-
-  #addCall(call: HistoryCall, endUs: number): void {
-    const { client: process, type: name = 'call', node = '', invokeUs, returnUs } = call
-    const add = (fields: Omit<RecordedEvent, 'id' | 'process' | 'name'>): number => {
-      const id = this.#firstId + this.events.length
-      this.events.push({ id, process, name, ...fields })
-      this.#ids.set(call, [...this.idsOf(call), id])
-      return id
-    }
-    const invoke = add({ type: 'invoke', atUs: invokeUs, detail: describeInvoke(call) })
-    this.#invokes.set(`${invokeUs} ${node}`, invoke)
-    if (returnUs === undefined || returnUs > endUs) return
-    // A retry may have gone to another node.
-    const event = this.#externalInputs.get(`${returnUs} `) ?? invoke
-    add({ type: 'return', atUs: returnUs, detail: describeReturn(call), cause: { event }, invoke })
   }
 }
