@@ -205,6 +205,9 @@ decide(1, 2)`
     const simulation = await plasma('sim', 'run', schedule)
     assert.equal(simulation.code, 0, simulation.stderr)
     assert.match(simulation.stdout, /revisions/)
+    // This runs on a thread, whose module is loaded by path.
+    const shrunk = await plasma('sim', 'shrink', schedule)
+    assert.equal(shrunk.stdout.trim(), '{"verdict":"pass"}', shrunk.stderr)
     const mutants = await plasma('sim', 'mutants')
     assert.match(mutants.stderr, /use a clone/)
     assert.match((await plasma('bench', '--help')).stderr, /Usage: plasma bench/)

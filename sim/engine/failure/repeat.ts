@@ -59,7 +59,7 @@ async function traceDivergence(
   return {
     ...report,
     verdict: 'non-determinism',
-    violations: [{ invariant: 'determinism', message }, ...report.violations],
+    violations: [{ invariant: 'trace-hash', message }, ...report.violations],
   }
 }
 

@@ -10,11 +10,12 @@ const PRINTABLE = /^[ -~]*$/
 export const clip = (text: string, length: number): string =>
   text.length <= length ? text : `${text.slice(0, length - 1)}…`
 
-/** Returns the bytes as text if they are printable ASCII, and otherwise their number. */
+/** Returns the bytes as text if they are printable ASCII, and otherwise their number and any text in them. */
 export function bytesText(bytes: Uint8Array): string {
   const text = String.fromCharCode(...bytes.subarray(0, MAX_TEXT + 1))
   if (PRINTABLE.test(text)) return clip(text, MAX_TEXT)
-  return bytes.length <= 8 ? `0x${Buffer.from(bytes).toString('hex')}` : `<${bytes.length} bytes>`
+  if (bytes.length <= 8) return `0x${Buffer.from(bytes).toString('hex')}`
+  return `<${[`${bytes.length} bytes`, ...(text.match(/[ -~]{5,}/g) ?? [])].join(' ')}>`
 }
 
 /** Protocols fill absent fields with these values. In a user's data, they are significant. */

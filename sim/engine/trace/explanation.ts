@@ -8,6 +8,8 @@ import type { TraceEvent } from './types.ts'
 const MAX_NAMED_CALLS = 4
 const MAX_CALLS = 6
 const MAX_MESSAGES = 16
+/** A request, one round of replication, and the reply. */
+const MAX_OMITTED_TRIP = 4
 
 /** The time up to which a run must be recorded to explain the violation. */
 export function explainedUntilUs({ atUs, calls = [] }: Violation): number | undefined {
@@ -60,7 +62,7 @@ export function explain(
   if (ends.length === 0 && !violation.invariant.startsWith('liveness'))
     ends.push(...lastStep(violation, events, operations))
   const messages = ends.flatMap((end) =>
-    causesOf(events, end).slice(0, Math.ceil(MAX_MESSAGES / ends.length)),
+    shorten(causesOf(events, end), Math.ceil(MAX_MESSAGES / ends.length)),
   )
   const faults = events.filter(({ type }) => type === 'fault').map(({ id }) => id)
   return [...new Set([...faults, ...operations.flat(), ...messages])].sort((a, b) => a - b)
@@ -88,18 +90,39 @@ function lastStep(
 }
 
 /** Follows causes back to a client's call or a periodic timer, and skips an actor's internal steps. */
-function causesOf(events: readonly TraceEvent[], end: number): number[] {
-  const chain: number[] = []
+function causesOf(events: readonly TraceEvent[], end: number): TraceEvent[] {
+  const chain: TraceEvent[] = []
   let event = events[end]
-  while (event !== undefined && chain.length < MAX_MESSAGES) {
+  while (event !== undefined && chain.length < 2 * MAX_MESSAGES) {
     const cause = event.cause === undefined ? undefined : events[event.cause]
     const isInternal =
       event.name === 'task' ||
       event.type === 'disk' ||
       (event.type === 'timer' && event.actor === EXTERNAL)
-    if (event.id === end || !isInternal) chain.push(event.id)
+    if (event.id === end || !isInternal) chain.push(event)
     if (event.name === 'timer' && cause?.name === 'timer') break
     event = cause
   }
   return chain
+}
+
+/** Leaves out the shortest round trips, such as for a timestamp, and then the oldest events. */
+function shorten(newestFirst: readonly TraceEvent[], length: number): number[] {
+  let chain = newestFirst
+  while (chain.length > length) {
+    const trips = chain.flatMap((reply, from) => {
+      const isRequest = ({ type, name, detail }: TraceEvent, i: number): boolean =>
+        i > from &&
+        type === 'message' &&
+        name === reply.name &&
+        detail.startsWith(`from ${reply.process} ${reply.actor}:`)
+      const isNested = from > 0 && reply.type === 'reply' && reply.actor !== EXTERNAL
+      const to = isNested ? chain.findIndex(isRequest) : -1
+      return to < 0 ? [] : [{ from, count: to - from + 1 }]
+    })
+    const [shortest] = trips.sort((a, b) => a.count - b.count)
+    if (shortest === undefined || shortest.count > MAX_OMITTED_TRIP) break
+    chain = chain.toSpliced(shortest.from, shortest.count)
+  }
+  return chain.slice(0, length).map(({ id }) => id)
 }
