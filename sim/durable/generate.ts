@@ -5,14 +5,14 @@ import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { FAULT_WINDOW_US, generateActorSchedule, WORKLOAD_STARTED } from '../user/generate.ts'
 import { FAULT_KINDS } from '../user/types.ts'
 
-const OPERATIONS = 250
+const OPERATIONS = 150
 const THROWING_ACTORS = ['durable-host', 'durable-host', 'region']
 
 export function generateDurableSchedule(seed: number, operations = OPERATIONS): Schedule {
   const random = new Randomness(seed).stream('durable', '')
   const nodes = random.below(5) === 0 ? 5 : 3
   const shape = { name: 'actors', nodes, clients: random.between(4, 7), operations }
-  const base = generateActorSchedule(seed, { ...shape, faults: FAULT_KINDS })
+  const base = generateActorSchedule(seed, { ...shape, faults: FAULT_KINDS, intensity: 5 })
   const compactEntries = random.pick([20, 60, 1000])
   return {
     ...base,

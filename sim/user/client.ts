@@ -13,6 +13,8 @@ export interface RecordedCall {
   readonly type: string
   /** As in `account/ada`. */
   readonly actor: string
+  /** The node of a node-local actor. */
+  readonly on?: string
   readonly input?: unknown
   /** Set if the call repeats an undetermined one. */
   readonly retryOf?: string
@@ -36,7 +38,7 @@ interface ClientSetup {
   think(): Promise<void>
 }
 
-type Request = Pick<RecordedCall, 'type' | 'actor' | 'input' | 'retryOf'>
+type Request = Pick<RecordedCall, 'type' | 'actor' | 'on' | 'input' | 'retryOf'>
 
 export class RecordingClient extends ActorClient {
   readonly #setup: ClientSetup
@@ -72,6 +74,18 @@ export class RecordingClient extends ActorClient {
       () => super.call(kind, key, handler, input, options),
       (callId) => this.call(kind, key, handler, input, { callId }),
     )
+  }
+
+  override callLocal(
+    node: string,
+    kind: string,
+    key: string,
+    handler: string,
+    original?: unknown,
+  ): Promise<unknown> {
+    const input = copy(original)
+    const request = { type: handler, actor: `${kind}/${key}`, on: node, input }
+    return this.#record(request, () => super.callLocal(node, kind, key, handler, input))
   }
 
   override inspect(of: DurableActor | string, key: string): Promise<never> {

@@ -1,12 +1,15 @@
 /** The simulated clients of one run, and the contexts through which user code reaches them. */
 
+import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { Simulation } from '../engine/simulation.ts'
+import { type CallId, idsOf } from '../engine/violation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { type RecordedCall, RecordingClient } from './client.ts'
 import type { Tasks } from './tasks.ts'
 import { SimulatedTransport } from './transport.ts'
 import type { ClientContext, SimulatedRandom } from './types.ts'
 
+const MAX_SUSPECTS = 3
 const POLL_US = 100_000
 const ANY_ACTOR = { kind: 'any', key: 'any' }
 
@@ -15,10 +18,12 @@ export class Clients {
   readonly history: RecordedCall[] = []
   readonly #sim: Simulation
   readonly #tasks: Tasks
+  readonly #localActors: readonly ActorDefinition[]
   readonly #clients = new Map<string, RecordingClient>()
   readonly #transports: SimulatedTransport[] = []
 
-  constructor(sim: Simulation, tasks: Tasks) {
+  constructor(sim: Simulation, tasks: Tasks, localActors: readonly ActorDefinition[]) {
+    this.#localActors = localActors
     this.#sim = sim
     this.#tasks = tasks
   }
@@ -55,6 +60,15 @@ export class Clients {
     }
   }
 
+  /** Returns the latest calls of a client, or else those that most likely explain a wrong result. */
+  suspects(client?: string): CallId[] {
+    const calls = this.history.filter((call) => client === undefined || call.client === client)
+    const failed = (code: string) =>
+      calls.filter(({ outcome }) => outcome?.ok === false && outcome.code === code)
+    const lists = client === undefined ? [failed('undetermined'), failed('unavailable')] : []
+    return idsOf(...(lists.find((list) => list.length > 0) ?? calls).slice(-MAX_SUSPECTS))
+  }
+
   /** Returns the names of the clients that have unfinished calls. */
   busy(): string[] {
     return [...this.#clients].flatMap(([name, client]) => (client.isBusy ? [name] : []))
@@ -69,7 +83,7 @@ export class Clients {
   }
 
   #connect(name: string): SimulatedTransport {
-    const transport = new SimulatedTransport(this.#sim, this.#tasks, name)
+    const transport = new SimulatedTransport(this.#sim, this.#tasks, name, this.#localActors)
     this.#transports.push(transport)
     return transport
   }

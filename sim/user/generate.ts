@@ -16,9 +16,13 @@ import type { FaultKind } from './types.ts'
 export const WORKLOAD_STARTED = 'workload.started'
 
 const SECOND = 1_000_000
-export const FAULT_WINDOW_US = 8 * SECOND
+export const FAULT_WINDOW_US = 6 * SECOND
 /** Longer pauses between a client's calls would make races between clients rare. */
 const MAX_THINK_US = 500_000
+
+const CALLS_PER_OPERATION = 1.5
+
+const FREQUENT_KINDS: readonly FaultKind[] = ['crash', 'lose-calls', 'region']
 
 export interface Shape {
   readonly name: string
@@ -26,6 +30,8 @@ export interface Shape {
   readonly clients: number
   readonly operations: number
   readonly faults: readonly FaultKind[]
+  /** From 0 to 9: about how many kinds of faults the run has. */
+  readonly intensity: number
 }
 
 export function generateActorSchedule(seed: number, shape: Shape): Schedule {
@@ -33,11 +39,12 @@ export function generateActorSchedule(seed: number, shape: Shape): Schedule {
   const randomness = new Randomness(seed)
   const cluster = clusterOf(nodes, seed)
   const skew = randomness.stream('clock', '')
-  const clocks = (faults.includes('clock') ? nodeNames(cluster) : []).map((node) => [
-    node,
-    { skewMs: skew.between(-2000, 2000), driftPpm: skew.between(-500, 500) },
-  ])
-  const thinkTimeMs = Math.ceil((clients * FAULT_WINDOW_US) / Math.max(1, operations) / 1000)
+  const clocks = (faults.includes('clock') && shape.intensity > 1 ? nodeNames(cluster) : []).map(
+    (node) => [node, { skewMs: skew.between(-2000, 2000), driftPpm: skew.between(-500, 500) }],
+  )
+  const thinkTimeMs = Math.ceil(
+    (clients * FAULT_WINDOW_US) / (CALLS_PER_OPERATION * Math.max(1, operations)) / 1000,
+  )
   const thinkTimeUs = Math.min(MAX_THINK_US, thinkTimeMs * 1000)
   return {
     name: `${name} seed ${seed}`,
@@ -53,9 +60,7 @@ export function generateActorSchedule(seed: number, shape: Shape): Schedule {
       keys: 8,
       valueBytes: 0,
     },
-    timeline: [...new Set(faults)]
-      .flatMap((kind) => generateSteps(kind, randomness.stream('fault', kind), cluster, faults))
-      .sort((a, b) => a.atUs - b.atUs),
+    timeline: generateTimeline(shape, randomness, cluster),
     expect: NO_EXPECTATIONS,
   }
 }
@@ -94,20 +99,26 @@ const clusterOf = (nodes: number, seed: number): ClusterSpec => ({
   },
 })
 
-/** Each seed uses about four of the kinds, as in swarm testing. */
-function generateSteps(
-  kind: FaultKind,
-  random: RandomStream,
-  cluster: ClusterSpec,
-  kinds: readonly FaultKind[],
-): Step[] {
-  const isFrequent = kind === 'lose-calls' || kind === 'region'
-  const isUsed = random.below(kinds.length) < (isFrequent ? 9 : 3)
-  return Array.from({ length: isUsed ? random.between(1, isFrequent ? 3 : 2) : 0 }, () => ({
-    atUs: random.below(FAULT_WINDOW_US / 1000) * 1000,
-    on: { mark: WORKLOAD_STARTED, occurrence: 1 },
-    ...generateFault(kind, random, cluster),
-  }))
+function generateTimeline(shape: Shape, randomness: Randomness, cluster: ClusterSpec): Step[] {
+  const { faults, intensity } = shape
+  const on = { mark: WORKLOAD_STARTED, occurrence: 1 }
+  // The simplest way to an undetermined call, which is what most clients get wrong.
+  if (intensity === 1 && faults.includes('lose-calls')) {
+    const fault = { kind: 'lose-calls', requestPpm: 0, replyPpm: 1_000_000 } as const
+    return [{ atUs: SECOND / 2, on, forUs: 5 * SECOND, fault }]
+  }
+  // As in swarm testing, each seed enables a subset of the kinds.
+  const steps = [...new Set(faults)].flatMap((kind) => {
+    const random = randomness.stream('fault', kind)
+    const weight = FREQUENT_KINDS.includes(kind) ? 2 : 0.7
+    const isUsed = random.below(10 * faults.length) < 10 * weight * intensity
+    return Array.from({ length: isUsed ? random.between(1, 2) : 0 }, () => ({
+      atUs: random.below(FAULT_WINDOW_US / 1000) * 1000,
+      on,
+      ...generateFault(kind, random, cluster),
+    }))
+  })
+  return steps.sort((a, b) => a.atUs - b.atUs)
 }
 
 function generateFault(

@@ -95,13 +95,22 @@ const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ??
 
 /** Returns the generator of schedules. Throws a `TypeError` if the timeline is invalid. */
 export function schedulesOf(options: Options): (seed: number) => Schedule {
-  const { nodes = 3, clients = 3, operations = 100, faults = FAULT_KINDS } = options
+  const { nodes = 3, clients = 3, operations = 60, faults = FAULT_KINDS } = options
   const shape = { name: nameOf(options), nodes, clients, operations }
   if (faults.every((fault) => typeof fault === 'string')) {
-    return (seed) => generateActorSchedule(seed, { ...shape, faults: faults as FaultKind[] })
+    // The first seeds have the fewest faults, so that a simple bug gets a simple schedule.
+    return (seed) =>
+      generateActorSchedule(seed, {
+        ...shape,
+        faults: faults as FaultKind[],
+        intensity: (seed + 9) % 10,
+      })
   }
   const timeline = parseTimeline(faults as TimelineStep[], nodes)
-  return (seed) => ({ ...generateActorSchedule(seed, { ...shape, faults: [] }), timeline })
+  return (seed) => ({
+    ...generateActorSchedule(seed, { ...shape, faults: [], intensity: 0 }),
+    timeline,
+  })
 }
 
 function parseTimeline(timeline: readonly TimelineStep[], nodes: number): Schedule['timeline'] {

@@ -26,10 +26,10 @@ interface Committed {
 export class CommittedStates {
   /** By kind and key. */
   readonly #kinds = new Map<string, Map<string, Committed>>()
-  readonly #onChange: () => void
+  readonly #onChange: (actors: readonly string[]) => void
 
-  /** `onChange` is called after each write that changes a state. */
-  constructor(onChange: () => void) {
+  /** `onChange` is called after each write that changes states, with each actor as `kind/key`. */
+  constructor(onChange: (actors: readonly string[]) => void) {
     this.#onChange = onChange
   }
 
@@ -61,30 +61,32 @@ export class CommittedStates {
   }
 
   #apply(ops: readonly StoreOp[]): readonly StoreOp[] {
-    let hasChanged = false
+    const changed: string[] = []
     for (const op of ops) {
       if (op.type !== 'put' || versionNamespace(op.key) !== ACTORS_NAMESPACE_ID) continue
-      hasChanged = this.#applyVersion(op.key, op.value) || hasChanged
+      const actor = this.#applyVersion(op.key, op.value)
+      if (actor !== undefined) changed.push(actor)
     }
-    if (hasChanged) this.#onChange()
+    if (changed.length > 0) this.#onChange(changed)
     return ops
   }
 
-  #applyVersion(storeKey: Uint8Array, value: Uint8Array): boolean {
+  /** Returns the actor's name if its state has changed. */
+  #applyVersion(storeKey: Uint8Array, value: Uint8Array): string | undefined {
     const { key: rowKey, commitTs } = versionOf(storeKey)
     const row = parseRow(rowKey)
-    if (row.type !== 'record') return false
+    if (row.type !== 'record') return undefined
     const { kind, key } = actorOfRow(row.actor)
     const actors = this.#kinds.get(kind) ?? new Map<string, Committed>()
     const known = actors.get(key)
-    if (known !== undefined && known.commitTs >= commitTs) return false
+    if (known !== undefined && known.commitTs >= commitTs) return undefined
     const version = readVersionRow([storeKey, value])
-    if (version.kind !== 'put') return false
+    if (version.kind !== 'put') return undefined
     const { state: text, outbox, timers } = actorRecord.decode(version.value)
     const hasChanged = text !== (known?.text ?? '')
     const state = hasChanged ? JSON.parse(text, (_, part) => Object.freeze(part)) : known?.state
     actors.set(key, { commitTs, text, state, messages: outbox.length, timers: timers.length })
     this.#kinds.set(kind, actors)
-    return hasChanged
+    return hasChanged ? `${kind}/${key}` : undefined
   }
 }

@@ -31,7 +31,7 @@ export class UserSuite<Shared> implements Suite {
   readonly boundsWork: boolean = false
   protected readonly sim: Simulation
   protected readonly clients: Clients
-  protected readonly committed = new CommittedStates(() => this.#checkInvariants())
+  protected readonly committed = new CommittedStates((actors) => this.#checkInvariants(actors))
   readonly #options: SimulationOptions<Shared>
   readonly #tasks: Tasks
   readonly #operator: Operator
@@ -45,7 +45,7 @@ export class UserSuite<Shared> implements Suite {
     this.#options = options
     this.#limitMs = options.stageLimitMs ?? 60_000
     this.#tasks = new Tasks(sim.world)
-    this.clients = new Clients(sim, this.#tasks)
+    this.clients = new Clients(sim, this.#tasks, userActorDeps(options.actors).localActors)
     const random = sim.world.randomness.stream('run', '')
     this.#operator = new Operator(
       sim.world,
@@ -75,10 +75,13 @@ export class UserSuite<Shared> implements Suite {
   }
 
   *setup(): Iterable<Phase> {
-    this.#tasks.start('setup', 'the start of the cluster', () => this.clients.awaitCluster())
+    this.#tasks.start({ invariant: 'setup', name: 'the start of the cluster' }, () =>
+      this.clients.awaitCluster(),
+    )
     yield this.#returned()
     const context = this.clients.create('setup', this.#limitMs, 0)
-    this.#tasks.start('setup', 'setup', async () => {
+    const evidence = () => ({ calls: this.clients.suspects('setup') })
+    this.#tasks.start({ invariant: 'setup', name: 'setup', evidence }, async () => {
       this.#setup = { shared: (await this.#options.setup?.(context)) as Shared }
     })
     yield this.#returned()
@@ -90,7 +93,7 @@ export class UserSuite<Shared> implements Suite {
     const { sim } = this
     const { workload, timeoutMs = 2000 } = this.#options
     this.#started = true
-    this.#checkInvariants()
+    this.#checkInvariants([])
     sim.world.mark(WORKLOAD_STARTED, 'n1')
     const instant = { atUs: 0, operations: 0 }
     // In a schedule with a duration, a loop that awaits nothing would never end.
@@ -102,7 +105,8 @@ export class UserSuite<Shared> implements Suite {
     for (let client = 0; client < sim.schedule.workload.clients; client++) {
       const name = `c${client}`
       const context = this.clients.create(name, timeoutMs, sim.schedule.workload.thinkTimeUs)
-      this.#tasks.start('workload', `the workload of ${name}`, () =>
+      const evidence = () => ({ calls: this.clients.suspects(name) })
+      this.#tasks.start({ invariant: 'workload', name: `the workload of ${name}`, evidence }, () =>
         workload({ ...context, client, shared, running }),
       )
     }
@@ -127,10 +131,12 @@ export class UserSuite<Shared> implements Suite {
       yield this.#phase(() => this.unmet())
       const { shared } = this.#setup
       const context = this.clients.create('check', this.#limitMs, 0)
-      this.#tasks.start('check', 'check', async () => {
-        const read = new Set<DurableActor>()
+      const read = new Set<DurableActor>()
+      const evidence = () => ({ calls: this.clients.suspects(), details: this.#describe(read) })
+      const step = { invariant: 'check', name: 'check', evidence }
+      this.#tasks.start(step, async () => {
         const result = await this.#options.check?.({ ...context, ...this.#view(shared, read) })
-        if (result === false) this.#reportFalse('check', 'check', read)
+        if (result === false) this.#tasks.report(step, 'returned false')
       })
       yield this.#returned()
     } finally {
@@ -240,26 +246,23 @@ export class UserSuite<Shared> implements Suite {
     }
   }
 
-  #checkInvariants(): void {
+  #checkInvariants(changed: readonly string[]): void {
     if (!this.#started || this.#setup === undefined || this.sim.world.hasViolation) return
     const { shared } = this.#setup
     for (const [key, invariant] of Object.entries(this.#options.invariants ?? {})) {
-      const [stage, name] = [`invariant.${key}`, `invariant ${key}`]
       const read = new Set<DurableActor>()
+      const evidence = () => ({ keys: changed, details: this.#describe(read) })
+      const step = { invariant: `invariant.${key}`, name: `invariant ${key}`, evidence }
       try {
-        const result = this.#tasks.guard(name, () => invariant(this.#view(shared, read)))
-        if (result === false) this.#reportFalse(stage, name, read)
+        const result = this.#tasks.guard(step.name, () => invariant(this.#view(shared, read)))
+        if (result === false) this.#tasks.report(step, 'returned false')
         if (!(result instanceof Promise)) continue
         result.catch(() => {})
-        this.sim.world.reportViolation(stage, `${name} must not be async; use check for calls`)
+        this.#tasks.report(step, 'must not be async; use check for calls')
       } catch (error) {
-        this.#tasks.reportThrown(stage, name, error, this.#describe(read))
+        this.#tasks.reportThrown(step, error)
       }
     }
-  }
-
-  #reportFalse(stage: string, name: string, read: Set<DurableActor>): void {
-    this.sim.world.reportViolation(stage, `${name} returned false${this.#describe(read)}`)
   }
 
   #describe(kinds: Set<DurableActor>): string {

@@ -1,11 +1,22 @@
 /** Runs a user's async functions on virtual time, and turns what they throw into violations. */
 
 import { ActorError } from '../../src/client/actors/error.ts'
+import type { Violation } from '../engine/violation.ts'
 import type { World } from '../engine/world/world.ts'
 import { NonDeterministicCall, runGuarded } from './guards.ts'
 import { describeThrown, userLine, withUserFrames } from './user-stack.ts'
 
 const FAULT_ERRORS = ['undetermined', 'unavailable', 'overloaded']
+
+/** One of the user's functions. */
+export interface UserStep {
+  /** The name of its violations. */
+  readonly invariant: string
+  /** As in `the workload of c1`. */
+  readonly name: string
+  /** Returns what the report shows if it fails. `details` ends the message. */
+  evidence?(): Pick<Violation, 'calls' | 'keys'> & { readonly details?: string }
+}
 
 export class Tasks {
   readonly #world: World
@@ -27,14 +38,14 @@ export class Tasks {
     return this.#waits === 0
   }
 
-  /** `stage` names the violation if `run` throws. */
-  start(stage: string, name: string, run: () => unknown): void {
+  start(step: UserStep, run: () => unknown): void {
+    const { name } = step
     this.#unfinished.add(name)
     const task = async (): Promise<void> => {
       try {
         await run()
       } catch (error) {
-        this.reportThrown(stage, name, error)
+        this.reportThrown(step, error)
       }
       this.#unfinished.delete(name)
     }
@@ -46,7 +57,7 @@ export class Tasks {
     return runGuarded({ type: 'client', name, report }, run)
   }
 
-  reportThrown(stage: string, name: string, error: unknown, details = ''): void {
+  reportThrown(step: UserStep, error: unknown): void {
     if (error instanceof NonDeterministicCall) return
     // The line is part of the name, so that shrinking keeps to the same assertion.
     const line = userLine(error)
@@ -54,10 +65,17 @@ export class Tasks {
       error instanceof ActorError && FAULT_ERRORS.includes(error.code)
         ? `\n  Faults make calls fail with the code "${error.code}", so the caller must handle it.`
         : ''
-    this.#world.reportViolation(
-      line === undefined ? stage : `${stage} (${line})`,
-      withUserFrames(`${name} threw ${describeThrown(error)}${hint}`, error) + details,
+    this.report(
+      line === undefined ? step : { ...step, invariant: `${step.invariant} (${line})` },
+      withUserFrames(`threw ${describeThrown(error)}${hint}`, error),
     )
+  }
+
+  /** `problem` completes a sentence about the step. */
+  report({ invariant, name, evidence }: UserStep, problem: string): void {
+    const { details = '', ...rest } = evidence?.() ?? {}
+    const message = `${name} ${problem}${details}`
+    this.#world.violations.push({ invariant, message, atUs: this.#world.scheduler.nowUs, ...rest })
   }
 
   /** Returns a promise for the first value that `begin` passes to `resolve` from an event. */

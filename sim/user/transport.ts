@@ -1,8 +1,15 @@
 /** A client's connection to one node at a time, with latency, lost messages and dead nodes. */
 
 import { DurableRouter } from '../../src/api/durable/router.ts'
-import type { ActorTransport, TransportOutcome } from '../../src/client/actors/transport.ts'
-import type { ActorCall, ActorId } from '../../src/core/durable/types.ts'
+import { LocalActorRouter } from '../../src/api/local-actors/router.ts'
+import { nodeName } from '../../src/base/ids.ts'
+import type {
+  ActorTransport,
+  LocalCallRequest,
+  TransportOutcome,
+} from '../../src/client/actors/transport.ts'
+import type { ActorCall, ActorId, CallResult } from '../../src/core/durable/types.ts'
+import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
@@ -36,11 +43,18 @@ export class SimulatedTransport implements ActorTransport {
   readonly #sim: Simulation
   readonly #tasks: Tasks
   readonly #name: string
+  readonly #localActors: readonly ActorDefinition[]
   readonly #random: RandomStream
   readonly #attempts = new Set<Attempt>()
   #target: ShardTarget | undefined
 
-  constructor(sim: Simulation, tasks: Tasks, name: string) {
+  constructor(
+    sim: Simulation,
+    tasks: Tasks,
+    name: string,
+    localActors: readonly ActorDefinition[],
+  ) {
+    this.#localActors = localActors
     this.#sim = sim
     this.#tasks = tasks
     this.#name = name
@@ -57,6 +71,20 @@ export class SimulatedTransport implements ActorTransport {
       (target, ms, done) => routerOf(target, ms).call(call, done),
       'undetermined',
     )
+  }
+
+  callLocal(request: LocalCallRequest, timeoutMs: number): Result<'callLocal'> {
+    const { node, kind, key, handler, input } = request
+    const send: Send<CallResult> = (target, ms, done) => {
+      if (!this.#sim.world.members.some(({ name }) => name === node)) {
+        const text = `no member is named "${node}"; the nodes are n1, n2 and so on`
+        return done({ ok: false, problem: { code: 'not-found', text } })
+      }
+      const options = { node: target.node, timeoutMs: ms, actors: this.#localActors }
+      const call = { node: nodeName(node), actor: { kind, key }, handler, input }
+      new LocalActorRouter(target.shard.external, options).call(call, done)
+    }
+    return this.#request(timeoutMs, send, 'undetermined')
   }
 
   inspect(actor: ActorId, timeoutMs: number): Result<'inspect'> {

@@ -82,7 +82,7 @@ export interface SimulationOptions<Shared = undefined> {
   readonly nodes?: number
   /** The number of concurrent copies of `workload`, from 1 to 64. Default: 3. */
   readonly clients?: number
-  /** How often `running()` returns true, over all clients. Default: 100. */
+  /** How often `running()` returns true, over all clients. Default: 60. */
   readonly operations?: number
   /** The kinds of faults that each seed chooses from, or a fixed timeline. Default: all kinds. */
   readonly faults?: readonly FaultKind[] | readonly TimelineStep[]

@@ -37,4 +37,6 @@ export const withUserFrames = (text: string, error: unknown): string =>
   [text.trimEnd(), ...userFrames(error)].join('\n    ')
 
 export const describeThrown = (error: unknown): string =>
-  error instanceof Error ? `${error.name}: ${error.message}` : inspect(error)
+  error instanceof Error
+    ? `${error.name}: ${error.message.replace(/\n\s*\n/g, '\n')}`
+    : inspect(error)

@@ -41,6 +41,7 @@ function scripted(...script: (Step | Promise<Step>)[]) {
         ? { ok: false, problem: { code: step, text: step } }
         : ok(step)
     },
+    callLocal: () => assert.fail('not used'),
     inspect: async () =>
       ok({ state: '{"count":7}', stateVersion: 1, timers: [], outbox: [], failures: [] }),
     list: async (_, after) =>

@@ -51,8 +51,8 @@ export function withSteps(
   steps: readonly Step[],
   early: boolean,
 ): Schedule {
-  const times = steps.filter(isTimed).map(({ atUs }) => atUs)
-  const spareUs = early && times.length > 0 ? Math.min(...times) - EARLIEST_STEP_US : 0
+  const times = steps.filter(isTimed).map(({ atUs, on }) => atUs - (on ? 0 : EARLIEST_STEP_US))
+  const spareUs = early && times.length > 0 ? Math.min(...times) : 0
   const shiftUs = Math.max(0, Math.floor(spareUs / SECOND)) * SECOND
   const durationUs = Math.max(
     SECOND,

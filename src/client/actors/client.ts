@@ -1,9 +1,10 @@
 /**
- * The typed client of durable actors. It gets time and I/O from its transport, so the simulator runs
+ * The typed client of actors. It gets time and I/O from its transport, so the simulator runs
  * the same code as programs do.
  */
 
 import type { Calls, DurableActor, StateOf } from '../../actors/durable/definition.ts'
+import type { LocalActor, LocalCalls } from '../../actors/user/definition.ts'
 import type { ActorCall, ActorSnapshot, CallResult } from '../../core/durable/types.ts'
 import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { ActorError } from './error.ts'
@@ -65,6 +66,36 @@ export class ActorClient {
     if (callId !== undefined) return this.#repeat(request, parseCallId(callId))
     const deadlineMs = this.#deadlineMs()
     return this.#sequencer.run(request.actor, (number) => this.#send(request, number, deadlineMs))
+  }
+
+  /** Returns the messages of the node-local actor on `node` as methods, without a request. */
+  local<A extends LocalActor>(definition: A, node: string, key: string): LocalCalls<A['protocol']> {
+    return methodsFor(definition.protocol, (handler, input) =>
+      this.callLocal(node, definition.kind, key, handler, input),
+    ) as LocalCalls<A['protocol']>
+  }
+
+  /** Calls a node-local actor by name. It is retried only if it certainly was not delivered. */
+  async callLocal(
+    node: string,
+    kind: string,
+    key: string,
+    handler: string,
+    input?: unknown,
+  ): Promise<unknown> {
+    const request = { node, kind, key: checkKey(key), handler, input: encodeInput(input) }
+    const deadlineMs = this.#deadlineMs()
+    const outcome = await withRetries(
+      this.#transport,
+      deadlineMs,
+      // An attempt that times out is the last one, so it gets all the time that is left.
+      () => this.#transport.callLocal(request, deadlineMs - this.#transport.nowMs()),
+      ({ code }) => code === 'unavailable' || code === 'overloaded',
+    )
+    if (outcome.ok) return decodeResult(outcome.value)
+    const { code, text } = outcome.problem
+    if (code !== 'undetermined') throw notApplied(outcome.problem)
+    throw new ActorError(code, `${handler} may or may not have run: ${text}`)
   }
 
   /** Reads an actor without running it. Returns undefined if it has never committed anything. */
@@ -170,7 +201,7 @@ const NO_TIME_LEFT: TransportProblem = {
 }
 
 /** Returns one method per handler, except for `then`, which `await` would call. */
-export function methodsFor(
+function methodsFor(
   handlers: object,
   call: (handler: string, input: unknown) => Promise<unknown>,
 ): object {
@@ -181,7 +212,7 @@ export function methodsFor(
 const kindOf = (of: DurableActor | string): string => (typeof of === 'string' ? of : of.kind)
 
 /** UTF-8 would replace a lone surrogate, and so map different keys to one actor. */
-export function checkKey(key: string): string {
+function checkKey(key: string): string {
   if (typeof key === 'string' && !/\p{Surrogate}/u.test(key)) return key
   throw new ActorError('invalid', "an actor's key must be a string of valid Unicode")
 }

@@ -1,0 +1,216 @@
+/** The public simulator, as a user's test calls it. */
+
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, it } from 'node:test'
+import { setTimeout as delay } from 'node:timers/promises'
+import {
+  ActorError,
+  defineSimulation,
+  SimulationFailure,
+  type SimulationOptions,
+  simulate,
+} from '../../sim/index.ts'
+import {
+  defineActor,
+  defineDurableActor,
+  field,
+  handler,
+  request,
+  z,
+} from '../../src/actors/index.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'plasma-simulate-'))
+after(() => rmSync(directory, { recursive: true }))
+
+let inHandler = (): unknown => undefined
+
+const account = defineDurableActor({
+  kind: 'account',
+  state: z.object({ balance: z.number().default(0) }),
+  handlers: {
+    add: handler(z.number(), (state, amount) => (state.balance += amount)),
+    probe: handler(z.undefined(), () => swallow(inHandler)),
+  },
+})
+
+const counter = defineActor({
+  kind: 'counter',
+  protocol: { next: request({}, { reply: field.int }) },
+  create() {
+    let count = 0
+    return {
+      handlers: {
+        next(_, caller) {
+          swallow(inHandler)
+          caller.reply(++count)
+        },
+      },
+    }
+  },
+})
+
+function swallow(run: () => unknown): void {
+  try {
+    run()
+  } catch {}
+}
+
+async function settle(call: Promise<unknown>): Promise<unknown> {
+  try {
+    return await call
+  } catch (error) {
+    if (error instanceof ActorError && error.callId !== undefined) return settle(error.retry())
+    throw error
+  }
+}
+
+/** Counts the deposits that succeed. `finish` decides what an undetermined one means. */
+const deposits = (finish: (call: Promise<unknown>) => Promise<unknown>) =>
+  defineSimulation({
+    actors: [account],
+    operations: 20,
+    setup: () => ({ deposited: 0 }),
+    async workload({ cluster, running, shared }) {
+      while (running()) {
+        await finish(cluster.actor(account, 'ada').add(1)).then(
+          () => shared.deposited++,
+          (error) => assert.ok(error instanceof ActorError),
+        )
+      }
+    },
+    check({ states, shared }) {
+      assert.equal(states(account).get('ada')?.balance, shared.deposited)
+    },
+  })
+
+/** Returns the first violation of a run on one node without faults. */
+async function violationOf(options: Partial<SimulationOptions>): Promise<string> {
+  const base = { actors: [account, counter], nodes: 1, clients: 1, faults: [] }
+  const { run, scheduleForSeed } = defineSimulation({ ...base, async workload() {}, ...options })
+  const [first] = (await run(scheduleForSeed(1))).violations
+  return first ? `${first.invariant}: ${first.message}` : 'none'
+}
+
+it('finds a client that ignores undetermined calls, and replays the saved schedule', async () => {
+  const buggy = deposits((call) => call)
+  const options = { directory, shrinkMs: 0 }
+  const failure = await simulate({ ...buggy, ...options, seed: 2 }).catch((e) => e)
+  assert.ok(failure instanceof SimulationFailure, failure)
+  assert.match(failure.violation, /^check \(.*simulate\.test\.ts:\d+\)$/)
+  assert.match(failure.replay, /^PLASMA_SIM_SCHEDULE=\S+\.yaml node --test \S*simulate\.test\.ts$/)
+  assert.ok(failure.message.includes(failure.replay) && existsSync(failure.htmlFile ?? ''))
+  assert.doesNotMatch(failure.stack ?? '', /sim\/(engine|user)\/|node:/)
+
+  process.env.PLASMA_SIM_SCHEDULE = failure.scheduleFile
+  const replay = simulate({ ...buggy, ...options, faults: [] })
+  delete process.env.PLASMA_SIM_SCHEDULE
+  await assert.rejects(replay, { violation: failure.violation })
+
+  const fixed = await simulate({ ...deposits(settle), directory, schedule: failure.scheduleFile })
+  assert.ok(fixed.undetermined > 0 && fixed.longestOutageMs >= 1000)
+})
+
+it('concurrent simulations affect neither each other nor other code', async () => {
+  const originals = [Date, Date.now, setTimeout, Math.random, process.hrtime.bigint]
+  const run = (seed: number) => simulate({ ...deposits(settle), directory, seed, nodes: 1 })
+  const alone = await run(2)
+  const runs = Promise.all([run(2), run(6)])
+  await delay(1)
+  assert.ok(new Date() instanceof Date && Date.now() > Math.random())
+  const [first, second] = await runs
+  assert.deepEqual(first, alone)
+  assert.notDeepEqual(second.hashes, alone.hashes)
+  assert.deepEqual([Date, Date.now, setTimeout, Math.random, process.hrtime.bigint], originals)
+})
+
+it('an invariant sees a race between clients', async () => {
+  const violation = await violationOf({
+    clients: 3,
+    operations: 30,
+    async workload({ cluster, running }) {
+      const ada = cluster.actor(account, 'ada')
+      while (running()) await ada.add((await ada.add(0)) > 0 ? -1 : 1)
+    },
+    invariants: { solvent: ({ states }) => (states(account).get('ada')?.balance ?? 0) >= 0 },
+  })
+  assert.match(violation, /^invariant\.solvent: .* returned false\s+account\/ada is { balance: -/)
+})
+
+it('names the source of non-determinism in a handler, although the error is caught', async (t) => {
+  t.after(() => (inHandler = () => undefined))
+  const nothing = (): void => {}
+  const uses = {
+    'Date.now()': () => Date.now(),
+    'new Date()': () => new Date(),
+    'Math.random()': () => Math.random(),
+    'performance.now()': () => performance.now(),
+    'process.hrtime()': () => process.hrtime(),
+    'process.hrtime.bigint()': () => process.hrtime.bigint(),
+    'crypto.randomUUID()': () => randomUUID(),
+    'crypto.getRandomValues()': () => crypto.getRandomValues(new Uint8Array(1)),
+    'setTimeout()': () => setTimeout(nothing),
+    'setInterval()': () => setInterval(nothing).unref(),
+    'setImmediate()': () => setImmediate(nothing),
+    'queueMicrotask()': () => queueMicrotask(nothing),
+  }
+  const probe = () =>
+    violationOf({ workload: ({ cluster }) => cluster.actor(account, 'ada').probe() })
+  for (const [name, use] of Object.entries(uses)) {
+    inHandler = use
+    const violation = await probe()
+    assert.ok(
+      violation.startsWith(`determinism: handler probe of account/ada called ${name},`),
+      violation,
+    )
+    assert.match(violation, /context\..*\n +at .*simulate\.test\.ts:\d+/)
+  }
+  inHandler = () => new Date(0)
+  assert.equal(await probe(), 'none')
+})
+
+it('runs and guards node-local actors', async (t) => {
+  t.after(() => (inHandler = () => undefined))
+  const workload: SimulationOptions['workload'] = async ({ cluster }) => {
+    const local = cluster.local(counter, 'n1', 'k')
+    assert.deepEqual([await local.next(), await local.next()], [1, 2])
+  }
+  assert.equal(await violationOf({ workload }), 'none')
+  inHandler = () => Math.random()
+  assert.match(await violationOf({ workload }), /next of counter\/k called Math\.random\(\)/)
+})
+
+it('reports a workload that throws, hangs or leaves the simulation', async () => {
+  const cases: [RegExp, SimulationOptions['workload']][] = [
+    [/c0 threw ActorError.*\n +at .*simulate\.test/, ({ cluster }) => cluster.call('x', 'y', 'z')],
+    [/c0 awaits a promise that the simulation cannot settle/, () => new Promise(() => {})],
+    [/c0 started real I\/O/, () => readFile(import.meta.filename)],
+    [/c0 called fetch\(\)/, () => fetch('http://127.0.0.1:1')],
+    [/c0 called setTimeout\(\).*use sleep/, ({ sleep }) => sleep(5).then(() => delay(60_000))],
+    [/c0 has not returned after 10000 ms/, ({ sleep }) => sleep(60_000)],
+  ]
+  for (const [expected, workload] of cases) {
+    assert.match(await violationOf({ workload, stageLimitMs: 10_000 }), expected)
+  }
+})
+
+it('rejects invalid options', async () => {
+  const cases: [object, RegExp][] = [
+    [{ seedz: 1 }, /unknown option seedz; did you mean seeds?\?/],
+    [{ workload: undefined }, /workload must be a function, not undefined/],
+    [{ nodes: 0 }, /nodes must be an integer from 1 to 7, not 0/],
+    [{ actors: [{}] }, /actors\[0\] is not a result of/],
+    [{ seed: 1, seeds: 2 }, /only one of/],
+    [{ faults: ['crush'] }, /unknown fault crush; did you mean crash\?/],
+    [{ faults: [{ at: '5s', crash: { node: 'n4' } }] }, /faults\[0\]\.crash\.node: .*n4/],
+    [{ schedule: 'missing.yaml' }, /cannot read missing\.yaml/],
+  ]
+  for (const [change, message] of cases) {
+    const options = { actors: [account], async workload() {}, ...change }
+    await assert.rejects(simulate(options), { name: 'TypeError', message })
+  }
+})
