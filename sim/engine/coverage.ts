@@ -76,7 +76,31 @@ const MERGE_MARKS = [
   'driver.moved',
 ] as const
 
+const ACTOR_MARKS = [
+  'durable.commit-rejected',
+  'durable.deliveries-full',
+  'durable.delivery-abandoned',
+  'durable.duplicate-call',
+  'durable.duplicate-message',
+  'durable.evicted',
+  'durable.index-rebuilt',
+  'durable.load-failed',
+  'durable.message-postponed',
+  'durable.message-threw',
+  'durable.migrated',
+  'durable.outbox-full',
+  'durable.queue-full',
+  'durable.session-expired',
+  'durable.timer-postponed',
+  'durable.timer-threw',
+  'raft.leader-transferred',
+  'raft.snapshot-installed',
+  'region.merged',
+  'region.split',
+] as const
+
 export function requiredMarks(suite: string | undefined): readonly string[] {
+  if (suite === 'actors') return ACTOR_MARKS
   if (suite === 'merge') return MERGE_MARKS
   // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
   // marks.

@@ -1,5 +1,6 @@
 /** The list of all mutants, and the mutants of Raft, the runtime and Chainfire. */
 
+import { DURABLE_MUTANTS } from './durable.ts'
 import { EVENTUAL_MUTANTS } from './eventual.ts'
 import { FEED_MUTANTS } from './feed.ts'
 import { FLARE_MUTANTS } from './flare.ts'
@@ -314,6 +315,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MODE_MUTANTS,
   ...FEED_MUTANTS,
   ...IAM_MUTANTS,
+  ...DURABLE_MUTANTS,
   ...STALL_MUTANTS,
   ...SLICE_MUTANTS,
   ...STORAGE_MUTANTS,
