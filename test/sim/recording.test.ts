@@ -16,6 +16,7 @@ name: small
 cluster: { nodes: 3, shards: 2 }
 workload: { clients: 2, watchers: 0, keys: 2, duration: 5s, think-time: 100ms }
 timeline:
+  - { at: 2s, for: 100ms, partition: { from: n1, to: rest } }
   - { at: 3s, crash: { node: follower, restart: 500ms } }
 `,
 )
@@ -68,7 +69,8 @@ it('finds the sender of every message between actors', () => {
 
 it('explains a violation by its faults, operations and messages', () => {
   const text = formatFailure(recorded)
-  assert.match(text, /faults before it:\n +3\.0+s crash on n\d: .*restart=500ms/)
+  assert.match(text, /faults before it:\n +2\.0+s partition n1→n2,n3 n2,n3→n1: for=100ms\n/)
+  assert.match(text, /3\.0+s crash on n\d: .*restart=500ms/)
   assert.match(text, /operations involved:\n.* c\d calls /)
   assert.match(text, /led to it:\n.*receives write .*raft\.append .*the reply to write/s)
   assert.doesNotMatch(text, /heartbeat/)

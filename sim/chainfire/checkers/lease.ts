@@ -4,7 +4,7 @@
  */
 
 import type { LeaseLifetime } from '../../engine/checkers/kv-observer.ts'
-import type { Violation } from '../../engine/report.ts'
+import { idsOf, type Violation } from '../../engine/report.ts'
 import type { Call } from '../workload/history.ts'
 import { describeCall } from './linearizability.ts'
 
@@ -53,6 +53,7 @@ function checkLease(
       invariant: 'lease.not-early',
       message: `lease ${lifetime.id} with a TTL of ${lifetime.ttlSeconds}s expired ${early}ms early`,
       atUs: endedUs,
+      calls: idsOf(...calls.filter(({ invokeUs }) => invokeUs <= endedUs).slice(-4)),
     })
   }
   for (const call of calls) {
@@ -61,6 +62,7 @@ function checkLease(
       invariant: 'lease.stays-expired',
       message: `${describeCall(call)}: reported alive, but the lease ended at ${(endedUs / 1000).toFixed(0)}ms`,
       atUs: call.returnUs ?? call.invokeUs,
+      calls: idsOf(call),
     })
   }
 }

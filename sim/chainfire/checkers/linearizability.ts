@@ -16,7 +16,7 @@ import type {
   RangeResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
 import { keyText, type Timeline } from '../../engine/checkers/timeline.ts'
-import type { Violation } from '../../engine/report.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
 import {
   type Call,
   headerOf,
@@ -38,11 +38,11 @@ export function checkLinearizable(calls: readonly Call[], timeline: Timeline): V
   return violations
 }
 
-function report(violations: Violation[], call: Call, message: string): void {
+function report(violations: Violation[], call: Call, message: string, other?: Call): void {
   violations.push({
     invariant: 'linearizable',
     message: `${describeCall(call)}: ${message}`,
-    ...(call.returnUs === undefined ? {} : { atUs: call.returnUs }),
+    ...shownBy(call, other),
   })
 }
 
@@ -81,7 +81,12 @@ function checkWrite(
   }
   const other = owners.get(header.revision)
   if (other)
-    report(violations, call, `revision ${header.revision} also belongs to ${describeCall(other)}`)
+    report(
+      violations,
+      call,
+      `revision ${header.revision} also belongs to ${describeCall(other)}`,
+      other,
+    )
   owners.set(header.revision, call)
 }
 
@@ -185,6 +190,7 @@ function checkRealTime(
         violations,
         call,
         `has revision ${callRevision}, but was invoked after ${describeCall(highest.call)} returned revision ${highest.revision}`,
+        highest.call,
       )
     }
   }

@@ -339,10 +339,7 @@ export class Injector {
       this.#skip(NO_LINKS)
       return
     }
-    this.#record(
-      'partition',
-      links.flat().map((name) => this.#world.node(name)),
-    )
+    this.#recordLinks('partition', links)
     const setBlocked = (blocked: boolean): void => {
       for (const [from, to] of links)
         this.#world.network.block(nodeName(from), nodeName(to), blocked)
@@ -357,10 +354,7 @@ export class Injector {
       this.#skip(NO_LINKS)
       return
     }
-    this.#record(
-      'flap',
-      links.flat().map((name) => this.#world.node(name)),
-    )
+    this.#recordLinks('flap', links)
     let blocked = false
     let stopped = false
     const toggle = (): void => {
@@ -383,10 +377,7 @@ export class Injector {
       this.#skip(NO_LINKS)
       return
     }
-    this.#record(
-      'disconnect',
-      links.flat().map((name) => this.#world.node(name)),
-    )
+    this.#recordLinks('disconnect', links)
     for (const [from, to] of links)
       this.#world.network.resetConnection(nodeName(from), nodeName(to))
   }
@@ -571,6 +562,14 @@ export class Injector {
   #record(kind: string, nodes: readonly SimNode[]): void {
     this.#results.tookEffect(this.#step)
     this.#announce(kind, nodes)
+  }
+
+  #recordLinks(kind: string, links: readonly (readonly [from: string, to: string])[]): void {
+    this.#world.recorder?.spans.onLinks(links)
+    this.#record(
+      kind,
+      links.flat().map((name) => this.#world.node(name)),
+    )
   }
 
   #announce(kind: string, nodes: readonly SimNode[]): void {

@@ -8,6 +8,9 @@ import type { TraceSpan } from './types.ts'
 
 type Span = Omit<TraceSpan, 'toUs'> & { toUs: number }
 
+/** The fields of a fault that its name and its resolved targets replace. */
+const RESOLVED = ['kind', 'node', 'from', 'to', 'groups', 'oneWay']
+
 export class SpanRecorder {
   /** One per injected fault. They are few, and are kept from the start of the run. */
   readonly faults: RecordedEvent[] = []
@@ -18,6 +21,7 @@ export class SpanRecorder {
   readonly #open = new Map<string, Map<string, Span>>()
   /** The latest step of each kind. Some faults take effect a moment after their step. */
   readonly #steps = new Map<string, Step>()
+  #links: string | undefined
 
   constructor(log: EventLog) {
     this.#log = log
@@ -27,15 +31,30 @@ export class SpanRecorder {
     this.#steps.set(step.fault.kind, step)
   }
 
+  /** Names the directed links of the fault that follows, whose step may name only roles. */
+  onLinks(links: readonly (readonly [from: string, to: string])[]): void {
+    const sinksOf = (node: string): string =>
+      links.flatMap(([from, to]) => (from === node ? [to] : [])).join()
+    const groups = Map.groupBy(new Set(links.map(([from]) => from)), sinksOf)
+    this.#links = [...groups].map(([sinks, sources]) => `${sources}→${sinks}`).join(' ')
+  }
+
   onFault(kind: string, nodes: readonly string[]): void {
+    const links = this.#links
+    this.#links = undefined
     if (this.#log.isClosed) return
     const step = this.#steps.get(kind)
     const forUs = step?.forUs ?? 0
-    const settings = describeFault({ ...step?.fault, kind: '', node: '', forUs })
-    const detail = `on ${nodes.join(', ')}${settings && `: ${settings}`}`
-    const event = this.#log.create({ process: nodes[0] ?? '', type: 'fault', name: kind, detail })
+    const fields = Object.entries({ ...step?.fault, forUs }).filter(
+      ([name]) => !RESOLVED.includes(name),
+    )
+    const place = links ?? (nodes.length > 0 ? `on ${nodes.join(', ')}` : '')
+    const detail = [place, describeFields(fields)].filter(Boolean).join(': ')
+    const process = nodes[0] ?? 'schedule'
+    const event = this.#log.create({ process, type: 'fault', name: kind, detail })
     this.faults.push(event)
-    if (forUs > 0) this.#lasting.push(this.#add('fault', nodes, kind, event.atUs + forUs))
+    const label = links ? `${kind} ${links}` : kind
+    if (forUs > 0) this.#lasting.push(this.#add('fault', nodes, label, event.atUs + forUs))
   }
 
   onHeal(): void {
@@ -77,14 +96,14 @@ export class SpanRecorder {
 }
 
 /** Prints the fields that hold microseconds in milliseconds. */
-function describeFault(fields: object): string {
+function describeFields(fields: readonly [string, unknown][]): string {
   const inMs = (value: unknown) =>
     value &&
     [value]
       .flat()
       .map((us) => `${Number(us) / 1000}ms`)
       .join('..')
-  const entries = Object.entries(fields).map(([name, value]) =>
+  const entries = fields.map(([name, value]) =>
     name.endsWith('Us') ? [name.slice(0, -2), inMs(value)] : [name, value],
   )
   return describe(Object.fromEntries(entries))
