@@ -60,6 +60,8 @@ export async function runFuzz(flags: FuzzFlags): Promise<number> {
     output.result({ type: 'summary', from, ...counts, failures }, summaryOf(fuzzer.status))
     return code
   } finally {
+    // After an error, the other jobs must end too.
+    endMs = 0
     clearInterval(timer)
     process.off('SIGINT', interrupt)
     await pool.close()

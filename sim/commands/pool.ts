@@ -28,7 +28,7 @@ export class RunPool {
   /** The returned function throws `RunAborted` if its thread had to be replaced. */
   runner(suite: string, timeoutMs: number): RunSchedule {
     return async (schedule, { record } = {}) => {
-      const signal = AbortSignal.timeout(timeoutMs)
+      const signal = AbortSignal.timeout(Math.ceil(timeoutMs))
       try {
         return await this.#pool.run(
           { suite, schedule, options: record ? { record } : {} },
