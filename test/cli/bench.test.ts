@@ -63,11 +63,24 @@ describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
   })
 
   it('runs the optional rows', async () => {
-    const { code, stderr, report } = await bench('--systems', 'shards=2', '--rows', 'iam,regions')
+    const { code, stderr, report } = await bench(
+      '--systems',
+      'shards=2',
+      '--rows',
+      'iam,regions',
+      'actors',
+    )
     assert.equal(code, 0, stderr)
     assert.deepEqual(
-      report.results.map(({ row }) => row),
+      report.results.slice(0, 3).map(({ row }) => row),
       ['iam', 'regions-idle', 'regions-wake'],
+    )
+    assert.deepEqual(
+      report.goals.map(({ row, ratio = 0 }) => [row, ratio > 0]),
+      [
+        ['actors-local', true],
+        ['actors-call', true],
+      ],
     )
   })
 

@@ -99,7 +99,8 @@ describe('the actor client', () => {
     assert.equal(await fresh.ada.add(1), 7)
     assert.deepEqual(fresh.ids(), ['1/1', '1/1', '2/1'])
     const lost = scripted('undetermined', 'session-expired', SEVEN)
-    assert.equal((await failure(lost.ada.add(1))).code, 'undetermined')
+    const { code, callId } = await failure(lost.ada.add(1))
+    assert.deepEqual([code, callId], ['undetermined', undefined])
     assert.deepEqual(lost.ids(), ['1/1', '1/1'])
   })
 

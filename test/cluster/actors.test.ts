@@ -45,6 +45,7 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
       ['list account --limit 1', 0, /^{"kind":"account","key":"cli"}\n/],
       ['inspect account cli', 0, /"state":{"balance":2}/],
       ['inspect account absent', 2, /account\/absent has no stored state/],
+      ['list acount', 1, /no kind acount; loaded: account, greeter/],
       ['call account cli transfer {"to":"x","amount":9}', 3, /threw RangeError: insufficient/],
       ['call account cli deposit {"amount":9007199254740993}', 1, /would be rounded/],
     ]

@@ -92,7 +92,10 @@ export function actorService(deps: ActorServiceDeps, meter: Meter): readonly Met
   /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
   function routerFor(call: Call, kind: string): DurableRouter | Status {
     if (kinds.get(kind)?.durable === false) {
-      return statusOf('invalid', `${kind} is node-local; it can only be called, on a named node`)
+      return statusOf(
+        'invalid',
+        `${kind} is node-local; it has no stored state, and a call must name its node`,
+      )
     }
     return deps.durable?.within(budgetMsOf(call)) ?? DISABLED
   }

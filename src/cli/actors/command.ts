@@ -70,7 +70,10 @@ async function list(session: Session, kind?: string) {
     else rows.push([out.format(Buffer.from(key))])
   }
   if (rows.length > 0) out.table([['key', 'left']], rows)
-  if (count === 0) out.print(`no actors of kind ${kind}`)
+  if (count === 0) {
+    await checkLoaded(session, kind)
+    out.print(`no actors of kind ${kind}`)
+  }
   if (count > limit) printNotice('more actors available; raise --limit or use --after')
   return EXIT.ok
 }
@@ -97,12 +100,23 @@ async function listKinds({ actors, out, options }: Session) {
 async function inspect(session: Session, kind: string, key: string) {
   const actor = await session.actors.inspect(kind, key)
   if (actor === undefined) {
+    await checkLoaded(session, kind)
     printError(session, new ActorError('not-found', `${kind}/${key} has no stored state`))
     return EXIT.notFound
   }
   if (session.out.json) session.out.line({ kind, key, ...actor })
   else printActor(session.out, actor)
   return EXIT.ok
+}
+
+/** Reads accept any kind, since its actors outlive its code. If they find none, it may be misspelled. */
+async function checkLoaded({ actors }: Session, kind: string): Promise<void> {
+  const loaded = (await actors.kinds()).map((each) => each.kind)
+  if (loaded.includes(kind)) return
+  throw new ActorError(
+    'not-found',
+    `there is no kind ${kind}; loaded: ${loaded.join(', ') || 'none'}`,
+  )
 }
 
 function printActor(out: Output, actor: InspectedActor): void {

@@ -176,7 +176,10 @@ export class ActorClient {
     return new ActorError(
       'undetermined',
       `the call of ${handler} on ${actor.kind}/${actor.key} may or may not have been applied: ${last.text}`,
-      { callId: formatCallId(id), retry: () => this.#repeat(request, id) },
+      // Without its session, a call's result can no longer be learned.
+      last.code === 'session-expired'
+        ? {}
+        : { callId: formatCallId(id), retry: () => this.#repeat(request, id) },
     )
   }
 

@@ -16,7 +16,7 @@ export class ActorError extends Error {
   readonly code: ActorFailureCode
   /** The handler's exception, if the code is `threw`. `message` is then the exception's message. */
   readonly thrown: Details['thrown']
-  /** Identifies an `undetermined` call to a durable actor. See `CallOptions.callId`. */
+  /** Set if an `undetermined` call can be repeated. See `CallOptions.callId`. */
   readonly callId: string | undefined
   readonly #retry: Details['retry']
 

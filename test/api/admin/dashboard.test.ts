@@ -15,6 +15,7 @@ import {
   unreachableNodes,
 } from '../../../src/api/admin/dashboard/cluster.js'
 import {
+  actorKinds,
   histogramQuantile,
   linkTo,
   MetricHistory,
@@ -188,6 +189,24 @@ plasma_batch_seconds_bucket{le="+Inf"} ${fastBatches + 10}
     // A restart resets the counters, so this scrape yields no point.
     scrape(14_000, 141, text(1, 0).replace('seconds 7', 'seconds 8'))
     assert.equal(history.points.length, 1)
+  })
+
+  it("a kind of actor has its shards' active actors, its rates and its failures", () => {
+    const history = new MetricHistory()
+    for (const calls of [10, 30]) {
+      const metrics = parseMetrics(`plasma_actor_kind_info{kind="cart",type="durable"} 1
+plasma_actor_active{kind="cart",shard="1"} 2
+plasma_actor_active{kind="cart",shard="2"} 3
+plasma_actor_active{kind="other",shard="2"} 9
+plasma_actor_calls_total{kind="cart",outcome="threw"} ${calls}
+plasma_actor_calls_total{kind="cart",outcome="failed"} 4
+plasma_actor_timers_total{kind="cart",outcome="threw"} 1`)
+      history.add({ timeMs: 100 * calls, report: reportAt(1), metrics })
+    }
+    const rates = { callRate: 10, messageRate: 0, timerRate: 0 }
+    assert.deepEqual(actorKinds(history), [
+      { kind: 'cart', isDurable: true, active: 5, ...rates, threw: 31, failed: 4 },
+    ])
   })
 
   it('a link has a path and a round trip while it is up', () => {
