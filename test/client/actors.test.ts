@@ -136,6 +136,18 @@ describe('the actor client', () => {
     assert.equal(calls.at(-1)?.id.ackedBelow, CALL_WINDOW + 2)
   })
 
+  it('does not send a call that was held back for most of its timeout', async () => {
+    const slow = Promise.withResolvers<Step>()
+    const { ada, calls, transport } = scripted(slow.promise)
+    const pending = Array.from({ length: CALL_WINDOW }, () => ada.add(1))
+    const last = failure(ada.add(1))
+    await setImmediate()
+    await transport.sleep(1900)
+    slow.resolve(SEVEN)
+    await Promise.all(pending)
+    assert.deepEqual([(await last).code, calls.length], ['overloaded', CALL_WINDOW])
+  })
+
   it('refuses input that JSON would change', async () => {
     const { client, calls } = scripted(SEVEN)
     const circular: unknown[] = []

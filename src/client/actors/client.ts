@@ -131,7 +131,8 @@ export class ActorClient {
   }
 
   async #send(request: Request, number: CallNumber, deadlineMs: number): Promise<unknown> {
-    if (this.#transport.nowMs() >= deadlineMs) {
+    // With little time left after waiting for its turn, the call would only end as undetermined.
+    if (deadlineMs - this.#transport.nowMs() < this.#timeoutMs / 4) {
       throw new ActorError('overloaded', 'timed out behind earlier calls to the same actor')
     }
     const { sequence, ackedBelow } = number
