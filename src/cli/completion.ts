@@ -90,7 +90,8 @@ type Entry = readonly [path: string, words: readonly string[]]
  */
 function entriesOf(command: Command, path: string): readonly Entry[] {
   const { commands, options } = command
-  const names = commands.map((each) => each.name())
+  const listed = command.createHelp().visibleCommands(command)
+  const names = commands.filter((each) => listed.includes(each)).map((each) => each.name())
   const flags = options.flatMap(({ long }) => long ?? [])
   const choices = options.flatMap(({ long, short, argChoices }): Entry[] =>
     argChoices === undefined

@@ -47,6 +47,7 @@ for (const [shell, shellArgs] of Object.entries(SHELLS)) {
 
     it('completes commands and subcommands, also after options', async () => {
       assert.deepEqual(await completionsFor('plasma', 'sm'), ['smoke'])
+      assert.deepEqual(await completionsFor('plasma', 'sim', 'sh'), ['shrink'])
       assert.deepEqual(await completionsFor('plasma', 'iam', 'who'), ['whoami', 'who-can'])
       assert.deepEqual(await completionsFor('plasma', 'iam', 'group', 'a'), ['add'])
       assert.ok((await completionsFor('plasma', 'iam', '')).includes('explain'))

@@ -99,7 +99,7 @@ function causesOf(events: readonly TraceEvent[], end: number): TraceEvent[] {
       event.name === 'task' ||
       event.type === 'disk' ||
       (event.type === 'timer' && event.actor === EXTERNAL)
-    if (event.id === end || !isInternal) chain.push(event)
+    if (!isInternal) chain.push(event)
     if (event.name === 'timer' && cause?.name === 'timer') break
     event = cause
   }

@@ -8,8 +8,20 @@ import type { TraceSpan } from './types.ts'
 
 type Span = Omit<TraceSpan, 'toUs'> & { toUs: number }
 
-/** The fields of a fault that its name and its resolved targets replace. */
-const RESOLVED = ['kind', 'node', 'from', 'to', 'groups', 'oneWay']
+/** The fields of a fault that its resolved targets replace. */
+const RESOLVED = ['node', 'from', 'to', 'groups', 'oneWay']
+
+/** Steps that the injector does not count as faults, but that shape a run as much. */
+const UNANNOUNCED = [
+  'region',
+  'store',
+  'idle',
+  'join',
+  'promote',
+  'remove',
+  'replace',
+  'invalid-change',
+]
 
 export class SpanRecorder {
   /** One per injected fault. They are few, and are kept from the start of the run. */
@@ -28,7 +40,9 @@ export class SpanRecorder {
   }
 
   onStep(step: Step): void {
-    this.#steps.set(step.fault.kind, step)
+    const { kind } = step.fault
+    this.#steps.set(kind, step)
+    if (UNANNOUNCED.includes(kind)) this.onFault(kind, [])
   }
 
   /** Names the directed links of the fault that follows, whose step may name only roles. */
@@ -46,7 +60,7 @@ export class SpanRecorder {
     const step = this.#steps.get(kind)
     const forUs = step?.forUs ?? 0
     const fields = Object.entries({ ...step?.fault, forUs }).filter(
-      ([name]) => !RESOLVED.includes(name),
+      ([name]) => name !== 'kind' && (nodes.length === 0 || !RESOLVED.includes(name)),
     )
     const place = links ?? (nodes.length > 0 ? `on ${nodes.join(', ')}` : '')
     const detail = [place, describeFields(fields)].filter(Boolean).join(': ')
