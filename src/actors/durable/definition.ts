@@ -1,6 +1,7 @@
 /** Definitions of durable actors: one instance per kind and key in the whole cluster. */
 
 import type { z } from 'zod'
+import { checkDefinition } from '../../core/durable/check-definition.ts'
 import type { ActorId } from '../../core/durable/types.ts'
 
 /** What a handler may use besides its state. Its effects are committed together with the state. */
@@ -9,7 +10,7 @@ export interface DurableContext<Timer extends string = string> {
   readonly self: ActorId
   /** The actor that sent the message. Undefined for a client's call, and in a timer. */
   readonly sender: ActorId | undefined
-  /** Cluster time in Unix milliseconds. Use it instead of `Date.now()`. */
+  /** Cluster time in Unix milliseconds. Use it instead of `Date.now()`. It is not monotonic. */
   readonly nowMs: number
   /** Returns a number in [0, 1). Use it instead of `Math.random()`. Not for secrets. */
   random(): number
@@ -41,6 +42,9 @@ export function handler<State, Timer extends string, Input extends z.ZodType, Re
   input: Input,
   run: (state: State, input: z.output<Input>, context: DurableContext<Timer>) => Reply,
 ): Handler<State, Timer, z.input<Input>, Reply> {
+  if (typeof input?.safeParse !== 'function' || typeof run !== 'function') {
+    throw new TypeError('use handler(schema, (state, input, context) => …), with z.void() for no input')
+  }
   return Object.assign((...args: Parameters<typeof run>) => run(...args), { input }) as never
 }
 
@@ -53,9 +57,12 @@ type AnyHandlers<State = any, Timer extends string = any> = Record<
 export interface DurableActorOptions<Schema extends z.ZodType, Timer extends string, Handlers> {
   /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
   readonly kind: string
-  /** A JSON object. A new actor starts with the schema's defaults, so every field needs one. */
+  /**
+   * A JSON object. A new actor starts with the schema's defaults, so every field needs one. The schema is
+   * applied before and after each handler, so it must not transform values.
+   */
   readonly state: Schema
-  /** The version of the state's format. Default: 1. */
+  /** The version of the state's format. Raise it with each change of `state`. Default: 1. */
   readonly version?: number
   /** `migrations[n]` converts a state of version n to version n + 1, when the actor is next used. */
   // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
@@ -84,13 +91,20 @@ export interface DurableActor<State = unknown, Handlers extends AnyHandlers = An
   readonly handlers: Handlers
 }
 
-/** Defines a kind of durable actor. Export it from a file that the config lists under `actors`. */
+/**
+ * Defines a kind of durable actor. Export it from a file that the config lists under `actors`. Throws a
+ * `TypeError` if an option is invalid.
+ */
 export function defineDurableActor<
   Schema extends z.ZodType,
   Handlers extends AnyHandlers,
   Timer extends string = never,
 >(options: DurableActorOptions<Schema, Timer, Handlers>): DurableActor<z.output<Schema>, Handlers> {
-  return { version: 1, migrations: {}, timers: {}, ...options, durable: true } as never
+  const { version = 1, migrations = {}, timers = {} } = options
+  const definition = { ...options, version, migrations, timers }
+  const error = checkDefinition(definition)
+  if (error !== undefined) throw new TypeError(`actor ${definition.kind}: ${error}`)
+  return { ...definition, durable: true } as never
 }
 
 /** The input may be omitted if the schema accepts `undefined`. */

@@ -45,3 +45,27 @@ test('handlers are typed by their schemas and results', () => {
   assert.equal(typeof use, 'function')
   assert.equal(account.version, 1)
 })
+
+test('invalid options are rejected with their name', () => {
+  const ping = handler(z.void(), () => {})
+  const valid = { kind: 'a', state: z.object({}), handlers: { ping } }
+  for (const [change, message] of [
+    [{ kind: 'Bank' }, /^TypeError: actor Bank: .* lowercase/],
+    [{ timer: {} }, /no option timer/],
+    [{ state: { count: 0 } }, /state must be a schema/],
+    [{ state: z.array(z.number()).default([]) }, /schema of an object/],
+    [{ state: z.object({ count: z.number() }) }, /state.count needs a valid default/],
+    [{ state: z.object({ at: z.date().default(new Date(0)) }) }, /state.at is an instance of Date/],
+    [{ version: 0 }, /positive integer/],
+    [{ version: 3, migrations: { 1: ping } }, /migrations\[2\] is missing/],
+    [{ migrations: { 1: ping } }, /migrations\[1\] is never used/],
+    [{ handlers: undefined }, /handlers must be an object/],
+    [{ handlers: Object.fromEntries([['then', ping]]) }, /handlers.then has a special meaning/],
+    [{ handlers: { 'a b': ping } }, /invalid name/],
+    [{ handlers: { ping: () => {} } }, /handlers.ping has no input schema/],
+    [{ timers: { ring: 1 } }, /timers.ring must be a function/],
+  ] as const) {
+    assert.throws(() => defineDurableActor({ ...valid, ...change } as never), message)
+  }
+  assert.throws(() => handler((() => {}) as never, undefined as never), /z.void\(\) for no input/)
+})

@@ -1,0 +1,84 @@
+/** Checks the options of `defineDurableActor`. Node runs TypeScript without checking its types. */
+
+import { strictJson } from '../../base/strict-json.ts'
+import { checkKind } from './keys.ts'
+import { MAX_NAME_LENGTH } from './limits.ts'
+
+/** The part of a zod schema that is used here. */
+interface StateSchema {
+  safeParse(value: unknown): {
+    readonly data?: unknown
+    readonly error?: { readonly issues: readonly { readonly path: readonly PropertyKey[] }[] }
+  }
+}
+
+const OPTIONS = ['kind', 'state', 'version', 'migrations', 'timers', 'handlers'] as const
+type Options = Readonly<Record<(typeof OPTIONS)[number], unknown>>
+
+const NAME = /^[A-Za-z][\w-]*$/
+/** JavaScript calls these methods of a client's actor object by itself. */
+const RESERVED = new Set(['then', 'toJSON', ...Object.getOwnPropertyNames(Object.prototype)])
+
+/** Returns an error message if an option is invalid. */
+export function checkDefinition(options: Options): string | undefined {
+  const unknown = Object.keys(options).find((name) => !OPTIONS.some((known) => known === name))
+  if (unknown !== undefined) return `there is no option ${unknown}; use ${OPTIONS.join(', ')}`
+  return (
+    checkKind(options.kind) ??
+    checkState(options.state as Partial<StateSchema> | undefined) ??
+    checkMigrations(options.version, options.migrations) ??
+    checkFunctions('timers', options.timers) ??
+    checkFunctions('handlers', options.handlers)
+  )
+}
+
+function checkState(schema: Partial<StateSchema> | undefined): string | undefined {
+  if (typeof schema?.safeParse !== 'function') return 'state must be a schema, like z.object({})'
+  const { data, error } = schema.safeParse({})
+  const path = error?.issues[0]?.path ?? []
+  if (path.length > 0) {
+    return `state.${path.map(String).join('.')} needs a valid default, like z.number().default(0)`
+  }
+  if (!isObject(data)) return 'state must be the schema of an object, like z.object({})'
+  try {
+    strictJson(data, 'state')
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+function checkMigrations(version: unknown, migrations: unknown): string | undefined {
+  if (typeof version !== 'number' || !Number.isSafeInteger(version) || version < 1) {
+    return 'version must be a positive integer'
+  }
+  if (!isObject(migrations)) return 'migrations must be an object, like { 1: (state) => … }'
+  const stray = Object.keys(migrations).find((from) => !(Number(from) >= 1 && Number(from) < version))
+  if (stray !== undefined) {
+    return `migrations[${stray}] is never used at version ${version}; migrations[n] converts version n to n + 1`
+  }
+  for (let from = 1; from < version; from++) {
+    if (typeof migrations[from] === 'function') continue
+    return `migrations[${from}] is missing; add a function that converts version ${from} to ${from + 1}`
+  }
+  return undefined
+}
+
+function checkFunctions(option: 'timers' | 'handlers', functions: unknown): string | undefined {
+  if (!isObject(functions)) return `${option} must be an object of functions`
+  for (const [name, run] of Object.entries(functions)) {
+    if (name.length > MAX_NAME_LENGTH || !NAME.test(name)) {
+      const rule = `a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
+      return `${option}.${name} has an invalid name; use ${rule}`
+    }
+    if (RESERVED.has(name)) return `${option}.${name} has a special meaning in JavaScript; rename it`
+    if (option === 'handlers' && !(typeof run === 'function' && 'input' in run)) {
+      return `handlers.${name} has no input schema; wrap it in handler(schema, …)`
+    }
+    if (typeof run !== 'function') return `timers.${name} must be a function`
+  }
+  return undefined
+}
+
+const isObject = (value: unknown): value is Record<PropertyKey, unknown> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)

@@ -1,0 +1,140 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { z } from 'zod'
+import {
+  type DurableActor,
+  type DurableContext,
+  defineDurableActor,
+  handler,
+} from '../../../src/actors/durable/definition.ts'
+import { invoke } from '../../../src/actors/durable/invoke.ts'
+import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
+import type { RunUserCode } from '../../../src/core/durable/types.ts'
+
+const state = z.object({
+  count: z.number().default(0),
+  any: z.any().default({ shared: [] }),
+})
+type Body = (value: z.output<typeof state>, context: DurableContext<'ring'>) => unknown
+
+const sink = defineDurableActor({
+  kind: 'sink',
+  state: z.object({}),
+  handlers: { take: handler(z.string(), () => {}) },
+})
+
+const actorOf = (body: Body, options = {}): DurableActor =>
+  defineDurableActor({
+    kind: 'a',
+    state,
+    timers: { ring() {} },
+    handlers: { run: handler(z.void(), (value, _, context) => body(value, context)) },
+    ...options,
+  })
+
+function call(actor: DurableActor, record: Partial<ActorRecord> = {}, run?: RunUserCode) {
+  return invoke(
+    { kinds: new Map([['a', actor]]), run: run ?? ((_, code) => code()) },
+    { kind: 'a', key: 'k', handler: 'run', input: '', source: 'call', sender: undefined },
+    { ...NEW_RECORD, ...record },
+    { nowMs: 1000, random: (bound) => bound - 1 },
+  )
+}
+
+const times = (count: number, run: (index: number) => void): void => {
+  for (let index = 0; index < count; index++) run(index)
+}
+
+test('a handler returns its reply, state, timers and messages', () => {
+  const result = call(
+    actorOf((value, { setTimer, cancelTimer, send, random, self }) => {
+      value.count++
+      value.any = null
+      setTimer('ring', 5, 'replaced')
+      setTimer('ring', 0.5, 'replaced')
+      cancelTimer('ring', 'old')
+      send(sink, 's').take('x')
+      return [self.key, random() < 1]
+    }),
+    { timers: [{ name: 'ring', id: 'old', dueMs: 1 }] },
+  )
+  assert.deepEqual(result, {
+    type: 'returned',
+    reply: '["k",true]',
+    state: '{"count":1,"any":null}',
+    stateVersion: 1,
+    timers: [{ name: 'ring', id: 'replaced', dueMs: 1001 }],
+    sends: [{ to: { kind: 'sink', key: 's' }, handler: 'take', input: '"x"', bytes: 60 }],
+  })
+})
+
+test('a handler that breaks a rule fails with a message that names the rule', () => {
+  const cases: readonly (readonly [Body, RegExp])[] = [
+    [() => assert.fail('x'.repeat(9000)), /^x{499}…$/],
+    [() => Promise.reject(new Error('unhandled')), /a.run returned a promise/],
+    [() => Number.NaN, /^reply is NaN/],
+    [() => 'é'.repeat(33_000), /the reply has 66002 bytes; the limit is 65536/],
+    [(value) => void (value.any = new Map()), /state.any is an instance of Map/],
+    [(value) => void (value.any = value), /circular/],
+    [(value) => void (value.any = 'x'.repeat(270_000)), /the state has \d+ bytes/],
+    [(value) => void (value.count = 'one' as never), /left an invalid state: state.count: /],
+    [(_, { send }) => send(sink, 's').take(1 as never), /input of sink.take is invalid/],
+    [(_, { send }) => send(sink, ''), /cannot send to sink: .* non-empty/],
+    [(_, { send }) => send('sink' as never, 's'), /result of defineDurableActor/],
+    [(_, { send }) => times(1025, () => send(sink, 's').take('')), /at most 1024 messages/],
+    [(_, { send }) => times(4, () => send(sink, 's').take('x'.repeat(60_000))), /196608 bytes/],
+    [(_, { setTimer }) => setTimer('other' as never, 1), /no timer other/],
+    [(_, { setTimer }) => setTimer('ring', Number.NaN), /delay of timer ring is NaN/],
+    [(_, { setTimer }) => setTimer('ring', 1, 7 as never), /must be strings/],
+    [(_, { setTimer }) => setTimer('ring', 1, 'x'.repeat(257)), /limit is 256/],
+    [(_, { setTimer }) => times(257, (i) => setTimer('ring', 1, `${i}`)), /256 pending timers/],
+    [
+      () => {
+        throw Object.create(null)
+      },
+      /cannot be converted/,
+    ],
+  ]
+  for (const [body, message] of cases) {
+    const result = call(actorOf(body))
+    assert.match(result.type === 'threw' ? result.message : result.type, message)
+  }
+})
+
+test('a handler cannot affect later ones through the objects that it was given', () => {
+  let kept: DurableContext<'ring'> | undefined
+  const actor = actorOf((value, context) => {
+    kept = context
+    return value.any.shared.push(1)
+  })
+  assert.deepEqual(call(actor), call(actor))
+  assert.throws(() => kept?.setTimer('ring', 1), /after its handler has returned/)
+})
+
+test('migrations run in order, and a state that cannot be loaded is left alone', () => {
+  const migrations = {
+    1: ({ total }: { total: number }) => ({ count: total }),
+    2: ({ count }: { count: number }) => (count < 0 ? undefined : { count: count * 10 }),
+  }
+  const actor = actorOf(({ count }) => count, { version: 3, migrations })
+  const outcome = (state: string, stateVersion: number): string => {
+    const result = call(actor, { state, stateVersion })
+    if (result.type === 'returned') return `${result.reply} at ${result.stateVersion}`
+    return result.type === 'rejected' ? `${result.code}: ${result.text}` : result.type
+  }
+  assert.equal(outcome('', 0), '0 at 3')
+  assert.equal(outcome('{"total":4}', 1), '40 at 3')
+  assert.equal(outcome('{"count":4}', 3), '4 at 3')
+  assert.match(outcome('{"count":-1}', 2), /^incompatible: .* migration 2 must return/)
+  assert.match(outcome('{"count":"x"}', 3), /^incompatible: .* does not match version 3/)
+  assert.match(outcome('{}', 4), /^incompatible: .* deploy the newer code/)
+})
+
+test('an error of runUserCode fails the call, unless the handler is suspended', () => {
+  const failWith = (name: string) =>
+    call(actorOf(assert.fail as never), {}, () => {
+      throw Object.assign(new Error('stuck'), { name })
+    })
+  assert.deepEqual(failWith('HandlerStuck'), { type: 'threw', name: 'HandlerStuck', message: 'stuck' })
+  assert.deepEqual(failWith('HandlerSuspended'), { type: 'rejected', code: 'incompatible', text: 'stuck' })
+})

@@ -1,0 +1,83 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  applyCall,
+  applyMessages,
+  applyTimers,
+  type Environment,
+  type InvocationResult,
+} from '../../../src/core/durable/apply.ts'
+import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
+import { newSend } from '../../../src/core/durable/outbox.ts'
+import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+
+const actor = { kind: 'a', key: 'k' }
+
+/** The state is the text of all inputs, and the handler's name selects what else happens. */
+const environment: Environment = {
+  nowMs: 100,
+  limits: { ...DURABLE_LIMITS, outboxMessages: 1 },
+  hasBudget: true,
+  observe() {},
+  mark() {},
+  invoke({ handler, input }, record): InvocationResult {
+    if (handler === 'throw') return { type: 'threw', name: 'Error', message: input }
+    if (handler === 'not-found' || handler === 'invalid') {
+      return { type: 'rejected', code: handler, text: input }
+    }
+    return {
+      type: 'returned',
+      reply: '',
+      state: record.state + input,
+      stateVersion: 1,
+      timers: handler === 'cancel' ? [] : record.timers,
+      sends: handler === 'send' ? [newSend(actor, 'add', input)] : [],
+    }
+  },
+}
+
+function call(record: ActorRecord, handler: string, sequence: number) {
+  const id = { session: timestamp(1n), sequence, ackedBelow: 0 }
+  return applyCall(record, { actor, handler, input: 'c', id }, environment)
+}
+
+function deliver(record: ActorRecord, cursor: number, handlers: readonly string[]) {
+  const messages = handlers.map((handler, i) => ({ sequence: i + 1, handler, input: `${i + 1}` }))
+  return applyMessages(record, cursor, { from: actor, to: actor, messages }, environment)
+}
+
+test('a delayed attempt of a call that threw does not run', () => {
+  const first = call(NEW_RECORD, 'throw', 1)
+  assert.deepEqual(call(first.record, 'add', 1), first)
+})
+
+test('a delivery skips applied messages, consumes failed ones, and stops at one that must wait', () => {
+  const handlers = ['add', 'add', 'throw', 'invalid', 'add', 'not-found', 'add']
+  const { record, cursor } = deliver(NEW_RECORD, 1, handlers)
+  assert.deepEqual([record.state, cursor], ['25', 5])
+  assert.deepEqual(
+    record.failures.map(({ message }) => message),
+    ['3', '4'],
+  )
+  assert.equal(deliver(NEW_RECORD, 0, Array(20).fill('throw')).record.failures.length, 8)
+})
+
+test('an outbox that is full for calls still has space for the handlers of messages', () => {
+  const { record } = call(NEW_RECORD, 'send', 1)
+  const rejected = call(record, 'send', 2)
+  assert.deepEqual([rejected.record, rejected.outcome.type], [record, 'rejected'])
+  const after = deliver(record, 0, ['send', 'send'])
+  assert.deepEqual([after.record.state, after.cursor], ['c1', 1])
+})
+
+test('due timers run earliest first, unless they are cancelled or unknown', () => {
+  const run = (...timers: (readonly [name: string, dueMs: number])[]) => {
+    const pending = timers.map(([name, dueMs]) => ({ name, id: `${dueMs} `, dueMs }))
+    const record = applyTimers({ ...NEW_RECORD, timers: pending }, actor, environment)
+    return [record.state, record.timers.map(({ dueMs }) => dueMs)]
+  }
+  const mixed = run(['add', 101], ['add', 100], ['not-found', 1], ['throw', 2], ['add', 3])
+  assert.deepEqual(mixed, ['3 100 ', [101, 1]])
+  assert.deepEqual(run(['add', 2], ['cancel', 1]), ['1 ', []])
+})

@@ -1,0 +1,74 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { Batch } from '../../../src/core/durable/batch.ts'
+import { RowCache } from '../../../src/core/durable/cache.ts'
+import { wakeRow } from '../../../src/core/durable/keys.ts'
+import * as limits from '../../../src/core/durable/limits.ts'
+import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import { type ActorRecord, actorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
+import { addResult } from '../../../src/core/durable/sessions.ts'
+import { MAX_VALUE_BYTES, MAX_WRITE_BYTES } from '../../../src/core/flaredb/region/limits.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+
+const NOW = 2 ** 41
+const fill = <T>(length: number, item: (index: number) => T): T[] =>
+  Array.from({ length }, (_, index) => item(index))
+
+function largestRecord(): ActorRecord {
+  const name = 'n'.repeat(limits.MAX_NAME_LENGTH)
+  const error = '€'.repeat(limits.MAX_ERROR_LENGTH)
+  const id = 'i'.repeat(limits.MAX_TIMER_ID_BYTES)
+  let record: ActorRecord = {
+    ...NEW_RECORD,
+    state: 's'.repeat(limits.MAX_STATE_BYTES),
+    timers: fill(limits.MAX_TIMERS, () => ({ name, id, dueMs: NOW })),
+    failures: fill(limits.MAX_FAILURES, () => ({ handler: name, input: error, message: error, atMs: NOW })),
+    lastSequence: NOW,
+  }
+  const empty = newSend({ kind: 'k', key: 'k' }, 'h', '')
+  const input = 'x'.repeat(limits.MAX_SEND_BYTES / limits.MAX_SENDS - empty.bytes)
+  record = enqueue(record, fill(2 * limits.MAX_SENDS, () => newSend(empty.to, 'h', input)), NOW)
+  for (let i = 0; i < 2 * limits.MAX_RESULTS; i++) {
+    const key = { session: timestamp(BigInt(1 + (i >> 3))), sequence: NOW + i, ackedBelow: NOW }
+    const result = { type: 'returned', reply: 'r'.repeat(100) } as const
+    record = { ...record, ...addResult(record, key, result, limits.DURABLE_LIMITS) }
+  }
+  return record
+}
+
+test("the largest record and the largest batch are within FlareDB's limits", () => {
+  const largest = largestRecord()
+  assert.ok(actorRecord.encode(largest).length <= MAX_VALUE_BYTES)
+  const cache = new RowCache()
+  const batch = new Batch(cache, 's'.repeat(1024))
+  const dense = { ...NEW_RECORD, state: '€'.repeat(10_000), timers: largest.timers.slice(0, 1) }
+  for (let i = 0; batch.hasSpaceFor(`a/${i}`); i++) {
+    cache.set(`a/${i}`, NEW_RECORD, 0)
+    batch.setRecord(`a/${i}`, dense)
+  }
+  batch.setRecord('a/0', largest)
+  let bytes = 0
+  for (const [row, value] of batch.finish(NOW, 1000)) bytes += row.length + (value?.length ?? 0)
+  assert.ok(bytes > MAX_VALUE_BYTES && bytes <= MAX_WRITE_BYTES, `${bytes} bytes`)
+})
+
+test('an index entry moves only to an earlier time, or when it is used up', () => {
+  const entries = (dueMs: number, wake?: { isStalled: boolean }) => {
+    const cache = new RowCache()
+    cache.set('a/k', { ...NEW_RECORD, wakeMs: 50 }, 0)
+    const batch = new Batch(cache, '')
+    batch.setRecord('a/k', { ...batch.record('a/k'), timers: [{ name: 't', id: '', dueMs }] })
+    if (wake) batch.wake('a/k', 50, wake.isStalled)
+    const writes = [...batch.finish(60, 1000)].filter(([row]) => row !== 'a/k')
+    return writes.map(([row, value]) => [row, value !== undefined])
+  }
+  const moved = (dueMs: number) => [
+    [wakeRow('', 50, 'a/k'), false],
+    [wakeRow('', dueMs, 'a/k'), true],
+  ]
+  assert.deepEqual(entries(70), [])
+  assert.deepEqual(entries(40), moved(40))
+  assert.deepEqual(entries(70, { isStalled: false }), moved(70))
+  assert.deepEqual(entries(50, { isStalled: false }), [[wakeRow('', 50, 'a/k'), true]])
+  assert.deepEqual(entries(50, { isStalled: true }), moved(1060))
+})
