@@ -43,7 +43,9 @@ export function handler<State, Timer extends string, Input extends z.ZodType, Re
   run: (state: State, input: z.output<Input>, context: DurableContext<Timer>) => Reply,
 ): Handler<State, Timer, z.input<Input>, Reply> {
   if (typeof input?.safeParse !== 'function' || typeof run !== 'function') {
-    throw new TypeError('use handler(schema, (state, input, context) => …), with z.void() for no input')
+    throw new TypeError(
+      'use handler(schema, (state, input, context) => …), with z.void() for no input',
+    )
   }
   return Object.assign((...args: Parameters<typeof run>) => run(...args), { input }) as never
 }

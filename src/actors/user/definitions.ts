@@ -1,5 +1,6 @@
 /** Recognizes and checks the definitions that users pass to a node or to the simulator. */
 
+import { checkKind } from '../../core/durable/keys.ts'
 import type { DurableActor } from '../durable/definition.ts'
 import type { NodeActorDeps } from '../options.ts'
 import { builtInKinds } from '../tree.ts'
@@ -7,7 +8,6 @@ import type { LocalActor, UserActor } from './definition.ts'
 
 export type { UserActor } from './definition.ts'
 
-const KIND = /^[a-z][a-z0-9-]{0,62}$/
 const MAX_KEY_LENGTH = 256
 
 export type UserActorDeps = Required<Pick<NodeActorDeps, 'durableActors' | 'localActors'>>
@@ -40,7 +40,7 @@ export function userActorDeps(definitions: readonly UserActor[]): UserActorDeps 
     }
     const problem =
       kindProblem(actor.kind, reserved, actors.slice(0, i)) ??
-      (isDurable(actor) ? durableProblem(actor) : localProblem(actor))
+      (isDurable(actor) ? undefined : localProblem(actor))
     if (problem !== undefined) throw new InvalidActor(actor, problem)
   }
   return {
@@ -54,27 +54,9 @@ function kindProblem(
   reserved: readonly string[],
   earlier: readonly UserActor[],
 ): string | undefined {
-  if (typeof kind !== 'string' || !KIND.test(kind)) {
-    return 'a kind is a lowercase letter and up to 62 more lowercase letters, digits or hyphens'
-  }
   if (reserved.includes(kind)) return 'this kind is built in; choose another name'
   if (earlier.some((other) => other.kind === kind)) return 'this kind is defined twice; rename one'
-  return undefined
-}
-
-function durableProblem({
-  state,
-  version,
-  migrations,
-  handlers,
-}: DurableActor): string | undefined {
-  if (typeof state?.safeParse !== 'function') return 'state must be a schema, like z.object({})'
-  if (!Number.isSafeInteger(version) || version < 1) return 'version must be a positive integer'
-  const stray = Object.keys(migrations).find((from) => !(Number(from) < version))
-  if (stray !== undefined) return `migrations[${stray}] needs a version above ${stray}; raise it`
-  const [name] = Object.entries(handlers ?? {}).find(([, run]) => run?.input === undefined) ?? []
-  if (name !== undefined) return `${name} has no input schema; wrap it in handler(schema, …)`
-  return undefined
+  return checkKind(kind)
 }
 
 function localProblem(actor: LocalActor): string | undefined {

@@ -53,7 +53,9 @@ function checkMigrations(version: unknown, migrations: unknown): string | undefi
     return 'version must be a positive integer'
   }
   if (!isObject(migrations)) return 'migrations must be an object, like { 1: (state) => … }'
-  const stray = Object.keys(migrations).find((from) => !(Number(from) >= 1 && Number(from) < version))
+  const stray = Object.keys(migrations).find(
+    (from) => !(Number(from) >= 1 && Number(from) < version),
+  )
   if (stray !== undefined) {
     return `migrations[${stray}] is never used at version ${version}; migrations[n] converts version n to n + 1`
   }
@@ -71,7 +73,8 @@ function checkFunctions(option: 'timers' | 'handlers', functions: unknown): stri
       const rule = `a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
       return `${option}.${name} has an invalid name; use ${rule}`
     }
-    if (RESERVED.has(name)) return `${option}.${name} has a special meaning in JavaScript; rename it`
+    if (RESERVED.has(name))
+      return `${option}.${name} has a special meaning in JavaScript; rename it`
     if (option === 'handlers' && !(typeof run === 'function' && 'input' in run)) {
       return `handlers.${name} has no input schema; wrap it in handler(schema, …)`
     }

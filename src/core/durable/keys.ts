@@ -28,10 +28,7 @@ const KIND = /^[a-z][a-z0-9-]*$/
 export function checkKind(kind: unknown): string | undefined {
   if (typeof kind === 'string' && kind.length <= MAX_NAME_LENGTH && KIND.test(kind))
     return undefined
-  return (
-    `an actor's kind must be 1 to ${MAX_NAME_LENGTH} lowercase letters, digits and hyphens, ` +
-    'and start with a letter, such as bank-account'
-  )
+  return `a kind is a lowercase letter and up to ${MAX_NAME_LENGTH - 1} more lowercase letters, digits or hyphens`
 }
 
 /** Returns an error message if `key` is not a valid key. */

@@ -135,6 +135,14 @@ test('an error of runUserCode fails the call, unless the handler is suspended', 
     call(actorOf(assert.fail as never), {}, () => {
       throw Object.assign(new Error('stuck'), { name })
     })
-  assert.deepEqual(failWith('HandlerStuck'), { type: 'threw', name: 'HandlerStuck', message: 'stuck' })
-  assert.deepEqual(failWith('HandlerSuspended'), { type: 'rejected', code: 'incompatible', text: 'stuck' })
+  assert.deepEqual(failWith('HandlerStuck'), {
+    type: 'threw',
+    name: 'HandlerStuck',
+    message: 'stuck',
+  })
+  assert.deepEqual(failWith('HandlerSuspended'), {
+    type: 'rejected',
+    code: 'incompatible',
+    text: 'stuck',
+  })
 })

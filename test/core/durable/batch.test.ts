@@ -22,12 +22,21 @@ function largestRecord(): ActorRecord {
     ...NEW_RECORD,
     state: 's'.repeat(limits.MAX_STATE_BYTES),
     timers: fill(limits.MAX_TIMERS, () => ({ name, id, dueMs: NOW })),
-    failures: fill(limits.MAX_FAILURES, () => ({ handler: name, input: error, message: error, atMs: NOW })),
+    failures: fill(limits.MAX_FAILURES, () => ({
+      handler: name,
+      input: error,
+      message: error,
+      atMs: NOW,
+    })),
     lastSequence: NOW,
   }
   const empty = newSend({ kind: 'k', key: 'k' }, 'h', '')
   const input = 'x'.repeat(limits.MAX_SEND_BYTES / limits.MAX_SENDS - empty.bytes)
-  record = enqueue(record, fill(2 * limits.MAX_SENDS, () => newSend(empty.to, 'h', input)), NOW)
+  record = enqueue(
+    record,
+    fill(2 * limits.MAX_SENDS, () => newSend(empty.to, 'h', input)),
+    NOW,
+  )
   for (let i = 0; i < 2 * limits.MAX_RESULTS; i++) {
     const key = { session: timestamp(BigInt(1 + (i >> 3))), sequence: NOW + i, ackedBelow: NOW }
     const result = { type: 'returned', reply: 'r'.repeat(100) } as const

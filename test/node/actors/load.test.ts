@@ -71,7 +71,10 @@ test('each problem is reported with its file and line', async () => {
       /b\.ts:2: actor a: this kind is defined twice/,
     ],
     [[{ 'a.ts': exported(local('raft-group')) }], /a\.ts:2: actor raft-group: .*built in/],
-    [[{ 'a.ts': exported(durable('Bank')) }], /a\.ts:2: actor Bank: a kind is a lowercase/],
+    [
+      [{ 'a.ts': exported(durable('Bank')) }],
+      /a\.ts:2: TypeError: actor Bank: a kind is a lowercase/,
+    ],
     [[{ 'a.ts': exported(durable('a', 'handlers: { f() {} }')) }], /f has no input schema/],
     [[{ 'a.ts': exported(local('a', "placement: 'main'")) }], /only for built-in actors/],
     [
