@@ -116,5 +116,6 @@ export const ledgerV2: DurableActor = defineLedger(2, stateV2, ({ entries }) => 
   1: ({ log }: z.infer<typeof stateV1>) => ({ entries: log }),
 })
 
+/** An actor whose handlers have all failed has an empty state. */
 export const logOf = (state: LedgerState): readonly Entry[] =>
-  'entries' in state ? state.entries : state.log
+  'entries' in state ? state.entries : (state.log ?? [])

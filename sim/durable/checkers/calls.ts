@@ -11,6 +11,7 @@ import { type Action, type Entry, type LedgerState, logOf } from '../ledger.ts'
 /** An operation that took effect when the log had from `low` to `high` entries. */
 interface Placed {
   readonly call: RecordedCall
+  readonly invokeUs: number
   readonly returnUs: number
   readonly low: number
   readonly high: number
@@ -51,10 +52,12 @@ export function checkCalls(calls: readonly RecordedCall[], log: readonly Entry[]
     if (!outcome?.ok || type === 'perform') continue
     const state = (outcome.value as { state?: LedgerState } | undefined)?.state
     const seen = state ? logOf(state) : []
+    // A retry may get the result of the first attempt.
+    const invokeUs = call.retryOf === undefined ? call.invokeUs : 0
     const length = type === 'length' ? (outcome.value as number) : seen.length
     if (length > log.length || JSON.stringify(seen) !== JSON.stringify(log.slice(0, seen.length))) {
       violations.push(violation('linearizable', `${describe(call)} saw a lost state`, call))
-    } else placed.push({ call, returnUs, low: length, high: length })
+    } else placed.push({ call, invokeUs, returnUs, low: length, high: length })
   }
   return violations.length > 0 ? violations : checkOrder(placed)
 }
@@ -86,13 +89,13 @@ function placeWrite(
     return fail('once', `failed with ${outcome.code}, but was applied`)
   }
   const returnUs = outcome?.ok ? (last.returnUs as number) : Infinity
-  return { call, returnUs, low: position, high: position + 1 }
+  return { call, invokeUs: call.invokeUs, returnUs, low: position, high: position + 1 }
 }
 
 function checkOrder(placed: readonly Placed[]): Violation[] {
   for (const later of placed) {
     const earlier = placed.find(
-      ({ returnUs, high }) => returnUs < later.call.invokeUs && high > later.low,
+      ({ returnUs, high }) => returnUs < later.invokeUs && high > later.low,
     )
     if (earlier === undefined) continue
     const message =
