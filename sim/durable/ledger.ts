@@ -115,7 +115,3 @@ export const ledgerV1: DurableActor = defineLedger(1, stateV1, ({ log }) => log)
 export const ledgerV2: DurableActor = defineLedger(2, stateV2, ({ entries }) => entries, {
   1: ({ log }: z.infer<typeof stateV1>) => ({ entries: log }),
 })
-
-/** An actor whose handlers have all failed has an empty state. */
-export const logOf = (state: LedgerState): readonly Entry[] =>
-  'entries' in state ? state.entries : (state.log ?? [])

@@ -12,7 +12,7 @@ import type { Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { UserSuite } from '../user/suite.ts'
 import type { CheckContext } from '../user/types.ts'
-import { checkCalls } from './checkers/calls.ts'
+import { checkCalls, logOf } from './checkers/calls.ts'
 import {
   checkBounds,
   checkFailures,
@@ -20,7 +20,7 @@ import {
   checkTimers,
   hasCauses,
 } from './checkers/effects.ts'
-import { type LedgerState, ledgerV1, ledgerV2, logOf } from './ledger.ts'
+import { type LedgerState, ledgerV1, ledgerV2 } from './ledger.ts'
 import { KEYS, workload } from './workload.ts'
 
 /** The final state of each actor that the cluster lists, by key. */
@@ -112,18 +112,18 @@ export class DurableSuite extends UserSuite<undefined> {
     const { world, violations } = this.sim
     const disks = world.flare?.disks
     const regions = (disks?.ids() ?? []).flatMap((id) => disks?.newest(id) ?? [])
-    const splits = checkBounds(regions.filter(({ namespace }) => namespace === ACTORS_NAMESPACE_ID))
-    if (violations.length > 0) return splits
+    const found = checkBounds(regions.filter(({ namespace }) => namespace === ACTORS_NAMESPACE_ID))
+    if (violations.length > 0) return found
     const logs = logsOf(this.#finals)
     // The final reads have their own checks.
     const history = this.clients.history.filter(({ client }) => client !== 'check')
     for (const [key, state] of this.#finals) {
       if (!('entries' in state)) {
-        splits.push({ invariant: 'durable.migration', message: `ledger/${key} was not migrated` })
+        found.push({ invariant: 'durable.migration', message: `ledger/${key} was not migrated` })
       }
     }
     return [
-      ...splits,
+      ...found,
       ...[...logs].flatMap(([key, log]) => checkFailures(key, log)),
       ...KEYS.flatMap((key) =>
         checkCalls(

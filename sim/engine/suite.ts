@@ -1,10 +1,10 @@
 /** What a suite adds to the engine: its workloads, recovery conditions and history checkers. */
 
-import type { defineActors } from '../../src/actors/tree.ts'
 import type { InjectorEvents } from './faults/injector.ts'
 import type { Counts, Violation } from './report.ts'
 import type { HistoryCall } from './trace/calls.ts'
 import type { SimNode } from './world/node.ts'
+import type { ProgramOverrides } from './world/world.ts'
 
 /** A condition that the run waits for. */
 export interface Phase {
@@ -38,7 +38,8 @@ export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'>
 
 /** The methods up to `summary` are called once each, in this order. */
 export interface Suite
-  extends Pick<InjectorEvents, 'submitAdminRequest' | 'submitCall' | 'pauseClient'> {
+  extends ProgramOverrides,
+    Pick<InjectorEvents, 'submitAdminRequest' | 'submitCall' | 'pauseClient'> {
   /** Prepares the cluster. A phase is requested only after the one before it has succeeded. */
   setup?(): Iterable<Phase>
   /** Starts the workloads. */
@@ -53,11 +54,6 @@ export interface Suite
   /** Called after all nodes have shut down, also if a violation has aborted the run. */
   checkHistory(): readonly Violation[]
   summary(): HistorySummary
-
-  /** Replaces the function that lists a node's actors. It is called whenever a shard starts. */
-  readonly defineActors?: typeof defineActors
-  /** Whether an input that does too much work is a violation. Default: true. */
-  readonly boundsWork?: boolean
 
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void

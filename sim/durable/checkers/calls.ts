@@ -4,9 +4,9 @@
  * calls, so linearizability needs no search: that order must agree with real time.
  */
 
-import { idsOf, type Violation } from '../../engine/report.ts'
+import { idsOf, type Violation } from '../../engine/violation.ts'
 import type { RecordedCall } from '../../user/client.ts'
-import { type Action, type Entry, type LedgerState, logOf } from '../ledger.ts'
+import type { Action, Entry, LedgerState } from '../ledger.ts'
 
 /** An operation that took effect when the log had from `low` to `high` entries. */
 interface Placed {
@@ -19,6 +19,10 @@ interface Placed {
 
 /** Errors that the workload must never get, whatever the faults. */
 const IMPOSSIBLE = ['not-found', 'invalid']
+
+/** An actor whose handlers have all failed has an empty state. */
+export const logOf = (state: LedgerState): readonly Entry[] =>
+  'entries' in state ? state.entries : (state.log ?? [])
 
 const describe = ({ client, type, actor, input }: RecordedCall): string =>
   `${type}${input ? ` ${(input as Action).id}` : ''} of ${client} on ${actor}`

@@ -26,7 +26,6 @@ import { keyText } from '../checkers/timeline.ts'
 import { nodeNames, type Schedule } from '../faults/schedule.ts'
 import type { SimMark } from '../marks.ts'
 import type { Violation } from '../report.ts'
-import type { Suite } from '../suite.ts'
 import { Recorder } from '../trace/recorder.ts'
 import type { RecordOptions } from '../trace/types.ts'
 import { NodeClock } from './clock.ts'
@@ -68,12 +67,20 @@ const SMALL_LIMITS: Partial<GroupLimits> = {
   watchProgressMs: 5000,
 }
 
+/** How a suite changes what the nodes run. */
+export interface ProgramOverrides {
+  /** Replaces the function that lists a node's actors. It is called whenever a shard starts. */
+  readonly defineActors?: typeof defineActors
+  /** Whether an input that does too much work is a violation. Default: true. */
+  readonly boundsWork?: boolean
+}
+
 interface WorldEvents {
   /** A node's process or one of its shards has exited. */
   onExit(node: string, shard: number | undefined): void
   /** A node reached a coverage mark. */
   mark(name: SimMark, node: string): void
-  suite?(): Pick<Suite, 'defineActors' | 'boundsWork'>
+  suite?(): ProgramOverrides
 }
 
 export class World {
