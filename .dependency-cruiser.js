@@ -28,6 +28,15 @@ const LAYERS = {
   'src/net': ['src/base', 'src/core/membership'],
   'src/runtime': ['src/base', 'src/storage', 'src/net'],
   'src/actors': ['src/base', 'src/core', 'src/storage', RUNTIME_API],
+  'src/actors/index.ts': [
+    'src/base',
+    'src/core/durable',
+    'src/storage/store.ts',
+    'src/runtime/actor.ts',
+    'src/runtime/protocol.ts',
+    'src/actors',
+  ],
+  'src/actors/fields.ts': ['src/base', 'src/runtime/protocol.ts'],
   'src/rpc': ['src/base'],
   'src/api': ['src/base', 'src/core', 'src/rpc', RUNTIME_API, ...PROTOCOLS],
   'src/client': [

@@ -15,4 +15,4 @@ export {
   text,
   union,
 } from '../base/schema.ts'
-export { actorRef } from '../runtime/index.ts'
+export { actorRef } from '../runtime/protocol.ts'

@@ -8,31 +8,35 @@
 export { z } from 'zod'
 export type { Infer, Schema } from '../base/schema.ts'
 export type { ActorId } from '../core/durable/types.ts'
+// Not from the runtime's index, which would load a native addon.
 export {
   type Actor,
   type ActorDefinition,
-  type ActorKind,
   type ActorOptions,
+  type AskOptions,
+  type Context,
+  defineActor,
+  type OnDemand,
+  type RestartPolicy,
+  type Task,
+  type Timer,
+} from '../runtime/actor.ts'
+export {
+  type ActorKind,
   type ActorRef,
   type Address,
   type AskFailure,
-  type AskOptions,
   type AskResult,
   type Caller,
-  type Context,
   declareActor,
-  defineActor,
   type Handlers,
   type MessageOf,
   message,
-  type OnDemand,
   type Protocol,
-  type RestartPolicy,
   request,
-  type Task,
   type Thrown,
-  type Timer,
-} from '../runtime/index.ts'
+} from '../runtime/protocol.ts'
+export type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
 export {
   type Calls,
   type DurableActor,

@@ -79,6 +79,7 @@ const COMPILER_OPTIONS = {
   ...(RUNS_FROM_SOURCE && { customConditions: [SOURCES] }),
   types: ['node'],
   strict: true,
+  noUncheckedIndexedAccess: true,
   noEmit: true,
   allowImportingTsExtensions: true,
   erasableSyntaxOnly: true,

@@ -157,6 +157,17 @@ decide(1, 2)`
     assert.equal(result.code, 0, result.stdout)
   })
 
+  it('loads only zod for plasma/actors', async () => {
+    const script = `import { registerHooks } from 'node:module'
+const names = new Set()
+registerHooks({ resolve: (name, context, next) => (names.add(name), next(name, context)) })
+await import('plasma/actors')
+console.log([...names].filter((name) => !name.startsWith('.')).join())`
+    const args = ['--input-type=module', '-e', script]
+    const run = await runProgram(process.execPath, args, { cwd: directory, timeoutMs: 30_000 })
+    assert.equal(run.stdout, 'plasma/actors,zod\n', run.stderr)
+  })
+
   it('creates a project that type-checks, passes its test and runs its actor', async (t) => {
     const project = join(directory, 'project')
     const inProject = async (...[program = '', ...args]: string[]): Promise<string> => {
