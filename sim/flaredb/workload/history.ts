@@ -83,14 +83,17 @@ export function servedCalls(calls: readonly FlareCall[]): ServedCall[] {
     .filter((call) => call.type !== 'stale')
     .map((call) => {
       const { client, node, invokeUs, returnUs } = call
-      return { client, node, invokeUs, returnUs, write: 'outcome' in call, ok: wasServed(call) }
+      const write = call.type === 'write' || (call.type === 'txn' && call.writes.length > 0)
+      return { client, node, invokeUs, returnUs, write, ok: wasServed(call) }
     })
 }
 
 function wasServed(call: Exclude<FlareCall, StaleCall>): boolean {
   if (call.type === 'timestamps') return call.first > 0n
-  if ('outcome' in call) return call.outcome !== undefined && !('reason' in call.outcome)
-  return call.rows !== undefined
+  if (!('outcome' in call)) return call.rows !== undefined
+  if (call.outcome === undefined || !('type' in call.outcome)) return false
+  // A transaction that aborts before it writes has failed to read. A later abort is a conflict.
+  return call.type === 'write' || call.outcome.type === 'committed' || call.writes.length > 0
 }
 
 /** Whether the call may or may not have taken effect. */

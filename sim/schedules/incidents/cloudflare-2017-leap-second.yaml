@@ -23,4 +23,4 @@ timeline:
 expect:
   leader-changes: { max: 0 }
   windows:
-    - { from: 7s, to: 13s, success: { min: 95% }, latency: { max: 200ms }, outage: { max: 200ms } }
+    - { from: 7s, to: 13s, success: { min: 100% }, latency: { max: 200ms }, outage: { max: 200ms } }
