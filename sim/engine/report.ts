@@ -1,6 +1,6 @@
 /** The result of a run, as data and as text. The same seed always produces the same report. */
 
-import { formatService, type ServiceMeasures } from './checkers/service.ts'
+import { formatService, type ServiceMeasures } from './service.ts'
 import { formatTime } from './trace/event-log.ts'
 import { formatExplanation } from './trace/format.ts'
 import type { Trace } from './trace/types.ts'

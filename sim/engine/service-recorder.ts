@@ -1,6 +1,6 @@
 /** Records what a suite's history lacks to measure the service: leaders, exits and refused connections. */
 
-import type { ServiceCall, ServiceHistory } from './checkers/service.ts'
+import type { ServiceCall, ServiceHistory } from './service.ts'
 import type { ServedCall } from './suite.ts'
 import type { World } from './world/world.ts'
 

@@ -6,7 +6,6 @@
 import type { NodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
-import { checkLimits, measure, type ServiceHistory } from './checkers/service.ts'
 import { unsettledMembership } from './checkers/settled-membership.ts'
 import { Counters } from './coverage.ts'
 import { Injector } from './faults/injector.ts'
@@ -18,6 +17,7 @@ import {
   type Violation,
   verdictOf,
 } from './report.ts'
+import { checkLimits, measure, type ServiceHistory } from './service.ts'
 import { ServiceRecorder } from './service-recorder.ts'
 import type { HistorySummary, Suite, TimedCall } from './suite.ts'
 import { explainedUntilUs } from './trace/explanation.ts'

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { checkLimits, measure, type ServiceCall } from '../../sim/engine/checkers/service.ts'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
+import { checkLimits, measure, type ServiceCall } from '../../sim/engine/service.ts'
 
 const call =
   (write: boolean, ok: boolean) =>

@@ -7,7 +7,6 @@ import type {
   WatchCreate,
   WatchResponse,
 } from '../../../src/api/chainfire/router/chainfire.ts'
-import { isReadOnly } from '../../../src/core/chainfire/kv/read-txn.ts'
 import type {
   Command,
   CommandResult,
@@ -90,7 +89,10 @@ export function isIndeterminate(call: Call): boolean {
 
 export function servedCall(call: Call): ServedCall {
   const { client, node, invokeUs, returnUs } = call
-  const write =
-    call.type === 'write' && !(call.command.op === 'txn' && isReadOnly(call.command.request))
+  const write = call.type === 'write' && mayWrite(call.command)
   return { client, node, invokeUs, returnUs, write, ok: headerOf(call) !== undefined }
 }
+
+const mayWrite = (command: Command): boolean =>
+  command.op !== 'txn' ||
+  [...command.request.success, ...command.request.failure].some(({ op }) => op !== 'range')

@@ -154,7 +154,7 @@ export function list<T>(element: Codec<T>, min = 0): Codec<readonly T[]> {
 const NUMBER = String.raw`-?\d+(?:\.\d+)?`
 
 /** A number with a unit. `units` gives their sizes, in ascending order. */
-export class Quantity {
+class Quantity {
   readonly #units: readonly (readonly [string, number])[]
   readonly #example: string
   readonly #pattern: string

@@ -4,8 +4,8 @@ import {
   type RegisterCall,
   searchLinearization,
 } from '../../../sim/engine/checkers/register-search.ts'
-import type { ServiceCall } from '../../../sim/engine/checkers/service.ts'
 import type { Violation } from '../../../sim/engine/report.ts'
+import type { ServiceCall } from '../../../sim/engine/service.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { FlareError, Undetermined } from '../../client/flaredb/index.ts'
 import { type Clock, formatSeconds } from './clock.ts'

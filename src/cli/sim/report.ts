@@ -1,11 +1,5 @@
 /** The result of a real run, as data and as text. */
 
-import {
-  checkLimits,
-  formatService,
-  measure,
-  type ServiceMeasures,
-} from '../../../sim/engine/checkers/service.ts'
 import type { Schedule } from '../../../sim/engine/faults/schedule.ts'
 import {
   formatFailure,
@@ -14,6 +8,12 @@ import {
   type Violation,
   verdictOf,
 } from '../../../sim/engine/report.ts'
+import {
+  checkLimits,
+  formatService,
+  measure,
+  type ServiceMeasures,
+} from '../../../sim/engine/service.ts'
 import {
   type Differences,
   differencesOf,

@@ -1,13 +1,13 @@
 /** Measures the service that clients got, and compares it with a schedule's limits. */
 
-import { DURATION, PERCENTAGE } from '../faults/fields.ts'
+import { DURATION, PERCENTAGE } from './faults/fields.ts'
 import {
   type Bounds,
   END_OF_TIME_US,
   type Expectations,
   type ServiceLimits,
-} from '../faults/schedule.ts'
-import type { Violation } from '../report.ts'
+} from './faults/schedule.ts'
+import type { Violation } from './violation.ts'
 
 export interface ServiceCall {
   readonly invokeUs: number
