@@ -4,7 +4,7 @@
  * calls, so linearizability needs no search: that order must agree with real time.
  */
 
-import { idsOf, type Violation } from '../../engine/violation.ts'
+import { idsOf, type Violation } from '../../engine/report.ts'
 import type { RecordedCall } from '../../user/client.ts'
 import type { Action, Entry, LedgerState } from '../ledger.ts'
 
