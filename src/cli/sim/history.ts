@@ -11,8 +11,8 @@ import { FlareError, Undetermined } from '../../client/flaredb/index.ts'
 import { type Clock, formatSeconds } from './clock.ts'
 
 const SEARCH_STEPS = 1_000_000
-/** How many calls on a key are listed before the one that is not linearizable. */
-const EARLIER_CALLS = 6
+/** How many writes are listed before a call that is not linearizable. */
+const EARLIER_WRITES = 4
 
 export type Outcome<T> = { readonly invokeUs: number; readonly endUs: number } & (
   | { readonly ok: true; readonly value: T }
@@ -88,15 +88,32 @@ export class History {
       if (result.verdict !== 'not linearizable') continue
       const { call } = result
       const atUs = call.returnUs as number
-      const earlier = calls
-        .filter((other) => other !== call && other.invokeUs <= atUs)
-        .sort((a, b) => a.invokeUs - b.invokeUs)
-      const lines = [...earlier.slice(-EARLIER_CALLS), call].map(describeCall)
+      const lines = [...contextOf(call, calls), call].map(describeCall)
       const message = [`no order of the calls on ${key} explains the last of these:`, ...lines]
       this.violations.push({ invariant: 'linearizable', message: message.join('\n    '), atUs })
     }
     return undecided
   }
+}
+
+/** The write whose value a call saw, the latest writes, and the latest read that preceded it. */
+function contextOf(
+  { action, invokeUs, returnUs = 0 }: KeyCall,
+  calls: readonly KeyCall[],
+): KeyCall[] {
+  const seen = action.type === 'cas' ? action.from : action.value
+  const earlier = calls
+    .filter((call) => call.action !== action && call.invokeUs <= returnUs)
+    .sort((a, b) => a.invokeUs - b.invokeUs)
+  const writes = earlier.filter(
+    ({ action }) => action.type === 'write' || (action.type === 'cas' && action.done !== false),
+  )
+  const listed = new Set([
+    writes.findLast(({ action }) => (action.type === 'cas' ? action.to : action.value) === seen),
+    ...writes.slice(-EARLIER_WRITES),
+    earlier.findLast((call) => call.action.type === 'read' && (call.returnUs ?? 0) < invokeUs),
+  ])
+  return earlier.filter((call) => listed.has(call))
 }
 
 function describeCall({ caller, invokeUs, returnUs, action }: KeyCall): string {
