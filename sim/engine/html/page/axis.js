@@ -24,19 +24,19 @@ export class Axis {
    * @param {readonly number[]} listed
    * @param {boolean} toScale
    */
-  constructor({ events, trace }, listed, toScale) {
+  constructor({ events, trace, steps }, listed, toScale) {
     const endUs = Math.max(trace.endUs, events.at(-1)?.atUs ?? 0, 1)
     const times = Float64Array.from([0, ...events.map(({ atUs }) => atUs), endUs])
-    this.toScale = toScale
     this.#times = times
     this.#positions = toScale ? times : new Float64Array(times.length)
     const fixed = toScale ? [] : [0, ...listed.map((index) => index + 1), times.length - 1]
-    for (let position = 1; position < fixed.length; position++) {
-      const [first, last] = [fixed[position - 1], fixed[position]]
+    const distances = distancesOf(listed, steps)
+    for (let k = 1; k < fixed.length; k++) {
+      const [first, last] = [fixed[k - 1], fixed[k]]
       const gapUs = times[last] - times[first]
       for (let i = first + 1; i <= last; i++) {
         const share = gapUs > 0 ? (times[i] - times[first]) / gapUs : (i - first) / (last - first)
-        this.#positions[i] = position - 1 + share
+        this.#positions[i] = this.#positions[first] + share * distances[k - 1]
       }
     }
     this.end = this.#positions[times.length - 1]
@@ -69,6 +69,18 @@ export class Axis {
     this.to = this.from + width
   }
 
+  /** Shows the events that another axis shows, with the same margins around the run. @param {Axis} other */
+  showLike(other) {
+    const [from, to] = [other.from, other.to].map((position) =>
+      interpolate(other.#positions, this.#positions, position),
+    )
+    const scale = (to - from) / (Math.min(other.to, other.end) - Math.max(other.from, 0)) || 0
+    this.show(
+      from + scale * Math.min(other.from, 0),
+      to + scale * Math.max(other.to - other.end, 0),
+    )
+  }
+
   /**
    * Shows a range with a margin around it.
    * @param {number} from
@@ -97,6 +109,22 @@ export class Axis {
   center(position) {
     this.pan(position - (this.from + this.to) / 2)
   }
+}
+
+/**
+ * The distance before each listed event, and after the last. It is 1 on average. The steps of the
+ * explanation are evenly spaced too, so that they stay in place when other events are listed.
+ * @param {readonly number[]} listed
+ * @param {Int32Array} steps
+ */
+function distancesOf(listed, steps) {
+  const distances = new Float64Array(listed.length + 1).fill(1)
+  const places = [...listed.keys()].filter((k) => steps[listed[k]] > 0)
+  const stepWidth = (places[places.length - 1] - places[0]) / (places.length - 1)
+  for (let i = 1; i < places.length; i++) {
+    distances.fill(stepWidth / (places[i] - places[i - 1]), places[i - 1] + 1, places[i] + 1)
+  }
+  return distances
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The selected event with its cause and effects, and an actor's state at that event. */
 
 import { byId, control, element, formatDuration, formatTime, plural } from './display.js'
-import { placeOf } from './run.js'
+import { placeOf, summaryOf } from './run.js'
 
 /** @typedef {import('./diagram.js').View} View */
 /** @typedef {import('./run.js').Run} Run */
@@ -37,7 +37,7 @@ export function drawDetail({ run, selected }) {
       element('b', '', placeOf(event)),
       element('span', 'muted', ` · ${event.type} at ${formatTime(event.atUs)}`),
     ),
-    element('code', '', event.detail),
+    element('code', '', summaryOf(event)),
     ...links(partnerTitle, [partner]),
     ...links(`Cause, ${distance(cause)} earlier`, [cause]),
     ...(isCauseMissing ? [element('h3', '', 'Its cause is not in the recording.')] : []),
@@ -48,7 +48,7 @@ export function drawDetail({ run, selected }) {
 /** @type {(run: Run, index: number, text?: string) => HTMLElement} */
 function link(run, index, text) {
   const event = run.events[index]
-  const button = element('button', 'link', text ?? `${placeOf(event)}: ${event.detail}`)
+  const button = element('button', 'link', text ?? `${placeOf(event)}: ${summaryOf(event)}`)
   button.dataset.event = String(index)
   return button
 }
@@ -69,7 +69,12 @@ export function drawState({ run, selected }) {
     const isChanged = i < changed.length
     const cells = isChanged ? [element('del', '', old), element('ins', '', value)] : [value]
     const className = isChanged ? 'changed' : ''
-    return element('tr', className, element('td', '', path), element('td', '', ...cells))
+    return element(
+      'tr',
+      className,
+      element('td', '', ...breakable(path)),
+      element('td', '', ...cells),
+    )
   })
   const { name, atUs } = run.events[last]
   const omitted = paths.length - rows.length
@@ -81,6 +86,9 @@ export function drawState({ run, selected }) {
     element('p', 'muted', omitted > 0 ? `and ${plural(omitted, 'more field')}` : ''),
   )
 }
+
+/** Lets a long path wrap before its dots. @param {string} path */
+const breakable = (path) => path.split(/(?=\.)/).flatMap((part) => [part, element('wbr', '')])
 
 /**
  * The leaves of a JSON value, by path.

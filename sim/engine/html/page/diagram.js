@@ -2,6 +2,7 @@
 
 import { countWhile, formatTime } from './display.js'
 import { Pen } from './pen.js'
+import { summaryOf, titleOf } from './run.js'
 
 /** @typedef {import('./run.js').Run} Run */
 /** @typedef {import('./run.js').Band} Band */
@@ -11,13 +12,13 @@ import { Pen } from './pen.js'
 /** The width of the lanes' names. */
 export const GUTTER = 72
 const RULER = 24
-const MIN_LANE = 34
+const MIN_LANE = 32
 /** A node's lane also holds its bands, so it is higher than a client's. */
 const NODE_LANE = 1.45
 const STEP_RADIUS = 8
 const BAND = 13
-/** With more events in view, arrows and labels would be a solid area. */
-const MAX_ARROWS = 2500
+/** More arrows or labels would be a solid area. */
+const MAX_ARROWS = 1600
 const MAX_LABELS = 400
 const MAX_LABEL_WIDTH = 230
 
@@ -85,7 +86,7 @@ export class Diagram {
     for (const [lane, weight] of weights.entries()) {
       if (!used[lane]) continue
       const height = Math.floor(unit * weight)
-      this.#lanes.set(lane, { top, height, y: top + Math.round(height * 0.56) })
+      this.#lanes.set(lane, { top, height, y: top + Math.round(height / 2) })
       top += height
     }
     return Math.max(top, available)
@@ -140,11 +141,12 @@ export class Diagram {
     const pen = this.#pen
     const xs = Array.from({ length: Math.floor(pen.width / 130) }, (_, i) => GUTTER + 1 + i * 130)
     const times = xs.map((x) => axis.timeAt(this.positionAt(x)))
-    const gaps = times.slice(1).map((us, i) => us - times[i])
-    const digits = Math.min(...gaps.filter((gap) => gap > 0)) < 1000 ? 6 : 3
+    const violationX = this.#violationX()
     for (const [i, x] of xs.entries()) {
+      if (x > violationX - 135 && x < violationX + 2) continue
+      const isFine = [times[i - 1], times[i + 1]].some((us) => Math.abs(us - times[i]) < 2000)
       pen.box('faint', x, RULER - 16, 1, 16)
-      pen.text('muted', formatTime(times[i], digits), x + 5, RULER - 9)
+      pen.text('muted', formatTime(times[i], isFine ? 6 : 3), x + 5, RULER - 9)
     }
   }
 
@@ -168,16 +170,19 @@ export class Diagram {
     }
   }
 
-  #drawViolation() {
+  /** NaN without a violation. */
+  #violationX() {
     const { run, axis } = this.#view
-    if (run.violationUs === undefined) return
-    const pen = this.#pen
+    if (run.violationUs === undefined) return Number.NaN
     const last = run.explanation.at(-1) ?? -1
     const isAtLast = run.events[last]?.atUs === run.violationUs
-    const x = this.#x(isAtLast ? axis.ofEvent(last) : axis.ofTime(run.violationUs))
+    return this.#x(isAtLast ? axis.ofEvent(last) : axis.ofTime(run.violationUs))
+  }
+
+  #drawViolation() {
+    const pen = this.#pen
+    const x = this.#violationX()
     pen.box('error', x - 1, 4, 2, pen.height)
-    pen.box('background', x - 150, 0, 149, RULER, 1)
-    pen.box('background', x + 1, 0, 80, RULER, 1)
     pen.box('error', x - 62, 4, 62, 17)
     pen.text('background', 'violation', x - 31, 13, { weight: 650, align: 'center' })
   }
@@ -193,12 +198,15 @@ export class Diagram {
       if (to[0] < GUTTER || from[0] > pen.width) return
       pen.arrow(color, width, from, to, run.steps[index] ? this.#radius + 1 : 3)
     }
-    if (this.#inView.length <= MAX_ARROWS) {
-      // Messages that arrive after the view can have left within it.
-      const first = countWhile(listed.length, (i) => this.#point(listed[i])[0] < GUTTER)
-      for (const index of listed.slice(first, first + 2 * MAX_ARROWS)) {
-        if (run.steps[index] === 0) draw(index, 'faint', 0.7)
-      }
+    const { axis } = this.#view
+    const others = listed.filter((index) => {
+      const cause = run.causes[index]
+      if (cause < 0 || run.steps[index] > 0 || run.lanes[cause] === run.lanes[index]) return false
+      return axis.ofEvent(index) >= axis.from && axis.ofEvent(cause) <= axis.to
+    })
+    if (others.length <= MAX_ARROWS) {
+      for (const index of others)
+        draw(index, others.length > MAX_ARROWS / 8 ? 'border' : 'faint', 0.7)
     } else {
       const style = { align: /** @type {const} */ ('center'), halo: true }
       pen.text('muted', 'Zoom in to see all messages', pen.width / 2, RULER + 8, style)
@@ -262,17 +270,24 @@ export class Diagram {
       if (index < 0) continue
       const [x, y] = this.#point(index)
       if (x < GUTTER || x > pen.width) continue
-      const { name, detail } = run.events[index]
+      const event = run.events[index]
       const isStep = run.steps[index] > 0
+      const isFailure = index === run.explanation.at(-1) || event.detail.startsWith('ok=false')
+      const color = !isStep ? 'muted' : isFailure ? 'error' : 'text'
       const style = { weight: isStep ? 550 : 400, maxWidth: MAX_LABEL_WIDTH, halo: true }
-      for (const text of isCall(index) ? [detail.slice(0, 200), name] : [name]) {
+      // A call is above its bar, and its result below.
+      const labelY = y + (event.type === 'return' ? 1 : -1) * (isStep ? 16 : 12)
+      const texts = event.type === 'return' ? [event.detail] : [summaryOf(event), titleOf(event)]
+      for (const text of isCall(index) ? texts : [titleOf(event)]) {
         const width = Math.min(pen.measure(text, style), MAX_LABEL_WIDTH)
         const left = Math.max(GUTTER + 2, Math.min(x - width / 2, pen.width - width - 2))
         const right = left + width + 6
-        if (taken.some((box) => box.y === y && box.left < right && left < box.right)) continue
-        taken.push({ y, left, right })
-        const color = index === run.explanation.at(-1) ? 'error' : isStep ? 'text' : 'muted'
-        pen.text(color, text, left, y - (isStep ? 16 : 12), style)
+        const overlaps = taken.some(
+          (box) => Math.abs(box.y - labelY) < 11 && box.left < right && left < box.right,
+        )
+        if (overlaps) continue
+        taken.push({ y: labelY, left, right })
+        pen.text(color, text, left, labelY, style)
         break
       }
     }

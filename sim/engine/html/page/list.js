@@ -1,7 +1,7 @@
 /** The list of events. Only the rows in view exist in the document. */
 
 import { byId, countWhile, element, formatTime } from './display.js'
-import { placeOf } from './run.js'
+import { placeOf, titleOf } from './run.js'
 
 /** @typedef {import('./diagram.js').View} View */
 
@@ -23,7 +23,7 @@ export function drawList({ run, listed, selected }) {
       element('span', 'step', String(run.steps[index] || '')),
       element('time', '', formatTime(event.atUs)),
       element('span', '', placeOf(event)),
-      element('span', '', event.detail),
+      element('span', '', element('b', '', titleOf(event)), ` ${event.detail}`),
     )
     row.dataset.event = String(index)
     row.ariaCurrent = String(index === selected)

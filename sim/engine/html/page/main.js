@@ -6,7 +6,7 @@ import { Diagram } from './diagram.js'
 import { byId, control, countWhile, element, formatTime, plural } from './display.js'
 import { drawList, scrollToSelected } from './list.js'
 import { drawOverview, shareAt } from './overview.js'
-import { placeOf, Run } from './run.js'
+import { placeOf, Run, summaryOf } from './run.js'
 
 const MAX_VIOLATIONS = 20
 const ZOOM_STEP = 1.6
@@ -19,6 +19,7 @@ const view = { run, axis: new Axis(run, [], true), listed: [], selected: -1 }
 /** @type {Diagram} */
 let diagram
 let frame = 0
+let violationRange = [0, 0]
 
 async function loadTrace() {
   const bytes = Uint8Array.from(atob(byId('trace').textContent), (char) => char.charCodeAt(0))
@@ -83,8 +84,9 @@ function filter() {
     heartbeats: control('heartbeats').checked,
   })
   const axis = new Axis(run, view.listed, control('to-scale').checked)
-  axis.show(axis.ofTime(old.timeAt(old.from)), axis.ofTime(old.timeAt(old.to)))
   view.axis = axis
+  if (isAtViolation(old)) fitViolation()
+  else axis.showLike(old)
   byId('count').textContent =
     `${view.listed.length.toLocaleString('en')} of ${run.events.length.toLocaleString('en')}`
   scrollToSelected(view)
@@ -120,18 +122,25 @@ function showAll() {
   draw()
 }
 
-function showViolation() {
+function fitViolation() {
   const { axis } = view
   const [first, last] = [run.explanation[0], run.explanation.at(-1)]
-  if (last === undefined) {
-    const position = axis.ofTime(run.violationUs ?? 0)
-    if (run.violationUs === undefined) axis.fit(0, axis.end)
-    else axis.fit(position - axis.end / 50, position)
-    draw()
-    return
-  }
-  axis.fit(axis.ofEvent(first), Math.max(axis.ofEvent(last), axis.ofTime(run.violationUs ?? 0)))
-  select(last)
+  const position = axis.ofTime(run.violationUs ?? 0)
+  if (last !== undefined) axis.fit(axis.ofEvent(first), Math.max(axis.ofEvent(last), position))
+  else if (run.violationUs !== undefined) axis.fit(position - axis.end / 50, position)
+  else axis.fit(0, axis.end)
+  violationRange = [axis.from, axis.to]
+}
+
+/** Whether the view has not moved since it was fitted. @param {Axis} axis */
+function isAtViolation({ from, to }) {
+  return from === violationRange[0] && to === violationRange[1]
+}
+
+function showViolation() {
+  fitViolation()
+  select(run.explanation.at(-1))
+  draw()
 }
 
 /** @param {number} factor */
@@ -210,7 +219,7 @@ function listenToPointer() {
       return
     }
     const event = run.events[diagram.eventAt(offsetX, offsetY)]
-    canvas.title = event ? `${placeOf(event)}: ${event.detail}` : ''
+    canvas.title = event ? `${placeOf(event)}: ${summaryOf(event)}` : ''
     canvas.style.cursor = event ? 'pointer' : ''
   }
   canvas.onclick = ({ offsetX, offsetY }) => {

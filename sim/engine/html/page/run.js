@@ -16,7 +16,7 @@ import { countWhile } from './display.js'
  * @property {boolean} heartbeats
  */
 
-const HEARTBEAT = /heartbeat|\b(?:tick|ping|pong)\b/
+const HEARTBEAT = /heartbeat|^(?:timer|ping|pong|poll|sample)$/
 
 export class Run {
   /** @param {Trace} trace */
@@ -67,7 +67,7 @@ export class Run {
       if (kind !== '' && event.name !== kind) continue
       if (!heartbeats && kind === '' && !isExplained && HEARTBEAT.test(event.name)) continue
       if (words.length > 0) {
-        const line = `${placeOf(event)} ${event.name} ${event.detail}`.toLowerCase()
+        const line = `${placeOf(event)} ${summaryOf(event)}`.toLowerCase()
         if (!words.every((word) => line.includes(word))) continue
       }
       found.push(index)
@@ -104,6 +104,13 @@ export class Run {
 /** @param {TraceEvent} event */
 export const placeOf = ({ process, actor }) => (actor ? `${process} ${actor}` : process)
 
+/** @param {TraceEvent} event */
+export const titleOf = ({ type, name }) =>
+  type === 'reply' ? `reply to ${name}` : type === 'return' ? `${name} returns` : name
+
+/** @param {TraceEvent} event */
+export const summaryOf = (event) => `${titleOf(event)} ${event.detail}`
+
 /**
  * Cuts a process's overlapping spans into disjoint bands, each with all labels in effect.
  * @param {Trace} trace
@@ -117,7 +124,7 @@ function bandsOf(trace, type, process) {
   times.sort((a, b) => a - b)
   return times.slice(1).flatMap((toUs, i) => {
     const open = spans.filter((span) => span.fromUs <= times[i] && span.toUs >= toUs)
-    const label = [...new Set(open.map((span) => span.label))].join(', ')
+    const label = [...new Set(open.map((span) => span.label))].join(' · ')
     return open.length === 0 ? [] : [{ fromUs: times[i], toUs, label }]
   })
 }
