@@ -26,7 +26,7 @@ const event = (
   process,
   type,
   name,
-  detail: `${name} #${id}`,
+  detail: `#${id}`,
   ...rest,
 })
 
@@ -102,8 +102,8 @@ describe('the HTML page', { skip: unlessInstalled(CHROMIUM) }, () => {
     assert.equal(await page.textContent('h1'), 'Violation of linearizable at 1.500 s')
     assert.equal(await page.textContent('#violations'), `lost ${MARKUP}`)
     assert.equal(await page.textContent('#replay'), STALE_READ.replay)
-    assert.deepEqual(await rows(), ['put #12', 'write #13', 'put #15'])
-    assert.equal(await selected(), 'put #15')
+    assert.deepEqual(await rows(), ['put #12', 'write #13', 'put returns #15'])
+    assert.equal(await selected(), 'put returns #15')
     const [from, to] = await secondsInView()
     assert.ok(from > 0 && from < 1.2 && to > 1.5 && to < 10, `${from}..${to}`)
   })
@@ -120,7 +120,7 @@ describe('the HTML page', { skip: unlessInstalled(CHROMIUM) }, () => {
     assert.match(String(await page.textContent('#state')), /"old"$/)
     await page.keyboard.press('e')
     await page.click('#detail .link:has-text("n2 log")')
-    assert.equal(await selected(), MARKUP)
+    assert.equal(await selected(), `append ${MARKUP}`)
     assert.equal(await page.locator('img').count(), 0)
   })
 
@@ -129,13 +129,13 @@ describe('the HTML page', { skip: unlessInstalled(CHROMIUM) }, () => {
     assert.equal(await page.textContent('#count'), '6 of 7')
     await page.check('#heartbeats')
     await page.selectOption('#process', 'n2')
-    assert.deepEqual(await rows(), ['heartbeat #11', MARKUP])
+    assert.deepEqual(await rows(), ['heartbeat #11', `append ${MARKUP}`])
     await page.selectOption('#actor', 'log')
-    assert.deepEqual(await rows(), [MARKUP])
+    assert.deepEqual(await rows(), [`append ${MARKUP}`])
     await page.selectOption('#process', '')
     await page.selectOption('#actor', '')
     await page.selectOption('#kind', 'put')
-    assert.deepEqual(await rows(), ['put #12', 'put #15'])
+    assert.deepEqual(await rows(), ['put #12', 'put returns #15'])
     await page.fill('#text', 'C1 #12')
     assert.deepEqual(await rows(), ['put #12'])
     assert.deepEqual(problems, [])

@@ -42,7 +42,14 @@ export function involvedCalls(
     onKeys(wordsOf(violation)),
     onKeys(named.flatMap((call) => [...keysOf(call)])),
   ].find((found) => found.length > 0)
-  return [...named, ...(related ?? []).reverse()].slice(0, MAX_CALLS)
+  const [latest, ...others] = (related ?? []).reverse()
+  if (latest === undefined) return named
+  // A client's own logic may be at fault, so show the call that it reacted to, on whichever key.
+  const previous = earlier.filter(
+    ({ client, invokeUs }) =>
+      named.length === 0 && client === latest.client && invokeUs < latest.invokeUs,
+  )
+  return [...new Set([...named, latest, ...previous.slice(-1), ...others])].slice(0, MAX_CALLS)
 }
 
 const wordsOf = ({ message }: Violation): string[] => message.match(/[\w/-]*\w/g) ?? []

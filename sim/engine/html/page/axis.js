@@ -9,6 +9,8 @@ import { countWhile } from './display.js'
 
 /** The view is never narrower than this many events, or microseconds. */
 const MIN_WIDTH = 2
+/** In steps of the explanation. A call has a longer label than a message. */
+const CALL_WIDTH = 3
 const MARGIN = 0.05
 
 export class Axis {
@@ -24,13 +26,14 @@ export class Axis {
    * @param {readonly number[]} listed
    * @param {boolean} toScale
    */
-  constructor({ events, trace, steps }, listed, toScale) {
+  constructor(run, listed, toScale) {
+    const { events, trace } = run
     const endUs = Math.max(trace.endUs, events.at(-1)?.atUs ?? 0, 1)
     const times = Float64Array.from([0, ...events.map(({ atUs }) => atUs), endUs])
     this.#times = times
     this.#positions = toScale ? times : new Float64Array(times.length)
     const fixed = toScale ? [] : [0, ...listed.map((index) => index + 1), times.length - 1]
-    const distances = distancesOf(listed, steps)
+    const distances = distancesOf(listed, run)
     for (let k = 1; k < fixed.length; k++) {
       const [first, last] = [fixed[k - 1], fixed[k]]
       const gapUs = times[last] - times[first]
@@ -112,17 +115,22 @@ export class Axis {
 }
 
 /**
- * The distance before each listed event, and after the last. It is 1 on average. The steps of the
+ * The distance before each listed event, and after the last. The steps of the
  * explanation are evenly spaced too, so that they stay in place when other events are listed.
  * @param {readonly number[]} listed
- * @param {Int32Array} steps
+ * @param {Run} run
  */
-function distancesOf(listed, steps) {
+function distancesOf(listed, { events, steps }) {
   const distances = new Float64Array(listed.length + 1).fill(1)
   const places = [...listed.keys()].filter((k) => steps[listed[k]] > 0)
   const stepWidth = (places[places.length - 1] - places[0]) / (places.length - 1)
   for (let i = 1; i < places.length; i++) {
-    distances.fill(stepWidth / (places[i] - places[i - 1]), places[i - 1] + 1, places[i] + 1)
+    const room = events[listed[places[i - 1]]].type === 'invoke' ? CALL_WIDTH : 1
+    distances.fill(
+      (room * stepWidth) / (places[i] - places[i - 1]),
+      places[i - 1] + 1,
+      places[i] + 1,
+    )
   }
   return distances
 }

@@ -2,7 +2,7 @@
 
 import { countWhile, formatTime } from './display.js'
 import { Pen } from './pen.js'
-import { summaryOf, titleOf } from './run.js'
+import { labelOf } from './run.js'
 
 /** @typedef {import('./run.js').Run} Run */
 /** @typedef {import('./run.js').Band} Band */
@@ -20,7 +20,8 @@ const BAND = 13
 /** More arrows or labels would be a solid area. */
 const MAX_ARROWS = 1600
 const MAX_LABELS = 400
-const MAX_LABEL_WIDTH = 230
+const MIN_LABEL_WIDTH = 45
+const MAX_LABEL_WIDTH = 260
 
 export class Diagram {
   #view
@@ -211,7 +212,11 @@ export class Diagram {
       const style = { align: /** @type {const} */ ('center'), halo: true }
       pen.text('muted', 'Zoom in to see all messages', pen.width / 2, RULER + 8, style)
     }
-    for (const index of listed) if (run.steps[index] > 0) draw(index, 'accent', 1.5)
+    for (const index of listed) {
+      if (run.steps[index] === 0) continue
+      const isReply = run.events[index].type === 'return' && run.steps[run.causes[index]] === 0
+      draw(index, isReply ? 'faint' : 'accent', isReply ? 1 : 1.5)
+    }
     if (selected < 0) return
     for (const index of [selected, ...run.effectsOf(selected).slice(0, MAX_LABELS)]) {
       if (listed[countWhile(listed.length, (i) => listed[i] < index)] === index)
@@ -274,22 +279,18 @@ export class Diagram {
       const isStep = run.steps[index] > 0
       const isFailure = index === run.explanation.at(-1) || event.detail.startsWith('ok=false')
       const color = !isStep ? 'muted' : isFailure ? 'error' : 'text'
-      const style = { weight: isStep ? 550 : 400, maxWidth: MAX_LABEL_WIDTH, halo: true }
+      const weight = isStep ? 550 : 400
       // A call is above its bar, and its result below.
       const labelY = y + (event.type === 'return' ? 1 : -1) * (isStep ? 16 : 12)
-      const texts = event.type === 'return' ? [event.detail] : [summaryOf(event), titleOf(event)]
-      for (const text of isCall(index) ? texts : [titleOf(event)]) {
-        const width = Math.min(pen.measure(text, style), MAX_LABEL_WIDTH)
-        const left = Math.max(GUTTER + 2, Math.min(x - width / 2, pen.width - width - 2))
-        const right = left + width + 6
-        const overlaps = taken.some(
-          (box) => Math.abs(box.y - labelY) < 11 && box.left < right && left < box.right,
-        )
-        if (overlaps) continue
-        taken.push({ y: labelY, left, right })
-        pen.text(color, text, left, labelY, style)
-        break
-      }
+      const text = labelOf(event)
+      const wanted = Math.min(pen.measure(text, { weight }), MAX_LABEL_WIDTH)
+      const indent = isCall(index) ? STEP_RADIUS : wanted / 2
+      const left = Math.max(GUTTER + 2, Math.min(x - indent, pen.width - wanted - 2))
+      const inTheWay = taken.filter((box) => Math.abs(box.y - labelY) < 11 && box.right > left)
+      const width = Math.min(wanted, ...inTheWay.map((box) => box.left - left - 6))
+      if (width < (isCall(index) ? Math.min(wanted, MIN_LABEL_WIDTH) : wanted)) continue
+      taken.push({ y: labelY, left, right: left + width + 6 })
+      pen.text(color, text, left, labelY, { weight, maxWidth: width, halo: true })
     }
   }
 

@@ -111,6 +111,16 @@ export const titleOf = ({ type, name }) =>
 /** @param {TraceEvent} event */
 export const summaryOf = (event) => `${titleOf(event)} ${event.detail}`
 
+/** Short enough for the diagram. A call loses its node and the obvious field names. @param {TraceEvent} event */
+export function labelOf(event) {
+  if (event.type !== 'invoke' && event.type !== 'return') return titleOf(event)
+  const text = event.detail
+    .replace(/^to \S+: | message=.*/g, '')
+    .replace(/^ok=true value=/, '→ ')
+    .replace(/^ok=false code=|^actor=|(?<= )input=/g, '')
+  return event.type === 'invoke' ? `${event.name} ${text}` : text
+}
+
 /**
  * Cuts a process's overlapping spans into disjoint bands, each with all labels in effect.
  * @param {Trace} trace
