@@ -150,7 +150,8 @@ describe('the HTML page', { skip: unlessInstalled(CHROMIUM) }, () => {
     assert.ok((await rows()).length < 50)
     const box = await page.locator('#diagram').boundingBox()
     assert.ok(box)
-    const y = box.y + box.height * 0.8
+    // The middle of the second lane, below a ruler of 24 pixels.
+    const y = box.y + 24 + (box.height - 24) * 0.75
     await page.mouse.move(700, y)
     await page.mouse.wheel(0, -1500)
     await page.waitForSelector('#diagram:not([aria-label*="from 0.0"])')

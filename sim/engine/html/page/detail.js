@@ -39,7 +39,7 @@ export function drawDetail({ run, selected }) {
     ),
     element('code', '', summaryOf(event)),
     ...links(partnerTitle, [partner]),
-    ...links(`Cause, ${distance(cause)} earlier`, [cause]),
+    ...links(`Cause, ${distance(cause)} earlier`, cause === partner ? [] : [cause]),
     ...(isCauseMissing ? [element('h3', '', 'Its cause is not in the recording.')] : []),
     ...links(plural(effects.length, 'effect'), effects),
   )

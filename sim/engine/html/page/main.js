@@ -251,6 +251,10 @@ addOptions(
   run.events.map(({ name }) => name),
 )
 addOptions('state-actor', run.changes.keys())
+const lastActor = run.explanation
+  .map((index) => placeOf(run.events[index]))
+  .findLast((place) => run.changes.has(place))
+if (lastActor !== undefined) control('state-actor').value = lastActor
 control('explained').checked = run.explanation.length > 0
 control('explained').disabled = run.explanation.length === 0
 byId('zoom-violation').hidden = run.violationUs === undefined

@@ -117,7 +117,7 @@ export function labelOf(event) {
   const text = event.detail
     .replace(/^to \S+: | message=.*/g, '')
     .replace(/^ok=true value=/, '→ ')
-    .replace(/^ok=false code=|^actor=|(?<= )input=/g, '')
+    .replace(/^ok=true |^ok=false code=|^actor=|(?<= )input=/g, '')
   return event.type === 'invoke' ? `${event.name} ${text}` : text
 }
 
