@@ -7,6 +7,8 @@ import type { TraceEvent } from './types.ts'
 
 const MAX_NAMED_CALLS = 4
 const MAX_CALLS = 6
+/** A checker may notice the effect of an input only once it is on disk. */
+const RECENT_US = 500_000
 const MAX_MESSAGES = 16
 /** A request, one round of replication, and the reply. */
 const MAX_OMITTED_TRIP = 4
@@ -90,7 +92,7 @@ function lastStep(
   const isNamed = ({ actor = '' }: TraceEvent): boolean =>
     words.has(actor) || actor.split('/').every((word) => words.has(word))
   const last =
-    candidates.findLast(isNamed) ??
+    candidates.findLast((event) => event.atUs >= atUs - RECENT_US && isNamed(event)) ??
     candidates.findLast((event) => event.atUs === atUs && event.state !== undefined) ??
     candidates.findLast((event) => event.atUs === atUs || event.state !== undefined)
   return last ? [last.id] : []
