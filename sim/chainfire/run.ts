@@ -10,11 +10,15 @@ import { Script } from '../engine/script.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
+import { KEEP_REVISIONS } from '../engine/world/slices.ts'
 import { GROUP, type World } from '../engine/world/world.ts'
 import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
-import { checkLeases } from './checkers/lease.ts'
+import { Compactions, checkErrors } from './checkers/errors.ts'
+import { checkLeases, LeaseModel } from './checkers/lease.ts'
+import { checkLeaseQueries } from './checkers/lease-queries.ts'
 import { checkLinearizable } from './checkers/linearizability.ts'
 import { RecoveryChecker } from './checkers/recovery.ts'
+import { checkValidations } from './checkers/validation.ts'
 import { checkWatches } from './checkers/watch.ts'
 import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
 import { type History, isIndeterminate, servedCall, type WriteCall } from './workload/history.ts'
@@ -32,7 +36,7 @@ export class ChainfireSuite implements Suite {
   readonly #schedule: Schedule
   readonly #sim: Simulation
   readonly #world: World
-  readonly #history: History = { calls: [], watches: [] }
+  readonly #history: History = { calls: [], watches: [], validations: [] }
   readonly #clients: Client[] = []
   readonly #watchers: Watcher[] = []
   readonly #connections = new Map<Shard, Connection>()
@@ -112,10 +116,16 @@ export class ChainfireSuite implements Suite {
       throw error
     }
     if (this.#sim.violations.some(({ invariant }) => invariant === 'raft')) return []
+    const { calls, watches, validations } = this.#history
+    const leases = new LeaseModel(calls, observer.leases())
+    const compactions = new Compactions(calls, KEEP_REVISIONS)
     return [
-      ...checkLinearizable(this.#history.calls, timeline),
-      ...checkWatches(this.#history.watches, timeline),
-      ...checkLeases(this.#history.calls, observer.leases()),
+      ...checkLinearizable(calls, timeline),
+      ...checkWatches(watches, timeline, (revision, atUs) => compactions.atMost(revision, atUs)),
+      ...checkLeases(calls, observer.leases()),
+      ...checkErrors(calls, { timeline, compactions, leases }),
+      ...checkLeaseQueries(calls, leases, timeline),
+      ...checkValidations(validations),
       ...this.#iam.flatMap((workload) => workload.check()),
       ...this.#scripted.violations,
     ]

@@ -11,6 +11,48 @@ import { describeCall } from './linearizability.ts'
 /** Upper bound on the drift of simulated clocks. */
 const DRIFT_PPM = 1000
 
+/** What is certain about each lease during a call. An ID is granted again only while its lease lives. */
+export class LeaseModel {
+  readonly #calls: ReadonlyMap<bigint | undefined, readonly Call[]>
+  readonly #lifetimes: ReadonlyMap<bigint, LeaseLifetime>
+
+  constructor(calls: readonly Call[], lifetimes: readonly LeaseLifetime[]) {
+    this.#calls = Map.groupBy(calls, leaseOf)
+    this.#lifetimes = new Map(lifetimes.map((lifetime) => [lifetime.id, lifetime]))
+  }
+
+  get ids(): bigint[] {
+    return [...this.#lifetimes.keys()]
+  }
+
+  ownerOf(id: bigint): string | undefined {
+    return this.#lifetimes.get(id)?.owner
+  }
+
+  ttlOf(id: bigint): number | undefined {
+    return this.#lifetimes.get(id)?.ttlSeconds
+  }
+
+  exists(id: bigint, during: Call): boolean | 'possibly' {
+    const { invokeUs, returnUs = Number.POSITIVE_INFINITY } = during
+    const lifetime = this.#lifetimes.get(id)
+    const others = (this.#calls.get(id) ?? []).filter(
+      (call) => call !== during && call.invokeUs <= returnUs,
+    )
+    const grant = others.find((call) => isCommand(call, 'lease-grant'))
+    if (grant === undefined || (lifetime?.endedUs ?? invokeUs) < invokeUs) return false
+    const isGranted = grant.outcome?.ok && (grant.returnUs ?? invokeUs) < invokeUs
+    if (lifetime === undefined || !isGranted || others.some(mayHaveRevoked)) return 'possibly'
+    return returnUs < grant.invokeUs + lifetime.ttlSeconds * (1_000_000 - DRIFT_PPM) || 'possibly'
+  }
+}
+
+const isCommand = (call: Call, op: string): boolean =>
+  call.type === 'write' && call.command.op === op
+
+const mayHaveRevoked = (call: Call): boolean =>
+  isCommand(call, 'lease-revoke') && !(call.outcome !== undefined && 'error' in call.outcome)
+
 export function checkLeases(
   calls: readonly Call[],
   lifetimes: readonly LeaseLifetime[],
@@ -42,10 +84,7 @@ function checkLease(
 ): void {
   const endedUs = lifetime.endedUs
   if (endedUs === undefined) return
-  const revoked = calls.some(
-    (call) =>
-      call.type === 'write' && call.command.op === 'lease-revoke' && call.invokeUs <= endedUs,
-  )
+  const revoked = calls.some((call) => mayHaveRevoked(call) && call.invokeUs <= endedUs)
   const earliest = earliestEndUs(lifetime, calls)
   if (!revoked && endedUs < earliest) {
     const early = ((earliest - endedUs) / 1000).toFixed(0)

@@ -124,8 +124,19 @@ function checkUnclaimedRevisions(
 ): void {
   const unknown = calls.filter((call) => isIndeterminate(call)) as WriteCall[]
   const used = new Set<WriteCall>()
-  for (let revision = 2; revision <= timeline.last; revision++) {
-    if (owners.has(revision)) continue
+  const unclaimed = Array.from({ length: timeline.last - 1 }, (_, i) => i + 2).filter(
+    (revision) => !owners.has(revision),
+  )
+  // Several indeterminate writes can explain a deletion, or a put that keeps the value. Only a new
+  // value, which is unique, identifies one, so those revisions choose first.
+  const hasNewValue = (revision: number): boolean =>
+    timeline.eventsAt(revision).some(({ type, kv }) => {
+      const before = timeline.get(keyText(kv.key), revision - 1)
+      return type === 'put' && (before === undefined || keyText(before.value) !== keyText(kv.value))
+    })
+  for (const revision of unclaimed.sort(
+    (a, b) => Number(hasNewValue(b)) - Number(hasNewValue(a)),
+  )) {
     const events = timeline.eventsAt(revision)
     if (isLeaseEnd(events, timeline, revision)) continue
     const seenUs = timeline.seenUs(revision)
@@ -141,9 +152,7 @@ function checkUnclaimedRevisions(
       continue
     }
     used.add(owner)
-    // Several indeterminate writes can explain a deletion. Only a put, with its unique value,
-    // identifies one.
-    if (events.some((event) => event.type === 'put')) owners.set(revision, owner)
+    if (hasNewValue(revision)) owners.set(revision, owner)
   }
 }
 
@@ -179,7 +188,7 @@ function checkRealTime(
       if (highest === undefined || revision > highest.revision) highest = { revision, call: before }
     }
     if (call.type === 'range' && call.request.serializable) continue
-    if (call.type === 'keep-alive' || call.type === 'time-to-live') continue
+    if (call.type !== 'write' && call.type !== 'range') continue
     const written = writes.get(call)
     const callRevision =
       written ?? (call.returnUs === undefined ? undefined : headerOf(call)?.revision)
@@ -249,19 +258,13 @@ function sameRange(a: RangeResponse, b: RangeResponse): boolean {
   )
 }
 
-/**
- * Compares results as JSON, ignoring the nested revisions of a transaction, which follow from its
- * header.
- */
-function sameResult(a: CommandResult, b: CommandResult): boolean {
-  return format(a) === format(b)
-}
+const sameResult = (a: CommandResult, b: CommandResult): boolean => format(a) === format(b)
 
 export function format(value: unknown): string {
-  return JSON.stringify(value, (name, inner: unknown) => {
+  return JSON.stringify(value, (_name, inner: unknown) => {
     if (typeof inner === 'bigint') return `${inner}n`
     if (inner instanceof Uint8Array) return keyText(inner)
-    return name === 'revision' ? undefined : inner
+    return inner
   })
 }
 
@@ -270,13 +273,22 @@ const formatEvents = (events: readonly Event[]): string =>
     .map((event) => `${event.type} ${keyText(event.kv.key)}=${keyText(event.kv.value)}`)
     .join(', ')
 
+function formatRange({ key, rangeEnd, ...options }: RangeCall['request']): string {
+  const set = Object.entries(options).filter(
+    ([, value]) => value && value !== 'none' && value !== 'key',
+  )
+  return [`${keyText(key)}..${keyText(rangeEnd)}`, ...set.map((option) => option.join('='))].join(
+    ' ',
+  )
+}
+
 export function describeCall(call: Call): string {
   const operation =
     call.type === 'write'
       ? format(call.command)
       : call.type === 'range'
-        ? `range ${keyText(call.request.key)}..${keyText(call.request.rangeEnd)}`
-        : `${call.type} ${call.id}`
+        ? `range ${formatRange(call.request)}`
+        : `${call.type} ${'id' in call ? call.id : ''}`
   const end = call.returnUs === undefined ? 'never' : (call.returnUs / 1000).toFixed(3)
   return `${call.client}@${call.node} [${(call.invokeUs / 1000).toFixed(3)}..${end}ms] ${operation}`
 }

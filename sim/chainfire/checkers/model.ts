@@ -40,6 +40,10 @@ class View {
     return this.events.length > 0 ? this.base + 1 : this.base
   }
 
+  before(): View {
+    return new View(this.#timeline, this.base)
+  }
+
   range(key: string, end: string): KeyValue[] {
     const found = new Map(
       this.#timeline.range(key, end, this.base).map((kv) => [keyText(kv.key), kv] as const),
@@ -129,8 +133,9 @@ function deletion(view: View, old: KeyValue): Event {
   }
 }
 
+/** The compares of all levels see the state before the transaction. */
 function txn(view: View, request: TxnRequest): TxnResponse | undefined {
-  const succeeded = request.compare.every((compare) => evaluateCompare(view, compare))
+  const succeeded = succeeds(view.before(), request)
   const responses: ResponseOp[] = []
   for (const op of succeeded ? request.success : request.failure) {
     const response = runOp(view, op)
@@ -138,6 +143,15 @@ function txn(view: View, request: TxnRequest): TxnResponse | undefined {
     responses.push(response)
   }
   return { succeeded, responses }
+}
+
+const succeeds = (view: View, { compare }: TxnRequest): boolean =>
+  compare.every((each) => evaluateCompare(view, each))
+
+/** The operations that a transaction runs on the state at revision `base`, without the nesting. */
+export function chosenOps(timeline: Timeline, base: number, request: TxnRequest): RequestOp[] {
+  const ops = succeeds(new View(timeline, base), request) ? request.success : request.failure
+  return ops.flatMap((op) => (op.op === 'txn' ? chosenOps(timeline, base, op.request) : [op]))
 }
 
 function runOp(view: View, op: RequestOp): ResponseOp | undefined {
@@ -154,7 +168,8 @@ function runOp(view: View, op: RequestOp): ResponseOp | undefined {
     return { op: 'delete-range', revision: view.revision, response }
   }
   const response = txn(view, op.request)
-  return response && { op: 'txn', revision: view.revision, response }
+  // As in etcd, the header of a nested transaction is empty.
+  return response && { op: 'txn', revision: 0, response }
 }
 
 function evaluateCompare(view: View, compare: Compare): boolean {
@@ -189,18 +204,42 @@ function executeRange(view: View, request: RangeRequest): RangeResponse {
   const end = keyText(request.rangeEnd)
   const isHistorical = request.revision > 0 && request.revision <= view.base
   const found = isHistorical ? view.timeline(key, end, request.revision) : view.range(key, end)
-  const limited = request.limit > 0 ? found.slice(0, request.limit) : found
+  const matching = sorted(
+    found.filter((kv) => passesFilters(kv, request)),
+    request,
+  )
+  const limited = request.limit > 0 ? matching.slice(0, request.limit) : matching
   if (request.countOnly) return { kvs: [], more: false, count: found.length }
   const kvs = request.keysOnly
     ? limited.map((kv) => ({ ...kv, value: new Uint8Array(0) }))
     : limited
-  return { kvs, more: limited.length < found.length, count: found.length }
+  return { kvs, more: limited.length < matching.length, count: found.length }
 }
 
-/**
- * Returns the expected response to a range request at revision `base`. Sorting and filters are not
- * modelled.
- */
+function passesFilters({ modRevision, createRevision }: KeyValue, request: RangeRequest): boolean {
+  const isWithin = (value: number, min: number, max: number): boolean =>
+    min <= value && value <= (max || Number.POSITIVE_INFINITY)
+  return (
+    isWithin(modRevision, request.minModRevision, request.maxModRevision) &&
+    isWithin(createRevision, request.minCreateRevision, request.maxCreateRevision)
+  )
+}
+
+/** Ties stay in key order. */
+function sorted(kvs: readonly KeyValue[], { sortTarget, sortOrder }: RangeRequest): KeyValue[] {
+  const field = ({ key, value, version, createRevision, modRevision }: KeyValue) =>
+    ({
+      key: keyText(key),
+      value: keyText(value),
+      version,
+      create: createRevision,
+      mod: modRevision,
+    })[sortTarget]
+  const sign = sortOrder === 'descend' ? -1 : 1
+  return kvs.toSorted((a, b) => (field(a) < field(b) ? -sign : field(a) > field(b) ? sign : 0))
+}
+
+/** Returns the expected response to a range request at revision `base`. */
 export function expectedRange(
   timeline: Timeline,
   base: number,

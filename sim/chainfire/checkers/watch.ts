@@ -11,8 +11,15 @@ import type { Violation } from '../../engine/report.ts'
 import type { WatchRecord } from '../workload/history.ts'
 import { format, sameEvent } from './linearizability.ts'
 
-export function checkWatches(watches: readonly WatchRecord[], timeline: Timeline): Violation[] {
-  return watches.flatMap((watch) => new WatchChecker(watch, timeline).run())
+/** The highest compaction revision that a store at `revision` may have at that time. */
+type MaxCompaction = (revision: number, atUs: number) => number
+
+export function checkWatches(
+  watches: readonly WatchRecord[],
+  timeline: Timeline,
+  maxCompaction: MaxCompaction = (revision) => revision,
+): Violation[] {
+  return watches.flatMap((watch) => new WatchChecker(watch, timeline, maxCompaction).run())
 }
 
 /** Returns the revision up to which the watcher has certainly received every event. */
@@ -28,9 +35,15 @@ export function watchedUpTo(watch: WatchRecord): number {
   return upTo
 }
 
+function isInvalid({ key, rangeEnd, startRevision }: WatchRecord['create']): boolean {
+  const first = keyText(key) || '\0'
+  return startRevision < 0 || !inRange(first, first, keyText(rangeEnd))
+}
+
 class WatchChecker {
   readonly #watch: WatchRecord
   readonly #timeline: Timeline
+  readonly #maxCompaction: MaxCompaction
   readonly #violations: Violation[] = []
   /** All events up to this revision have been received or covered by a progress notification. */
   #deliveredUpTo = 0
@@ -39,7 +52,8 @@ class WatchChecker {
   #created = false
   #canceled = false
 
-  constructor(watch: WatchRecord, timeline: Timeline) {
+  constructor(watch: WatchRecord, timeline: Timeline, maxCompaction: MaxCompaction) {
+    this.#maxCompaction = maxCompaction
     this.#watch = watch
     this.#timeline = timeline
   }
@@ -95,6 +109,7 @@ class WatchChecker {
 
   #onCreated(response: WatchResponse, atUs: number): void {
     if (this.#created) this.#report(atUs, 'was created twice')
+    if (isInvalid(this.#watch.create)) this.#report(atUs, 'was created, although it is invalid')
     this.#created = true
     const start = this.#watch.create.startRevision
     this.#deliveredUpTo = start > 0 ? start - 1 : response.header.revision
@@ -102,6 +117,13 @@ class WatchChecker {
 
   #onCanceled(response: WatchResponse, atUs: number): void {
     this.#canceled = true
+    if (response.created && !isInvalid(this.#watch.create))
+      this.#report(atUs, `was refused: ${response.cancelReason}`)
+    if (response.compactRevision > Math.max(0, this.#maxCompaction(this.#timeline.last, atUs)))
+      this.#report(
+        atUs,
+        `was canceled for a compaction at ${response.compactRevision} that never happened`,
+      )
     if (response.compactRevision > 0 && response.compactRevision <= this.#deliveredUpTo) {
       const reason = `compacted at ${response.compactRevision}`
       this.#report(
@@ -155,8 +177,12 @@ class WatchChecker {
   }
 
   #checkPrevious(event: WatchEvent, atUs: number): void {
-    if (!this.#watch.create.prevKv || event.prevKv === undefined) return
-    const before = this.#timeline.get(keyText(event.kv.key), event.kv.modRevision - 1)
+    const { key, modRevision } = event.kv
+    const before = this.#watch.create.prevKv
+      ? this.#timeline.get(keyText(key), modRevision - 1)
+      : undefined
+    if (event.prevKv === undefined && modRevision <= this.#maxCompaction(this.#timeline.last, atUs))
+      return
     if (format(before) !== format(event.prevKv)) {
       this.#report(atUs, `received the wrong prevKv ${format(event.prevKv)} for ${format(event)}`)
     }

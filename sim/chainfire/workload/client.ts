@@ -12,6 +12,7 @@ import type {
   CommandResult,
   Compare,
   KeyValue,
+  PutRequest,
   RangeRequest,
   RequestOp,
   TxnRequest,
@@ -23,6 +24,7 @@ import { hashText } from '../../engine/world/hash.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
 import { type Call, type History, headerOf } from './history.ts'
+import { RandomRequests } from './random-requests.ts'
 import { bytesOf, modIs, put, putOf, rangeOf, remove, txn, valueIs } from './requests.ts'
 
 /** A client's connection to one shard of a node. */
@@ -31,6 +33,12 @@ export interface Connection {
   readonly shard: number
   readonly chainfire: Chainfire
   readonly watchMemory: WatchMemory
+}
+
+interface GrantedLease {
+  readonly id: bigint
+  readonly ttl: number
+  readonly owner: string
 }
 
 /** State shared by all clients and watchers of a run. */
@@ -45,7 +53,7 @@ export interface WorkloadContext {
   readonly valueBytes: number
   readonly leaseTtlUs: readonly [low: number, high: number]
   /** Leases granted to any client. */
-  readonly leases: { readonly id: bigint; readonly ttl: number }[]
+  readonly leases: GrantedLease[]
   /** The highest revision that any client has seen. */
   seenRevision: number
   /** Returns undefined if no node is running. */
@@ -60,6 +68,8 @@ export interface WorkloadContext {
 
 /** etcd's limit for the operations of one transaction. */
 const MAX_OPS = 128
+/** Every client tries to grant it, and none revokes it. */
+const PERMANENT_LEASE = 2n
 const RECONNECT_US = 150_000
 
 export class Client {
@@ -132,7 +142,7 @@ export class Client {
     const key = this.#random.pick(this.#context.keys)
     const request = this.#readRequest(operation, key)
     if (request) this.#range(connection, request)
-    else if (operation === 'keep-alive' || operation === 'time-to-live')
+    else if (operation === 'keep-alive' || operation === 'time-to-live' || operation === 'leases')
       this.#lease(operation, connection)
     else if (operation === 'read-only-txn') this.#readOnlyTxn(connection, key)
     else this.#write(connection, this.#command(operation, key))
@@ -144,6 +154,8 @@ export class Client {
     if (operation === 'get-serializable') return rangeOf(key, '', { serializable: true })
     if (operation === 'get-range')
       return rangeOf(key, '\0', { limit: random.below(4), keysOnly: random.below(4) === 0 })
+    if (operation === 'any-range')
+      return { ...this.#requests().range(), serializable: random.below(4) === 0 }
     if (operation !== 'get-past') return undefined
     const revision = Math.max(1, this.#context.seenRevision - random.below(60))
     return rangeOf(key, '\0', { revision, serializable: random.below(2) === 0 })
@@ -158,6 +170,25 @@ export class Client {
         return remove(key, '', random.below(2) === 0)
       case 'delete-range':
         return remove(key, '\0', random.below(2) === 0)
+      case 'any-delete':
+        return { op: 'delete-range', request: this.#requests().deleteRange() }
+      case 'any-put':
+        return { op: 'put', request: this.#valid((requests) => requests.put(), asTxn) }
+      case 'any-txn': {
+        const request = this.#valid(
+          (requests) => requests.txn(false),
+          (each) => each,
+        )
+        const guards =
+          lease && random.below(4) === 0
+            ? [{ id: lease.id, owner: this.#guessOwner(lease) }]
+            : undefined
+        return { op: 'txn', request, guards }
+      }
+      case 'guarded-revoke':
+        return this.#requests().guardedRevoke(lease?.id ?? 1n, this.#guessOwner(lease))
+      case 'permanent-grant':
+        return { op: 'lease-grant', id: PERMANENT_LEASE, ttl: 86_400 }
       case 'wide-txn':
         return this.#wideTxn(key, value, lease?.id ?? 0n)
       case 'compare-and-set':
@@ -170,7 +201,12 @@ export class Client {
             .map((each) => ({ op: 'put', request: putOf(each, value) })),
         )
       case 'lease-grant':
-        return { op: 'lease-grant', id: this.#newLease(), ttl: this.#leaseTtl() }
+        return {
+          op: 'lease-grant',
+          owner: this.name,
+          id: this.#newLease(),
+          ttl: this.#leaseTtl(),
+        }
       case 'lease-attach':
         return put(key, value, { lease: lease?.id ?? 0n })
       case 'lease-revoke':
@@ -178,7 +214,7 @@ export class Client {
       case 'compact':
         return {
           op: 'compact',
-          revision: Math.max(1, this.#context.seenRevision - random.below(80)),
+          revision: Math.max(1, this.#context.seenRevision - random.between(-3, 80)),
         }
       default:
         return put(key, value, { prevKv: random.below(4) === 0 })
@@ -225,11 +261,39 @@ export class Client {
     return this.#random.between(lowUs / 1_000_000, highUs / 1_000_000)
   }
 
+  #requests(): RandomRequests {
+    const { keys, seenRevision, valueBytes } = this.#context
+    return new RandomRequests(this.#random, {
+      keys,
+      pairs: this.#known,
+      revision: seenRevision,
+      lease: this.#random.pick([this.#pickLease()?.id ?? 1n, PERMANENT_LEASE]),
+      uniqueValue: () => `${this.name}.${++this.#sequence}`.padEnd(valueBytes, ' and so on'),
+    })
+  }
+
+  /** Generates requests until one passes the API server's validation, whose decisions are checked too. */
+  #valid<T>(generate: (requests: RandomRequests) => T, toTxn: (request: T) => TxnRequest): T {
+    const { history, scheduler } = this.#context
+    for (;;) {
+      const generated = generate(this.#requests())
+      const request = toTxn(generated)
+      const maxOps = this.#random.pick([3, 5, MAX_OPS, MAX_OPS])
+      const error = checkTxn(request, maxOps)
+      history.validations.push({ request, maxOps, error, atUs: scheduler.nowUs })
+      if (error === undefined) return generated
+    }
+  }
+
+  #guessOwner(lease: GrantedLease | undefined): string {
+    return lease === undefined || this.#random.below(4) === 0 ? this.name : lease.owner
+  }
+
   #newLease(): bigint {
     return BigInt(this.#number * 1_000_000 + ++this.#sequence)
   }
 
-  #pickLease(): { id: bigint; ttl: number } | undefined {
+  #pickLease(): GrantedLease | undefined {
     const { leases } = this.#context
     return leases.length === 0 ? undefined : this.#random.pick(leases.slice(-6))
   }
@@ -255,28 +319,35 @@ export class Client {
   /** Runs a read-only transaction. It is recorded and checked like any other transaction. */
   #readOnlyTxn(connection: Connection, key: string): void {
     const read = (each: string): RequestOp => ({ op: 'range', request: rangeOf(each) })
-    const request: TxnRequest = {
-      compare: [modIs(key, this.#known.get(key)?.modRevision ?? 0)],
-      success: this.#random.subset(this.#context.keys).map(read),
-      failure: [{ op: 'range', request: rangeOf(key, '\0') }],
-    }
+    const request: TxnRequest =
+      this.#random.below(2) === 0
+        ? this.#valid(
+            (requests) => requests.txn(true),
+            (each) => each,
+          )
+        : {
+            compare: [modIs(key, this.#known.get(key)?.modRevision ?? 0)],
+            success: this.#random.subset(this.#context.keys).map(read),
+            failure: [{ op: 'range', request: rangeOf(key, '\0') }],
+          }
     assert(isReadOnly(request), 'the generated transaction must be read-only')
     const command: Command = { op: 'txn', request }
     const call: Call = { type: 'write', command, outcome: undefined, ...this.#newCall(connection) }
     this.#track(call, connection.chainfire.readTxn(request).then(asWrite))
   }
 
-  #lease(type: 'keep-alive' | 'time-to-live', connection: Connection): void {
-    const id = this.#pickLease()?.id ?? 1n
-    const newCall = this.#newCall(connection)
+  #lease(type: 'keep-alive' | 'time-to-live' | 'leases', connection: Connection): void {
+    const { chainfire } = connection
+    const lease = this.#pickLease()
+    const id = lease?.id ?? 1n
+    const call = { outcome: undefined, ...this.#newCall(connection) }
     if (type === 'keep-alive') {
-      this.#track({ type, id, outcome: undefined, ...newCall }, connection.chainfire.keepAlive(id))
-    } else {
-      this.#track(
-        { type, id, outcome: undefined, ...newCall },
-        connection.chainfire.timeToLive(id, true),
-      )
-    }
+      const owner = this.#random.below(2) === 0 ? undefined : this.#guessOwner(lease)
+      this.#track({ type, id, owner, ...call }, chainfire.keepAlive(id, owner))
+    } else if (type === 'time-to-live') {
+      const keys = this.#random.below(4) > 0
+      this.#track({ type, id, keys, ...call }, chainfire.timeToLive(id, keys))
+    } else this.#track({ type, ...call }, chainfire.leases())
   }
 
   #newCall(connection: Connection): Pick<Call, 'client' | 'node' | 'invokeUs' | 'returnUs'> {
@@ -312,7 +383,8 @@ export class Client {
       for (const kv of kvs) this.#known.set(keyText(kv.key), kv)
     }
     if (call.type === 'write' && call.command.op === 'lease-grant') {
-      this.#context.leases.push({ id: call.command.id, ttl: call.command.ttl })
+      const { id, ttl, owner = '' } = call.command
+      if (id !== PERMANENT_LEASE) this.#context.leases.push({ id, ttl, owner })
     }
   }
 }
@@ -321,6 +393,12 @@ function digestOf(outcome: Outcome<unknown>): number {
   if ('unavailable' in outcome) return hashText(outcome.unavailable)
   return outcome.header.revision * 2 + Number(outcome.ok)
 }
+
+const asTxn = (request: PutRequest): TxnRequest => ({
+  compare: [],
+  success: [{ op: 'put', request }],
+  failure: [],
+})
 
 function asWrite(outcome: Outcome<TxnResponse>): Outcome<CommandResult> {
   return outcome.ok ? { ...outcome, value: { op: 'txn', response: outcome.value } } : outcome
@@ -345,6 +423,13 @@ const OPERATIONS = {
   'lease-revoke': 1,
   compact: 1,
   'read-only-txn': 5,
+  'any-range': 10,
+  'any-put': 4,
+  'any-delete': 1,
+  'any-txn': 10,
+  'guarded-revoke': 1,
+  'permanent-grant': 1,
+  leases: 1,
 } as const
 
 type Operation = keyof typeof OPERATIONS

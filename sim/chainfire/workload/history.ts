@@ -3,6 +3,7 @@
 import type {
   Header,
   LeaseTimeToLive,
+  ListedLease,
   Outcome,
   WatchCreate,
   WatchResponse,
@@ -12,7 +13,9 @@ import type {
   CommandResult,
   RangeRequest,
   RangeResponse,
+  TxnRequest,
 } from '../../../src/core/chainfire/kv/types.ts'
+import type { RequestError } from '../../../src/core/chainfire/kv/validate.ts'
 import type { ServedCall } from '../../engine/suite.ts'
 
 interface BaseCall {
@@ -37,17 +40,34 @@ export interface RangeCall extends BaseCall {
 
 interface KeepAliveCall extends BaseCall {
   readonly type: 'keep-alive'
+  /** If set, a lease of another owner counts as missing. */
+  readonly owner?: string | undefined
   readonly id: bigint
   outcome: Outcome<{ readonly ttl: number }> | undefined
 }
 
 interface TimeToLiveCall extends BaseCall {
   readonly type: 'time-to-live'
+  /** Whether the keys were requested. */
+  readonly keys?: boolean
   readonly id: bigint
   outcome: Outcome<LeaseTimeToLive> | undefined
 }
 
-export type Call = WriteCall | RangeCall | KeepAliveCall | TimeToLiveCall
+interface LeasesCall extends BaseCall {
+  readonly type: 'leases'
+  outcome: Outcome<readonly ListedLease[]> | undefined
+}
+
+export type Call = WriteCall | RangeCall | KeepAliveCall | TimeToLiveCall | LeasesCall
+
+/** The API server's decision on a transaction, before it is proposed. */
+export interface Validation {
+  readonly request: TxnRequest
+  readonly maxOps: number
+  readonly error: RequestError | undefined
+  readonly atUs: number
+}
 
 /** The responses of one watch stream. A watcher that reconnects starts a new record. */
 export interface WatchRecord {
@@ -67,6 +87,7 @@ export interface WatchRecord {
 export interface History {
   readonly calls: Call[]
   readonly watches: WatchRecord[]
+  readonly validations: Validation[]
 }
 
 /**

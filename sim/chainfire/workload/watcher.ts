@@ -1,14 +1,19 @@
 /**
  * A watch client. When its stream is lost, it resumes from its last revision on a random node. Some
- * streams carry a second watcher. Each watcher of each stream is recorded separately in the history.
+ * streams carry further watchers. Each watcher of each stream is recorded separately in the history.
  */
 
-import type { WatchResponse, WatchStream } from '../../../src/api/chainfire/router/chainfire.ts'
+import type {
+  WatchCreate,
+  WatchResponse,
+  WatchStream,
+} from '../../../src/api/chainfire/router/chainfire.ts'
 import { WatchSender } from '../../../src/api/chainfire/watch-sender.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import { watchedUpTo } from '../checkers/watch.ts'
 import type { Connection, WorkloadContext } from './client.ts'
 import type { WatchRecord } from './history.ts'
+import { randomSpan } from './random-requests.ts'
 import { watchOf } from './requests.ts'
 import { decodeFrame, UnpooledFrames } from './watch-transport.ts'
 
@@ -77,9 +82,8 @@ export class Watcher {
     }
     this.#context.requestDrain()
     const records = [this.#newRecord(connection, this.#key, this.#end, this.#startRevision)]
-    if (this.#random.below(2) === 0) {
-      const startRevision = Math.max(0, this.#context.seenRevision - this.#random.below(20))
-      records.push(this.#newRecord(connection, '\0', '\0', startRevision))
+    for (let others = this.#random.pick([0, 0, 1, 1, 2, 4]); others > 0; others--) {
+      records.push(this.#randomRecord(connection, records.length))
     }
     this.#connection = connection
     this.#records = records
@@ -98,8 +102,26 @@ export class Watcher {
     for (const record of records) stream.create(record.create)
   }
 
-  #newRecord({ node }: Connection, key: string, end: string, startRevision: number): WatchRecord {
+  /** A watcher with any options. It may be invalid, or start in the future. */
+  #randomRecord(connection: Connection, watchId: number): WatchRecord {
+    const random = this.#random
+    const { keys, seenRevision } = this.#context
+    const [key, end] =
+      random.below(3) === 0 ? [random.pick(['', '\0']), '\0'] : randomSpan(random, keys)
+    const start = random.below(30) === 0 ? -1 : Math.max(0, seenRevision - random.between(-10, 20))
+    const [noPut, noDelete] = [random.below(5) === 0, random.below(5) === 0]
+    return this.#newRecord(connection, key, end, start, { watchId, noPut, noDelete })
+  }
+
+  #newRecord(
+    { node }: Connection,
+    key: string,
+    end: string,
+    startRevision: number,
+    options: Partial<WatchCreate> = {},
+  ): WatchRecord {
     const create = watchOf(key, end, startRevision, {
+      ...options,
       prevKv: this.#random.below(3) === 0,
       fragment: this.#random.below(3) === 0,
       progressNotify: this.#random.below(3) === 0,
@@ -125,10 +147,15 @@ export class Watcher {
     const { watchId } = response
     const interrupts = (this.#fragmenting ?? watchId) !== watchId
     this.#fragmenting = response.fragment ? watchId : undefined
+    // A refusal has no watch ID. It answers the first create that has no response yet.
+    const isRefusal = watchId < 0 && response.created
+    const target = isRefusal
+      ? this.#records.findIndex(({ responses }) => responses.length === 0)
+      : watchId
     this.#records.forEach((record, id) => {
       const last = record.responses.at(-1)?.response
       // A progress response for the entire stream covers the watchers that exist.
-      if (watchId === id || (watchId < 0 && last !== undefined && !last.canceled)) {
+      if (target === id || (target < 0 && last !== undefined && !last.canceled)) {
         record.responses.push({ atUs: scheduler.nowUs, response, interrupts })
       }
     })
@@ -142,14 +169,14 @@ export class Watcher {
     })
   }
 
-  /** Periodically requests progress, cancels the second watcher or closes the stream. */
+  /** Periodically requests progress, cancels another watcher or closes the stream. */
   #perturb(): void {
     this.#schedule(500_000 + this.#random.below(4_000_000), () => this.#perturb())
     if (this.#stream === undefined) return
     this.#context.requestDrain()
     const action = this.#random.below(4)
     if (action > 1) this.#stream.progress()
-    else if (action === 1) this.#stream.cancel(1)
+    else if (action === 1) this.#stream.cancel(this.#random.between(1, 3))
     else this.#reconnect()
   }
 

@@ -33,6 +33,7 @@ import { keyText, Timeline } from './timeline.ts'
 export interface LeaseLifetime {
   readonly id: bigint
   readonly ttlSeconds: number
+  readonly owner?: string
   readonly grantedUs: number
   endedUs: number | undefined
 }
@@ -146,9 +147,9 @@ export class KvObserver {
     if (lifetime && lifetime.endedUs === undefined) lifetime.endedUs = atUs
   }
 
-  #onLease({ id, ttl }: LeaseRecord, atUs: number): void {
+  #onLease({ id, ttl, owner }: LeaseRecord, atUs: number): void {
     if (this.#leases.has(id)) return
-    this.#leases.set(id, { id, ttlSeconds: ttl, grantedUs: atUs, endedUs: undefined })
+    this.#leases.set(id, { id, ttlSeconds: ttl, owner, grantedUs: atUs, endedUs: undefined })
   }
 
   #onVersions(disk: string, versions: readonly StoredVersion[], atUs: number): void {

@@ -15,6 +15,9 @@ export const RAFT_SLICES = {
   maxInflightBytes: SLICE.bytes,
 } as const
 
+/** Automatic compaction keeps at least this many revisions. */
+export const KEEP_REVISIONS = 200
+
 /** The seed selects one. With the first, even a transaction of two puts takes two slices. */
 export const KV_SLICES: readonly Partial<GroupLimits>[] = [
   { sliceWork: 16, pagePairs: 2, pageBytes: 512 },

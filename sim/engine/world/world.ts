@@ -37,7 +37,7 @@ import { SimNode } from './node.ts'
 import { Randomness } from './random.ts'
 import { Scheduler } from './scheduler.ts'
 import { auditOptions, flareOptions } from './service-options.ts'
-import { KV_SLICES, RAFT_SLICES, SHARD_SLICES, workBound } from './slices.ts'
+import { KEEP_REVISIONS, KV_SLICES, RAFT_SLICES, SHARD_SLICES, workBound } from './slices.ts'
 import { WorkChecker } from './work.ts'
 
 export const GROUP = groupId('chainfire')
@@ -56,7 +56,7 @@ const SMALL_SEGMENTS: SegmentLimits = {
 /** Small limits, so that short runs reach states that take real clusters days. */
 const SMALL_LIMITS: Partial<GroupLimits> = {
   ...RAFT_SLICES,
-  keepRevisions: 200,
+  keepRevisions: KEEP_REVISIONS,
   requestTimeoutMs: 3000,
   snapshotChunkBytes: 512,
   sliceRecords: 2,
