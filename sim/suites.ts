@@ -10,10 +10,11 @@ import {
   generateEventualSchedule,
   generateFlareSchedule,
   generateModeSchedule,
+  generateRequestsSchedule,
 } from './flaredb/generate.ts'
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
 import { FlareSuite } from './flaredb/run.ts'
-import { generateIamSchedule } from './iam/generate.ts'
+import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
 import { withActors } from './user/generate.ts'
 
 export const SUITES = [
@@ -23,7 +24,9 @@ export const SUITES = [
   'eventual',
   'mode',
   'feed',
+  'requests',
   'iam',
+  'tenants',
   'actors',
 ] as const
 export type Suite = (typeof SUITES)[number]
@@ -35,7 +38,9 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   eventual: generateEventualSchedule,
   mode: generateModeSchedule,
   feed: generateFeedSchedule,
+  requests: generateRequestsSchedule,
   iam: generateIamSchedule,
+  tenants: generateTenantsSchedule,
   actors: generateDurableSchedule,
 }
 

@@ -202,3 +202,38 @@ export function generateModeSchedule(seed: number, operations = MODE_OPERATIONS)
   const spec = { ...flare, modeChanges: true }
   return { ...base, name: `mode seed ${seed}`, cluster: { ...base.cluster, flare: spec } }
 }
+
+const RANDOM_REQUESTS = 500
+const REQUEST_FAULTS = 8
+
+/** Few faults and small regions, because the subject is the options of requests. */
+export function generateRequestsSchedule(seed: number, operations = RANDOM_REQUESTS): Schedule {
+  const base = generateFlareSchedule(seed, operations)
+  const random = new Randomness(seed).stream('requests', '')
+  const flare = {
+    ...generateSpec(random, seed),
+    splitBytes: 8192,
+    keepVersionsMs: random.pick([3000, 600_000]),
+    merge: true,
+  }
+  const cluster = { ...base.cluster, nodes: 3, joiningNodes: 0, flare }
+  const faults = generateTimeline(new Randomness(seed), cluster, []).filter(
+    ({ fault }) => fault.kind !== 'wipe',
+  )
+  return {
+    ...base,
+    name: `requests seed ${seed}`,
+    cluster,
+    clocks: Object.fromEntries(Object.entries(base.clocks).slice(0, cluster.nodes)),
+    workload: {
+      ...base.workload,
+      clients: 1,
+      operations: 20,
+      randomRequests: operations,
+      reservations: true,
+    },
+    timeline: [...faults.slice(0, REQUEST_FAULTS), ...generateRegionActions(new Randomness(seed))]
+      .map((step) => (step.on ? step : { ...step, atUs: step.atUs + FAULTS_START_US }))
+      .sort((a, b) => a.atUs - b.atUs),
+  }
+}

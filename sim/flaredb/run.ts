@@ -8,6 +8,7 @@ import {
 } from '../../src/api/flaredb/router/async-router.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import type { FlareInvariants } from '../engine/checkers/regions/invariants.ts'
+import { Reservations } from '../engine/faults/reservations.ts'
 import type { FaultOf, Schedule } from '../engine/faults/schedule.ts'
 import { MERGES_UNDER_FAULT, type Violation } from '../engine/report.ts'
 import { Script } from '../engine/script.ts'
@@ -33,6 +34,7 @@ import { type KeySpace, keySpace } from './workload/keys.ts'
 import { largeRequests } from './workload/large-requests.ts'
 import { ModeChangeWorkload } from './workload/mode-change.ts'
 import { Operator } from './workload/operator.ts'
+import { RandomRequests } from './workload/random-requests.ts'
 import { Setup } from './workload/setup.ts'
 import { StaleTargets } from './workload/stale.ts'
 
@@ -52,6 +54,8 @@ export class FlareSuite implements Suite {
   readonly #eventual: EventualWorkload | undefined
   readonly #modeChange: ModeChangeWorkload | undefined
   readonly #feed: FeedWorkload
+  readonly #requests: RandomRequests | undefined
+  readonly #reservations: Reservations | undefined
   readonly #large: Script | undefined
 
   constructor(sim: Simulation) {
@@ -73,7 +77,17 @@ export class FlareSuite implements Suite {
     const subscribers = schedule.cluster.flare?.subscribers ?? 0
     const versions = () => this.#invariants.versions
     this.#feed = new FeedWorkload(this.#world, () => this.#anyRouter(), versions, subscribers)
-    const { largeKeys } = schedule.workload
+    const { largeKeys, randomRequests, reservations } = schedule.workload
+    if (reservations) this.#reservations = new Reservations(this.#world)
+    if (randomRequests !== undefined) {
+      const keepVersionsMs = schedule.cluster.flare?.keepVersionsMs ?? 0
+      this.#requests = new RandomRequests(
+        this.#world,
+        () => this.#anyRouter(true),
+        randomRequests,
+        keepVersionsMs,
+      )
+    }
     if (largeKeys === undefined) return
     this.#large = new Script(
       this.#world,
@@ -118,12 +132,16 @@ export class FlareSuite implements Suite {
     this.#modeChange?.start()
     this.#feed.start()
     this.#large?.start()
+    this.#requests?.start()
+    this.#reservations?.start()
     for (const client of this.#clients) client.start()
   }
 
   stop(): void {
     this.#eventual?.stop()
     this.#modeChange?.stop()
+    this.#requests?.stop()
+    this.#reservations?.stop()
     this.#operator.end()
   }
 
@@ -163,13 +181,15 @@ export class FlareSuite implements Suite {
         ...(this.#eventual?.unmet() ?? []),
         ...(this.#modeChange?.unmet() ?? []),
         ...this.#feed.unmet(),
+        ...(this.#requests?.unmet() ?? []),
+        ...(this.#reservations?.unmet() ?? []),
         ...(time?.done === false ? ["the oracle's time is not advancing"] : []),
       ],
     )
   }
 
   get finished(): boolean {
-    const othersFinished = [this.#eventual, this.#modeChange, this.#large].every(
+    const othersFinished = [this.#eventual, this.#modeChange, this.#large, this.#requests].every(
       (workload) => workload?.finished ?? true,
     )
     return othersFinished && this.#clients.every((client) => client.finished)
@@ -193,6 +213,7 @@ export class FlareSuite implements Suite {
       ...checkListAppend(txns.filter(({ workload }) => workload === 'append')),
       ...checkStale(calls),
       ...this.#feed.check(),
+      ...(this.#requests?.check() ?? []),
     ]
     if (earlier.length + violations.length === 0) violations.push(...checkReplicas(this.#world))
     if (earlier.length + violations.length === 0)
@@ -224,14 +245,17 @@ export class FlareSuite implements Suite {
     }
   }
 
-  #anyRouter(): FlareRouter | undefined {
+  #anyRouter(usesPromises = false): FlareRouter | undefined {
     const target = this.#sim.pickShard(this.#random)
     return (
       target &&
-      FlareRouter.create(target.shard.external, {
-        node: target.node,
-        timeoutMs: TIMEOUT_MS,
-      })
+      FlareRouter.create(
+        usesPromises ? this.#world.microtasks.wrap(target.shard.external) : target.shard.external,
+        {
+          node: target.node,
+          timeoutMs: TIMEOUT_MS,
+        },
+      )
     )
   }
 

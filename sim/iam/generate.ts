@@ -34,6 +34,16 @@ export function generateIamSchedule(seed: number, operations = OPERATIONS): Sche
   }
 }
 
+/** Tenants take the place of the other IAM workloads, because an administrator ends the bootstrap credential. */
+export function generateTenantsSchedule(seed: number, operations = OPERATIONS / 5): Schedule {
+  const base = generateIamSchedule(seed, operations)
+  return {
+    ...base,
+    name: `tenants seed ${seed}`,
+    workload: { ...base.workload, watchers: 0, tenants: true },
+  }
+}
+
 const wipesDisk = (fault: Fault): boolean =>
   fault.kind === 'wipe' || (fault.kind === 'replace' && fault.by === undefined)
 

@@ -161,7 +161,7 @@ function observe(call: Call): Observation {
     const [kv] = value.kvs
     return kv ? { result: 'ok', value: keyText(kv.value) } : { result: 'not-found' }
   }
-  if (!('op' in value)) return { result: value.ttl > 0 ? 'ok' : 'not-found' }
+  if (!('op' in value)) return { result: 'ttl' in value && value.ttl > 0 ? 'ok' : 'not-found' }
   if (value.op === 'txn' && !value.response.succeeded) return { result: 'compare-failed' }
   if (value.op === 'delete-range' && value.response.deleted === 0) return { result: 'not-found' }
   return { result: 'ok' }

@@ -18,8 +18,9 @@ import {
   votersOf,
 } from '../../../src/core/membership/roster.ts'
 import { isMember, removalOf } from '../../../src/core/membership/standing.ts'
-import { isQuorum } from '../../../src/core/raft/quorum.ts'
 import type { MessageOf } from '../../../src/runtime/index.ts'
+import { isQuorum } from '../checkers/quorums.ts'
+import { replyProblem } from '../checkers/roster-changes.ts'
 import { TEMPORARY_REFUSALS } from '../marks.ts'
 import { emptyFiles } from '../world/identity-files.ts'
 import type { SimNode } from '../world/node.ts'
@@ -268,7 +269,7 @@ export class MemberChanges {
       return
     }
     this.#pending.set(request, 'sent')
-    this.#send(change, (outcome) => {
+    sendChange(world, this.#random, change, (outcome) => {
       if (typeof outcome !== 'string') {
         if (request.onAccepted?.(change, outcome)) this.#run(request)
         else this.#pending.delete(request)
@@ -285,37 +286,45 @@ export class MemberChanges {
     })
   }
 
-  /** Calls `done` once, with the roster that records the change or with an error code. */
-  #send(change: Change, done: (outcome: Roster | string) => void): void {
-    const world = this.#world
-    const running = world.members.filter((node) => node.up && !node.paused)
-    const via = running.length === 0 ? undefined : this.#random.pick(running)
-    let ended = false
-    const end = (outcome: Roster | string, message = ''): void => {
-      if (ended) return
-      ended = true
-      const text = typeof outcome === 'string' ? `${outcome} ${message}` : `v${outcome.version}`
-      world.scheduler.note(via?.name ?? '', `member.${change.type}`, 0, text)
-      done(outcome)
-    }
-    // There is no reply if the shard dies.
-    this.#after(via ? (TIMEOUT_MS + 500) * 1000 : 0, () => end('timeout'))
-    const actor = via && membershipActor.ref(via.name, SYSTEM)
-    if (via === undefined || actor === undefined) return
-    via.shards[0]?.external.ask(actor, { kind: 'change', change }, TIMEOUT_MS, (result) => {
-      if (result.ok) world.rosters.observe(result.value.roster, via.name)
-      // The next step may start a node, which must not happen within a turn.
-      this.#after(0, () => {
-        if (result.ok) end(result.value.roster)
-        else if (result.reason === 'rejected') end(result.error.code, result.error.message)
-        else end('timeout')
-      })
-    })
-  }
-
   #after(delayUs: number, run: () => void): void {
     this.#world.scheduler.after(delayUs, { node: 'operator', kind: 'member' }, run)
   }
+}
+
+/** Calls `done` once, with the roster that records the change or with an error code. */
+export function sendChange(
+  world: World,
+  random: RandomStream,
+  change: Change,
+  done: (outcome: Roster | string) => void,
+): void {
+  const after = (delayUs: number, run: () => void) =>
+    world.scheduler.after(delayUs, { node: 'operator', kind: 'member' }, run)
+  const running = world.members.filter((node) => node.up && !node.paused)
+  const via = running.length === 0 ? undefined : random.pick(running)
+  let ended = false
+  const end = (outcome: Roster | string, message = ''): void => {
+    if (ended) return
+    ended = true
+    const text = typeof outcome === 'string' ? `${outcome} ${message}` : `v${outcome.version}`
+    world.scheduler.note(via?.name ?? '', `member.${change.type}`, 0, text)
+    done(outcome)
+  }
+  // There is no reply if the shard dies.
+  after(via ? (TIMEOUT_MS + 500) * 1000 : 0, () => end('timeout'))
+  const actor = via && membershipActor.ref(via.name, SYSTEM)
+  if (via === undefined || actor === undefined) return
+  via.shards[0]?.external.ask(actor, { kind: 'change', change }, TIMEOUT_MS, (result) => {
+    if (result.ok) world.rosters.observe(result.value.roster, via.name)
+    const problem = result.ok && replyProblem(change, result.value)
+    if (problem) world.reportViolation('roster.reply', `${JSON.stringify(change)}: ${problem}`)
+    // The next step may start a node, which must not happen within a turn.
+    after(0, () => {
+      if (result.ok) end(result.value.roster)
+      else if (result.reason === 'rejected') end(result.error.code, result.error.message)
+      else end('timeout')
+    })
+  })
 }
 
 /** The members that no chain of known members connects to the leader. */

@@ -128,6 +128,12 @@ export interface WorkloadSpec {
   readonly leaseTtlUs?: readonly [low: number, high: number]
   /** If set, another client loads this many keys, and then makes requests that cover them all. */
   readonly largeKeys?: number
+  /** If set, other FlareDB clients make this many requests with random options. */
+  readonly randomRequests?: number
+  /** If true, IAM's workload is that of tenants, instead of the one of tokens and audit logs. */
+  readonly tenants?: boolean
+  /** If true, an operator keeps reserving and cancelling places in the roster. */
+  readonly reservations?: boolean
   /**
    * If set, FlareDB clients discard half of the responses to session writes and retry within this
    * time.

@@ -209,6 +209,21 @@ const workload = mapping<WorkloadSpec>({
     integer(16, 100_000),
     'Another client loads this many keys, and then covers them all in single requests',
   ),
+  randomRequests: optional(
+    'random-requests',
+    integer(1, 100_000),
+    'Other FlareDB clients make this many requests with random options',
+  ),
+  tenants: optional(
+    'tenants',
+    flag,
+    'With IAM, tenants change the policy, instead of the workloads of tokens and audit logs',
+  ),
+  reservations: optional(
+    'reservations',
+    flag,
+    'An operator keeps reserving and cancelling places in the roster',
+  ),
   lostResponseRetryUs: optional(
     'lost-response-retry',
     period,

@@ -4,7 +4,7 @@
  * other streams.
  */
 
-import { assert, must } from '../../../src/base/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import type { Random } from '../../../src/base/ports.ts'
 import { hashText, mixWords } from './hash.ts'
 
@@ -60,7 +60,8 @@ export class RandomStream implements Random {
   }
 
   pick<T>(list: readonly T[]): T {
-    return must(list[this.below(list.length)], 'cannot pick from an empty list')
+    assert(list.length > 0, 'cannot pick from an empty list')
+    return list[this.below(list.length)] as T
   }
 
   /** Returns a non-empty subset in list order. Each element is kept with probability 1/2. */

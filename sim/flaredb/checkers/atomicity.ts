@@ -28,7 +28,18 @@ export function checkAtomicity(
 }
 
 function checkWrite(call: WriteCall, versions: VersionObserver): string | undefined {
-  const { key, value, outcome } = call
+  const { key, value, expect, outcome } = call
+  if (expect !== undefined && outcome !== undefined && 'type' in outcome) {
+    const before = outcome.type === 'written' ? versions.at(key, outcome.version - 1n) : undefined
+    const current =
+      outcome.type === 'mismatch'
+        ? outcome.found
+        : before?.value === undefined
+          ? 0n
+          : before.commitTs
+    if ((current === expect) !== (outcome.type === 'written'))
+      return `a write that expected ${key} at ${expect} found ${current}, and got the result ${outcome.type}`
+  }
   if (value === undefined) return undefined
   const found = commitsOf({ key, value }, versions)
   if (found.length > 1) return `${value} was written to ${key} ${found.length} times`

@@ -16,7 +16,9 @@ const VERSIONS = 0x77
 const ROW_TYPE_OFFSET = 5
 
 /** A committed put or delete. */
-interface CommittedVersion {
+export interface CommittedVersion {
+  /** Unix time in milliseconds, or 0 for never. */
+  readonly expiryMs: number
   readonly commitTs: bigint
   /** Undefined for a deletion. */
   readonly value: string | undefined
@@ -32,9 +34,12 @@ export const versionNamespace = (row: Uint8Array): number | undefined =>
     : undefined
 
 function nameOf(row: Uint8Array, key: string): string {
-  const namespace = versionNamespace(row)
-  return namespace === 1 ? key : `${OTHER_NAMESPACE}${namespace} ${key}`
+  return keyIn(versionNamespace(row), key)
 }
+
+/** The name under which the observer knows a key of a namespace. */
+export const keyIn = (namespace: number, key: string): string =>
+  namespace === 1 ? key : `${OTHER_NAMESPACE}${namespace} ${key}`
 
 interface SeenRow {
   row: VersionRow
@@ -78,7 +83,8 @@ export class VersionObserver {
       written = rows
         .filter(({ kind }) => kind === 'put' || kind === 'delete')
         .sort((a, b) => (a.commitTs < b.commitTs ? -1 : 1))
-        .map(({ commitTs, kind, value }) => ({
+        .map(({ commitTs, kind, value, expiryMs }) => ({
+          expiryMs,
           commitTs,
           value: kind === 'put' ? keyText(value) : undefined,
         }))

@@ -1,0 +1,225 @@
+/**
+ * A model of the rule that an author cannot grant more than it holds. It knows what a change hands out at
+ * least, and which authors are certainly free to make it. Between these bounds, both results pass.
+ */
+
+import type { ChangeAuthor } from '../../../src/api/iam/state/policy-cache.ts'
+import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
+import type {
+  Binding,
+  Guardrail,
+  Permission,
+  PrincipalRef,
+  Scope,
+} from '../../../src/core/iam/types.ts'
+import {
+  isInScope,
+  isLive,
+  levelOf,
+  matchesAction,
+  matchesPath,
+  nameOf,
+  ownerOf,
+  type PolicyModel,
+} from './policy-model.ts'
+import { scopeOf } from './policy-records.ts'
+
+const FOREVER = Number.POSITIVE_INFINITY
+const EXPLICIT_ONLY = ['iam:role:bind', 'iam:role:escalate']
+
+interface Grant {
+  readonly permissions: readonly Permission[]
+  readonly scope: Scope
+  readonly untilMs: number
+  /** If set, only bindings of this level or a higher one count. */
+  readonly level?: number
+}
+
+export interface Write {
+  readonly before: PolicyRecord | undefined
+  readonly after: PolicyRecord | undefined
+  /** With the earlier operations of the same change. */
+  readonly draft: PolicyModel
+}
+
+const single = (action: string, resource: string): Permission[] => [
+  { actions: [action], resources: [resource] },
+]
+
+function grantsOf({ before, after, draft }: Write, nowMs: number): Grant[] {
+  const ofBinding = ({ role, scope, expiresAt = FOREVER }: Binding): Grant => ({
+    permissions: draft.permissionsOf(role),
+    scope,
+    untilMs: expiresAt,
+  })
+  const ownership = (kind: string, rule: Binding | Guardrail, untilMs: number): Grant => ({
+    permissions: single(`iam:${kind}:delete`, `${kind}/${rule.id}`),
+    scope: scopeOf(rule.id),
+    untilMs,
+    level: ownerOf(rule),
+  })
+  const lifted = (deny: Binding): Grant[] => [
+    ofBinding(deny),
+    ...(deny.imposedBy ? [ownership('binding', deny, deny.expiresAt ?? FOREVER)] : []),
+  ]
+  const bound = (principal: PrincipalRef, effect: string): Binding[] =>
+    draft.bindingsOf(principal, nowMs).filter((each) => each.effect === effect)
+  const grants: Grant[] = []
+  if (after?.of === 'binding' && after.record.effect === 'allow')
+    grants.push(ofBinding(after.record))
+  if (after?.of === 'role')
+    grants.push({
+      permissions: after.record.permissions,
+      scope: scopeOf(after.record.id),
+      untilMs: 0,
+    })
+  if (before?.of === 'binding' && before.record.effect === 'deny' && isLive(before.record, nowMs))
+    grants.push(...lifted(before.record))
+  if (before?.of === 'guardrail') {
+    const { kind, permissions, scope } = before.record
+    grants.push(ownership('guardrail', before.record, FOREVER))
+    grants.push({
+      permissions: kind === 'deny' ? permissions : single('*', '*'),
+      scope,
+      untilMs: FOREVER,
+    })
+  }
+  if (before?.of === 'group') {
+    const group = { kind: 'group', id: before.record.id } as const
+    const old = before.record.members.map(nameOf)
+    const members = after?.of === 'group' ? after.record.members.map(nameOf) : []
+    if (members.some((each) => !old.includes(each)))
+      grants.push(...bound(group, 'allow').map(ofBinding))
+    if (old.some((each) => !members.includes(each)))
+      grants.push(...bound(group, 'deny').flatMap(lifted))
+  }
+  if ((before?.of === 'user' || before?.of === 'service-account') && before.record.disabled) {
+    const isEnabled = after?.of === before.of && !after.record.disabled
+    if (isEnabled)
+      grants.push(...bound({ kind: before.of, id: before.record.id }, 'allow').map(ofBinding))
+  }
+  const [old = [], owned = []] = [before, after].map((each) =>
+    each?.of === 'project' ? each.record.resources : [],
+  )
+  const moved = [...old, ...owned].filter((each) => old.includes(each) !== owned.includes(each))
+  return [
+    ...grants,
+    { permissions: [{ actions: ['*'], resources: moved }], scope: {}, untilMs: FOREVER },
+  ]
+}
+
+/** A pattern includes another one if it matches that one's text, taking its wildcards as names. */
+export const includes = (
+  permissions: readonly Permission[],
+  action: string,
+  resource: string,
+): boolean =>
+  permissions.some(
+    ({ actions, resources }) =>
+      (EXPLICIT_ONLY.includes(action)
+        ? actions.includes(action)
+        : actions.some((each) =>
+            matchesAction(each, [...action.split(':'), '*', '*'].slice(0, 3).join(':')),
+          )) && resources.some((each) => matchesPath(each, resource)),
+  )
+
+export class AuthorModel {
+  readonly #policy: PolicyModel
+  readonly #author: ChangeAuthor
+  readonly #nowMs: number
+  readonly #bindings: readonly Binding[]
+
+  /** `policy` is the one before the change. */
+  constructor(policy: PolicyModel, author: ChangeAuthor, nowMs: number) {
+    this.#policy = policy
+    this.#author = author
+    this.#nowMs = nowMs
+    this.#bindings = policy.isActive(author.principal)
+      ? policy.bindingsOf(author.principal, nowMs)
+      : []
+  }
+
+  mustBeDenied(write: Write): boolean {
+    const override =
+      (write.after ?? write.before)?.of === 'role' ? 'iam:role:escalate' : 'iam:role:bind'
+    return grantsOf(write, this.#nowMs).some(
+      (grant) =>
+        !this.#holds(grant) && !this.#holds({ ...grant, permissions: single(override, '*') }),
+    )
+  }
+
+  /** Whether no deny binding or guardrail singles the author out. */
+  get isUnrestricted(): boolean {
+    return (
+      this.#bindings.every(({ effect }) => effect === 'allow') &&
+      !JSON.stringify(this.#policy.all('guardrail')).includes('principal.')
+    )
+  }
+
+  holdsBinding({ role, scope, expiresAt = FOREVER }: Binding): boolean {
+    return this.#holds({ permissions: this.#policy.permissionsOf(role), scope, untilMs: expiresAt })
+  }
+
+  /** Whether the author may now bind any role in the scope of this record. */
+  mayBind(id: string): boolean {
+    return this.#holds({
+      permissions: single('iam:role:bind', '*'),
+      scope: scopeOf(id),
+      untilMs: 0,
+    })
+  }
+
+  mustBeAllowed(write: Write): boolean {
+    if (!this.isUnrestricted) return false
+    const everything = { permissions: single('*', '*'), scope: {}, untilMs: FOREVER }
+    const grants = grantsOf(write, this.#nowMs)
+    // For these new records, `grantsOf` is complete.
+    const isComplete =
+      (write.before === undefined && write.after?.of !== 'project' && write.after?.of !== 'role') ||
+      this.#holds(everything)
+    return isComplete && grants.every((grant) => this.#holds(grant))
+  }
+
+  /** The level that owns a restriction which the author writes, if that is above the record's scope. */
+  imposedBy({ of: kind, record: { id } }: PolicyRecord, verb: string): string | undefined {
+    const { principal, sourceIp } = this.#author
+    const level = this.#policy.levelFor({
+      principal,
+      action: `iam:${kind}:${verb}`,
+      resource: { kind, id, ...scopeOf(id) },
+      context: { nowMs: this.#nowMs, ...(sourceIp && { sourceIp }) },
+    })
+    return level < levelOf(scopeOf(id)) ? ['system', 'org'][level] : undefined
+  }
+
+  #holds({ permissions, scope, untilMs, level = FOREVER }: Grant): boolean {
+    const target = { ...scope, ...(scope.resource ?? { kind: '', id: '' }) }
+    const roles = (bindings: readonly Binding[]) =>
+      bindings.flatMap(({ role }) => this.#policy.permissionsOf(role))
+    const held = roles(
+      this.#bindings.filter(
+        ({ effect, condition, expiresAt = FOREVER, scope: own }) =>
+          effect === 'allow' &&
+          !condition &&
+          expiresAt >= untilMs &&
+          levelOf(own) <= level &&
+          isInScope(target, own),
+      ),
+    ).filter(({ condition }) => !condition)
+    // No administrator can lift a deny binding of the system that applies to it.
+    const denied = roles(
+      this.#bindings.filter((each) => each.effect === 'deny' && levelOf(each.scope) === 0),
+    )
+    const { ceiling = held } = this.#author
+    return permissions.every(({ actions, resources }) =>
+      actions.every((action) =>
+        resources.every(
+          (resource) =>
+            includes(held, action, resource) &&
+            includes(ceiling, action, resource) &&
+            !includes(denied, action, resource),
+        ),
+      ),
+    )
+  }
+}
