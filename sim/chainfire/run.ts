@@ -52,7 +52,9 @@ export class ChainfireSuite implements Suite {
     this.#scripted = new ScriptedClients(this.#world, this.#history, (node) =>
       this.#connectTo(this.#world.node(node)),
     )
-    this.#iam = sim.schedule.cluster.iam ? createIamWorkloads(this.#world, sim.schedule.workload) : []
+    this.#iam = sim.schedule.cluster.iam
+      ? createIamWorkloads(this.#world, sim.schedule.workload)
+      : []
   }
 
   onExit(node: string, shard: number | undefined): void {

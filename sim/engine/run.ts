@@ -41,6 +41,7 @@ export async function runSuite(
     await sim.shutDown()
     sim.violations.unshift(...sim.world.allViolations())
     sim.violations.push(...suite.checkHistory())
+    if (sim.world.exception) sim.violations.unshift(sim.world.exception)
   } catch (error) {
     sim.reportHarnessError(error)
   }

@@ -40,6 +40,8 @@ import { StaleTargets } from './workload/stale.ts'
 
 const SETUP_TIMEOUT_US = 60_000_000
 const TIMEOUT_MS = 5000
+const MERGE_RETRY_US = 1_000_000
+const MERGE_TIMEOUT_US = 60_000_000
 
 export class FlareSuite implements Suite {
   readonly workloadDeadlineUs = 150_000_000
@@ -152,11 +154,37 @@ export class FlareSuite implements Suite {
     try {
       yield this.#recovered(time)
       const { scheduler } = this.#world
+      if (this.#schedule.workload.until?.mark === 'driver.source-destroyed') yield this.#merged()
       yield new ContentionChecker(scheduler, this.#calls, this.#keys.lists, () => this.#anyRouter())
       // The replicas and subscribers must catch up with those transactions too.
       yield this.#recovered(time)
     } finally {
       this.#feed.stop()
+    }
+  }
+
+  /** Faults may cancel the merges that a run is about, but afterwards one must complete. */
+  #merged(): Phase {
+    const { scheduler } = this.#world
+    const { disks } = this.#invariants
+    const request = (): void => {
+      if (disks.merges.count > 0) return
+      this.#operator.submit({
+        kind: 'region',
+        tries: 1,
+        action: disks.activeIds().length > 1 ? 'merge' : 'split',
+      })
+      scheduler.after(MERGE_RETRY_US, { node: 'operator', kind: 'region' }, request)
+    }
+    request()
+    const message = 'no merge completed after faults were healed'
+    return {
+      deadlineUs: scheduler.nowUs + MERGE_TIMEOUT_US,
+      get done() {
+        return disks.merges.count > 0
+      },
+      violations: () =>
+        disks.merges.count > 0 ? [] : [{ invariant: 'liveness', message, atUs: scheduler.nowUs }],
     }
   }
 

@@ -1,6 +1,12 @@
 /** Runs generated mutants of `src/core`, each on the cases that execute its change most often. */
 
-import { formatCase, inParallel, isCheckerViolation, runCases } from '../mutants/thread.ts'
+import {
+  formatCase,
+  inParallel,
+  isCheckerViolation,
+  isFailure,
+  runCases,
+} from '../mutants/thread.ts'
 import { countAt } from './branches.ts'
 import { filesIn, type MeasuredCase, readSource } from './corpus.ts'
 import { percent } from './coverage.ts'
@@ -63,7 +69,7 @@ async function test(
   )) {
     const { verdict, invariant, message, hash } = result
     if (hash !== each.hash) differing++
-    if (verdict === 'pass') continue
+    if (!isFailure(result)) continue
     const fate =
       verdict === 'timeout' ? verdict : isCheckerViolation(result) ? 'checker' : 'assertion'
     return [fate, `${formatCase(each)}: ${invariant} ${message.slice(0, 160)}`]

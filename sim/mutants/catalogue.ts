@@ -267,11 +267,13 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'foreign-cluster-linked',
+    schedule: 'sim/mutants/schedules/misconfigured-nodes.yaml',
     breaks: 'nodes of different clusters are never linked',
     edits: [edit('core/membership/admission.ts', 'ours === theirs', 'true')],
   },
   {
     name: 'outdated-directory-linked',
+    schedule: 'sim/mutants/schedules/misconfigured-nodes.yaml',
     breaks: 'an outdated copy of a data directory is not linked',
     edits: [edit('core/membership/admission.ts', 'starts.has(start)', 'true')],
   },

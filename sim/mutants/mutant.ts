@@ -18,6 +18,8 @@ export interface Mutant {
   readonly edits: readonly Edit[]
   /** The suite that detects it. Defaults to `chainfire`. Unused if it has a file in `schedules`. */
   readonly suite?: Suite
+  /** The path of a schedule to run instead, which other mutants or tests use too. */
+  readonly schedule?: string
 }
 
 export const edit = (file: string, find: string, put: string): Edit => ({

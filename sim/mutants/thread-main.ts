@@ -58,7 +58,10 @@ function scheduleOf({ source, seed }: Case) {
 await takeBlocks()
 parentPort?.on('message', async (each: Case) => {
   const { verdict, violations, hash, counts } = await runSchedule(scheduleOf(each))
-  const { invariant = '', message = '' } = violations[0] ?? {}
+  const [first, second] = violations
+  const hasEffect =
+    first?.invariant === 'exception' && second && !second.invariant.startsWith('expect.')
+  const { invariant = '', message = '' } = (hasEffect ? second : first) ?? {}
   const result: CaseResult = {
     verdict,
     invariant,

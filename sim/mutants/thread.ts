@@ -29,7 +29,7 @@ export type Block = readonly [start: number, end: number, count: number]
 export interface CaseResult {
   /** After `timeout` or `crash` the thread has ended. */
   readonly verdict: RunReport['verdict'] | 'timeout' | 'crash'
-  /** Of the first violation. */
+  /** Of the first violation, or of the next one if that is an exception which the actor survived. */
   readonly invariant: string
   readonly message: string
   readonly hash: string
@@ -38,9 +38,14 @@ export interface CaseResult {
   readonly blocks: Readonly<Record<string, readonly Block[]>>
 }
 
+/** An unmet expectation of a schedule does not count, because any change of timing can cause one. */
+export const isFailure = ({ verdict, invariant }: CaseResult): boolean =>
+  verdict !== 'pass' && !invariant.startsWith('expect.')
+
 /** Whether a checker found the failure, as opposed to an exception in the code under test. */
 export const isCheckerViolation = ({ verdict, invariant }: CaseResult): boolean =>
-  verdict === 'liveness' || (verdict === 'safety' && !['actor', 'thrown'].includes(invariant))
+  verdict === 'liveness' ||
+  (verdict === 'safety' && !['actor', 'thrown', 'exception'].includes(invariant))
 
 const HEAP_MB = 2048
 const POLL_MS = 500

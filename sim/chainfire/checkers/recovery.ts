@@ -1,6 +1,6 @@
 /**
  * Checks Chainfire's liveness after all faults are healed: there is a leader, all calls have
- * returned, writes succeed, and all members and watchers have caught up. Any condition that is
+ * returned, writes succeed, short leases have expired, and all members and watchers have caught up. Any condition that is
  * unmet at the deadline is a violation.
  */
 
@@ -14,6 +14,8 @@ import type { Watcher } from '../workload/watcher.ts'
 const RECOVERY_TIMEOUT_US = 40_000_000
 const POLL_INTERVAL_US = 200_000
 const PROBE_WRITES = 2
+/** Leases with a TTL up to this have time to expire. */
+const MAX_TTL_SECONDS = 10
 
 export class RecoveryChecker {
   readonly deadlineUs: number
@@ -80,6 +82,12 @@ export class RecoveryChecker {
           `watcher ${watcher.name} is at revision ${watcher.upTo} of ${world.observer.lastRevision}`,
         )
       }
+    }
+    const leader = world.leader()
+    const kv = leader && world.member(leader)?.kv
+    for (const { id, ttlSeconds } of world.observer.leases()) {
+      if (kv?.lease?.(id) !== undefined && ttlSeconds <= MAX_TTL_SECONDS)
+        unmet.push(`lease ${id} has not expired`)
     }
     return [...unmet, ...this.#extraConditions()]
   }

@@ -54,7 +54,7 @@ export class KvObserver {
   readonly #switchKey: Bytes
   /** Keyed by `<revision>.<sub-revision>`. */
   readonly #versions = new Map<string, SeenVersion>()
-  readonly #logs: LogObserver
+  readonly logs: LogObserver
   readonly #hashes = new Map<number, { readonly hash: number; readonly disk: string }>()
   readonly #leases = new Map<bigint, LeaseLifetime>()
   /** The disks whose state is under the second prefix. */
@@ -66,7 +66,7 @@ export class KvObserver {
     this.#prefixes = statePrefixes(group)
     this.#prefixBytes = this.#prefixes.map((keys) => keys.all().from)
     this.#switchKey = switchKey(group)
-    this.#logs = new LogObserver(this.#prefixes[0], this.violations)
+    this.logs = new LogObserver(this.#prefixes[0], this.violations)
   }
 
   /** The highest revision on any disk. */
@@ -84,18 +84,18 @@ export class KvObserver {
 
   onWipe(disk: string): void {
     this.#switched.delete(disk)
-    this.#logs.onWipe(disk)
+    this.logs.onWipe(disk)
   }
 
   lastEntryOn(disk: string): number {
-    return this.#logs.lastEntryOn(disk)
+    return this.logs.lastEntryOn(disk)
   }
 
   onDurable(disk: string, ops: readonly StoreOp[], atUs: number): void {
     for (const op of ops) {
       const keys = this.#prefixes[this.#prefixBytes.findIndex((each) => startsWith(op.key, each))]
       if (keys === undefined) continue
-      if (keys === this.#prefixes[0]) this.#logs.onDurable(disk, op, atUs)
+      if (keys === this.#prefixes[0]) this.logs.onDurable(disk, op, atUs)
       if (sameBytes(op.key, this.#switchKey)) {
         if (op.type === 'put') this.#switched.add(disk)
         else this.#switched.delete(disk)

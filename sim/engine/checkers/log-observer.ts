@@ -19,6 +19,8 @@ interface DiskLog {
 }
 
 export class LogObserver {
+  /** Called for each entry when the first disk stores it. */
+  onEntry: (entry: Entry) => void = () => {}
   readonly #keys: GroupKeys
   readonly #violations: Violation[]
   readonly #entries = new Map<string, { readonly entry: Entry; readonly disk: string }>()
@@ -74,6 +76,7 @@ export class LogObserver {
     const seen = this.#entries.get(name)
     if (seen === undefined) {
       this.#entries.set(name, { entry, disk })
+      this.onEntry(entry)
     } else if (seen.entry.kind !== entry.kind || !sameBytes(seen.entry.data, entry.data)) {
       const message = `entry ${index} of term ${term} differs between ${disk} and ${seen.disk}`
       this.#report('raft.log-matching', message, atUs)

@@ -35,6 +35,8 @@ export class RaftChecker {
   readonly #committed = new Map<string, number>()
   /** The leader's last observed configuration, by group and term. */
   readonly #configurations = new Map<string, Configuration>()
+  /** All configurations that leaders have had, by group. */
+  readonly #leaderConfigurations = new Map<string, Set<Configuration>>()
   /** The wipe count of each peer's node when the peer was first seen. */
   readonly #initialWipes = new Map<string, number>()
   /** The last observed machine of each peer, used to detect restarts. */
@@ -77,6 +79,15 @@ export class RaftChecker {
         entry: this.#lastDurableIndex(node, groupOf(name)),
       })
     }
+  }
+
+  /** Whether a leader has had the node's peer in this role, or as a voter. */
+  hadRole(node: string, group: string, role: 'voter' | 'learner'): boolean {
+    return [...(this.#leaderConfigurations.get(group) ?? [])].some(({ voters, learners }) =>
+      [...voters, ...(role === 'learner' ? learners : [])].some(
+        (peer) => this.#nodeOfPeer.get(`${group} ${peer}`) === node,
+      ),
+    )
   }
 
   #forget(name: string, peer: PeerId): void {
@@ -143,7 +154,11 @@ export class RaftChecker {
     const before = this.#committed.get(name)
     const previousConfiguration = this.#configurations.get(name) ?? core.configuration
     this.#committed.set(name, core.commit)
-    this.#configurations.set(name, core.configuration)
+    if (this.#configurations.get(name) !== core.configuration) {
+      this.#configurations.set(name, core.configuration)
+      const all = this.#leaderConfigurations.get(group) ?? new Set()
+      this.#leaderConfigurations.set(group, all.add(core.configuration))
+    }
     // Entries committed before this term were counted by another leader, possibly in another
     // configuration.
     if (before === undefined || core.commit === before) return []

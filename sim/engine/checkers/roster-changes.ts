@@ -25,12 +25,13 @@ export function expectedRefusal(
       ? 'name-exists'
       : undefined
   }
+  const nodes = members.filter(({ state }) => state !== 'added')
   const isUsable = (key: string): boolean =>
     key !== '' && members.every((member) => member.key !== key)
   if ('id' in change && change.id !== undefined && withId(change.id) === undefined) {
     const isRepeated =
       change.type === 'join' &&
-      members.some(({ name, key }) => name === change.name && key === change.key)
+      nodes.some(({ name, key }) => name === change.name && key === change.key)
     if (!isRepeated) return 'not-found'
   }
   switch (change.type) {
@@ -48,7 +49,7 @@ export function expectedRefusal(
       return (name === '' ? undefined : nameError(name)) ?? urlError(peerUrls, replaces)
     }
     case 'join': {
-      if (members.some(({ name, key }) => name === change.name && key === change.key))
+      if (nodes.some(({ name, key }) => name === change.name && key === change.key))
         return undefined
       const place = withId(change.id)
       if (place && (place.state !== 'added' || !['', change.name].includes(place.name)))
@@ -56,7 +57,7 @@ export function expectedRefusal(
       return isUsable(change.key) ? nameError(change.name, place?.id) : 'invalid'
     }
     case 'rejoin': {
-      const member = members.find(({ name }) => name === change.name)
+      const member = nodes.find(({ name }) => name === change.name)
       if (member === undefined) return 'not-found'
       return member.key === change.key || (secretAdmits && isUsable(change.key))
         ? undefined

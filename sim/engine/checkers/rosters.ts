@@ -2,6 +2,7 @@
  * Checks every roster that a node caches, a reply contains or the system group stores:
  * - rosters with the same version are equal;
  * - versions never go back, in the system group or in a node's cache;
+ * - a member becomes active only after the groups have given it its role;
  * - a forged roster stays with the nodes that the forger reached;
  * - a node that knows of a removal gets no link or message from the removed key.
  *
@@ -15,6 +16,8 @@ import type { RosterStep, SimMark } from '../marks.ts'
 interface RosterEvents {
   mark(name: SimMark, node: string): void
   report(invariant: string, message: string): void
+  /** Whether the node has had the role in all groups. */
+  hadRole?(node: string, role: 'voter' | 'learner'): boolean
 }
 
 interface CachingNode {
@@ -70,6 +73,15 @@ export class RosterChecker {
     const before = this.latest
     if (before !== undefined && roster.version <= before.version) return
     this.latest = roster
+    for (const { id, name, role, state } of roster.members) {
+      const wasJoining = before?.members.some((old) => old.id === id && old.state === 'joining')
+      if (!wasJoining || state !== 'active' || role === 'store') continue
+      if (this.#events.hadRole?.(name, role) === false)
+        this.#events.report(
+          'roster.active',
+          `${name} is active, but has not been a ${role} of all groups`,
+        )
+    }
     for (const step of before ? stepsBetween(before, roster) : []) {
       this.#events.mark(`roster.${step}`, node)
     }

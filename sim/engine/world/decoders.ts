@@ -3,6 +3,7 @@
  * turns bytes into fields and decides nothing.
  */
 
+export { announcementOf, commandOf, decodeCommands } from '../../../src/actors/chainfire/command.ts'
 export { identityKey, readIdentity } from '../../../src/actors/chainfire/group/directory.ts'
 export { readLease, readMeta, readRevisions } from '../../../src/actors/chainfire/rows.ts'
 export { statePrefixes, switchKey } from '../../../src/actors/chainfire/state-keys.ts'

@@ -32,7 +32,7 @@ export class ChangeDetector {
 /** The state machines of a running member that has recovered from disk. */
 export interface Member {
   readonly raft: RaftMachine
-  readonly kv: { readonly appliedIndex: number; stateHash(): number }
+  readonly kv: { readonly appliedIndex: number; stateHash(): number; lease?(id: bigint): unknown }
 }
 
 export function memberOn(shard: Shard, group: string): Member | undefined {

@@ -17,6 +17,7 @@ import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/bas
 import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
 import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
+import { unfencedWrite } from '../checkers/fencing.ts'
 import { KvObserver } from '../checkers/kv-observer.ts'
 import { LeadershipChecker } from '../checkers/leadership.ts'
 import { PinObserver, RaftChecker } from '../checkers/raft-groups.ts'
@@ -100,12 +101,15 @@ export class World {
   readonly rosters = new RosterChecker({
     mark: (name, node) => this.mark(name, node),
     report: (invariant, message) => this.reportViolation(invariant, message),
+    hadRole: (node, role) => GROUPS.every((group) => this.groups.hadRole(node, group, role)),
   })
   readonly groups: RaftChecker
   /** Set only in FlareDB runs. */
   readonly flare: FlareInvariants | undefined
   /** Crashes and other violations that do not belong to a specific checker. */
   readonly violations: Violation[] = []
+  /** The first exception that the supervisor has hidden by a restart. The run goes on, to show its effects. */
+  exception: Violation | undefined
   readonly #chainfireObserver = new KvObserver(GROUP)
   readonly #pins = new Map(GROUPS.map((group) => [group as string, new PinObserver(group)]))
   readonly #nodes = new Map<string, SimNode>()
@@ -136,6 +140,14 @@ export class World {
     this.group = schedule.cluster.flare === undefined ? GROUP : SYSTEM
     this.observer = this.#observerOf(this.group)
     this.groups = new RaftChecker((node, group) => this.#observerOf(group).lastEntryOn(node))
+    this.systemObserver.logs.onEntry = (entry) => {
+      const key = unfencedWrite(entry)
+      if (key !== undefined)
+        this.reportViolation(
+          'flare.fence',
+          `entry ${entry.index} of the system group writes ${key} without comparing the epoch`,
+        )
+    }
     this.systemObserver.onVersion = ({ key, kv }, disk) => {
       if (kv === undefined || keyText(key) !== ROSTER_KEY) return
       this.rosters.onStored(rosterRecord.decode(kv.value), kv.modRevision, disk)
@@ -283,11 +295,15 @@ export class World {
       events: {
         mark: (mark) => this.#events.mark(mark, name),
         actor: (event) => {
-          if (event.type !== 'failed') return
-          this.reportViolation(
-            'actor',
-            `${name}: actor ${event.address.kind} failed permanently: ${event.reason}`,
-          )
+          if (event.type === 'failed') {
+            this.reportViolation(
+              'actor',
+              `${name}: actor ${event.address.kind} failed permanently: ${event.reason}`,
+            )
+          } else if (event.type === 'restarting' && !event.reason.startsWith('fault injected')) {
+            const message = `${name}: actor ${event.address.kind} restarts: ${event.reason}`
+            this.exception ??= { invariant: 'exception', message, atUs: scheduler.nowUs }
+          }
         },
         onTurn: (shard) => this.#checkInvariants(node, shard),
         onRosterSeen: (roster) => this.rosters.observe(roster, name),

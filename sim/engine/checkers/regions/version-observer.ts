@@ -34,7 +34,7 @@ export const versionNamespace = (row: Uint8Array): number | undefined =>
     : undefined
 
 function nameOf(row: Uint8Array, key: string): string {
-  return keyIn(versionNamespace(row), key)
+  return keyIn(versionNamespace(row) ?? 0, key)
 }
 
 /** The name under which the observer knows a key of a namespace. */

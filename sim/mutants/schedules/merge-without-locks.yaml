@@ -1,0 +1,15 @@
+# Commits are late, so the source of the merge holds locks of transactions that are half committed.
+schedule: 1
+name: a region with locks is merged
+seed: 1
+cluster: { flare: { split-size: 64KiB } }
+workload:
+  clients: 12
+  keys: 24
+  duration: 6s
+  think-time: 100ms
+  mix: [transfer]
+  late: { share: 30%, by: 300ms..900ms }
+timeline:
+  - { at: 2s, region: { action: split, tries: 40 } }
+  - { on: { mark: region.split }, region: { action: merge, tries: 40 } }

@@ -1,0 +1,8 @@
+# All wall clocks are a day ahead for long enough that cluster time follows them.
+schedule: 1
+name: wall clocks are corrected
+seed: 1
+cluster: { flare: { split-size: 64KiB, cluster-time: true } }
+workload: { clients: 1, keys: 2, duration: 10s, think-time: 300ms, mix: [timestamps] }
+timeline:
+  - { at: 3s, for: 6s, clock: { node: all, jump: 24h } }
