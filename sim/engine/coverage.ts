@@ -104,7 +104,8 @@ export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'merge') return MERGE_MARKS
   // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
   // marks.
-  if (suite === 'iam') return ['raft.leader-transferred']
+  if (suite === 'iam' || suite === 'tenants') return ['raft.leader-transferred']
+  if (suite === 'requests') return ['region.split', 'region.merged']
   return suite === 'flare' ? FLARE_MARKS : CHAINFIRE_MARKS
 }
 

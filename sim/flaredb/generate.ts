@@ -213,7 +213,7 @@ export function generateRequestsSchedule(seed: number, operations = RANDOM_REQUE
   const flare = {
     ...generateSpec(random, seed),
     splitBytes: 8192,
-    keepVersionsMs: random.pick([3000, 600_000]),
+    keepVersionsMs: seed % 4 === 0 ? 600_000 : 3000,
     merge: true,
   }
   const cluster = { ...base.cluster, nodes: 3, joiningNodes: 0, flare }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { SimDisk } from '../../sim/engine/world/disk.ts'
+import { SimFiles } from '../../sim/engine/world/files.ts'
 import { Randomness } from '../../sim/engine/world/random.ts'
 import { Scheduler } from '../../sim/engine/world/scheduler.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
@@ -128,4 +129,17 @@ it('a full disk fails the batch and writes nothing of it', () => {
   while (scheduler.step(Number.MAX_SAFE_INTEGER));
   assert.match(String(failure), /ENOSPC/)
   assert.equal(has(disk, 'a'), false)
+})
+
+it('an append that fails after it was written completely survives the crash that follows', () => {
+  const random = new Randomness(1).stream('disk', '')
+  const append = { segment: 1, offset: 0, bytes: Uint8Array.of(1, 2, 3) }
+  const complete = Array.from({ length: 20 }, () => new SimFiles()).filter((files) =>
+    files.fail(append, random),
+  )
+  assert.ok(complete.length > 0)
+  for (const files of complete) {
+    files.crash(random)
+    assert.deepEqual(files.content(1), append.bytes)
+  }
 })

@@ -44,6 +44,9 @@ interface SeenVersion {
   readonly disk: string
 }
 
+/** The keys of a disk's state, of the state that the last snapshot replaced, and of the next snapshot. */
+type StateRows = Readonly<Record<'current' | 'replaced' | 'staged', Set<string>>>
+
 export class KvObserver {
   readonly violations: Violation[] = []
   /** Called for each version when the first disk stores it. */
@@ -59,6 +62,7 @@ export class KvObserver {
   readonly #leases = new Map<bigint, LeaseLifetime>()
   /** The disks whose state is under the second prefix. */
   readonly #switched = new Set<string>()
+  readonly #rows = new Map<string, StateRows>()
   #lastRevision = 1
   #lastApplied = 0
 
@@ -84,6 +88,7 @@ export class KvObserver {
 
   onWipe(disk: string): void {
     this.#switched.delete(disk)
+    this.#rows.delete(disk)
     this.logs.onWipe(disk)
   }
 
@@ -97,9 +102,11 @@ export class KvObserver {
       if (keys === undefined) continue
       if (keys === this.#prefixes[0]) this.logs.onDurable(disk, op, atUs)
       if (sameBytes(op.key, this.#switchKey)) {
-        if (op.type === 'put') this.#switched.add(disk)
-        else this.#switched.delete(disk)
-      } else if (op.type === 'put') this.#onPut(disk, keys, op.key, op.value, atUs)
+        this.#onSwitch(disk, op.type === 'put', atUs)
+        continue
+      }
+      this.#trackRow(disk, keys, op)
+      if (op.type === 'put') this.#onPut(disk, keys, op.key, op.value, atUs)
       else this.#onDelete(disk, keys, op.key, atUs)
     }
   }
@@ -129,6 +136,41 @@ export class KvObserver {
     }
     flushRevision()
     return timeline
+  }
+
+  /** A snapshot must not be installed on top of the rows of the state before the last one. */
+  #onSwitch(disk: string, isSwitched: boolean, atUs: number): void {
+    if (isSwitched === this.#switched.has(disk)) return
+    if (isSwitched) this.#switched.add(disk)
+    else this.#switched.delete(disk)
+    const { current, replaced, staged } = this.#rowsOn(disk)
+    if (replaced.size > 0)
+      this.#report(
+        'raft.snapshot',
+        `${disk} installed a snapshot over ${replaced.size} rows of an earlier state`,
+        atUs,
+      )
+    this.#rows.set(disk, { current: staged, replaced: current, staged: new Set() })
+  }
+
+  #trackRow(disk: string, keys: GroupKeys, { type, key }: StoreOp): void {
+    if (!'Rae'.includes(groupSection(key) ?? '-')) return
+    const { current, replaced, staged } = this.#rowsOn(disk)
+    const rows = keys === this.#prefixes[this.#switched.has(disk) ? 1 : 0] ? current : staged
+    const name = keyText(key)
+    replaced.delete(name)
+    if (type === 'put') rows.add(name)
+    else rows.delete(name)
+  }
+
+  #rowsOn(disk: string): StateRows {
+    const rows = this.#rows.get(disk) ?? {
+      current: new Set(),
+      replaced: new Set(),
+      staged: new Set(),
+    }
+    this.#rows.set(disk, rows)
+    return rows
   }
 
   #onPut(disk: string, keys: GroupKeys, key: Bytes, value: Bytes, atUs: number): void {

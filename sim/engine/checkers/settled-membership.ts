@@ -53,5 +53,16 @@ function checkGroup(world: World, roster: Roster, group: GroupId): string[] {
     const names = expected.map(({ name, peer }) => `${name} as ${peer}`).join(', ')
     return [`the ${role}s of the ${group} group are [${peers}], but the roster has [${names}]`]
   }
-  return [...check('voter', configuration.voters), ...check('learner', configuration.learners)]
+  const misreporting = roster.members
+    .filter(({ role, state }) => role !== 'store' && state === 'active')
+    .filter(
+      ({ name, role }) =>
+        (world.member(world.node(name), group)?.role === 'learner') !== (role === 'learner'),
+    )
+    .map(({ name, role }) => `${name} does not report that it is a ${role} of the ${group} group`)
+  return [
+    ...misreporting,
+    ...check('voter', configuration.voters),
+    ...check('learner', configuration.learners),
+  ]
 }

@@ -32,13 +32,15 @@ export class ChangeDetector {
 /** The state machines of a running member that has recovered from disk. */
 export interface Member {
   readonly raft: RaftMachine
+  /** The role that it reports to clients. */
+  readonly role?: string
   readonly kv: { readonly appliedIndex: number; stateHash(): number; lease?(id: bigint): unknown }
 }
 
 export function memberOn(shard: Shard, group: string): Member | undefined {
   const inspection = shard.inspectActor(groupActor, group) as GroupInspection | undefined
   if (!(inspection?.raft instanceof RaftMachine) || inspection.kv === undefined) return undefined
-  return { raft: inspection.raft, kv: inspection.kv }
+  return { raft: inspection.raft, kv: inspection.kv, role: inspection.status.role }
 }
 
 /** Returns the region's peer on this shard, if it has recovered from disk. */

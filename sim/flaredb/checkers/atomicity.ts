@@ -14,6 +14,9 @@ import {
   type WriteCall,
 } from '../workload/history.ts'
 
+/** The router repeats an idempotent request for longer than this. */
+const RETRIES_US = 1_000_000
+
 type Write = TxnCall['writes'][number]
 
 export function checkAtomicity(
@@ -29,6 +32,9 @@ export function checkAtomicity(
 
 function checkWrite(call: WriteCall, versions: VersionObserver): string | undefined {
   const { key, value, expect, outcome } = call
+  // Before its deadline, the router gives up on a session write only if the region has lost the result.
+  if ((call.undeterminedAfterUs ?? RETRIES_US) < RETRIES_US)
+    return `the session forgot the write of ${key}`
   if (expect !== undefined && outcome !== undefined && 'type' in outcome) {
     const before = outcome.type === 'written' ? versions.at(key, outcome.version - 1n) : undefined
     const current =

@@ -28,6 +28,8 @@ export interface WriteCall extends BaseCall {
   /** Undefined for a delete. */
   readonly value: string | undefined
   readonly expect: bigint | undefined
+  /** In a session: the shortest time after which an attempt ended as undetermined. */
+  undeterminedAfterUs?: number
   outcome:
     | { readonly type: 'written'; readonly version: bigint }
     | { readonly type: 'mismatch'; readonly found: bigint }

@@ -27,6 +27,7 @@ const KEYS = Array.from({ length: 20 }, (_, i) => `o${String(i).padStart(2, '0')
 const CLIENTS = 3
 const VALUE_BYTES = 60
 const MAX_THINK_TIME_US = 60_000
+const MAX_AWAITED_GC_MS = 10_000
 const RETRY_US = 300_000
 /** A call never returns if its node dies. */
 const TIMEOUT_US = 6_000_000
@@ -157,6 +158,7 @@ export class RandomRequests {
   #running = CLIENTS
   #isLimited = false
   #isSettled = false
+  #isCollected = false
 
   /** The routers of `connect` must request a drain of the microtasks with each callback. */
   constructor(
@@ -196,7 +198,7 @@ export class RandomRequests {
 
   /** Reads all keys at the end, which turns the locks of committed transactions into versions. */
   unmet(): string[] {
-    if (this.#isSettled) return []
+    if (this.#isSettled) return this.#unmetCollection()
     if (this.finished) {
       const router = this.#connect()
       router?.checksum(NAMESPACE, rangeOf({ from: '', to: '' }), undefined, ({ ok }) => {
@@ -204,6 +206,17 @@ export class RandomRequests {
       })
     }
     return ['the namespace of the random requests has not been read']
+  }
+
+  /** If versions are kept only briefly, the first snapshot must become too old. */
+  #unmetCollection(): string[] {
+    const [first] = this.#timestamps
+    if (this.#isCollected || first === undefined || this.#keepVersionsMs > MAX_AWAITED_GC_MS)
+      return []
+    this.#connect()?.get(NAMESPACE, KEYS.map(bytesOf), timestamp(first), (result) => {
+      this.#isCollected ||= !result.ok && result.problem.reason === 'too-old'
+    })
+    return ['the safe point has not passed the first request']
   }
 
   check(): Violation[] {

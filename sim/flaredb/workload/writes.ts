@@ -70,6 +70,8 @@ export class Writes {
       ttlMs: 0,
       expect: expect === undefined ? undefined : timestamp(expect),
     }
+    const { scheduler } = this.#client.context
+    const sentUs = scheduler.nowUs
     this.#client.connection?.router.write('', op, session, (result) => {
       if (this.#client.pending !== call) return
       if (result.ok && session !== undefined && this.#dropResponse()) return
@@ -83,6 +85,10 @@ export class Writes {
       } else if (result.ok) {
         return
       } else if (session !== undefined && result.problem.reason === 'undetermined') {
+        call.undeterminedAfterUs = Math.min(
+          call.undeterminedAfterUs ?? Number.POSITIVE_INFINITY,
+          scheduler.nowUs - sentUs,
+        )
         this.#client.scheduleNext(RECONNECT_US)
         return
       } else {
