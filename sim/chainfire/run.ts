@@ -3,7 +3,6 @@
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { WatchMemory } from '../../src/api/chainfire/watch-sender.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
-import { Timeline } from '../engine/checkers/timeline.ts'
 import type { Schedule, ScriptedCall, Step } from '../engine/faults/schedule.ts'
 import type { Violation } from '../engine/report.ts'
 import { Script } from '../engine/script.ts'
@@ -108,16 +107,9 @@ export class ChainfireSuite implements Suite {
 
   checkHistory(): Violation[] {
     const { observer } = this.#world
-    let timeline = new Timeline()
-    try {
-      timeline = observer.timeline()
-    } catch (error) {
-      // A run that was aborted by a violation can have gaps in its timeline. Otherwise a gap is an
-      // error.
-      if (this.#sim.violations.length > 0) return []
-      throw error
-    }
-    if (this.#sim.violations.some(({ invariant }) => invariant === 'raft')) return []
+    // The run was aborted, so the disks may lack writes that the history contains.
+    if (this.#world.hasViolation) return []
+    const timeline = observer.timeline()
     const { calls, watches, validations } = this.#history
     const leases = new LeaseModel(calls, observer.leases())
     const compactions = new Compactions(calls, KEEP_REVISIONS)

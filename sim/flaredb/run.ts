@@ -227,7 +227,7 @@ export class FlareSuite implements Suite {
     const { versions } = this.#invariants
     // The run was aborted, so the disks may lack writes that the history contains.
     const earlier = this.#sim.violations
-    if (earlier.some(({ invariant }) => !invariant.startsWith('liveness'))) return []
+    if (this.#world.hasViolation) return []
     const calls = this.#calls
     const txns = calls.filter((call) => call.type === 'txn')
     const violations = [

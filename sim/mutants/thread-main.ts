@@ -58,10 +58,9 @@ function scheduleOf({ source, seed }: Case) {
 await takeBlocks()
 parentPort?.on('message', async (each: Case) => {
   const { verdict, violations, hash, counts } = await runSchedule(scheduleOf(each))
-  const [first, second] = violations
-  const hasEffect =
-    first?.invariant === 'exception' && second && !second.invariant.startsWith('expect.')
-  const { invariant = '', message = '' } = (hasEffect ? second : first) ?? {}
+  const failures = violations.filter(({ invariant }) => !invariant.startsWith('expect.'))
+  const effect = failures.find(({ invariant }) => invariant !== 'exception')
+  const { invariant = '', message = '' } = effect ?? failures[0] ?? violations[0] ?? {}
   const result: CaseResult = {
     verdict,
     invariant,

@@ -40,11 +40,13 @@ export class MisconfiguredProcess {
       name: nodeName(name),
       key: name === node.name ? empty.key : emptyFiles(`foreign ${name}`).key,
     }))
+    // With a higher version, its unknown key looks like that of a node which has rejoined.
+    const foreignRoster = { ...initialRoster('foreign', foreigners), version: 1000 }
     const variants = {
       'copied-config': { files: empty },
       'copied-directory': { files: copiedFiles },
       'old-directory': { files: { ...copiedFiles, starts: copiedFiles.starts.slice(0, -1) } },
-      'foreign-directory': { files: { ...empty, roster: initialRoster('foreign', foreigners) } },
+      'foreign-directory': { files: { ...empty, roster: foreignRoster } },
       'edited-members': { files: empty, members: [...members, 'extra'] },
       'other-settings': { files: copiedFiles, settings: [['access', 'other'] as const] },
     }
@@ -87,7 +89,9 @@ export class MisconfiguredProcess {
     if (decision.type === 'exit') {
       this.#stopped = true
       this.#world.mark(`identity.exit.${this.#mistake}`, this.#node.name)
-    } else if (accepted && decision.type === 'accept' && this.#couldDetect(peerProfile)) {
+    }
+    const isLinked = decision.type === 'accept' || this.#mistake === 'foreign-directory'
+    if (accepted && isLinked && this.#couldDetect(peerProfile)) {
       this.#world.reportViolation(
         'identity',
         `${peer.name} linked with ${this.#node.name} (${this.#mistake})`,

@@ -6,7 +6,8 @@ cluster: { flare: { split-size: 64KiB } }
 workload:
   clients: 12
   keys: 24
-  duration: 6s
+  operations: 4000
+  until: { mark: driver.source-destroyed }
   think-time: 100ms
   mix: [transfer]
   late: { share: 30%, by: 300ms..900ms }

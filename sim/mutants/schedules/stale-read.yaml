@@ -1,10 +1,13 @@
 # The leader is cut off, and its slow clock keeps it from stepping down until well after the others
-# have elected a successor. Clients keep arriving on both sides.
+# have elected a successor. A client then reads through it what the successor has overwritten.
 schedule: 1
-name: a deposed leader still has readers
+name: a deposed leader has a reader
 seed: 1
-cluster: { nodes: 3 }
-workload: { clients: 40, watchers: 0, keys: 3, duration: 6s, think-time: 1s }
+workload: { clients: 1, watchers: 0, duration: 7s, think-time: 100ms }
 timeline:
-  - { at: 1900ms, clock: { node: leader, drift: -500000ppm } }
-  - { at: 2s, for: 4s, partition: { from: leader, to: rest } }
+  - { at: 2500ms, transfer: { node: n1 } }
+  - { at: 2900ms, clock: { node: n1, drift: -500000ppm } }
+  - { at: 3s, for: 4s, partition: { from: n1, to: rest } }
+  - { at: 4100ms, call: { client: writer, node: n3, put: { key: /x, value: new } } }
+  - { at: 4100ms, every: 100ms, until: 7s, call: { client: reader, node: n1, get: { key: /x } } }
+expect: { all-steps: false }
