@@ -23,6 +23,7 @@ const EMPTY_MEMBER_JOINS = edit(
 const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   {
     name: 'vote-not-persisted',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'a vote is durable before it is sent',
     edits: [
       edit(
@@ -85,6 +86,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'conflict-not-truncated',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: "a follower replaces entries that conflict with the leader's",
     edits: [
       edit(
@@ -211,6 +213,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'log-compacted-too-far',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'log compaction never passes the applied index',
     edits: [
       edit(

@@ -9,6 +9,12 @@ const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant
   suite: 'flare',
 })
 
+/** Runs a short schedule of busy regions instead of the suite. */
+const onBusyRegions = (...args: Parameters<typeof mutant>): Mutant => ({
+  ...mutant(...args),
+  schedule: 'sim/mutants/schedules/busy-regions.yaml',
+})
+
 export const FLARE_MUTANTS: readonly Mutant[] = [
   mutant(
     'stale-epoch-served',
@@ -24,7 +30,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'this.#leadership.checkServing()',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'split-does-not-freeze',
     'while a split is in the log nothing else is proposed, and epochs are checked at apply',
     edit(
@@ -38,7 +44,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'read-timestamp-not-recorded',
     'nothing commits at or below a timestamp that was already read',
     edit('core/flaredb/region/evaluator.ts', '    this.#clock.observeRead(readTs)\n', ''),
@@ -226,7 +232,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     edit(
       'core/flaredb/region/read/gc-scan.ts',
       '    this.#seenNewest = true\n    if (!isVisible(row, physicalMs(this.#safePoint))) this.#pendingDelete = row\n',
-      '    if (isVisible(row, physicalMs(this.#safePoint))) this.#seenNewest = true\n    else this.#pendingDelete = row\n',
+      '    if (isVisible(row, physicalMs(this.#safePoint))) this.#seenNewest = true\n    if (!this.#seenNewest) this.#pendingDelete = row\n',
     ),
   ),
   mutant(
@@ -265,7 +271,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'this.#next = Math.max(1, cluster.ids.next - 1000)\n',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'driver-epoch-not-compared',
     "a placement driver's writes are fenced by its epoch",
     edit('actors/flaredb/placement-driver/persistence.ts', 'write([fence], ops,', 'write([], ops,'),

@@ -88,7 +88,8 @@ export async function testMutant(mutant: Mutant, seeds: number): Promise<Outcome
   )) {
     if (!isFailure(result)) continue
     what = describe(result)
-    // An exception or an endless loop would also stop a real node, so it says nothing about the checkers.
+    if (result.verdict === 'crash' || result.verdict === 'timeout') break
+    // An exception would show on a real node too, so it says nothing about the checkers.
     if (!isCheckerViolation(result)) continue
     const clean = await cleanRun(each)
     if (!isFailure(clean)) return { caughtBy: formatCase(each), what }

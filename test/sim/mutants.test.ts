@@ -3,17 +3,19 @@
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { it } from 'node:test'
+import { parseSync } from '@swc/core'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
 import { MUTANTS } from '../../sim/mutants/catalogue.ts'
 import { sourceOf, sourcesOf } from '../../sim/mutants/runner.ts'
 
 const ROOT = new URL('../../', import.meta.url)
 
-it("every mutant's edits match the source exactly once, and its schedule exists", () => {
+it("every mutant's edits match the source exactly once and parse, and its schedule exists", () => {
   assert.ok(MUTANTS.length >= 12)
   for (const mutant of MUTANTS) {
     for (const [file, text] of Object.entries(sourcesOf(mutant))) {
       assert.notEqual(text, readFileSync(new URL(file, ROOT), 'utf8'), mutant.name)
+      assert.doesNotThrow(() => parseSync(text, { syntax: 'typescript' }), mutant.name)
     }
     const source = sourceOf(mutant)
     assert.ok(!source.endsWith('.yaml') || existsSync(new URL(source, ROOT)), source)

@@ -1,5 +1,5 @@
 # A short run for the mutants of Raft and Chainfire. Leaders are cut off with entries that they cannot
-# commit, slow disks make batches long, and the values do not fit the cache.
+# commit, and slow disks make batches long.
 schedule: 1
 name: a busy group changes leaders
 seed: 1

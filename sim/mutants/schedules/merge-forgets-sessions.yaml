@@ -7,4 +7,4 @@ workload:
   { clients: 24, keys: 6, operations: 4000, until: { mark: driver.source-destroyed }, think-time: 400ms, mix: [put], lost-response-retry: 3s }
 timeline:
   - { at: 2s, region: { action: split, tries: 40 } }
-  - { on: { mark: region.split }, region: { action: merge, tries: 40 } }
+  - { on: { mark: region.split }, after: 2s, region: { action: merge, tries: 40 } }

@@ -13,4 +13,4 @@ workload:
   late: { share: 30%, by: 300ms..900ms }
 timeline:
   - { at: 2s, region: { action: split, tries: 40 } }
-  - { on: { mark: region.split }, region: { action: merge, tries: 40 } }
+  - { on: { mark: region.split }, after: 2s, region: { action: merge, tries: 40 } }
