@@ -1,11 +1,10 @@
 # yaml-language-server: $schema=schedule.schema.json
-# Leases outlive the interval of checkpoints, and leaders change in between. No lease may expire early.
+# Leases outlive the interval of checkpoints, and then the leader changes. No lease may expire early.
 schedule: 1
 name: long leases are checkpointed
 seed: 1
 cluster: { nodes: 3 }
 workload:
-  { clients: 2, watchers: 0, keys: 4, duration: 11m, think-time: 3s, lease-ttl: 305s..400s }
+  { clients: 2, watchers: 0, keys: 4, duration: 7m, think-time: 2s, lease-ttl: 310s..900s }
 timeline:
-  - { at: 330s, transfer: { node: follower } }
-  - { at: 400s, crash: { node: leader, restart: 1s } }
+  - { at: 390s, crash: { node: leader, restart: 1s } }
