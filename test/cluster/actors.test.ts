@@ -1,6 +1,8 @@
 /** Users' actors on three real nodes with IAM, through the client and the command line. */
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { type AddressInfo, createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
@@ -15,6 +17,23 @@ import { PLASMA } from '../support/program.ts'
 
 const ACTORS = join(import.meta.dirname, '../support/bank-actors.ts')
 const OWNERS = ['ada', 'bob', 'cy', 'di']
+
+/** Forwards connections to a node. After `mute`, requests still arrive, but responses are lost. */
+async function startProxy(endpoint: string) {
+  let isMuted = false
+  const server = createServer((socket) => {
+    const upstream = createConnection(Number(endpoint.split(':')[1]), '127.0.0.1')
+    socket.pipe(upstream)
+    upstream.on('data', (chunk) => isMuted || socket.write(chunk))
+    upstream.on('error', () => {}).on('close', () => socket.destroy())
+    socket.on('error', () => {}).on('close', () => upstream.destroy())
+  })
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening')
+  const mute = (): void => {
+    isMuted = true
+  }
+  return { endpoint: `127.0.0.1:${(server.address() as AddressInfo).port}`, mute }
+}
 
 describe('actors on three nodes', { timeout: 180_000 }, () => {
   let cluster: TestCluster
@@ -83,7 +102,21 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
     }
   }
 
-  it('acknowledged calls and transfers survive kill -9 of the leader, and are applied once', async () => {
+  it('acknowledged calls and transfers survive kill -9 of the leader, and are applied once', async (t) => {
+    await client.actor(bankAccount, 'first').deposit({ amount: 1 })
+    let leader = -1
+    await until(
+      30_000,
+      () => 'the region has no leader',
+      async () => {
+        leader = await leadingNode()
+        return leader >= 0
+      },
+    )
+    const proxy = await startProxy(cluster.node(leader).endpoint)
+    const endpoints = [proxy.endpoint, ...cluster.endpoints.toSpliced(leader, 1)]
+    const caller = connect({ endpoints, token: cluster.token, timeoutMs: 60_000 })
+    t.after(() => caller.close())
     const expected = new Map(OWNERS.map((owner) => [owner, 0]))
     const add = (owner: string, amount: number) =>
       expected.set(owner, (expected.get(owner) ?? 0) + amount)
@@ -94,7 +127,7 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
         string,
         string,
       ]
-      const owner = client.actor(bankAccount, from)
+      const owner = caller.actor(bankAccount, from)
       while (isRunning) {
         await owner.deposit({ amount: 1000 + worker })
         add(from, 1000 + worker)
@@ -104,20 +137,20 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
         transfers++
       }
     }
-    const progress = (goal = transfers + 200) =>
+    const progress = (goal = transfers + 100) =>
       until(
         60_000,
         () => `only ${transfers} of ${goal} transfers`,
         () => transfers >= goal,
       )
     const interrupt = async (): Promise<void> => {
-      await until(
-        30_000,
-        () => 'no leader',
-        async () => (await leadingNode()) >= 0,
-      )
       await progress()
-      await cluster.kill(await leadingNode())
+      proxy.mute()
+      const unanswered = caller.actor(bankAccount, 'unanswered').deposit({ amount: 1 })
+      const isApplied = async () => !!(await client.actors.inspect(bankAccount, 'unanswered'))
+      await until(30_000, () => 'the call was not applied', isApplied)
+      await cluster.kill(leader)
+      assert.equal(await unanswered, 1)
       await progress()
     }
     await Promise.all([
