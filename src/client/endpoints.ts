@@ -123,6 +123,7 @@ export class Endpoints {
   readonly #options: EndpointsOptions
   readonly #clients: readonly Connection[]
   #current = 0
+  #isClosed = false
 
   constructor(options: EndpointsOptions) {
     if (options.endpoints.length === 0) throw new Error('a client needs at least one endpoint')
@@ -219,6 +220,9 @@ export class Endpoints {
     const call = { path: pathOf(service, method), method, request, repeatable: false, options: {} }
     const deadline = Date.now() + timeoutMs
     const connection = this.current()
+    if (this.#isClosed) {
+      throw new CallFailed(connection.endpoint, status.CANCELLED, 'the client is closed', 'refused')
+    }
     try {
       await awaitConnection(connection, deadline)
       return await unary(connection, call, deadline)
@@ -230,6 +234,7 @@ export class Endpoints {
   }
 
   close(): void {
+    this.#isClosed = true
     for (const { client } of this.#clients) client.close()
   }
 

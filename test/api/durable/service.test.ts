@@ -112,6 +112,13 @@ describe('the actor service', { timeout: 120_000 }, () => {
   })
 })
 
+it('closing a client ends its retries', async () => {
+  const client = connect({ endpoints: ['127.0.0.1:1'] })
+  const pending = client.actor(bankAccount, 'ada').deposit({ amount: 1 })
+  client.close()
+  await assert.rejects(pending, { code: 'invalid', message: 'the client is closed' })
+})
+
 it('without FlareDB, a call to a durable actor says how to enable it', async () => {
   const server = await startServer()
   const client = connect({ endpoints: [server.endpoint] })
