@@ -22,7 +22,7 @@ export class InvalidActor extends Error {
   }
 }
 
-export const isDurable = (actor: UserActor): actor is DurableActor => 'durable' in actor
+const isDurable = (actor: UserActor): actor is DurableActor => 'durable' in actor
 
 /** Goes by shape, because the definition may come from another copy of the library. */
 export function isUserActor(value: unknown): value is UserActor {
