@@ -100,7 +100,7 @@ export const actorIdSchema: Schema<ActorId> = struct({
   kind: nameSchema,
   key: text(MAX_ACTOR_KEY_BYTES),
 })
-export const callResultSchema: Schema<CallResult> = union('type', {
+const callResultSchema: Schema<CallResult> = union('type', {
   returned: struct({ reply: text(MAX_REPLY_BYTES) }),
   threw: struct({ name: nameSchema, message: errorSchema }),
 })
