@@ -1,7 +1,7 @@
 /** Runs a user's simulation from a test, and explains its first failure. */
 
 import { readFileSync } from 'node:fs'
-import { relative } from 'node:path'
+import { relative, sep } from 'node:path'
 import { Counters } from '../engine/coverage.ts'
 import { explainFailure } from '../engine/failure/explain.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
@@ -53,7 +53,7 @@ export async function simulate<Shared = undefined>(
     if (report.verdict === 'pass') continue
     const test = userFile(site) ?? relative('', process.argv[1] ?? '')
     const replay = (path: string): string =>
-      `${REPLAY_VARIABLE}=${quote(path)} node --test ${quote(test)}`
+      `${REPLAY_VARIABLE}=${quote(path)} ${nodeCommand()} --test ${quote(test)}`
     const budget = replayed || shrinkMs === 0 ? { attempts: 0 } : { ms: shrinkMs }
     const explained = await explainFailure(run, schedule, report, { budget, directory, replay })
     const fields = {
@@ -70,6 +70,13 @@ export async function simulate<Shared = undefined>(
     throw withStackOf(site, failure)
   }
   return totalsOf(reports)
+}
+
+/** The `node` on a user's PATH may be older than the project's, which runs this test. */
+function nodeCommand(): string {
+  const node = process.execPath.split(sep).includes('node_modules') ? 'npx node' : 'node'
+  const conditions = process.execArgv.filter((flag) => flag.startsWith('--conditions='))
+  return [node, ...new Set(conditions)].join(' ')
 }
 
 function readSchedule(file: string): Schedule {

@@ -18,7 +18,7 @@ export const counter = defineDurableActor({
 export const ACTOR_TEST = `import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ActorError, simulate } from 'plasma/sim'
-import { counter } from './counter.ts'
+import { counter } from './actors.ts'
 
 test('every acknowledged call counts once, through crashes and partitions', async () => {
   await simulate({
@@ -55,19 +55,18 @@ export const readme = (name: string): string => `# ${name}
 
 | File | Contents |
 | --- | --- |
-| \`counter.ts\` | A durable actor |
-| \`counter.test.ts\` | Its test, which runs a cluster in the simulator and injects faults |
+| \`actors.ts\` | A durable actor. The nodes run every actor that this file exports. |
+| \`actors.test.ts\` | Its test, which runs a cluster in the simulator and injects faults |
 | \`cluster\` | The configs of three nodes on this machine, without access control |
 
 \`\`\`sh
 ${COMMANDS}
 \`\`\`
 
-\`npm run check\` checks the types. Restart the nodes after you change an actor, and list new actor files under
-\`actors\` in each config.
+\`npm run check\` checks the types. Restart the nodes after you change an actor.
 
 The dependency \`plasma\` is a link to the copy that created this project. On another machine, run \`npm install PATH\`
-with the path of a copy or of its tarball. The documentation is in \`node_modules/plasma/docs\`.
+with the path of a copy or of its tarball. The documentation is in \`node_modules/plasma/docs\`; start with \`tutorial.md\`.
 `
 
 export const GITIGNORE = `node_modules/

@@ -16,8 +16,8 @@ export async function runNew(directory: string): Promise<void> {
   const files = {
     'package.json': json(manifest(name)),
     'tsconfig.json': json({ compilerOptions: COMPILER_OPTIONS }),
-    'counter.ts': ACTOR,
-    'counter.test.ts': ACTOR_TEST,
+    'actors.ts': ACTOR,
+    'actors.test.ts': ACTOR_TEST,
     'README.md': readme(name),
     '.gitignore': GITIGNORE,
   }
@@ -36,7 +36,7 @@ export async function runNew(directory: string): Promise<void> {
     name: 'plasma',
     port: '2379',
     access: 'open',
-    actors: ['../counter.ts'],
+    actors: ['../actors.ts'],
   })
   const path = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`
   console.log(`created ${directory}. Next:\n\n${`cd ${path}\n${COMMANDS}`.replace(/^/gm, '  ')}`)

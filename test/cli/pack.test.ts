@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
@@ -11,40 +11,26 @@ import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { isAlive, until } from '../support/cluster.ts'
 import { fetchPage } from '../support/page.ts'
 import { freePorts } from '../support/ports.ts'
+import { findAndFixBug, payThroughKills, STEPS, shell, USER_ENV } from './tutorial.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const INSTALL_MS = 150_000
-const INSTALL_FLAGS = ['--prefer-offline', '--no-audit', '--no-fund']
-/** The PATH without this repository's node_modules, as a user would have it. */
-const PATH = (process.env.PATH ?? '')
-  .split(delimiter)
-  .filter((folder) => !folder.includes('node_modules'))
-  .join(delimiter)
+const { PATH } = USER_ENV
 
 describe('the packed package', () => {
   let directory: string
   let installed: string
   let node: Child | undefined
 
-  const npm = (cwd: string, ...args: readonly string[]): Promise<ProgramResult> =>
-    runProgram('npm', args, { cwd, timeoutMs: INSTALL_MS })
   const plasma = (...args: readonly string[]): Promise<ProgramResult> =>
     runProgram('npx', ['plasma', ...args], { cwd: directory, env: { PATH }, timeoutMs: 60_000 })
 
   before(async () => {
     directory = mkdtempSync(join(tmpdir(), 'plasma-pack-'))
     installed = join(directory, 'node_modules/plasma')
-    const packed = await npm(ROOT, 'pack', '--pack-destination', directory)
+    const args = ['pack', '--pack-destination', directory]
+    const packed = await runProgram('npm', args, { cwd: ROOT, timeoutMs: 150_000 })
     assert.equal(packed.code, 0, packed.stderr)
-    const [tarball] = readdirSync(directory)
-    writeFileSync(join(directory, 'package.json'), '{ "name": "user", "private": true }')
-    const result = await npm(
-      directory,
-      'install',
-      ...INSTALL_FLAGS,
-      join(directory, tarball as string),
-    )
-    assert.equal(result.code, 0, result.stderr)
+    await shell(directory, STEPS.install)
   })
   after(async () => {
     await node?.stop('SIGKILL')
@@ -168,31 +154,6 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
     assert.equal(run.stdout, 'plasma/actors,zod\n', run.stderr)
   })
 
-  it('creates a project that type-checks, passes its test and runs its actor', async (t) => {
-    const project = join(directory, 'project')
-    const inProject = async (...[program = '', ...args]: string[]): Promise<string> => {
-      const result = await runProgram(program, args, {
-        cwd: project,
-        env: { PATH },
-        timeoutMs: INSTALL_MS,
-      })
-      assert.equal(result.code, 0, result.stdout + result.stderr)
-      return result.stdout
-    }
-    assert.match((await plasma('new', 'project')).stdout, /npm install/)
-    assert.match((await plasma('new', 'project')).stderr, /project is not empty/)
-    // The Node binary is found in the parent directory, which saves a second copy.
-    await inProject('npm', 'install', ...INSTALL_FLAGS, '--omit=optional', '--omit=dev')
-    const types = ['--typeRoots', join(ROOT, 'node_modules/@types'), '--skipLibCheck', 'false']
-    await inProject(join(ROOT, 'node_modules/.bin/tsc'), ...types)
-    assert.match(await inProject('npm', 'test'), /pass 1/)
-    const own = await startNode(project, 'cluster', 'cluster.nodes=[n1]', 'links.bootstrap=[]')
-    t.after(() => own.stop('SIGKILL'))
-    const call = ['actor', 'call', 'counter', 'a', 'add', '{"by":2}', '--timeout', '30']
-    const { client } = readReady(project, 'cluster')
-    assert.equal(await inProject('npx', 'plasma', ...call, '-e', client), '2\n')
-  })
-
   it('shuts down cleanly on SIGTERM', async () => {
     const { pid } = readReady(directory)
     const { code } = (await node?.stop()) ?? {}
@@ -223,32 +184,39 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
     assert.match(mutants.stderr, /use a clone/)
     assert.match((await plasma('bench', '--help')).stderr, /Usage: plasma bench/)
   })
+
+  describe('the tutorial', () => {
+    const project = () => join(directory, 'bank')
+
+    it('creates a project that type-checks and passes its test', async () => {
+      assert.match(await shell(directory, STEPS.create), /created bank/)
+      assert.match((await plasma('new', 'bank')).stderr, /bank is not empty/)
+      await shell(project(), 'npm run check -- --skipLibCheck false')
+      assert.match(await shell(project(), 'npm test'), /pass 1/)
+    })
+
+    it('finds, shrinks, draws and replays the bug, and passes with the fix', () =>
+      findAndFixBug(project()))
+
+    it('applies every payment once through kill -9', (t) => payThroughKills(t, project()))
+  })
 })
 
-async function startNode(directory: string, configs = 'mine', ...more: string[]): Promise<Child> {
+async function startNode(directory: string): Promise<Child> {
   const ports = await freePorts(3)
   const sets = ['client', 'http', 'links'].flatMap((section, i) => [
     '--set',
     `${section}.port=${ports[i]}`,
   ])
-  const args = [
-    'node',
-    '-c',
-    `${configs}/n1.yaml`,
-    ...sets,
-    ...more.flatMap((set) => ['--set', set]),
-  ]
+  const args = ['node', '-c', 'mine/n1.yaml', ...sets]
   const launcher = join(directory, 'node_modules/.bin/plasma')
   const node = new Child(launcher, args, { cwd: directory, env: { PATH }, exitWithParent: true })
   await node.waitForLine(/"msg":"ready"/, 60_000)
   return node
 }
 
-function readReady(
-  directory: string,
-  configs = 'mine',
-): { client: string; http: string; pid: number } {
-  const file = join(directory, configs, 'data/n1/ready.json')
+function readReady(directory: string): { client: string; http: string; pid: number } {
+  const file = join(directory, 'mine/data/n1/ready.json')
   assert.ok(existsSync(file), `${file} does not exist`)
   return JSON.parse(readFileSync(file, 'utf8'))
 }

@@ -102,7 +102,10 @@ it('finds a client that ignores undetermined calls, and replays the saved schedu
   const failure = await simulate({ ...buggy, ...options, seed: 2 }).catch((e) => e)
   assert.ok(failure instanceof SimulationFailure, failure)
   assert.match(failure.violation, /^check \(.*simulate\.test\.ts:\d+\)$/)
-  assert.match(failure.replay, /^PLASMA_SIM_SCHEDULE=\S+\.yaml node --test \S*simulate\.test\.ts$/)
+  assert.match(
+    failure.replay,
+    /^PLASMA_SIM_SCHEDULE=\S+\.yaml (npx )?node --test \S*simulate\.test\.ts$/,
+  )
   assert.ok(failure.message.includes(failure.replay) && existsSync(failure.htmlFile ?? ''))
   assert.doesNotMatch(failure.stack ?? '', /sim\/(engine|user)\/|node:/)
 

@@ -9,6 +9,8 @@ export interface ChildOptions {
   readonly env?: Readonly<Record<string, string | undefined>>
   /** Passes a pipe that makes a `plasma` child exit when this process dies, even by SIGKILL. */
   readonly exitWithParent?: boolean
+  /** Signals also reach the child's descendants, as they do from a terminal. */
+  readonly group?: boolean
 }
 
 export interface Exit {
@@ -22,10 +24,13 @@ export class Child {
   /** Resolves when the process has exited and all its output is read. */
   readonly exit: Promise<Exit>
   readonly #listeners = new Set<(line: string) => void>()
+  readonly #group: boolean
 
   constructor(program: string, args: readonly string[], options: ChildOptions = {}) {
+    this.#group = options.group ?? false
     this.process = spawn(program, args, {
       cwd: options.cwd,
+      detached: this.#group,
       env: {
         ...withoutTestContext(),
         ...(options.exitWithParent ? { PLASMA_PARENT_FD: '3' } : {}),
@@ -81,11 +86,17 @@ export class Child {
     })
   }
 
+  kill(signal: NodeJS.Signals): void {
+    const { pid } = this.process
+    if (this.#group && pid !== undefined && running.has(this)) process.kill(-pid, signal)
+    else this.process.kill(signal)
+  }
+
   /** Sends `signal`, then SIGKILL after `graceMs`. */
   async stop(signal: NodeJS.Signals = 'SIGTERM', graceMs = 10_000): Promise<Exit> {
     if (this.process.exitCode !== null || this.process.signalCode !== null) return this.exit
-    this.process.kill(signal)
-    const timer = setTimeout(() => this.process.kill('SIGKILL'), graceMs)
+    this.kill(signal)
+    const timer = setTimeout(() => this.kill('SIGKILL'), graceMs)
     const exit = await this.exit
     clearTimeout(timer)
     return exit
@@ -113,7 +124,7 @@ export class Child {
 const running = new Set<Child>()
 // Kill any remaining children when the test process exits.
 process.on('exit', () => {
-  for (const child of running) child.process.kill('SIGKILL')
+  for (const child of running) child.kill('SIGKILL')
 })
 
 export interface ProgramResult {
