@@ -9,6 +9,7 @@ import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
 import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { isAlive, until } from '../support/cluster.ts'
+import { codeBlocks } from '../support/guide.ts'
 import { fetchPage } from '../support/page.ts'
 import { freePorts } from '../support/ports.ts'
 import { findAndFixBug, payThroughKills, STEPS, shell, USER_ENV } from './tutorial.ts'
@@ -188,11 +189,15 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
   describe('the tutorial', () => {
     const project = () => join(directory, 'bank')
 
-    it('creates a project that type-checks and passes its test', async () => {
+    it('creates a project that type-checks and passes its test and that of the README', async () => {
       assert.match(await shell(directory, STEPS.create), /created bank/)
       assert.match((await plasma('new', 'bank')).stderr, /bank is not empty/)
+      const [actor, test = ''] = codeBlocks('../../README.md', 'ts')
+      assert.equal(readFileSync(join(project(), 'actors.ts'), 'utf8'), `${actor}\n`)
+      writeFileSync(join(project(), 'readme.test.ts'), test)
       await shell(project(), 'npm run check -- --skipLibCheck false')
-      assert.match(await shell(project(), 'npm test'), /pass 1/)
+      assert.match(await shell(project(), 'npm test'), /pass 2/)
+      rmSync(join(project(), 'readme.test.ts'))
     })
 
     it('finds, shrinks, draws and replays the bug, and passes with the fix', () =>
