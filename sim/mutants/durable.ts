@@ -47,7 +47,7 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
   mutant(
     'actor-invalid-state-kept',
     'a handler that leaves an invalid state changes nothing',
-    edit('actors/durable/invoke.ts', 'parseState(actor.state, state, `', 'String(`'),
+    edit('actors/durable/invoke.ts', 'checkState(actor.state, state, `', 'String(`'),
   ),
   mutant(
     'actor-rows-split',

@@ -61,10 +61,10 @@ export interface DurableActorOptions<Schema extends z.ZodType, Timer extends str
   readonly kind: string
   /**
    * A JSON object. A new actor starts with the schema's defaults, so every field needs one. The schema is
-   * applied before and after each handler, so it must not transform values.
+   * checked before and after each handler. It must not transform values, and unknown fields are kept.
    */
   readonly state: Schema
-  /** The version of the state's format. Raise it with each change of `state`. Default: 1. */
+  /** The version of the state's format. Raise it with each incompatible change of `state`. Default: 1. */
   readonly version?: number
   /** `migrations[n]` converts a state of version n to version n + 1, when the actor is next used. */
   // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more

@@ -3,8 +3,6 @@
  * it produces becomes JSON text at once, so it cannot reach the host's data.
  */
 
-import type { z } from 'zod'
-import { strictJson } from '../../base/strict-json.ts'
 import type { Invocation, InvocationResult } from '../../core/durable/apply.ts'
 import {
   abbreviate,
@@ -16,7 +14,8 @@ import type { ActorRecord } from '../../core/durable/record.ts'
 import type { ActorErrorCode, RunUserCode } from '../../core/durable/types.ts'
 import type { DurableActor } from './definition.ts'
 import { HandlerContext, type HandlerServices } from './handler-context.ts'
-import { boundedJson, describeIssues, parseInput, rejectPromise } from './values.ts'
+import { checkState, loadState } from './state.ts'
+import { boundedJson, parseInput, rejectPromise } from './values.ts'
 
 /** Thrown by `runUserCode` for a handler that may not run at present. */
 const SUSPENDED = 'HandlerSuspended'
@@ -90,29 +89,11 @@ function run(
     rejectPromise(name, result)
     const reply = source === 'call' ? boundedJson(result, 'reply', MAX_REPLY_BYTES) : ''
     const text = boundedJson(state, 'state', MAX_STATE_BYTES)
-    parseState(actor.state, state, `${name} left an invalid state`)
+    checkState(actor.state, state, `${name} left an invalid state`)
     return { type: 'returned', reply, state: text, stateVersion: actor.version, ...context.close() }
   } finally {
     context.close()
   }
-}
-
-function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): unknown {
-  let value: unknown = state === '' ? {} : JSON.parse(state)
-  for (let version = stateVersion || actor.version; version < actor.version; version++) {
-    value = actor.migrations[version]?.(value)
-    rejectPromise(`migration ${version}`, value)
-    if (value === undefined) throw new TypeError(`migration ${version} must return the new state`)
-  }
-  const parsed = parseState(actor.state, value, `it does not match version ${actor.version}`)
-  // Defaults and migrations may return objects that other actors get too.
-  return JSON.parse(strictJson(parsed, 'state'))
-}
-
-function parseState(schema: z.ZodType, state: unknown, problem: string): unknown {
-  const parsed = schema.safeParse(state)
-  if (parsed.success) return parsed.data
-  throw new TypeError(`${problem}: ${describeIssues('state', parsed.error)}`)
 }
 
 function describeError(error: unknown): { name: string; message: string } {

@@ -133,6 +133,39 @@ test('migrations run in order, and a state that cannot be loaded is left alone',
   assert.match(outcome('{}', 4), /^incompatible: .* deploy the newer code/)
 })
 
+test('a schema adds defaults to a state, but removes nothing from it', () => {
+  const item = z.object({ id: z.number(), tags: z.array(z.string()).default([]) })
+  const state = z.object({
+    items: z.array(item).default([]),
+    names: z.record(z.string(), z.number()).default({}),
+  })
+  const stored = '{"items":[{"id":1,"newer":2}],"names":{"__proto__":3},"newer":4}'
+  const actor = actorOf(() => {}, { state })
+  const result = call(actor, { state: stored, stateVersion: 1 })
+  assert.equal(result.type === 'returned' && result.state, stored.replace(':2}', ':2,"tags":[]}'))
+})
+
+test('a schema that would change a value of the state is an error', () => {
+  const outcome = (count: z.ZodType, stored: unknown, next: unknown): string => {
+    const state = z.object({ count: count.optional() })
+    const actor = actorOf((value) => void Object.assign(value, { count: next }), { state })
+    const result = call(actor, { state: JSON.stringify({ count: stored }), stateVersion: 1 })
+    if (result.type === 'returned') return result.state
+    return result.type === 'threw' ? result.message : `${result.code}: ${result.text}`
+  }
+  for (const [schema, value] of [
+    [z.number().transform((count) => 2 * count), 1],
+    [z.number().catch(0), 'x'],
+    [z.coerce.date(), '2020-01-01'],
+    [z.array(z.number()).transform((items) => items.slice(1)), [1]],
+    [z.object({}).transform(() => new Map()), {}],
+  ] as const) {
+    assert.match(outcome(schema, undefined, value), /^a.run left .* would change state.count;/)
+    assert.match(outcome(schema, value, undefined), /^incompatible: .* would change state.count;/)
+  }
+  assert.equal(outcome(z.string().trim(), 'a', 'b'), '{"count":"b"}')
+})
+
 test('an error of runUserCode fails the call, unless the handler is suspended', () => {
   const failWith = (name: string) =>
     call(actorOf(assert.fail as never), {}, () => {
