@@ -24,6 +24,8 @@ export interface Delivery {
 }
 
 const MESSAGE_OVERHEAD_BYTES = 48
+/** More than one actor can send for long. The numbers stay below 2^53 for a thousand years. */
+const SEQUENCES_PER_MS = 256
 
 export function newSend(to: ActorId, handler: string, input: string): Send {
   const textBytes = to.kind.length + utf8Length(to.key) + handler.length + utf8Length(input)
@@ -50,7 +52,8 @@ export function fitsOutbox(
 
 export function enqueue(record: ActorRecord, sends: readonly Send[], sentMs: number): ActorRecord {
   if (sends.length === 0) return record
-  let { lastSequence } = record
+  // A forced recovery can roll a sender back. Its receivers would ignore numbers that it used again.
+  let lastSequence = Math.max(record.lastSequence, sentMs * SEQUENCES_PER_MS)
   const added = sends.map((send) => ({ ...send, sequence: ++lastSequence, sentMs }))
   return { ...record, outbox: [...record.outbox, ...added], lastSequence }
 }

@@ -8,7 +8,7 @@ import {
   type InvocationResult,
 } from '../../../src/core/durable/apply.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
-import { newSend } from '../../../src/core/durable/outbox.ts'
+import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
@@ -61,6 +61,14 @@ test('a delivery skips applied messages, consumes failed ones, and stops at one 
     ['3', '4'],
   )
   assert.equal(deliver(NEW_RECORD, 0, Array(20).fill('throw')).record.failures.length, 8)
+})
+
+test('a sender whose record was lost in a recovery can still send new messages', () => {
+  const sendAt = (record: ActorRecord, nowMs: number) =>
+    enqueue(record, [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')], nowMs)
+  const cursor = sendAt(sendAt(NEW_RECORD, 1000), 1000).lastSequence
+  const delivery = { from: actor, to: actor, messages: sendAt(NEW_RECORD, 2000).outbox }
+  assert.equal(applyMessages(NEW_RECORD, cursor, delivery, environment).record.state, 'xy')
 })
 
 test('an outbox that is full for calls still has space for the handlers of messages', () => {
