@@ -82,10 +82,12 @@ export class CommittedStates {
     if (known !== undefined && known.commitTs >= commitTs) return undefined
     const version = readVersionRow([storeKey, value])
     if (version.kind !== 'put') return undefined
-    const { state: text, outbox, timers } = actorRecord.decode(version.value)
+    const { state: text, outbox, timers, ...record } = actorRecord.decode(version.value)
+    // An overflow row has at least one message.
+    const messages = outbox.length + record.overflowTo - record.overflowFrom
     const hasChanged = text !== (known?.text ?? '')
     const state = hasChanged ? JSON.parse(text, (_, part) => Object.freeze(part)) : known?.state
-    actors.set(key, { commitTs, text, state, messages: outbox.length, timers: timers.length })
+    actors.set(key, { commitTs, text, state, messages, timers: timers.length })
     this.#kinds.set(kind, actors)
     return hasChanged ? `${kind}/${key}` : undefined
   }

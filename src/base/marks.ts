@@ -27,6 +27,7 @@ export const MARKS = [
   'durable.message-threw',
   'durable.migrated',
   'durable.outbox-full',
+  'durable.outbox-overflow',
   'durable.queue-full',
   'durable.session-expired',
   'durable.timer-postponed',

@@ -3,9 +3,9 @@
 import type { KeyText } from '../../base/bytes.ts'
 import { applyCall, applyMessages } from '../../core/durable/apply.ts'
 import type { Batch } from '../../core/durable/batch.ts'
-import { actorOfRow, actorRow, cursorRow } from '../../core/durable/keys.ts'
+import { actorOfRow, actorRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
-import { numberRecord, snapshotOf } from '../../core/durable/record.ts'
+import { numberRecord, overflowRecord, snapshotOf } from '../../core/durable/record.ts'
 import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { ResultRow } from '../../core/flaredb/region/types.ts'
 import type { Caller, Context, Handlers, Timer } from '../../runtime/index.ts'
@@ -14,6 +14,7 @@ import { HostEnvironment } from './environment.ts'
 import { Executor } from './executor.ts'
 import type { UserCode } from './invoke.ts'
 import { MessageSender } from './message-sender.ts'
+import { OverflowReader } from './overflow-reader.ts'
 import type { DurableRequests } from './protocol.ts'
 import { BUSY, NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
 import type { ShardUsage } from './shard-usage.ts'
@@ -50,6 +51,7 @@ export class Host {
   readonly #executor: Executor
   readonly #index: WakeIndex
   readonly #sender: MessageSender
+  readonly #overflow: OverflowReader
   readonly #sweepTimer: Timer
 
   readonly handlers: Handlers<DurableRequests> = {
@@ -77,6 +79,10 @@ export class Host {
             const after = applyMessages(record, batch.cursor(cursor), delivery, this.#environment)
             batch.setRecord(actor, after.record)
             batch.setCursor(cursor, after.cursor)
+            if (after.overflow !== undefined) {
+              const row = overflowRow(actor, record.overflowTo)
+              batch.write(row, overflowRecord.encode(after.overflow))
+            }
             return after.cursor
           }
           const bytes = delivery.messages.reduce(
@@ -107,6 +113,7 @@ export class Host {
     this.#executor = executor
     this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit })
     this.#sender = new MessageSender(context, limits, submit)
+    this.#overflow = new OverflowReader(region, environment, submit)
     this.#sweepTimer = context.createTimer(() => this.#evict())
     usage.add(context, executor.cache)
     this.#index.start()
@@ -165,7 +172,9 @@ export class Host {
   #onBatchEnd({ changed, firstWakeRow }: Batch): void {
     this.#index.onAdded(firstWakeRow)
     for (const [row, value] of changed) {
-      if (typeof value !== 'number') this.#sender.offer(row, value.outbox)
+      if (typeof value === 'number') continue
+      this.#sender.offer(row, value.outbox)
+      this.#overflow.offer(row, value)
     }
     this.#evict()
   }

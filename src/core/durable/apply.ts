@@ -2,7 +2,7 @@
 
 import type { Mark } from '../../base/marks.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
-import { type Delivery, enqueue, fitsOutbox } from './outbox.ts'
+import { type Delivery, enqueue, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import { addResult, lookUpResult } from './sessions.ts'
 import type { ActorCall, ActorId, ActorProblem, CallResult, UserCodeLabel } from './types.ts'
@@ -48,6 +48,8 @@ export interface Environment {
 interface Applied {
   readonly record: ActorRecord
   readonly outcome: CallOutcome
+  /** The messages for the record's last overflow row, which is new. */
+  readonly overflow?: readonly Send[]
 }
 
 const SESSION_EXPIRED: Rejected = {
@@ -82,13 +84,16 @@ export function applyCall(before: ActorRecord, call: ActorCall, environment: Env
   return { record: { ...record, sessions, evicted }, outcome }
 }
 
-/** Applies the messages above `cursor`, up to the first that must wait. Returns the new cursor. */
+/**
+ * Applies the messages above `cursor`, up to the first that must wait or that needs an overflow row.
+ * Returns the new cursor.
+ */
 export function applyMessages(
   before: ActorRecord,
   cursor: number,
   { from, to, messages }: Delivery,
   environment: Environment,
-): { readonly record: ActorRecord; readonly cursor: number } {
+): Omit<Applied, 'outcome'> & { readonly cursor: number } {
   let record = before
   let applied = cursor
   for (const { sequence, handler, input } of messages) {
@@ -99,8 +104,9 @@ export function applyMessages(
     const invocation = { ...to, handler, input, source: 'message', sender: from } as const
     const next = consume(record, invocation, environment)
     if (typeof next === 'string') break
-    record = next
+    record = next.record
     applied = sequence
+    if (next.overflow !== undefined) return { record, cursor: applied, overflow: next.overflow }
     if (!environment.hasBudget) break
   }
   return { record, cursor: applied }
@@ -125,7 +131,7 @@ export function applyTimers(
     )
     if (next === 'overloaded') break
     if (typeof next === 'string') continue
-    record = next
+    record = next.record
     if (!environment.hasBudget) break
   }
   return record
@@ -136,7 +142,7 @@ function consume(
   before: ActorRecord,
   invocation: Invocation,
   environment: Environment,
-): ActorRecord | ActorProblem['code'] {
+): Applied | ActorProblem['code'] {
   const applied = run(before, invocation, environment)
   // The sender's schema accepted an input that the receiver's does not. Waiting would not help.
   const outcome: CallOutcome =
@@ -145,26 +151,29 @@ function consume(
       : applied.outcome
   environment.observe(invocation, outcome)
   if (outcome.type === 'rejected') return outcome.code
-  if (outcome.type === 'returned') return applied.record
+  if (outcome.type === 'returned') return applied
   const failure = {
     handler: invocation.handler,
     input: abbreviate(invocation.input),
     message: outcome.message,
     atMs: environment.nowMs,
   }
-  return { ...before, failures: [...before.failures, failure].slice(-MAX_FAILURES) }
+  const failures = [...before.failures, failure].slice(-MAX_FAILURES)
+  return { record: { ...before, failures }, outcome }
 }
 
 function run(record: ActorRecord, invocation: Invocation, environment: Environment): Applied {
   const result = environment.invoke(invocation, record)
   if (result.type !== 'returned') return { record, outcome: result }
   const { reply, state, stateVersion, timers, sends } = result
-  if (!fitsOutbox(record.outbox, sends, invocation.source === 'message', environment.limits)) {
+  const place = placeSends(record, sends, invocation.source === 'message', environment)
+  if (place === 'nowhere') {
     environment.mark('durable.outbox-full')
     return { record, outcome: OUTBOX_FULL }
   }
-  return {
-    record: enqueue({ ...record, state, stateVersion, timers }, sends, environment.nowMs),
-    outcome: { type: 'returned', reply },
-  }
+  const changed = { ...record, state, stateVersion, timers }
+  const outcome = { type: 'returned', reply } as const
+  if (place === 'outbox') return { record: enqueue(changed, sends, environment.nowMs), outcome }
+  environment.mark('durable.outbox-overflow')
+  return { record: { ...changed, overflowTo: record.overflowTo + 1 }, outcome, overflow: sends }
 }

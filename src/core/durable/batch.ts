@@ -8,9 +8,10 @@ import { must } from '../../base/assert.ts'
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
 import type { RowCache, RowValue } from './cache.ts'
 import { wakeRow } from './keys.ts'
+import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, numberRecord, recordBytes } from './record.ts'
 
-/** With one more record of the maximum size, a commit stays below FlareDB's limit for a write. */
+/** With one more record and overflow row of the maximum size, a commit stays below FlareDB's limit for a write. */
 const BATCH_BYTES = 384 * 1024
 const ROW_BYTES = 48
 const MAX_RETRY_FACTOR = 10
@@ -71,9 +72,9 @@ export class Batch {
     this.changed.set(row, sequence)
   }
 
-  /** Writes a row of the index. The entries that `finish` derives from records take precedence. */
+  /** Writes a row that is not cached. The index entries that `finish` derives take precedence. */
   write(row: KeyText, value: Bytes | undefined): void {
-    this.#bytes += ROW_BYTES + row.length
+    this.#bytes += ROW_BYTES + row.length + (value?.length ?? 0)
     this.#writes.set(row, value)
   }
 
@@ -120,7 +121,7 @@ export class Batch {
 
 /** Infinite if the actor has nothing to do. Retries slow down as the work that waits gets older. */
 function nextWakeMs(
-  { timers, outbox }: ActorRecord,
+  record: ActorRecord,
   nowMs: number,
   retryMs: number,
   isStalled: boolean,
@@ -128,9 +129,9 @@ function nextWakeMs(
   const retryAt = (sinceMs: number): number =>
     nowMs +
     Math.min(MAX_RETRY_FACTOR * retryMs, Math.max(retryMs, Math.floor((nowMs - sinceMs) / 4)))
-  const newest = outbox.at(-1)
-  let wakeMs = newest === undefined ? Number.POSITIVE_INFINITY : retryAt(newest.sentMs)
-  for (const { dueMs } of timers) {
+  const sentMs = record.outbox.at(-1)?.sentMs ?? (hasOverflow(record) ? nowMs : undefined)
+  let wakeMs = sentMs === undefined ? Number.POSITIVE_INFINITY : retryAt(sentMs)
+  for (const { dueMs } of record.timers) {
     wakeMs = Math.min(wakeMs, isStalled && dueMs <= nowMs ? retryAt(dueMs) : dueMs)
   }
   return wakeMs

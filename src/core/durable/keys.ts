@@ -3,6 +3,7 @@
  *
  *     kind/key                       an actor's record
  *     kind/key \0 c sender           the last message from that sender that the actor has applied
+ *     kind/key \0 o number           messages that did not fit in the actor's outbox
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 w due kind/key        an entry of that region's wake-up index
  *
@@ -65,6 +66,8 @@ export const kindRange = (kind: string) => ({ from: `${kind}/`, to: `${kind}0` }
 export const cursorRow = (receiver: KeyText, sender: ActorId): KeyText =>
   `${receiver}\0c${actorRow(sender)}`
 
+export const overflowRow = (actor: KeyText, number: number): KeyText => `${actor}\0o${number}`
+
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
@@ -79,7 +82,7 @@ export function actorOfRow(row: KeyText): ActorId {
 
 /** `actor` is the row of an actor's record, and `start` the start key of a region. */
 export type ParsedRow =
-  | { readonly type: 'record' | 'cursor'; readonly actor: KeyText }
+  | { readonly type: 'record' | 'cursor' | 'overflow'; readonly actor: KeyText }
   | { readonly type: 'header'; readonly start: KeyText }
   | {
       readonly type: 'wake'
@@ -94,6 +97,7 @@ export function parseRow(key: Bytes): ParsedRow {
   if (end < 0) return { type: 'record', actor: row }
   const start = row.slice(0, end)
   if (row[end + 1] === 'c') return { type: 'cursor', actor: start }
+  if (row[end + 1] === 'o') return { type: 'overflow', actor: start }
   if (row[end + 1] === 'h') return { type: 'header', start }
   return { type: 'wake', start, dueMs: dueOf(start, row), actor: row.slice(end + 2 + DUE_DIGITS) }
 }

@@ -24,31 +24,53 @@ export interface Delivery {
 }
 
 const MESSAGE_OVERHEAD_BYTES = 48
-/** More than one actor can send for long. The numbers stay below 2^53 for a thousand years. */
-const SEQUENCES_PER_MS = 256
+/** More than one actor can send for long. The numbers stay below 2^53 for two thousand years. */
+const SEQUENCES_PER_MS = 128
+/** An outbox counts as stalled when its oldest message has waited for this many times `retryMs`. */
+const STALLED_RETRIES = 3
 
 export function newSend(to: ActorId, handler: string, input: string): Send {
   const textBytes = to.kind.length + utf8Length(to.key) + handler.length + utf8Length(input)
   return { to, handler, input, bytes: textBytes + MESSAGE_OVERHEAD_BYTES }
 }
 
+export const hasOverflow = (record: ActorRecord): boolean => record.overflowFrom < record.overflowTo
+
 /**
- * Whether the outbox can take `sends`. Half of it is reserved for the handlers of messages, so that
- * calls and timers cannot fill the outboxes of two actors that wait for each other.
+ * Where a handler's `sends` go. Half of the outbox is reserved for the handlers of messages. If even
+ * that is full and does not drain, its receivers may be waiting for this actor, so a message is applied
+ * anyway, and what it sends is stored in an overflow row.
  */
-export function fitsOutbox(
-  outbox: readonly OutboxMessage[],
+export function placeSends(
+  record: ActorRecord,
   sends: readonly Send[],
   isMessage: boolean,
-  limits: DurableLimits,
-): boolean {
-  if (sends.length === 0 || outbox.length === 0) return true
-  const halves = isMessage ? 2 : 1
-  return (
-    outbox.length + sends.length <= halves * limits.outboxMessages &&
-    sumBytes(outbox) + sumBytes(sends) <= halves * MAX_SEND_BYTES
-  )
+  { nowMs, limits }: { readonly nowMs: number; readonly limits: DurableLimits },
+): 'outbox' | 'overflow' | 'nowhere' {
+  if (sends.length === 0) return 'outbox'
+  const { outbox } = record
+  const fits = outbox.length === 0 || fitsHalves(outbox, sends, isMessage ? 2 : 1, limits)
+  if (fits && !hasOverflow(record)) return 'outbox'
+  const waitedMs = nowMs - (outbox[0]?.sentMs ?? nowMs)
+  return isMessage && waitedMs >= STALLED_RETRIES * limits.retryMs ? 'overflow' : 'nowhere'
 }
+
+const fitsHalves = (
+  outbox: readonly OutboxMessage[],
+  sends: readonly Send[],
+  halves: number,
+  limits: DurableLimits,
+): boolean =>
+  outbox.length + sends.length <= halves * limits.outboxMessages &&
+  sumBytes(outbox) + sumBytes(sends) <= halves * MAX_SEND_BYTES
+
+/** Whether there is an overflow row, and space for it. Nothing else can take that space. */
+export const canRefill = (record: ActorRecord, limits: DurableLimits): boolean =>
+  hasOverflow(record) && fitsHalves(record.outbox, [], 1, limits)
+
+/** Adds the messages of the first overflow row. */
+export const refill = (record: ActorRecord, sends: readonly Send[], nowMs: number): ActorRecord =>
+  enqueue({ ...record, overflowFrom: record.overflowFrom + 1 }, sends, nowMs)
 
 export function enqueue(record: ActorRecord, sends: readonly Send[], sentMs: number): ActorRecord {
   if (sends.length === 0) return record

@@ -76,6 +76,9 @@ export interface ActorRecord extends SessionTable {
   readonly timers: readonly PendingTimer[]
   readonly outbox: readonly OutboxMessage[]
   readonly lastSequence: number
+  /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
+  readonly overflowFrom: number
+  readonly overflowTo: number
   readonly failures: readonly Failure[]
   /** The due time of the actor's entry in the wake-up index, if it has one. */
   readonly wakeMs: number | undefined
@@ -87,6 +90,8 @@ export const NEW_RECORD: ActorRecord = {
   timers: [],
   outbox: [],
   lastSequence: 0,
+  overflowFrom: 0,
+  overflowTo: 0,
   failures: [],
   wakeMs: undefined,
   sessions: [],
@@ -116,14 +121,13 @@ const session = struct<Session>({
   ),
 })
 
-const outboxMessage = struct<OutboxMessage>({
-  to: actorIdSchema,
-  handler: nameSchema,
-  input: inputSchema,
-  bytes: count,
-  sequence: count,
-  sentMs: count,
-})
+const send = { to: actorIdSchema, handler: nameSchema, input: inputSchema, bytes: count }
+const outboxMessage = struct<OutboxMessage>({ ...send, sequence: count, sentMs: count })
+
+/** The messages that one handler has sent. */
+export const overflowRecord: RecordCodec<readonly Send[]> = recordCodec(
+  list(struct<Send>(send), MAX_SENDS),
+)
 
 export const actorRecord: RecordCodec<ActorRecord> = recordCodec(
   struct<ActorRecord>({
@@ -135,6 +139,8 @@ export const actorRecord: RecordCodec<ActorRecord> = recordCodec(
     ),
     outbox: list(outboxMessage, 2 * MAX_SENDS),
     lastSequence: count,
+    overflowFrom: count,
+    overflowTo: count,
     failures: list(
       struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
       MAX_FAILURES,

@@ -204,6 +204,40 @@ test('messages and timers wait for their code, and a full outbox rejects calls',
   assert.equal(codeOf(await world.send(call)), 'ok')
 })
 
+test('actors whose full outboxes wait for each other continue, also after a crash', async () => {
+  const peer: DurableActor = defineDurableActor({
+    kind: 'peer',
+    state: z.object({ answers: z.array(z.number()).default([]) }),
+    handlers: {
+      start: handler(z.string(), (_, to, { send }) => {
+        for (let n = 0; n < 40; n++) send(peer, to).ask?.(n)
+      }),
+      ask: handler(z.number(), (_, n, { send, sender }) =>
+        send(peer, sender?.key ?? '').answer?.({ n, padding: 'x'.repeat(30_000) }),
+      ),
+      answer: handler(z.object({ n: z.number() }), (state, { n }) => state.answers.push(n)),
+    },
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [peer], region: { splitBytes: 2 ** 30 } })
+  const { cluster } = world
+  await world.sendAll([
+    await world.newCall('peer/a', 'start', 'b'),
+    await world.newCall('peer/b', 'start', 'a'),
+    await world.newCall('peer/self', 'start', 'self'),
+  ])
+  for (let ms = 0; (cluster.marks.get('durable.outbox-overflow') ?? 0) < 5 && ms < 9000; ms++) {
+    await cluster.world.advance(1)
+  }
+  await restartAll(world)
+  await cluster.world.advance(30_000)
+  for (const each of ['a', 'b', 'self']) {
+    assert.deepEqual(await world.state(`peer/${each}`), { answers: numbers(40).map(Number) }, each)
+  }
+  const query = { op: 'get', keys: [key('peer/self\0o0')], readTs: undefined } as const
+  const read = await cluster.read({ ...query, bypassTxns: [] }, idOf((await world.regions(1))[0]))
+  assert.deepEqual(read.op === 'get' && read.rows, [])
+})
+
 test('regions split between actors, and a listing spans them', async () => {
   const world = new DurableWorld({ nodes: 1, actors, region: { splitBytes: 12_000 } })
   const keys = ['a', 'a b', 'z', 'é%41', '😀']

@@ -79,6 +79,17 @@ test('an outbox that is full for calls still has space for the handlers of messa
   assert.deepEqual([after.record.state, after.cursor], ['c1', 1])
 })
 
+test('a stalled outbox overflows for messages, and nothing overtakes the overflow', () => {
+  const sends = [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')]
+  const stalled = enqueue(NEW_RECORD, sends, environment.nowMs - 3 * DURABLE_LIMITS.retryMs)
+  assert.equal(call(stalled, 'send', 1).outcome.type, 'rejected')
+  const { record, cursor, overflow } = deliver(stalled, 0, ['send', 'send'])
+  assert.deepEqual([cursor, overflow], [1, [newSend(actor, 'add', '1')]])
+  const drained = { ...record, outbox: [] }
+  assert.equal(call(drained, 'send', 1).outcome.type, 'rejected')
+  assert.equal(deliver(drained, 0, ['add', 'send']).cursor, 1)
+})
+
 test('due timers run earliest first, unless they are cancelled or unknown', () => {
   const run = (...timers: (readonly [name: string, dueMs: number])[]) => {
     const pending = timers.map(([name, dueMs]) => ({ name, id: `${dueMs} `, dueMs }))

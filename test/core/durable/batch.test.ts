@@ -5,7 +5,12 @@ import { RowCache } from '../../../src/core/durable/cache.ts'
 import { wakeRow } from '../../../src/core/durable/keys.ts'
 import * as limits from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
-import { type ActorRecord, actorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  NEW_RECORD,
+  overflowRecord,
+} from '../../../src/core/durable/record.ts'
 import { addResult } from '../../../src/core/durable/sessions.ts'
 import { MAX_VALUE_BYTES, MAX_WRITE_BYTES } from '../../../src/core/flaredb/region/limits.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
@@ -56,6 +61,7 @@ test("the largest record and the largest batch are within FlareDB's limits", () 
     batch.setRecord(`a/${i}`, dense)
   }
   batch.setRecord('a/0', largest)
+  batch.write('a/0\0o0', overflowRecord.encode(largest.outbox.slice(limits.MAX_SENDS)))
   let bytes = 0
   for (const [row, value] of batch.finish(NOW, 1000)) bytes += row.length + (value?.length ?? 0)
   assert.ok(bytes > MAX_VALUE_BYTES && bytes <= MAX_WRITE_BYTES, `${bytes} bytes`)
