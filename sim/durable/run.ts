@@ -38,7 +38,7 @@ function generateLimits(random: RandomStream): DurableLimits {
     pageRows: 2,
     sessions: random.between(2, 3),
     sessionBytes: 16,
-    outboxMessages: 4,
+    outboxMessages: 1,
     retryMs: 200,
   }
   const chosen = Object.entries(small).filter(() => random.below(2) === 0)

@@ -89,6 +89,7 @@ const ACTOR_MARKS = [
   'durable.message-threw',
   'durable.migrated',
   'durable.outbox-full',
+  'durable.outbox-overflow',
   'durable.queue-full',
   'durable.session-expired',
   'durable.timer-postponed',
