@@ -24,8 +24,8 @@ interface Contender {
   readonly router: FlareRouter
   readonly keys: readonly string[]
   committed: number
-  /** The attempts of the current transaction that lost to another one. */
-  conflicts: number
+  /** Why each attempt of the current transaction was aborted. */
+  aborts: string[]
   firstStartTs: Timestamp | undefined
 }
 
@@ -52,7 +52,7 @@ export class ContentionChecker {
     for (const [index, keys] of [hot, hot, ...cycle, lists, lists.toReversed()].entries()) {
       const router = connect()
       if (router === undefined) continue
-      const state = { committed: 0, conflicts: 0, firstStartTs: undefined }
+      const state = { committed: 0, aborts: [], firstStartTs: undefined }
       this.#contenders.push({ name: `contender${index}`, router, keys, ...state })
     }
     for (const contender of this.#contenders) this.#begin(contender)
@@ -65,9 +65,9 @@ export class ContentionChecker {
   violations(): Violation[] {
     return this.#contenders
       .filter(({ committed }) => committed < TXNS_PER_CLIENT)
-      .map(({ name, keys, conflicts }) => ({
+      .map(({ name, keys, aborts }) => ({
         invariant: 'liveness',
-        message: `${name} could not commit ${keys.join(' ')}: it lost ${conflicts} conflicts in a row`,
+        message: `${name} could not commit ${keys.join(' ')}: ${aborts.length} attempts were aborted: ${[...new Set(aborts)].join('; ')}`,
         atUs: this.#scheduler.nowUs,
       }))
   }
@@ -107,10 +107,11 @@ export class ContentionChecker {
         call.outcome = result.ok ? result.value : result.problem
         if (result.ok && result.value.type === 'committed') {
           contender.committed += 1
-          contender.conflicts = 0
+          contender.aborts = []
           contender.firstStartTs = undefined
         } else {
-          contender.conflicts += result.ok ? 1 : 0
+          if (result.ok && result.value.type === 'aborted')
+            contender.aborts.push(result.value.message)
           contender.firstStartTs ??= startTs
         }
         this.#begin(contender)
@@ -119,5 +120,5 @@ export class ContentionChecker {
   }
 }
 
-const hasStopped = ({ committed, conflicts }: Contender): boolean =>
-  committed >= TXNS_PER_CLIENT || conflicts >= MAX_ATTEMPTS
+const hasStopped = ({ committed, aborts }: Contender): boolean =>
+  committed >= TXNS_PER_CLIENT || aborts.length >= MAX_ATTEMPTS

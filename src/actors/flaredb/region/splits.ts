@@ -41,7 +41,7 @@ export class Splits {
   readonly #leadership: Leadership
   /** The split being prepared. Pages and replies for any other are ignored. */
   #attempt: Attempt | undefined
-  #notBeforeMs = 0
+  #abortedMs = Number.NEGATIVE_INFINITY
 
   constructor(replica: Replica, leadership: Leadership) {
     this.#replica = replica
@@ -57,11 +57,14 @@ export class Splits {
 
   /** Checks size and load. */
   tick(): void {
-    const { context, load, state, size, adminPending } = this.#replica
+    const { context, load, state, size, adminPending, splittable } = this.#replica
     const hotRow = load.pollSplitKey()
     const hotKey = hotRow && this.#splitKeyOf(hotRow)
     if (this.#attempt !== undefined || adminPending || state.mode.sealed) return
-    if (context.nowMs < this.#notBeforeMs || this.#leadership.evaluator === undefined) return
+    // A merge or split can make the region count as splittable again, and then it may reject writes.
+    const retryMs = splittable ? RETRY_MS : UNSPLITTABLE_RETRY_MS
+    if (context.nowMs < this.#abortedMs + retryMs || this.#leadership.evaluator === undefined)
+      return
     const fillRatio = this.#fillRatio(size)
     if (fillRatio >= 1) {
       const parts = Math.min(MAX_PARTS, Math.floor(2 * fillRatio))
@@ -149,7 +152,7 @@ export class Splits {
       ? sample.splitPoints(target)
       : { keys: target, sizes: sample.sizesAt(target) }
     this.#replica.splittable = points.keys.length > 0
-    if (points.keys.length === 0) this.#abort('there is no key to split at', UNSPLITTABLE_RETRY_MS)
+    if (points.keys.length === 0) this.#abort('there is no key to split at')
     else if (ids === undefined) this.#requestIds(attempt, points)
     else this.#propose(attempt, points, ids.slice(0, points.keys.length))
   }
@@ -185,10 +188,10 @@ export class Splits {
     this.#replica.host.process()
   }
 
-  #abort(reason: string, retryMs = RETRY_MS): void {
+  #abort(reason: string): void {
     const { context } = this.#replica
     context.log.info({ reason }, 'split abandoned')
     this.#attempt = undefined
-    this.#notBeforeMs = context.nowMs + retryMs
+    this.#abortedMs = context.nowMs
   }
 }
