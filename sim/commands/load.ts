@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
+import { preferSources } from '../../src/node/config/prefer-sources.ts'
 import type { FuzzedSuite } from '../engine/failure/fuzz.ts'
 import { parseSchedule } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
@@ -30,6 +31,7 @@ export async function loadSuite(name = 'chainfire'): Promise<FuzzedSuite> {
 
 /** Goes by shape, because the module imports another copy of the simulator than this program's. */
 async function loadModule(path: string): Promise<FuzzedSuite> {
+  preferSources()
   const module: { default?: Partial<DefinedSimulation> } = await import(
     pathToFileURL(path).href
   ).catch((error: unknown) => {
@@ -47,8 +49,8 @@ async function loadModule(path: string): Promise<FuzzedSuite> {
   }
 }
 
-/** Throws `ScheduleError` or `UsageError`. */
-export function readSchedule(path: string): Schedule {
+/** `suite` is the value of `--suite`. Throws `ScheduleError` or `UsageError`. */
+export function readSchedule(path: string, suite?: string): Schedule {
   let text: string
   try {
     text = readFileSync(path, 'utf8')
@@ -56,5 +58,12 @@ export function readSchedule(path: string): Schedule {
     const { code, message } = error as NodeJS.ErrnoException
     throw new UsageError(`${path}: ${code === 'ENOENT' ? 'no such file' : message}`)
   }
-  return parseSchedule(path, text)
+  const schedule = parseSchedule(path, text)
+  // The built-in actors would run it, and pass.
+  if (schedule.workload.custom && (suite === undefined || SUITES.some((name) => name === suite))) {
+    throw new UsageError(
+      `${path} needs your own simulation; add --suite MODULE, or run your test with PLASMA_SIM_SCHEDULE=${shellCommand(path)}`,
+    )
+  }
+  return schedule
 }

@@ -48,7 +48,7 @@ const seedCommand = ({ name }: FuzzedSuite, seed: number): string =>
 
 export async function runFiles(paths: readonly string[], flags: RunFlags): Promise<number> {
   if (flags.html && paths.length > 1) throw new UsageError('--html needs a single schedule file')
-  const files = paths.map((path) => ({ path, schedule: readSchedule(path) }))
+  const files = paths.map((path) => ({ path, schedule: readSchedule(path, flags.suite) }))
   const suite = await loadSuite(flags.suite)
   let worst: number = EXIT.pass
   for (const { path, schedule } of files) {

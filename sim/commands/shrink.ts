@@ -23,7 +23,8 @@ export async function runShrink(path: string | undefined, flags: ShrinkFlags): P
     throw new UsageError('give either a schedule file or --seed')
   const output = new Output(flags)
   const suite = await loadSuite(flags.suite)
-  const schedule = path === undefined ? suite.scheduleForSeed(flags.seed ?? 0) : readSchedule(path)
+  const schedule =
+    path === undefined ? suite.scheduleForSeed(flags.seed ?? 0) : readSchedule(path, flags.suite)
   const pool = new RunPool(1)
   try {
     const run = pool.runner(suite.name, flags.timeout * 1000)

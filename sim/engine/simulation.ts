@@ -44,6 +44,8 @@ export class Simulation {
   /** The virtual times at which faults were injected. */
   readonly faultTimesUs: number[] = []
   readonly schedule: Schedule
+  /** Called after events, if virtual time has advanced. */
+  onAdvance: (() => void) | undefined
   readonly #suite: () => Suite
   readonly #marks = new Counters()
   readonly #faults = new Counters()
@@ -118,7 +120,10 @@ export class Simulation {
   async runUntil(limitUs: number, done: () => boolean): Promise<void> {
     const { scheduler, microtasks } = this.world
     let events = 0
+    let lastUs = scheduler.nowUs
     while (scheduler.step(limitUs)) {
+      if (scheduler.nowUs > lastUs) this.onAdvance?.()
+      lastUs = scheduler.nowUs
       if (microtasks.drainRequested) await microtasks.drain()
       if (this.world.hasViolation) return
       this.#service.sample()

@@ -2,11 +2,13 @@
 
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { type RunSchedule, runSuite } from '../engine/run.ts'
+import type { Simulation } from '../engine/simulation.ts'
 import { withActors } from './generate.ts'
 import { withGuards } from './guards.ts'
 import { checkOptions, schedulesOf } from './options.ts'
 import { UserSuite } from './suite.ts'
 import type { SimulationOptions } from './types.ts'
+import { watched } from './watchdog.ts'
 
 /** The result of `defineSimulation`. Its methods are for `plasma sim`, and may change. */
 export interface DefinedSimulation<Shared = undefined> extends SimulationOptions<Shared> {
@@ -26,8 +28,12 @@ export function defineSimulation<Shared = undefined>(
     ...options,
     scheduleForSeed: schedulesOf(options),
     run: (schedule, runOptions) =>
-      withGuards(() =>
-        runSuite((sim) => new UserSuite(sim, options), withActors(schedule), runOptions),
-      ),
+      watched(schedule.name, (onProgress) => {
+        const createSuite = (sim: Simulation): UserSuite<Shared> => {
+          sim.onAdvance = onProgress
+          return new UserSuite(sim, options)
+        }
+        return withGuards(() => runSuite(createSuite, withActors(schedule), runOptions))
+      }),
   }
 }

@@ -75,6 +75,11 @@ export function withActors(schedule: Schedule): Schedule {
   }
 }
 
+export const asCustom = (schedule: Schedule): Schedule => ({
+  ...schedule,
+  workload: { ...schedule.workload, custom: true },
+})
+
 const clusterOf = (nodes: number, seed: number): ClusterSpec => ({
   nodes,
   joiningNodes: 0,

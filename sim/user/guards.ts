@@ -50,6 +50,9 @@ const guarded = new AsyncLocalStorage<GuardedCode | undefined>()
 /** Guards `run`, and the continuations of the promises that it awaits. */
 export const runGuarded = <T>(code: GuardedCode, run: () => T): T => guarded.run(code, run)
 
+/** Names the guarded code that is running. */
+export const guardedName = (): string | undefined => guarded.getStore()?.name
+
 /** Thrown after the use has been reported, so catching it hides nothing. */
 export class NonDeterministicCall extends Error {
   override readonly name = 'NonDeterministicCall'

@@ -5,7 +5,7 @@ import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
-import { generateActorSchedule } from './generate.ts'
+import { asCustom, generateActorSchedule } from './generate.ts'
 import {
   FAULT_KINDS,
   type FaultKind,
@@ -21,7 +21,7 @@ type Rule = readonly [isValid: (value: unknown) => boolean, expected: string]
 
 const isFunction = (value: unknown): boolean => typeof value === 'function'
 const isMapping = (value: unknown): value is object =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
+  Object.prototype.toString.call(value).match(/Object]|Module]/) !== null
 
 const integer = (low: number, high: number): Rule => [
   (value) => Number.isInteger(value) && Number(value) >= low && Number(value) <= high,
@@ -100,26 +100,30 @@ export function schedulesOf(options: Options): (seed: number) => Schedule {
   if (faults.every((fault) => typeof fault === 'string')) {
     // The first seeds have the fewest faults, so that a simple bug gets a simple schedule.
     return (seed) =>
-      generateActorSchedule(seed, {
-        ...shape,
-        faults: faults as FaultKind[],
-        intensity: (seed + 9) % 10,
-      })
+      asCustom(
+        generateActorSchedule(seed, {
+          ...shape,
+          faults: faults as FaultKind[],
+          intensity: (seed + 9) % 10,
+        }),
+      )
   }
-  const timeline = parseTimeline(faults as TimelineStep[], nodes)
-  return (seed) => ({
-    ...generateActorSchedule(seed, { ...shape, faults: [], intensity: 0 }),
-    timeline,
-  })
+  const { timeline, expect } = parseTimeline(faults as TimelineStep[], nodes)
+  const needsShards = timeline.some(({ fault }) => fault.kind === 'crash-shard')
+  return (seed) => {
+    const base = generateActorSchedule(seed, { ...shape, faults: [], intensity: 0 })
+    const cluster = needsShards ? { ...base.cluster, shards: 2 } : base.cluster
+    return asCustom({ ...base, cluster, timeline, expect })
+  }
 }
 
-function parseTimeline(timeline: readonly TimelineStep[], nodes: number): Schedule['timeline'] {
-  const file = {
-    ...{ schedule: 1, name: 'faults', seed: 1, timeline, expect: { 'all-steps': false } },
-    ...{ cluster: { nodes, flare: {} }, workload: { actors: true } },
-  }
+/** As in a schedule file, every step must take effect. */
+function parseTimeline(steps: readonly TimelineStep[], nodes: number): Schedule {
+  // Step n is on line n + 1, which is how a report names it.
+  const text = `{ timeline: [${steps.map((step) => JSON.stringify(step)).join(',\n ')}],
+    schedule: 1, name: faults, seed: 1, cluster: { nodes: ${nodes}, flare: {} }, workload: { actors: true } }`
   try {
-    return parseSchedule('faults', JSON.stringify(file)).timeline
+    return parseSchedule('faults', text)
   } catch (error) {
     if (!(error instanceof ScheduleError)) throw error
     const problems = error.problems.map(

@@ -4,13 +4,16 @@ import { readFileSync } from 'node:fs'
 import { relative, sep } from 'node:path'
 import { Counters } from '../engine/coverage.ts'
 import { explainFailure } from '../engine/failure/explain.ts'
+import { confirmRun } from '../engine/failure/repeat.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import type { RunReport } from '../engine/report.ts'
 import { defineSimulation } from './define.ts'
+import { asCustom } from './generate.ts'
 import { invalidOptions } from './options.ts'
 import type { SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
 import { userFile, userFrames } from './user-stack.ts'
+import { whyVacuous } from './vacuity.ts'
 
 const REPLAY_VARIABLE = 'PLASMA_SIM_SCHEDULE'
 
@@ -19,7 +22,7 @@ export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure'
   /**
    * What failed: `invariant.NAME`; `setup`, `workload` or `check`, with the line that threw;
-   * `determinism`; `liveness`; or one of Plasma's own checks.
+   * `determinism`; `trace-hash`, if a repeat differs; `liveness`; or one of Plasma's own checks.
    */
   declare readonly violation: string
   /** The seed of the first run that failed. */
@@ -34,7 +37,8 @@ export class SimulationFailure extends Error {
 
 /**
  * Runs actors and their clients on a simulated cluster with faults, once per seed. Rejects with a
- * `SimulationFailure` at the first run that fails, or with a `TypeError` if an option is invalid.
+ * `SimulationFailure` at the first run that fails, or with a `TypeError` if an option is invalid or
+ * no call of the workload succeeds.
  */
 export async function simulate<Shared = undefined>(
   options: SimulationOptions<Shared> & SeedOptions,
@@ -46,9 +50,13 @@ export async function simulate<Shared = undefined>(
   const written = file === undefined ? undefined : atCallSite(site, () => readSchedule(file))
   const { seed, seeds = 20, directory = '.plasma/sim', shrinkMs = 30_000 } = options
   const reports: RunReport[] = []
-  for (let i = 1; i <= (written || seed !== undefined ? 1 : seeds); i++) {
+  const isSingle = written !== undefined || seed !== undefined
+  for (let i = 1; i <= (isSingle ? 1 : seeds); i++) {
     const schedule = written ?? scheduleForSeed(seed ?? i)
-    const report = await run(schedule)
+    let report = await run(schedule)
+    // A repeat exposes the sources of non-determinism that the guards cannot see.
+    if (i === 1 && !isSingle && report.verdict === 'pass')
+      report = await confirmRun(run, schedule, report)
     reports.push(report)
     if (report.verdict === 'pass') continue
     const test = userFile(site) ?? relative('', process.argv[1] ?? '')
@@ -69,6 +77,9 @@ export async function simulate<Shared = undefined>(
       Object.defineProperty(failure, key, { value })
     throw withStackOf(site, failure)
   }
+  // A schedule that was shrunk may have no calls left.
+  const problem = written ? undefined : whyVacuous(reports)
+  if (problem !== undefined) throw withStackOf(site, invalidOptions(problem))
   return totalsOf(reports)
 }
 
@@ -81,7 +92,7 @@ function nodeCommand(): string {
 
 function readSchedule(file: string): Schedule {
   try {
-    return parseSchedule(file, readFileSync(file, 'utf8'))
+    return asCustom(parseSchedule(file, readFileSync(file, 'utf8')))
   } catch (error) {
     const { message } = error as Error
     throw invalidOptions(
@@ -120,4 +131,4 @@ function withStackOf(site: Error, error: Error): Error {
 }
 
 const quote = (word: string): string =>
-  /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+  /^[\w./=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`

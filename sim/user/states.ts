@@ -13,6 +13,7 @@ import { actorRecord } from '../../src/core/durable/record.ts'
 import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import { versionNamespace } from '../engine/checkers/regions/version-observer.ts'
+import { hashText, mixWords } from '../engine/world/hash.ts'
 
 interface Committed {
   readonly commitTs: bigint
@@ -24,6 +25,8 @@ interface Committed {
 }
 
 export class CommittedStates {
+  /** A hash of all changes so far. */
+  digest = 0
   /** By kind and key. */
   readonly #kinds = new Map<string, Map<string, Committed>>()
   readonly #onChange: (actors: readonly string[]) => void
@@ -89,6 +92,8 @@ export class CommittedStates {
     const state = hasChanged ? JSON.parse(text, (_, part) => Object.freeze(part)) : known?.state
     actors.set(key, { commitTs, text, state, messages, timers: timers.length })
     this.#kinds.set(kind, actors)
-    return hasChanged ? `${kind}/${key}` : undefined
+    if (!hasChanged) return undefined
+    this.digest = mixWords(this.digest, hashText(`${kind}/${key}${text}`))
+    return `${kind}/${key}`
   }
 }

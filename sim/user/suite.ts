@@ -8,7 +8,8 @@ import { type UserActor, userActorDeps } from '../../src/actors/user/definitions
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
 import type { RunUserCode } from '../../src/core/durable/types.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
-import type { FaultOf } from '../engine/faults/schedule.ts'
+import type { FaultOf, Step } from '../engine/faults/schedule.ts'
+import { describeStep } from '../engine/faults/step-results.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
@@ -20,6 +21,7 @@ import { runGuarded } from './guards.ts'
 import { CommittedStates } from './states.ts'
 import { Tasks } from './tasks.ts'
 import type { InvariantContext, SimulationOptions } from './types.ts'
+import { workloadTotals } from './vacuity.ts'
 
 const MAX_STATES_TEXT = 1000
 const MAX_OPERATIONS_AT_ONCE = 1_000_000
@@ -31,7 +33,11 @@ export class UserSuite<Shared> implements Suite {
   readonly boundsWork: boolean = false
   protected readonly sim: Simulation
   protected readonly clients: Clients
-  protected readonly committed = new CommittedStates((actors) => this.#checkInvariants(actors))
+  protected readonly committed: CommittedStates = new CommittedStates((actors) => {
+    // A real clock or random number that reaches a state must change the trace hash.
+    this.sim.world.scheduler.note('', 'states', this.committed.digest, actors.join(', '))
+    this.#checkInvariants(actors)
+  })
   readonly #options: SimulationOptions<Shared>
   readonly #tasks: Tasks
   readonly #operator: Operator
@@ -39,6 +45,8 @@ export class UserSuite<Shared> implements Suite {
   /** Set once the setup has returned. */
   #setup: { readonly shared: Shared } | undefined
   #started = false
+  /** When the latest workload returned. */
+  #returnedUs = 0
 
   constructor(sim: Simulation, options: SimulationOptions<Shared>) {
     this.sim = sim
@@ -106,8 +114,12 @@ export class UserSuite<Shared> implements Suite {
       const name = `c${client}`
       const context = this.clients.create(name, timeoutMs, sim.schedule.workload.thinkTimeUs)
       const evidence = () => ({ calls: this.clients.suspects(name) })
-      this.#tasks.start({ invariant: 'workload', name: `the workload of ${name}`, evidence }, () =>
-        workload({ ...context, client, shared, running }),
+      this.#tasks.start(
+        { invariant: 'workload', name: `the workload of ${name}`, evidence },
+        async () => {
+          await workload({ ...context, client, shared, running })
+          this.#returnedUs = sim.world.scheduler.nowUs
+        },
       )
     }
   }
@@ -165,8 +177,11 @@ export class UserSuite<Shared> implements Suite {
 
   summary(): HistorySummary {
     const calls = this.clients.history
-    const failedWith = (code: string): number =>
-      calls.filter(({ outcome }) => outcome?.ok === false && outcome.code === code).length
+    const { faultTimesUs, schedule } = this.sim
+    const lateFaults = faultTimesUs.filter(
+      (us) => schedule.expect.allSteps && us > this.#returnedUs,
+    )
+    const ofWorkload = calls.filter(({ client }) => client !== 'setup' && client !== 'check')
     return {
       calls,
       // Without a node, because the client moves a call to another one if its node exits.
@@ -177,8 +192,13 @@ export class UserSuite<Shared> implements Suite {
         write: type !== 'inspect',
         ok: outcome !== undefined && (outcome.ok || ANSWERS.includes(outcome.code)),
       })),
-      indeterminate: failedWith('undetermined'),
-      totals: { actors: this.committed.names().length, 'calls that threw': failedWith('threw') },
+      indeterminate: calls.filter(
+        ({ outcome }) => outcome?.ok === false && outcome.code === 'undetermined',
+      ).length,
+      totals: {
+        actors: this.committed.names().length,
+        ...workloadTotals(ofWorkload, lateFaults.length),
+      },
     }
   }
 
@@ -196,6 +216,11 @@ export class UserSuite<Shared> implements Suite {
 
   submitAdminRequest(fault: FaultOf<'region' | 'store'>): void {
     this.#operator.submit(fault)
+  }
+
+  submitCall(step: Step): void {
+    const message = `${describeStep(step)} had no effect: make calls to actors in the workload`
+    this.sim.world.reportViolation('expect.step', message)
   }
 
   #deadlineUs(): number {

@@ -84,7 +84,7 @@ export interface SimulationOptions<Shared = undefined> {
   readonly clients?: number
   /** How often `running()` returns true, over all clients. Default: 60. */
   readonly operations?: number
-  /** The kinds of faults that each seed chooses from, or a fixed timeline. Default: all kinds. */
+  /** The kinds of faults that each seed chooses from, or steps that must all take effect. Default: all kinds. */
   readonly faults?: readonly FaultKind[] | readonly TimelineStep[]
   /** The timeout of the workload's calls. It is short, so that faults outlast it. Default: 2000. */
   readonly timeoutMs?: number

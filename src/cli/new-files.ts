@@ -20,6 +20,8 @@ import { test } from 'node:test'
 import { ActorError, simulate } from 'plasma/sim'
 import { counter } from './actors.ts'
 
+const FAULT_CODES = ['unavailable', 'overloaded', 'undetermined']
+
 test('every acknowledged call counts once, through crashes and partitions', async () => {
   await simulate({
     actors: [counter],
@@ -33,7 +35,7 @@ test('every acknowledged call counts once, through crashes and partitions', asyn
           shared.acknowledged++
         } catch (error) {
           // A fault can outlast the call's timeout. The call may then have been applied or not.
-          if (!(error instanceof ActorError) || error.code === 'threw') throw error
+          if (!(error instanceof ActorError && FAULT_CODES.includes(error.code))) throw error
         }
       }
     },
@@ -72,4 +74,5 @@ with the path of a copy or of its tarball. The documentation is in \`node_module
 export const GITIGNORE = `node_modules/
 cluster/data/
 .plasma/
+sim-failures/
 `

@@ -1,6 +1,7 @@
 /** The public simulator, as a user's test calls it. */
 
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
@@ -8,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
+import { readSchedule } from '../../sim/commands/load.ts'
 import {
   ActorError,
   defineSimulation,
@@ -27,6 +29,7 @@ import {
 const directory = mkdtempSync(join(tmpdir(), 'plasma-simulate-'))
 after(() => rmSync(directory, { recursive: true }))
 
+const copiedRandom = Math.random
 let inHandler = (): unknown => undefined
 
 const account = defineDurableActor({
@@ -34,6 +37,7 @@ const account = defineDurableActor({
   state: z.object({ balance: z.number().default(0) }),
   handlers: {
     add: handler(z.number(), (state, amount) => (state.balance += amount)),
+    stamp: handler(z.undefined(), (state) => (state.balance = copiedRandom())),
     probe: handler(z.undefined(), () => swallow(inHandler)),
   },
 })
@@ -108,6 +112,8 @@ it('finds a client that ignores undetermined calls, and replays the saved schedu
   )
   assert.ok(failure.message.includes(failure.replay) && existsSync(failure.htmlFile ?? ''))
   assert.doesNotMatch(failure.stack ?? '', /sim\/(engine|user)\/|node:/)
+
+  assert.throws(() => readSchedule(failure.scheduleFile), /needs your own simulation/)
 
   process.env.PLASMA_SIM_SCHEDULE = failure.scheduleFile
   const replay = simulate({ ...buggy, ...options, faults: [] })
@@ -201,6 +207,43 @@ it('reports a workload that throws, hangs or leaves the simulation', async () =>
   }
 })
 
+it('does not pass a simulation that tests nothing, or cannot be repeated', async () => {
+  const on = { mark: 'workload.started' }
+  const cases: [Partial<SimulationOptions>, RegExp][] = [
+    [{ async workload() {} }, /the workload made no calls/],
+    [
+      { workload: ({ cluster }) => cluster.call('account', 'ada', 'add', 'one').catch(() => {}) },
+      /every call of the workload failed \(invalid\)/,
+    ],
+    [{ faults: [{ on, throw: { node: 'n1', actor: 'acount' } }] }, /no actor of kind acount/],
+    [{ faults: [{ on, after: '3s', stop: { node: 'n1' } }] }, /after the workloads have returned/],
+    [
+      { workload: ({ cluster }) => cluster.actor(account, 'ada').stamp() },
+      /non-determinism.*first difference/s,
+    ],
+  ]
+  for (const [change, message] of cases) {
+    const result = simulate({
+      ...{ actors: [account], nodes: 1, clients: 1, seeds: 1, directory, shrinkMs: 0 },
+      workload: ({ cluster }) => cluster.actor(account, 'ada').add(1),
+      ...change,
+    })
+    await assert.rejects(result, { message })
+  }
+})
+
+it('ends a process whose run loops, and names the loop', () => {
+  const watchdog = new URL('../../sim/user/watchdog.ts', import.meta.url)
+  const script = `import { watched } from '${watchdog}'
+    await watched('seed 1', async function spin() { for (;;); }, 300)`
+  const { signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
+    encoding: 'utf8',
+    timeout: 120_000,
+  })
+  assert.match(stderr, /seed 1: the run used 0.3 s of CPU time.*endless loop\s+at .*spin/)
+  assert.equal(signal, 'SIGKILL')
+})
+
 it('rejects invalid options', async () => {
   const cases: [object, RegExp][] = [
     [{ seedz: 1 }, /unknown option seedz; did you mean seeds?\?/],
@@ -210,6 +253,8 @@ it('rejects invalid options', async () => {
     [{ seed: 1, seeds: 2 }, /only one of/],
     [{ faults: ['crush'] }, /unknown fault crush; did you mean crash\?/],
     [{ faults: [{ at: '5s', crash: { node: 'n4' } }] }, /faults\[0\]\.crash\.node: .*n4/],
+    [{ faults: [{ at: '5s', pause: { node: 'n1' } }] }, /faults\[0\]: pause needs a duration/],
+    [{ invariants: new Map() }, /invariants must be an object of functions/],
     [{ schedule: 'missing.yaml' }, /cannot read missing\.yaml/],
   ]
   for (const [change, message] of cases) {

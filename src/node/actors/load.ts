@@ -1,7 +1,6 @@
 /** Imports the actor files of a config. Every problem is a `ConfigError` with a file and a line. */
 
 import { statSync } from 'node:fs'
-import { registerHooks } from 'node:module'
 import { pathToFileURL } from 'node:url'
 import {
   InvalidActor,
@@ -11,7 +10,7 @@ import {
   userActorDeps,
 } from '../../actors/user/definitions.ts'
 import type { ParsedConfig } from '../config/load.ts'
-import { RUNS_FROM_SOURCE } from '../config/own-files.ts'
+import { preferSources } from '../config/prefer-sources.ts'
 import { ConfigError } from '../config/problem.ts'
 import { explainImportError, locateText } from './import-error.ts'
 import { runAs } from './stray-errors.ts'
@@ -37,7 +36,7 @@ export async function loadActors(
   files: readonly string[],
   location = 'config',
 ): Promise<UserActorDeps> {
-  if (files.length > 0 && RUNS_FROM_SOURCE) preferSources()
+  if (files.length > 0) preferSources()
   const origins = new Map<UserActor, string>()
   for (const file of files) {
     for (const actor of await importActors(file, location)) origins.set(actor, file)
@@ -74,20 +73,4 @@ function isFile(path: string): boolean {
   } catch {
     return false
   }
-}
-
-/** In a clone, the package's exports name a build that may be missing or older than the program. */
-function preferSources(): void {
-  registerHooks({
-    resolve(specifier, context, next) {
-      if (!specifier.startsWith('plasma/')) return next(specifier, context)
-      const { conditions } = context
-      try {
-        return next(specifier, { ...context, conditions: [...conditions, 'plasma-source'] })
-      } catch {
-        // The file has its own installation of the package, which has no sources.
-        return next(specifier, { ...context, conditions })
-      }
-    },
-  })
 }
