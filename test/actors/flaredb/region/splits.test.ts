@@ -237,10 +237,11 @@ test('an oversized region keeps trying to split although it rejects writes', asy
 test('an oversized region with one key accepts writes again soon after its range changes', async () => {
   const cluster = new RegionCluster({ nodes: 3, region: { splitBytes: 4096, maxBytes: 4096 } })
   await cluster.bootstrap()
-  for (let i = 0; i < 2; i++) await cluster.put('z', 'v'.repeat(2100))
-  await cluster.world.advance(1000)
+  await cluster.put('z', 'v'.repeat(4200))
+  await cluster.world.advance(3000)
   assert.equal(await cluster.sendStep(SPLIT), undefined)
   await cluster.waitForServing(CHILD)
+  await cluster.put('z', 'v'.repeat(4200))
   await cluster.world.advance(3000)
   const command = { op: 'write', ops: [put('z', '1')], idempotencyKeys: [] } as const
   const outcome = await cluster.tryWrite(await cluster.waitForServing(), command, FIRST, 2)
