@@ -254,14 +254,14 @@ export class PeerAdmission {
 
   /**
    * A sole member serves without asking anyone. This detects that it does so on an empty or outdated
-   * data directory, beside the cluster that it belongs to.
+   * data directory, beside the cluster that it belongs to. Only the confirmed roster tells whether it
+   * serves alone: the peer may just have supplied the provisional one.
    */
   #checkSuperseded(peer: NodeProfile): Decision | undefined {
-    const { config, self } = this.#options
-    const [ours, theirs] = [this.roster, peer.roster]
-    if (!this.#running || !this.isSoleMember || !ours || !theirs || peer.name === self.name) {
-      return undefined
-    }
+    const { config, self, rejoin } = this.#options
+    const [ours, theirs] = [this.confirmedRoster, peer.roster]
+    if (!this.#running || rejoin || !ours || !theirs || peer.name === self.name) return undefined
+    if (votersOf(ours).join() !== self.name) return undefined
     const fix = `set data to the directory that ${self.name} last ran on, or if it is lost, see docs/guides/cluster-identity.md`
     const stop = (problem: string): Decision => ({
       type: 'exit',

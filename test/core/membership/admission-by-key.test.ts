@@ -289,6 +289,19 @@ describe('a member that missed a removal', () => {
     }
   })
 
+  it('cannot be made to give up its data directory as a sole voter', () => {
+    const [n1, , n3] = bootstrapCluster()
+    const roster = afterRemoval(rosterOf(n1), 'n2')
+    const members = roster.members.map((member) =>
+      member.name === 'n3' ? { ...member, role: 'learner' as const } : member,
+    )
+    const lastStarts = [{ name: 'n1', key: n1.disk.key, start: 'forged' }]
+    const profile = { ...n3.admission.profile(0), roster: { ...roster, members }, lastStarts }
+    const decision = n1.admission.admit(profile, 0)
+    assert.deepEqual(n1.admission.voters, ['n1'])
+    assert.ok(!('permanent' in decision))
+  })
+
   it('treats a message like a handshake, and ignores one without a link', () => {
     const { n1, n3, stale, old } = missRemoval()
     const forged = { ...afterJoin(old, 'x', 'new'), version: 1000 }
@@ -350,6 +363,20 @@ describe('the first node of a cluster that has grown', () => {
     const backup = structuredClone(n1.disk)
     const restarted = start('n1', { ...alone, disk: n1.disk })
     assert.ok(handshake(restarted, n2))
+    stop(restarted, [n2])
+    const restored = start('n1', { ...alone, disk: backup })
+    assert.equal(handshake(restored, n2), false)
+    assert.match(restored.exit ?? '', /outdated copy/)
+  })
+
+  it('stops serving from an outdated copy although the peer has become a voter since', () => {
+    const { n1, n2 } = grow('learner')
+    const backup = structuredClone(n1.disk)
+    const restarted = start('n1', { ...alone, disk: n1.disk })
+    assert.ok(handshake(restarted, n2))
+    const { members, version, ...rest } = rosterOf(n2)
+    const voters = members.map((member) => ({ ...member, role: 'voter' as const }))
+    commit({ ...rest, members: voters, version: version + 1 }, [restarted, n2])
     stop(restarted, [n2])
     const restored = start('n1', { ...alone, disk: backup })
     assert.equal(handshake(restored, n2), false)
