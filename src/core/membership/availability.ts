@@ -24,6 +24,9 @@ export function quorumObstacle(
   if (member.role !== 'voter') return undefined
   const { name } = member
   const voters = votersOf(roster).filter((voter) => voter !== name)
+  if (voters.length === 0 && memberWithId(roster, member.replaces) !== undefined) {
+    return `${name} is replacing the last voter; add another voter with plasma invite, wait until it is active, and then remove ${name}`
+  }
   if (voters.length === 0) {
     return `${name} is the last voter; add another voter and wait until it is active, or replace ${name}`
   }

@@ -107,6 +107,16 @@ test('a removal is refused if it would lose the quorum, the last voter or the la
   assert.match(refusal(THREE, remove('a'), draining), /nowhere to go/)
 })
 
+test('the lost replacement of a sole voter can be removed once another voter is active', () => {
+  const stuck = { a: { state: 'leaving' }, b: { state: 'joining', replaces: 'a' } } as const
+  const roster = rosterOf(stuck)
+  const advice = refusal(roster, remove('b'), healthOf(roster, 'b'))
+  assert.match(advice, /b is replacing the last voter.*plasma invite.*remove b$/)
+  accepted(roster, join('c'), healthOf(roster, 'b'))
+  const grown = rosterOf({ ...stuck, c: {} })
+  accepted(grown, remove('b'), healthOf(grown, 'b'))
+})
+
 test('a removal ends admission by the secret, but a cancelled reservation does not', () => {
   const rejoin: Change = { type: 'rejoin', ...identity('a') }
   const { member } = accepted(THREE, rejoin)
