@@ -91,6 +91,8 @@ function warningsOf(assessment: Assessment, bumpRevision: number): string[] {
   const isIncomplete = namespaces.some(({ lost }) => lost.length > 0)
   const renamed = namespaces.filter(({ isRenamed }) => isRenamed).map(({ name }) => name)
   return [
+    assessment.isRemoved &&
+      `A member reported that ${node} was removed. It has no later writes, and the cluster may still be running without it.`,
     `Writes that did not reach ${node} are lost, even if they were acknowledged. That includes IAM changes, such as revocations.`,
     `Revisions rise by ${bumpRevision}, and all earlier ones are compacted.`,
     abandoned.length > 0 &&

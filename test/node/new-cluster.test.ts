@@ -1,6 +1,9 @@
 /** A survivor's store becomes a cluster of its own, which then grows again. */
 
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
@@ -8,7 +11,19 @@ import { adminKey, decodeAdminRecord } from '../../src/actors/iam/rows.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { physicalMs } from '../../src/core/flaredb/region/timestamps.ts'
 import { survivorRoster, wouldHaveQuorum } from '../../src/core/membership/new-cluster.ts'
-import { initialRoster, memberNamed, votersOf } from '../../src/core/membership/roster.ts'
+import {
+  initialRoster,
+  memberNamed,
+  votersOf,
+  withoutMember,
+} from '../../src/core/membership/roster.ts'
+import { loadConfig } from '../../src/node/config/load.ts'
+import {
+  openDataDirectory,
+  releaseDataDirectory,
+  writeFormat,
+} from '../../src/node/data-directory.ts'
+import { forceNewCluster } from '../../src/node/new-cluster/force.ts'
 import { planNewCluster } from '../../src/node/new-cluster/plan.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
 import { FlareWorld } from '../support/flare-world.ts'
@@ -172,4 +187,27 @@ test('the old cluster counts as alive if the nodes that answer form a majority w
   assert.equal(wouldHaveQuorum(initialRoster('1', members.slice(0, 1)), 'a', []), false)
   const { removed, secretAdmits } = survivorRoster(old, '1', 'a', 'a')
   assert.deepEqual([removed.map(({ key }) => key), secretAdmits], [['b', 'c', 'd', 'e'], false])
+})
+
+test('a node that was removed is refused, because it could not start afterwards', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'plasma-removed-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  const [file, path] = [join(directory, 'n1.yaml'), join(directory, 'data')]
+  const settings = { name: 'c', secret: 's'.repeat(32), nodes: [N1] }
+  const ports = { client: { port: 1 }, http: { port: 2 }, links: { host: '127.0.0.1', port: 3 } }
+  const content = { node: N1, data: path, access: 'open', cluster: settings, ...ports }
+  writeFileSync(file, JSON.stringify(content))
+  const { identity } = openDataDirectory({ path, clusterName: 'c', node: N1 })
+  const before = initialRoster('1234567890abcdef', [
+    { name: N1, key: identity.publicKey },
+    { name: 'n2', key: 'b'.repeat(64) },
+  ])
+  const roster = withoutMember(before, memberNamed(before, N1) ?? assert.fail())
+  writeFormat(path, { ...identity, cluster: { name: 'c', members: [N1], settings: [], roster } })
+  releaseDataDirectory(path)
+  const config = loadConfig({ file, environment: {}, sets: [] })
+  await assert.rejects(
+    forceNewCluster(config, { bumpRevision: BUMP, bumpMs: 1, reason: '' }, async () => true),
+    /n1 was removed from cluster 1234567890abcdef.*another survivor/,
+  )
 })

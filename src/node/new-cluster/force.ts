@@ -8,6 +8,8 @@ import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
 import { nodeName } from '../../base/ids.ts'
 import { survivorRoster, wouldHaveQuorum } from '../../core/membership/new-cluster.ts'
 import { nodesOf, type Roster } from '../../core/membership/roster.ts'
+import { cacheAtStart } from '../../core/membership/roster-cache.ts'
+import { removalOf } from '../../core/membership/standing.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { withDirectoryErrors, writeFormat } from '../data-directory.ts'
 import { collectFacts } from '../doctor/collect.ts'
@@ -26,6 +28,8 @@ export interface ForceOptions {
 export interface Assessment extends Pick<StorePlan, 'groups' | 'namespaces'> {
   readonly node: string
   readonly oldClusterId: string
+  /** One member has told this node that it was removed. */
+  readonly isRemoved: boolean
   /** The other nodes of the old cluster. */
   readonly abandoned: readonly string[]
   /** Those of them that answered. */
@@ -53,7 +57,14 @@ export async function forceNewCluster(
       throw new NodeError(`${path} has never joined a cluster; use the config of a survivor`)
     }
     const node = nodeName(config.node)
-    const old = cluster.roster
+    const self = { name: node, key: publicKey }
+    const old = cacheAtStart(cluster, self).roster
+    // The new roster would list its key as removed, so the node could not start.
+    if (removalOf(old, self) !== undefined) {
+      throw new NodeError(
+        `${node} was removed from cluster ${old.clusterId}, and its data directory cannot be used again; ${fix}`,
+      )
+    }
     const plan = await planNewCluster(store, { node, incarnation })
     const answers = await askOldMembers(config, old)
     // After an interruption, this node can no longer return to the old cluster.
@@ -70,7 +81,8 @@ export async function forceNewCluster(
     const { groups, namespaces } = plan
     const abandoned = nodesOf(old).filter((name) => name !== node)
     const oldClusterId = old.clusterId
-    const assessment = { node, oldClusterId, abandoned, ...answers, groups, namespaces }
+    const isRemoved = removalOf(cluster.roster, self) !== undefined
+    const assessment = { node, oldClusterId, isRemoved, abandoned, ...answers, groups, namespaces }
     if (!(await confirm(assessment))) return undefined
 
     const roster = survivorRoster(old, randomBytes(8).toString('hex'), node, publicKey)
