@@ -17,11 +17,11 @@ export const filesIn = (...patterns: string[]): string[] =>
 
 export const readSource = (file: string): string => readFileSync(join(PACKAGE_ROOT, file), 'utf8')
 
-/** The first seeds of every suite, and every schedule in `sim/schedules`. */
+/** The first seeds of every suite, and every schedule file. */
 export function corpus(seeds: number): Case[] {
   return [
     ...Array.from({ length: seeds }, (_, i) => SUITES.map((source) => ({ source, seed: i + 1 }))),
-    filesIn('sim/schedules/**/*.yaml').map((source) => ({ source })),
+    filesIn('sim/**/schedules/**/*.yaml').map((source) => ({ source })),
   ].flat()
 }
 

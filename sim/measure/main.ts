@@ -39,7 +39,7 @@ const subcommand = (name: string, description: string): Command =>
   program
     .command(name)
     .description(description)
-    .option('--seeds <count>', 'seeds of each suite, besides sim/schedules', positive, 2)
+    .option('--seeds <count>', 'seeds of each suite, besides all schedule files', positive, 2)
     .option('--cases <case...>', 'other runs instead, such as flare:7 or FILE.yaml')
     .option('--jobs <count>', 'threads', positive, availableParallelism())
 

@@ -232,6 +232,8 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'values.reader(this.#unwritten)',
         'values.reader()',
       ),
+      // The cache would hide the bug, unless one batch overflows it.
+      edit('actors/chainfire/group/values.ts', '    this.#cache.put(version, kv)\n    if (previousRevision', '    if (previousRevision'),
     ],
   },
   {
