@@ -319,7 +319,11 @@ export class RandomPolicy {
         is: 'string-in',
         of: ['red', 'web', 'vm'],
       },
-      { key: 'resource.label.env', is: 'string-like', of: [random.pick(['pr*', '*e*w', 'test*'])] },
+      {
+        key: 'resource.label.env',
+        is: 'string-like',
+        of: [random.pick(['pr*', '*e*w', 'test*', 'pr*re*'])],
+      },
       { key: 'resource.label.env', is: 'exists', of: this.#oneIn(2) },
       {
         key: 'resource.attribute.size',

@@ -67,14 +67,21 @@ export class TenantWorkload {
     const nowMs = Math.max(1, Math.floor(endpoint.node.setup.clock.wallMs()))
     if (policy.records.entry('user', ROOT.id) === undefined) {
       const operations = INITIAL_RECORDS.map((record) => ({ type: 'create', record }) as const)
-      this.#commit(policy, { operations, author: undefined, nowMs, rejection: undefined })
+      this.#commit(policy, this.#validate(policy, operations, undefined, nowMs))
       return
     }
     const generator = new RandomPolicy(this.#random, nowMs)
     for (let i = 0; i < REQUESTS; i++) this.#query(policy, snapshot, generator.request())
     for (let i = 0; i < KEYS; i++) this.#requestKey(policy, generator, nowMs)
     const changes = Array.from({ length: VALIDATIONS }, () =>
-      this.#validate(policy, generator, nowMs),
+      this.#validate(
+        policy,
+        Array.from({ length: this.#random.pick([1, 1, 2, 3]) }, () =>
+          generator.operation(policy.records),
+        ),
+        generator.author(),
+        nowMs,
+      ),
     )
     const chosen = changes.find(
       ({ rejection, operations }) => !rejection && !operations.some(usesUpName),
@@ -157,11 +164,12 @@ export class TenantWorkload {
     })
   }
 
-  #validate(policy: PolicyCache, generator: RandomPolicy, nowMs: number): Change {
-    const operations = Array.from({ length: this.#random.pick([1, 1, 2, 3]) }, () =>
-      generator.operation(policy.records),
-    )
-    const author = generator.author()
+  #validate(
+    policy: PolicyCache,
+    operations: readonly Operation[],
+    author: Change['author'],
+    nowMs: number,
+  ): Change {
     const outcome = policy.validate(operations, author, nowMs)
     const rejection = outcome.ok
       ? undefined

@@ -75,6 +75,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'read-before-apply',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'a read waits until its index is applied locally',
     edits: [
       edit(
@@ -158,6 +159,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-clock-not-restarted',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'a leader change restarts the TTL of every lease',
     edits: [
       edit(
@@ -233,11 +235,16 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
         'values.reader()',
       ),
       // The cache would hide the bug, unless one batch overflows it.
-      edit('actors/chainfire/group/values.ts', '    this.#cache.put(version, kv)\n    if (previousRevision', '    if (previousRevision'),
+      edit(
+        'actors/chainfire/group/values.ts',
+        '    this.#cache.put(version, kv)\n    if (previousRevision',
+        '    if (previousRevision',
+      ),
     ],
   },
   {
     name: 'unfinished-command-visible',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'a read never sees part of a command',
     edits: [
       edit(
@@ -284,6 +291,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-splits-revision',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'the parts of a revision reach a watcher as one message',
     edits: [
       edit(
@@ -295,6 +303,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'watch-fragments-interleave',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'no response comes between the fragments of another',
     edits: [
       edit('core/chainfire/watch/stream.ts', '(this.exclusive ?? watcher) === watcher', 'true'),
@@ -302,6 +311,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'catch-up-skips-one',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'a watcher that catches up misses no event',
     edits: [
       edit(

@@ -38,7 +38,7 @@ export async function runMutants(names: readonly string[]): Promise<number> {
   const chosen = MUTANTS.filter(({ name }) => names.length === 0 || names.includes(name))
   let escaped = 0
   await inParallel(chosen, availableParallelism(), async (mutant) => {
-    const outcome = await testMutant(mutant, SEEDS)
+    const outcome = await testMutant(mutant)
     if (outcome.caughtBy === undefined) escaped++
     console.log(JSON.stringify({ mutant: mutant.name, breaks: mutant.breaks, ...outcome }))
   })
@@ -78,8 +78,8 @@ interface Outcome {
   readonly what: string
 }
 
-export async function testMutant(mutant: Mutant, seeds: number): Promise<Outcome> {
-  const cases = Array.from({ length: seeds }, (_, i) => ({ source: sourceOf(mutant), seed: i + 1 }))
+async function testMutant(mutant: Mutant): Promise<Outcome> {
+  const cases = Array.from({ length: SEEDS }, (_, i) => ({ source: sourceOf(mutant), seed: i + 1 }))
   let what = 'every run passed'
   for await (const [each, result] of runCases(
     { sources: sourcesOf(mutant) },

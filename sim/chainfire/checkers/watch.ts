@@ -178,6 +178,12 @@ class WatchChecker {
 
   #checkPrevious(event: WatchEvent, atUs: number): void {
     const { key, modRevision } = event.kv
+    // A transaction may put a key and delete it without an upper bound. No revision lies in between.
+    if (
+      this.#timeline.eventsAt(modRevision).filter(({ kv }) => keyText(kv.key) === keyText(key))
+        .length > 1
+    )
+      return
     const before = this.#watch.create.prevKv
       ? this.#timeline.get(keyText(key), modRevision - 1)
       : undefined

@@ -279,9 +279,13 @@ export class Client {
       const generated = generate(this.#requests())
       const request = toTxn(generated)
       const maxOps = this.#random.pick([3, 5, MAX_OPS, MAX_OPS])
-      const error = checkTxn(request, maxOps)
-      history.validations.push({ request, maxOps, error, atUs: scheduler.nowUs })
-      if (error === undefined) return generated
+      const validate = (request: TxnRequest) => {
+        const error = checkTxn(request, maxOps)
+        history.validations.push({ request, maxOps, error, atUs: scheduler.nowUs })
+        return error
+      }
+      validate({ compare: [], success: [{ op: 'txn', request }], failure: [] })
+      if (validate(request) === undefined) return generated
     }
   }
 

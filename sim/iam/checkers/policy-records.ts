@@ -17,7 +17,7 @@ const ACTION_PATTERN = new RegExp(`^(${SEGMENT}:${SEGMENT}:${SEGMENT}|(${SEGMENT
 const RESOURCE_PATTERN = /^(\*|[a-z0-9._-]+\/([^*]+|[^*]*\*))$/
 
 /** Everything up to the last slash: `red/web/` for `red/web/ci`. */
-export const prefixOf = (id: string): string => id.slice(0, id.lastIndexOf('/') + 1)
+const prefixOf = (id: string): string => id.slice(0, id.lastIndexOf('/') + 1)
 
 export function scopeOf(id: string): Scope {
   const [org, project] = prefixOf(id).split('/')

@@ -9,5 +9,10 @@ timeline:
   - { at: 2800ms, call: { client: holder, node: n1, grant: { lease: lock, ttl: 2s } } }
   - { at: 2900ms, clock: { node: n1, drift: -500000ppm } }
   - { at: 3s, for: 6s, partition: { from: n1, to: rest } }
-  - { at: 3100ms, every: 200ms, until: 9s, call: { client: holder, node: n1, keep-alive: { lease: lock } } }
+  - {
+      at: 3100ms,
+      every: 200ms,
+      until: 9s,
+      call: { client: holder, node: n1, keep-alive: { lease: lock } },
+    }
 expect: { all-steps: false }

@@ -4,7 +4,15 @@ name: session writes are retried after a merge
 seed: 1
 cluster: { flare: { split-size: 64KiB } }
 workload:
-  { clients: 24, keys: 6, operations: 4000, until: { mark: driver.source-destroyed }, think-time: 400ms, mix: [put], lost-response-retry: 3s }
+  {
+    clients: 24,
+    keys: 6,
+    operations: 4000,
+    until: { mark: driver.source-destroyed },
+    think-time: 400ms,
+    mix: [put],
+    lost-response-retry: 3s,
+  }
 timeline:
   - { at: 2s, region: { action: split, tries: 40 } }
   - { on: { mark: region.split }, after: 2s, region: { action: merge, tries: 40 } }

@@ -6,7 +6,14 @@ seed: 1
 cluster: { flare: { split-size: 64KiB, timestamp-window: 300ms, cluster-time: false } }
 clocks: { n1: { skew: 20s } }
 workload:
-  { clients: 4, keys: 2, duration: 8s, think-time: 100ms, mix: [timestamps], late: { share: 0%, by: 0ms } }
+  {
+    clients: 4,
+    keys: 2,
+    duration: 8s,
+    think-time: 100ms,
+    mix: [timestamps],
+    late: { share: 0%, by: 0ms },
+  }
 timeline:
   - { at: 2500ms, transfer: { node: n1 } }
   - { at: 4s, for: 1500ms, stall-disk: { node: n1 } }

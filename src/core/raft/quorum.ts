@@ -5,7 +5,7 @@ import type { Configuration } from './types.ts'
 
 type VoteResult = 'won' | 'lost' | 'pending'
 
-export const majority = (voters: number): number => Math.floor(voters / 2) + 1
+const majority = (voters: number): number => Math.floor(voters / 2) + 1
 
 /**
  * The highest value, such as a match index, that a quorum has reached. An empty voter set yields
