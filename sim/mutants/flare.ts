@@ -16,7 +16,7 @@ const onBusyRegions = (...args: Parameters<typeof mutant>): Mutant => ({
 })
 
 export const FLARE_MUTANTS: readonly Mutant[] = [
-  mutant(
+  onBusyRegions(
     'stale-epoch-served',
     'a region rejects requests with a stale epoch (G4)',
     edit(
@@ -49,7 +49,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
     'nothing commits at or below a timestamp that was already read',
     edit('core/flaredb/region/evaluator.ts', '    this.#clock.observeRead(readTs)\n', ''),
   ),
-  mutant(
+  onBusyRegions(
     'read-passes-the-log',
     'a read waits for proposed writes at or below its timestamp',
     edit(
@@ -72,7 +72,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'evaluator.beginRead(query)\n    const { readTs, wait } = request',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'leader-serves-early',
     'a new leader serves only after applying all entries of earlier terms',
     edit(
@@ -113,7 +113,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'value !== undefined && readPeerMarker([key, value]).peer < 0',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'child-starts-too-early',
     "a split child starts only after its parent's writes are durable",
     edit(
@@ -131,7 +131,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       "status.value.op !== 'txn-status'",
     ),
   ),
-  mutant(
+  onBusyRegions(
     'reservation-ignored',
     'a retried transaction gets its turn on its keys, so none starves',
     edit(

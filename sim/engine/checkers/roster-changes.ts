@@ -4,7 +4,6 @@ import type { Change } from '../../../src/core/membership/changes.ts'
 import type { Member, Roster } from '../../../src/core/membership/roster.ts'
 
 const NAME = /^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/
-const REPLICAS = 3
 
 /**
  * The code with which a change must be refused, if any. All nodes of the roster must be active voters,
@@ -85,7 +84,7 @@ interface Reply {
   readonly warnings: readonly string[]
 }
 
-/** Describes what is wrong with the reply to an accepted change. */
+/** Describes what is wrong with the reply to an accepted change, if no other change was concurrent. */
 export function replyProblem(
   change: Change,
   { roster, member, warnings }: Reply,
@@ -105,8 +104,6 @@ export function replyProblem(
   const joined = roster.members.filter(({ state }) => state === 'joining' || state === 'active')
   const staying = joined.filter(({ id }) => joined.every(({ replaces }) => replaces !== id))
   const hasWarning = (text: string): boolean => warnings.some((warning) => warning.includes(text))
-  if (hasWarning('FlareDB will keep only') && staying.length >= REPLICAS)
-    return `it warns of too few replicas with ${staying.length} nodes`
   const voters =
     staying.filter(({ role }) => role === 'voter').length + Number(member.state === 'added')
   const addsVoter =

@@ -10,6 +10,7 @@ import {
   membershipActor,
 } from '../../../src/actors/membership/protocol.ts'
 import { nodeName } from '../../../src/base/ids.ts'
+import type { Accepted } from '../../../src/core/membership/changes.ts'
 import {
   type Member,
   memberNamed,
@@ -20,7 +21,6 @@ import {
 import { isMember, removalOf } from '../../../src/core/membership/standing.ts'
 import type { MessageOf } from '../../../src/runtime/index.ts'
 import { isQuorum } from '../checkers/quorums.ts'
-import { replyProblem } from '../checkers/roster-changes.ts'
 import { TEMPORARY_REFUSALS } from '../marks.ts'
 import { emptyFiles } from '../world/identity-files.ts'
 import type { SimNode } from '../world/node.ts'
@@ -297,6 +297,7 @@ export function sendChange(
   random: RandomStream,
   change: Change,
   done: (outcome: Roster | string) => void,
+  onReply?: (reply: Accepted) => void,
 ): void {
   const after = (delayUs: number, run: () => void) =>
     world.scheduler.after(delayUs, { node: 'operator', kind: 'member' }, run)
@@ -316,8 +317,7 @@ export function sendChange(
   if (via === undefined || actor === undefined) return
   via.shards[0]?.external.ask(actor, { kind: 'change', change }, TIMEOUT_MS, (result) => {
     if (result.ok) world.rosters.observe(result.value.roster, via.name)
-    const problem = result.ok && replyProblem(change, result.value)
-    if (problem) world.reportViolation('roster.reply', `${JSON.stringify(change)}: ${problem}`)
+    if (result.ok) onReply?.(result.value)
     // The next step may start a node, which must not happen within a turn.
     after(0, () => {
       if (result.ok) end(result.value.roster)

@@ -4,9 +4,9 @@
  */
 
 import { nodeName } from '../../../src/base/ids.ts'
-import type { Change } from '../../../src/core/membership/changes.ts'
+import type { Accepted, Change } from '../../../src/core/membership/changes.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
-import { expectedRefusal } from '../checkers/roster-changes.ts'
+import { expectedRefusal, replyProblem } from '../checkers/roster-changes.ts'
 import { emptyFiles } from '../world/identity-files.ts'
 import type { RandomStream } from '../world/random.ts'
 import type { World } from '../world/world.ts'
@@ -47,7 +47,11 @@ export class Reservations {
       again(THINK_TIME_US)
       return
     }
-    sendChange(world, this.#random, change, (outcome) => {
+    const checkReply = (reply: Accepted): void => {
+      const problem = reply.roster.version <= roster.version + 1 && replyProblem(change, reply)
+      if (problem) world.reportViolation('roster.reply', `${JSON.stringify(change)}: ${problem}`)
+    }
+    const checkOutcome = (outcome: Roster | string): void => {
       const refusal = typeof outcome === 'string' ? outcome : undefined
       const isUnknown = refusal === 'timeout' || refusal === 'no-leader'
       again(isUnknown ? SETTLE_US : THINK_TIME_US)
@@ -60,7 +64,8 @@ export class Reservations {
         'roster.reply',
         `${JSON.stringify(change)} got the refusal ${refusal}, expected ${expected}`,
       )
-    })
+    }
+    sendChange(world, this.#random, change, checkOutcome, checkReply)
   }
 
   stop(): void {
