@@ -35,6 +35,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ack-before-sync',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'a follower acknowledges entries only after they are durable',
     edits: [
       edit(
@@ -46,6 +47,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leader-counts-unsynced',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'a leader counts its own entry only after it is durable',
     edits: [
       edit(
@@ -99,6 +101,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'half-is-a-majority',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: 'any two quorums intersect',
     edits: [
       edit(
@@ -110,6 +113,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'held-message-released',
+    schedule: 'sim/mutants/schedules/busy-group.yaml',
     breaks: "outgoing messages wait until their turn's writes are durable",
     edits: [
       edit(

@@ -154,7 +154,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'lost-update-accepted',
     "a write after a transaction's start timestamp causes a conflict",
     edit(
@@ -172,7 +172,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'if (status !== undefined) return undefined',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'commit-below-reader',
     'a transaction commits above the timestamps of readers that pushed its lock',
     edit(
@@ -181,7 +181,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'if (commitTs > 0n || minCommitTs > 0n) return undefined',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'deletes-not-remembered',
     "a leader's cache has the latest version of each key that it wrote",
     edit(
@@ -199,7 +199,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'ranges: dataRanges(descriptor).slice(0, 1)',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'read-passes-locks',
     'a read does not bypass a lock that may commit at or below its timestamp',
     edit(
@@ -217,7 +217,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'rows-behind-their-index',
     "an entry's writes are persisted atomically with its applied index",
     edit(
@@ -235,7 +235,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '    if (isVisible(row, physicalMs(this.#safePoint))) this.#seenNewest = true\n    if (!this.#seenNewest) this.#pendingDelete = row\n',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'secondaries-before-the-primary',
     'secondary keys commit only after the primary',
     edit(
@@ -253,7 +253,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'resumeIndex === 0',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'latches-do-not-block',
     'commands on the same key are evaluated serially',
     edit(
@@ -262,7 +262,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'return task.blocked >= 0',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'ids-allocated-twice',
     'a new placement driver allocates ids above all earlier ones',
     edit(
@@ -285,7 +285,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'const knownPeer = this.#replica.findPeer(peer)',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'session-write-not-deduplicated',
     'a retried session write is applied once',
     edit(
@@ -294,7 +294,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'if (known !== undefined && ops.length === 0) {',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'snapshot-misses-sessions',
     'a snapshot includes the session results',
     edit('actors/flaredb/region/snapshots.ts', 'state.sessions.records()', '[]'),
@@ -308,7 +308,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  mutant(
+  onBusyRegions(
     'newest-for-old-readers',
     'a point read returns only versions that are visible at its timestamp',
     edit(
