@@ -33,7 +33,8 @@ export function checkAtomicity(
 function checkWrite(call: WriteCall, versions: VersionObserver): string | undefined {
   const { key, value, expect, outcome } = call
   // Before its deadline, the router gives up on a session write only if the region has lost the result.
-  if ((call.undeterminedAfterUs ?? RETRIES_US) < RETRIES_US)
+  // A conditional write is also undetermined after a mismatch, because a lost attempt may still apply.
+  if (expect === undefined && (call.undeterminedAfterUs ?? RETRIES_US) < RETRIES_US)
     return `the session forgot the write of ${key}`
   if (expect !== undefined && outcome !== undefined && 'type' in outcome) {
     const before = outcome.type === 'written' ? versions.at(key, outcome.version - 1n) : undefined

@@ -158,6 +158,25 @@ test('timers fire without a call after a restart, a split and a merge', async ()
   assert.deepEqual(rows, ['\0h', ...keys.map((each) => `log/${each}`)])
 })
 
+test('a host that throws restarts, and resumes its calls, timers and messages', async () => {
+  const world = new DurableWorld({ actors, durable: { sliceHandlers: 5 } })
+  await world.call('log/b', 'later', { id: 'due', ms: 2000 })
+  const region = idOf((await world.regions(1))[0])
+  const leader = world.cluster.node(await world.cluster.waitForServing(region))
+  await world.call('relay/r', 'send', { a: numbers(200) })
+  assert.ok(leader.shard(1).throwNext(hostActor.kind, String(region)))
+  await world.call('log/c', 'add', 'x')
+  await world.cluster.world.advance(10_000)
+  assert.ok(
+    leader.events.some(
+      ({ type, address }) => type === 'restarting' && address.kind === hostActor.kind,
+    ),
+  )
+  assert.deepEqual(await world.state('log/a'), { items: numbers(200) })
+  assert.deepEqual(await world.state('log/b'), { items: ['due'] })
+  assert.deepEqual(await world.state('log/c'), { items: ['x'] })
+})
+
 test('messages cross regions once and in order, although all nodes crash meanwhile', async () => {
   const world = new DurableWorld({ actors, durable: { sliceHandlers: 5 } })
   await world.call('log/a', 'add', 'first')
