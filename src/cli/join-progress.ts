@@ -25,9 +25,14 @@ const HINT_AFTER_MS = 10_000
 export async function showCatchUp({ config, dataBytes, exited, onLine }: CatchUp): Promise<void> {
   const { isTTY } = process.stdout
   const startMs = performance.now()
+  const findActive = () =>
+    readIdentity(config.data).cluster?.roster.members.find(
+      ({ name, state }) => name === config.node && state === 'active',
+    )
+  // The node joined in an earlier run, which does not show that it starts now.
+  if (findActive() !== undefined) return
   for (; !exited.aborted; await pause(POLL_MS)) {
-    const members = readIdentity(config.data).cluster?.roster.members ?? []
-    const self = members.find(({ name, state }) => name === config.node && state === 'active')
+    const self = findActive()
     if (self !== undefined) {
       const { name: node, role } = self
       if (isTTY) logUpdate(` ${barOf(1)}  ${node} is a ${role}`)

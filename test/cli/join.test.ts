@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import { Child, runProgram } from '../support/child.ts'
-import { until } from '../support/cluster.ts'
+import { isAlive, until } from '../support/cluster.ts'
 import { freePorts } from '../support/ports.ts'
 import { PLASMA } from '../support/program.ts'
 
@@ -74,6 +74,7 @@ describe('a cluster that grows by invites', { timeout: 240_000 }, () => {
 
   let first: Child
   let ticket: string
+  let joinedPid: number
   it('a node joins a new cluster and becomes a voter', async () => {
     await output('a', 'init', '--nodes', 'a', '--tls')
     const [client, http, links] = await freePorts(3)
@@ -95,6 +96,7 @@ describe('a cluster that grows by invites', { timeout: 240_000 }, () => {
     const anonymous = await run('b', 'flare', 'get', 'key')
     assert.equal(anonymous.code, 1)
     assert.match(anonymous.stderr, /--token, PLASMA_TOKEN/)
+    joinedPid = JSON.parse(await joiner.waitForLine(/"msg":"ready"/, 60_000)).pid
     await joiner.stop('SIGKILL')
   })
 
@@ -102,9 +104,11 @@ describe('a cluster that grows by invites', { timeout: 240_000 }, () => {
     await until(
       30_000,
       () => 'the node outlived the command',
-      async () => (await run('b', 'status')).code === 1,
+      () => !isAlive(joinedPid),
     )
-    await start('b', 'join', ticket).waitForLine(/"role":"voter","msg":"joined"/, 60_000)
+    const again = start('b', 'join', ticket)
+    await again.waitForLine(/"msg":"ready"/, 60_000)
+    assert.doesNotMatch(again.output, /"msg":"joined"/)
   })
 
   it('used, revoked and truncated tickets are refused, and leave no files', async () => {
