@@ -50,6 +50,16 @@ export const DURABLE_MUTANTS: readonly Mutant[] = [
     edit('actors/durable/invoke.ts', 'checkState(actor.state, state, `', 'String(`'),
   ),
   mutant(
+    'actor-newer-state-used',
+    'old code does not run on a newer state',
+    edit('actors/durable/invoke.ts', 'if (record.stateVersion > actor.version)', 'if (false)'),
+  ),
+  mutant(
+    'actor-rejected-commit-cached',
+    'the cache holds only committed records',
+    edit('actors/durable/executor.ts', 'if (error === undefined) {', 'if (true) {'),
+  ),
+  mutant(
     'actor-rows-split',
     "an actor's rows stay in one region",
     edit('core/durable/keys.ts', '!key.includes(0) && ', ''),

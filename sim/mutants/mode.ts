@@ -19,15 +19,18 @@ export const MODE_MUTANTS: readonly Mutant[] = [
       'if (excludedPeers.includes(peer) || peer > 0 || this.#isReady(peer, eventual)) continue',
     ),
   ),
-  mutant(
-    'sealed-but-not-compared',
-    'the leader has every row that a replica had when it was sealed',
-    edit(
-      'actors/flaredb/region/mode-change.ts',
-      "return mode === 'strong' || eventual?.hasSealedRowsOf(peer, epoch) === true",
-      "return mode === 'strong' || eventual !== undefined",
+  {
+    ...mutant(
+      'sealed-but-not-compared',
+      'the leader has every row that a replica had when it was sealed',
+      edit(
+        'actors/flaredb/region/mode-change.ts',
+        "return mode === 'strong' || eventual?.hasSealedRowsOf(peer, epoch) === true",
+        "return mode === 'strong' || eventual !== undefined",
+      ),
     ),
-  ),
+    schedule: 'sim/mutants/schedules/seal-not-waited-for.yaml',
+  },
   mutant(
     'old-mode-not-wiped',
     'rows left from an earlier period in the new mode are deleted before conversion',
