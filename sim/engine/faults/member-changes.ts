@@ -361,7 +361,7 @@ function invalidChange(
   roster: Roster,
   takenName: string | undefined,
 ): Change | undefined {
-  const outsider = emptyFiles('outsider'.padEnd(32, '0'))
+  const nonMember = emptyFiles('unlisted'.padEnd(32, '0'))
   switch (kind) {
     case 'remove-unknown':
       return { type: 'remove', id: 'ffffffffffffffff' }
@@ -372,11 +372,11 @@ function invalidChange(
     case 'join-taken-name':
       return takenName === undefined
         ? undefined
-        : joinChange(takenName, outsider, 'learner', undefined)
+        : joinChange(takenName, nonMember, 'learner', undefined)
     case 'join-removed-key': {
       const key = roster.removed.find((member) => member.key !== '')?.key
       if (key === undefined) return undefined
-      return joinChange('outsider', { ...outsider, key }, 'learner', undefined)
+      return joinChange('unlisted', { ...nonMember, key }, 'learner', undefined)
     }
   }
 }

@@ -17,7 +17,7 @@ const THINK_TIME_US = 150_000
 /** After this time, a change without a reply has been made or never will be. */
 const SETTLE_US = 4_000_000
 const MAX_PLACES = 3
-const OUTSIDER = emptyFiles('outsider'.padEnd(32, '0'))
+const NON_MEMBER = emptyFiles('unlisted'.padEnd(32, '0'))
 
 export class Reservations {
   readonly #world: World
@@ -89,8 +89,8 @@ export class Reservations {
     const replaces = random.pick([undefined, id])
     const identity = {
       name,
-      key: random.pick(['', OUTSIDER.key, member.key]),
-      incarnation: OUTSIDER.incarnation,
+      key: random.pick(['', NON_MEMBER.key, member.key]),
+      incarnation: NON_MEMBER.incarnation,
     }
     const change = random.pick<Change>([
       { type: 'add', name: nodeName(''), role, peerUrls, replaces },
@@ -105,7 +105,7 @@ export class Reservations {
     if (change.type === 'remove') return member.state === 'added' ? change : undefined
     const isJoin = change.type === 'join' || change.type === 'rejoin'
     // Only a key that is empty or taken is refused whatever has happened to the roster meanwhile.
-    const isHarmless = identity.key !== OUTSIDER.key || name === '-x'
+    const isHarmless = identity.key !== NON_MEMBER.key || name === '-x'
     return !isJoin || isHarmless ? change : undefined
   }
 }
