@@ -10,6 +10,7 @@ import { PLASMA } from '../support/program.ts'
 it('lists, reserves and removes members', { timeout: 180_000 }, async (t) => {
   const cluster = await TestCluster.start({ sets: ['shards=0'] })
   t.after(() => cluster.stop())
+  await cluster.waitForLinks()
   const leader = await cluster.leader()
   const [survivor, other] = [(leader + 1) % 3, (leader + 2) % 3]
   const member = (via: number, ...args: string[]) =>

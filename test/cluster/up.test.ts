@@ -21,6 +21,8 @@ describe('plasma up', () => {
     }
     pids = cluster.nodes.map((_, i) => cluster.ready(i).pid)
     await cluster.leader()
+    // A removal is refused while the leader cannot reach a majority of the remaining voters.
+    await cluster.waitForLinks()
   }
 
   before(async () => {

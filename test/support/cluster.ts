@@ -263,6 +263,17 @@ ${options.tls ? tlsOf(name) : ''}`,
     return leader
   }
 
+  /** Waits until every node has a link to every other. A leader needs only a majority of them. */
+  async waitForLinks(timeoutMs = 30_000): Promise<void> {
+    const isLinked = (status: NodeStatus | undefined) =>
+      status?.links.filter(({ connected }) => connected).length === this.nodes.length - 1
+    await until(
+      timeoutMs,
+      () => `some links are missing:\n${this.#lastLines()}`,
+      async () => (await Promise.all(this.nodes.map((_, i) => this.status(i)))).every(isLinked),
+    )
+  }
+
   /** Waits until every node has applied the highest index committed at the time of the call. */
   async waitForCatchUp(timeoutMs = 30_000): Promise<void> {
     let goal = 0
