@@ -74,6 +74,7 @@ function isAccepted(peer: SimNode, name: string, files: IdentityFiles): boolean 
     address: name,
     config,
     rejoin: true,
+    report: peer.setup.events.onViolation,
   })
   return peer.admits(encodeGreeting({ profile: admission.profile(0), tuning: [] }))
 }

@@ -57,6 +57,7 @@ export class MisconfiguredProcess {
       address: runsOnOtherMachine(mistake) ? 'elsewhere' : node.name,
       config: { members, settings, ...config },
       rejoin: false,
+      report: node.setup.events.onViolation,
     })
     this.#handshakes()
   }

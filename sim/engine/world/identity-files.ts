@@ -2,10 +2,20 @@
 
 import { keyBytes } from '../../../src/base/bytes.ts'
 import { sha256 } from '../../../src/base/crypto.ts'
-import { type AdmissionOptions, PeerAdmission } from '../../../src/core/membership/admission.ts'
-import type { ClusterConfig, NodeStart } from '../../../src/core/membership/identity.ts'
+import {
+  type AdmissionOptions,
+  type Decision,
+  PeerAdmission,
+} from '../../../src/core/membership/admission.ts'
+import type {
+  ClusterConfig,
+  NodeProcess,
+  NodeProfile,
+  NodeStart,
+} from '../../../src/core/membership/identity.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
 import type { RosterCache } from '../../../src/core/membership/roster-cache.ts'
+import { AdmissionChecker } from '../checkers/admission.ts'
 
 /** A real node keeps these next to its store, and replaces each of them atomically. */
 export interface IdentityFiles {
@@ -34,14 +44,49 @@ interface ProcessSetup extends Pick<AdmissionOptions, 'rejoin'> {
   readonly config: ClusterConfig
   /** Called before a roster replaces the one in `files`. */
   onRoster?(roster: Roster): void
+  report(invariant: string, message: string): void
+}
+
+/** The production logic, with its inputs and results shown to a checker. */
+class CheckedAdmission extends PeerAdmission {
+  readonly #checker: AdmissionChecker
+
+  constructor(checker: AdmissionChecker, options: AdmissionOptions) {
+    super(options)
+    this.#checker = checker
+  }
+
+  override profile(nowMs: number): NodeProfile {
+    const profile = super.profile(nowMs)
+    this.#checker.onProfile(profile)
+    this.#checker.onMissing(this.missing(nowMs), nowMs)
+    return profile
+  }
+
+  override admit(peer: NodeProfile, nowMs: number): Decision {
+    const decision = super.admit(peer, nowMs)
+    this.#checker.onDecision(peer, decision, nowMs)
+    return decision
+  }
+
+  override linkUp(peer: NodeProcess, nowMs: number): void {
+    super.linkUp(peer, nowMs)
+    this.#checker.onLinkUp(peer)
+  }
+
+  override linkDown(name: string, nowMs: number): void {
+    super.linkDown(name, nowMs)
+    this.#checker.onLinkDown(name)
+  }
 }
 
 /** Records a process start in `files` and returns the process's admission logic. */
 export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerAdmission {
-  const { name, start, address, config, rejoin } = setup
+  const { name, start, address, config, rejoin, report } = setup
   files.starts.push(start)
-  const admission = new PeerAdmission({
-    self: { name, key: files.key, start, address },
+  const self = { name, key: files.key, start, address }
+  const admission = new CheckedAdmission(new AdmissionChecker({ self, config, files, report }), {
+    self,
     isBootstrapNode: address === name,
     config,
     configuredMembers: config.members,

@@ -61,6 +61,7 @@ interface NodeEvents {
   onRosterCached(roster: Roster): void
   /** A link with the owner of this key came up, or delivered a frame. */
   onPeerInput(key: string): void
+  onViolation(invariant: string, message: string): void
   /** The process exited with a fatal error. */
   onExit(node: SimNode, reason: string): void
   /** An unexpected exception reached the host. */
@@ -188,6 +189,7 @@ export class SimNode {
         config,
         rejoin: rejoin && roster === undefined,
         onRoster: this.setup.events.onRosterCached,
+        report: this.setup.events.onViolation,
       }),
       shards,
       peers: new Map(),

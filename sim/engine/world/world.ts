@@ -309,6 +309,7 @@ export class World {
         onRosterSeen: (roster) => this.rosters.observe(roster, name),
         onRosterCached: (roster) => this.rosters.onCached(roster, node),
         onPeerInput: (key) => this.rosters.onPeerInput(node, key),
+        onViolation: (invariant, message) => this.reportViolation(invariant, message),
         onExit: (_node, reason) => this.#onFatalExit(name, reason),
         onError: (_node, error) => this.#onError(name, error),
       },
