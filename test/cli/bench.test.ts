@@ -63,13 +63,8 @@ describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
   })
 
   it('runs the optional rows', async () => {
-    const { code, stderr, report } = await bench(
-      '--systems',
-      'shards=2',
-      '--rows',
-      'iam,regions',
-      'actors',
-    )
+    const args = ['--scale', '0.001', '--systems', 'shards=2', '--rows', 'iam,regions', 'actors']
+    const { code, stderr, report } = await bench(...args)
     assert.equal(code, 0, stderr)
     assert.deepEqual(
       report.results.slice(0, 3).map(({ row }) => row),

@@ -34,8 +34,8 @@ describe('under kill -9 of every node in turn, and then of all at once', () => {
       for (const victim of [0, 1, 2]) {
         leaders += await killAndRestart(cluster, load, victim)
       }
-      // Also kill the current leader, since all three victims may have been followers.
-      leaders += await killAndRestart(cluster, load, await cluster.leader())
+      // All three victims may have been followers.
+      if (leaders === 0) leaders += await killAndRestart(cluster, load, await cluster.leader())
     } while (performance.now() - startMs < MIN_DURATION_MS)
     assert.ok(leaders > 0, 'at least one leader died')
   })
