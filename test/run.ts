@@ -5,6 +5,9 @@
  *   node test/run.ts --full   all other tests (`npm run test:full`)
  *   node test/run.ts WORD...  from both suites, the stage named WORD or, if there is none, the files
  *                             whose path contains WORD
+ *
+ *   --except         runs all that the words do not select
+ *   --no-timeouts    does not limit the time of a file, for a run at the lowest priority
  */
 
 import { cpSync, existsSync, globSync, mkdirSync, rmSync } from 'node:fs'
@@ -54,14 +57,27 @@ const PATTERNS: readonly (readonly [string, Stage])[] = [
   ['test/cluster/**', STAGES.cluster],
   ['test/cli/**', STAGES.cli],
   ['test/compat/**', STAGES.compat],
+  // These two wait in real time, which the `sim` stages must not: see `.ci/run`.
+  ['test/sim/html.slow.test.ts', STAGES.slowUnits],
+  ['test/sim/simulate.test.ts', STAGES.units],
   ['test/sim/**/*.slow.test.ts', STAGES.slowSim],
   ['test/sim/**', STAGES.sim],
   ['test/fuzz/**', STAGES.slowUnits],
   ['**/*.slow.test.ts', STAGES.slowUnits],
 ]
 
-/** These test startup and admission, which run on the main thread, so they are not repeated with workers. */
-const MAIN_THREAD_TESTS = 'test/cluster/{errors,identity,secret,wildcard}.test.ts'
+/** Not repeated with workers, because threads make no difference to what they test. */
+const NOT_REPEATED = [
+  // Startup and admission, which run on the main thread.
+  'test/cluster/{environment,errors,iam-recover,identity,secret,wildcard}.test.ts',
+  // Clients and commands.
+  'test/cluster/{examples,iam-records,tenants}.test.ts',
+  // The size and the checksums of stored data.
+  'test/cluster/{disk,fsck}.test.ts',
+]
+
+/** These start first, so that a stage does not end with one of them running alone. */
+const LONGEST = 'test/{cli/bench,cli/pack,cluster/turnover}.test.ts'
 
 const ROOT = join(import.meta.dirname, '..')
 const CACHE = join(ROOT, 'node_modules/.cache')
@@ -78,20 +94,25 @@ const PRELOADS = ['../bin/imports.js', './support/property-seed.ts'].map(
 process.env.NODE_COMPILE_CACHE ??= join(CACHE, 'tests')
 
 const { values: flags, positionals: words } = parseArgs({
-  options: { full: { type: 'boolean', default: false } },
+  options: {
+    full: { type: 'boolean', default: false },
+    except: { type: 'boolean', default: false },
+    'no-timeouts': { type: 'boolean', default: false },
+  },
   allowPositionals: true,
 })
 const total = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
-if (words.length === 0 ? !flags.full : words.includes('check')) runCheckStage()
+if (words.length === 0 ? !flags.full : words.includes('check') !== flags.except) runCheckStage()
 const allFiles = globSync('test/**/*.test.ts', { cwd: ROOT }).sort()
 for (const stage of Object.values<Stage>(STAGES)) {
   const files = allFiles.filter((file) => stageOf(file) === stage && isSelected(file, stage))
   if (files.length === 0) continue
   if (stage.needsBuild) process.env[BUILT] ??= await buildPackage()
   const usedDefault = await runStage(stage, files, 0)
-  if (stage.variesShards && usedDefault.length > 0) await runStage(stage, usedDefault, 2)
+  const repeated = usedDefault.filter((file) => !NOT_REPEATED.some((p) => matchesGlob(file, p)))
+  if (stage.variesShards && repeated.length > 0) await runStage(stage, repeated, 2)
 }
 
 if (total.passed + total.failed + total.skipped === 0) fail(`no test matches ${words.join(' ')}`)
@@ -106,7 +127,8 @@ function stageOf(file: string): Stage {
 function isSelected(file: string, stage: Stage): boolean {
   if (words.length === 0) return stage.suite === (flags.full ? 'full' : 'quick')
   const isStage = (word: string) => Object.values(STAGES).some(({ name }) => name === word)
-  return words.some((word) => (isStage(word) ? word === stage.name : file.includes(word)))
+  const matches = (word: string) => (isStage(word) ? word === stage.name : file.includes(word))
+  return words.some(matches) !== flags.except
 }
 
 function fail(description: string): void {
@@ -146,7 +168,8 @@ async function runStage(stage: Stage, files: readonly string[], shards: number):
   mkdirSync(CACHE, { recursive: true })
   const before = { ...total }
   const stageStart = performance.now()
-  const queue = [...files]
+  const rank = (file: string) => (matchesGlob(file, LONGEST) ? 0 : 1)
+  const queue = files.toSorted((a, b) => rank(a) - rank(b))
   const durations: { file: string; seconds: number }[] = []
   const usedDefault: string[] = []
 
@@ -160,7 +183,7 @@ async function runStage(stage: Stage, files: readonly string[], shards: number):
         [DEFAULT_SHARDS_MARKER]: marker,
       })
       durations.push({ file, seconds: secondsSince(start) })
-      if (existsSync(marker) && !matchesGlob(file, MAIN_THREAD_TESTS)) usedDefault.push(file)
+      if (existsSync(marker)) usedDefault.push(file)
       rmSync(marker, { force: true })
     }
   }
@@ -186,7 +209,9 @@ function runFile(
   timeoutMs: number,
   env: NodeJS.ProcessEnv,
 ): Promise<void> {
-  const timeout = AbortSignal.timeout(timeoutMs)
+  const timeout = flags['no-timeouts']
+    ? new AbortController().signal
+    : AbortSignal.timeout(timeoutMs)
   const stream = run({
     files: [file],
     cwd: ROOT,
