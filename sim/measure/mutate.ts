@@ -47,8 +47,15 @@ export async function runMutations(
 }
 
 /** The cases that execute the mutation, by executions per event. */
-function covering({ file, offset }: Mutation, measured: readonly MeasuredCase[]): MeasuredCase[] {
+function covering(
+  { file, offset, preceding }: Mutation,
+  measured: readonly MeasuredCase[],
+): MeasuredCase[] {
+  // After an early return, V8 may count only the next statement correctly, and not those after it.
+  const reaches = ({ blocks }: MeasuredCase): boolean =>
+    preceding.every((start) => countAt(blocks[file] ?? [], start) > 0)
   return measured
+    .filter(reaches)
     .map((each) => ({ each, rate: countAt(each.blocks[file] ?? [], offset) / each.events }))
     .filter(({ rate }) => rate > 0)
     .sort((a, b) => b.rate - a.rate)

@@ -2,7 +2,7 @@
 
 import { hash } from 'node:crypto'
 import { must } from '../../src/base/assert.ts'
-import { lineAt, type Place, placesIn } from './syntax.ts'
+import { lineAt, type Place, placesIn, type SyntaxNode } from './syntax.ts'
 
 /** Replaces the text from `start` to `end`. */
 interface Change {
@@ -18,6 +18,8 @@ export interface Mutation extends Change {
   readonly file: string
   /** The start of the code that must run for the change to matter. */
   readonly offset: number
+  /** The starts of the statements of the same block, up to the changed one. They must all run too. */
+  readonly preceding: readonly number[]
 }
 
 const SWAPS: Readonly<Record<string, readonly (readonly [operator: string, put: string])[]>> = {
@@ -51,6 +53,7 @@ export function mutationsOf(file: string, text: string): Mutation[] {
   const assertions = places.filter(
     ({ node, start }) => node.type === 'CallExpression' && text.startsWith('assert(', start),
   )
+  const blocks = places.filter(({ node }) => Array.isArray(node.stmts))
   const seen = new Map<string, number>()
   return places
     .filter(({ start }) => !assertions.some((each) => start >= each.start && start < each.end))
@@ -59,9 +62,17 @@ export function mutationsOf(file: string, text: string): Mutation[] {
         const key = `${file} ${change.operator} ${lineAt(text, change.start)}`
         seen.set(key, (seen.get(key) ?? 0) + 1)
         const name = hash('sha256', `${key} ${seen.get(key)}`).slice(0, 8)
-        return { ...change, name, file, offset: place.start }
+        return { ...change, name, file, offset: place.start, preceding: preceding(place, blocks) }
       }),
     )
+}
+
+function preceding({ start }: Place, blocks: readonly Place[]): number[] {
+  const block = blocks.findLast((each) => each.start <= start && start < each.end)
+  if (block === undefined) return []
+  const base = block.node.span.start - block.start
+  const statements = block.node.stmts as readonly SyntaxNode[]
+  return statements.map(({ span }) => span.start - base).filter((each) => each <= start)
 }
 
 function changesAt(place: Place, text: string): Change[] {
