@@ -1,5 +1,7 @@
 /** The `plasma/sim` package export: runs your own actors in the deterministic simulator. */
 
+import { installGuards } from './user/guards.ts'
+
 export { ActorError } from '../src/client/actors/error.ts'
 export { type DefinedSimulation, defineSimulation } from './user/define.ts'
 export { SimulationFailure, simulate } from './user/simulate.ts'
@@ -15,3 +17,6 @@ export type {
   TimelineStep,
   WorkloadContext,
 } from './user/types.ts'
+
+// On import, because the modules that are imported next may copy functions such as `Date.now`.
+installGuards()

@@ -4,8 +4,10 @@ import { randomInt } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
 import { Fuzzer, type FuzzStatus } from '../engine/failure/fuzz.ts'
+import { EXIT } from '../engine/report.ts'
 import { SUITES } from '../suites.ts'
-import { loadSuite } from './load.ts'
+import { Vacuity } from '../user/vacuity.ts'
+import { loadSuite, rejectVacuous } from './load.ts'
 import { Output } from './output.ts'
 import { RunPool } from './pool.ts'
 import type { ShrinkFlags } from './shrink.ts'
@@ -18,6 +20,8 @@ export interface FuzzFlags extends Pick<ShrinkFlags, 'suite' | 'out' | 'timeout'
 }
 
 const PROGRESS_MS = 500
+/** A search that has tested nothing in this many seeds ends early. */
+const VACUOUS_SEEDS = 20
 
 export async function runFuzz(flags: FuzzFlags): Promise<number> {
   const { jobs = availableParallelism(), from = randomInt(1_000_000_000), out: directory } = flags
@@ -34,6 +38,7 @@ export async function runFuzz(flags: FuzzFlags): Promise<number> {
     output.message('finishing the current seeds; press Ctrl-C again to stop at once')
   }
   process.once('SIGINT', interrupt)
+  const vacuity = new Vacuity()
   const fuzzer = new Fuzzer({
     suites: suites.map((suite) => ({
       ...suite,
@@ -43,7 +48,10 @@ export async function runFuzz(flags: FuzzFlags): Promise<number> {
     jobs,
     directory,
     budget: { ms: flags.shrinkSeconds * 1000 },
-    isOver: () => performance.now() >= endMs,
+    isOver: () =>
+      performance.now() >= endMs ||
+      (vacuity.runs >= VACUOUS_SEEDS && vacuity.problem !== undefined),
+    onReport: (report) => vacuity.add(report),
     onFailure: ({ suite, invariant, seeds: [seed] }, { text, ...saved }) => {
       output.result({ type: 'failure', suite, seed, invariant, ...saved })
       output.message(`${text}\n`)
@@ -55,6 +63,8 @@ export async function runFuzz(flags: FuzzFlags): Promise<number> {
   const timer = setInterval(() => output.progress(progressOf(fuzzer.status, endMs)), PROGRESS_MS)
   try {
     const code = await fuzzer.run()
+    // An aborted run is a failure without a report.
+    if (code === EXIT.pass) rejectVacuous(flags.suite, vacuity)
     const { groups, ...counts } = fuzzer.status
     const failures = groups.map(({ saved, ...group }) => ({ ...group, file: saved?.file }))
     output.result({ type: 'summary', from, ...counts, failures }, summaryOf(fuzzer.status))

@@ -9,6 +9,8 @@ import type { Schedule } from '../engine/faults/schedule.ts'
 import { runSchedule, SUITES, scheduleForSeed } from '../suites.ts'
 import type { DefinedSimulation } from '../user/define.ts'
 import { describeThrown, withUserFrames } from '../user/user-stack.ts'
+import type { Vacuity } from '../user/vacuity.ts'
+import { watched } from '../user/watchdog.ts'
 import { UsageError } from './arguments.ts'
 import { shellCommand } from './output.ts'
 
@@ -18,7 +20,7 @@ export async function loadSuite(name = 'chainfire'): Promise<FuzzedSuite> {
   if (suite !== undefined) {
     return {
       name,
-      run: runSchedule,
+      run: (schedule, options) => runSchedule(schedule, { ...options, watch: watched }),
       scheduleForSeed: (seed) => scheduleForSeed(suite, seed),
       replay: (file) => shellCommand('plasma', 'sim', 'run', file),
     }
@@ -49,6 +51,15 @@ async function loadModule(path: string): Promise<FuzzedSuite> {
   }
 }
 
+/** Throws `UsageError` if the runs of a user's simulation passed only because they test nothing. */
+export function rejectVacuous(suite: string | undefined, { problem }: Vacuity): void {
+  if (problem === undefined || isBuiltIn(suite)) return
+  throw new UsageError(`${suite}: invalid simulation: ${problem}`)
+}
+
+const isBuiltIn = (suite: string | undefined): boolean =>
+  suite === undefined || SUITES.some((name) => name === suite)
+
 /** `suite` is the value of `--suite`. Throws `ScheduleError` or `UsageError`. */
 export function readSchedule(path: string, suite?: string): Schedule {
   let text: string
@@ -60,7 +71,7 @@ export function readSchedule(path: string, suite?: string): Schedule {
   }
   const schedule = parseSchedule(path, text)
   // The built-in actors would run it, and pass.
-  if (schedule.workload.custom && (suite === undefined || SUITES.some((name) => name === suite))) {
+  if (schedule.workload.custom && isBuiltIn(suite)) {
     throw new UsageError(
       `${path} needs your own simulation; add --suite MODULE, or run your test with PLASMA_SIM_SCHEDULE=${shellCommand(path)}`,
     )

@@ -17,8 +17,9 @@ import {
   type RunReport,
 } from '../engine/report.ts'
 import { SUITES } from '../suites.ts'
+import { Vacuity } from '../user/vacuity.ts'
 import { type SeedRange, UsageError } from './arguments.ts'
-import { loadSuite, readSchedule } from './load.ts'
+import { loadSuite, readSchedule, rejectVacuous } from './load.ts'
 import { Output, type OutputFlags, shellCommand } from './output.ts'
 
 export interface RunFlags extends OutputFlags {
@@ -36,6 +37,9 @@ export async function runSeeds(range: SeedRange, flags: RunFlags): Promise<numbe
   const schedule = suite.scheduleForSeed(range.from)
   if (flags.save) await writeFile(flags.save, formatSchedule(schedule))
   const report = await runOne(suite, schedule, seedCommand(suite, range.from), flags)
+  const vacuity = new Vacuity()
+  vacuity.add(report)
+  rejectVacuous(suite.name, vacuity)
   if (report.verdict !== 'pass' && report.verdict !== 'non-determinism') {
     const command = ['plasma', 'sim', 'shrink', '--seed', String(range.from), '--suite', suite.name]
     new Output(flags).message(`shrink: ${shellCommand(...command)}`)
@@ -105,6 +109,7 @@ async function runRange(
 ): Promise<number> {
   const total = to - from + 1
   const marks = new Counters()
+  const vacuity = new Vacuity()
   const failures: string[] = []
   let worst: number = EXIT.pass
   let ineffective = 0
@@ -112,12 +117,14 @@ async function runRange(
     output.progress(`${seed - from} of ${total} seeds, ${failures.length} failed`)
     const report = await suite.run(suite.scheduleForSeed(seed))
     marks.merge(report.marks)
+    vacuity.add(report)
     if (!isEffective(report, suite.name)) ineffective++
     if (report.verdict !== 'pass')
       failures.push(`  ${formatLine(report)}; ${seedCommand(suite, seed)}`)
     output.result(report, report.verdict === 'pass' ? undefined : formatLine(report))
     worst = Math.max(worst, EXIT[report.verdict])
   }
+  rejectVacuous(suite.name, vacuity)
   const required = SUITES.some((name) => name === suite.name) ? requiredMarks(suite.name) : []
   const missing = total >= MIN_COVERAGE_SEEDS ? marks.missing(required) : []
   const lines = [

@@ -12,6 +12,8 @@ export interface RunOptions {
   readonly log?: Log
   /** Records the run in `RunReport.trace`. It does not change the run. */
   readonly record?: RecordOptions
+  /** Wraps the events of the run, but not the checks of its history, which may take long. */
+  readonly watch?: (name: string, run: (onAdvance?: () => void) => Promise<void>) => Promise<void>
 }
 
 /** Runs one schedule. The same schedule always gives the same report. */
@@ -30,15 +32,19 @@ export async function runSuite(
     options.record,
   )
   const suite = createSuite(sim)
+  const { watch = (_, run) => run() } = options
   try {
-    sim.injector.start()
-    await runPhases(sim, suite.setup?.() ?? [])
-    suite.start()
-    await sim.runWorkload()
-    suite.stop()
-    sim.heal()
-    await runPhases(sim, suite.recovery())
-    await sim.shutDown()
+    await watch(schedule.name, async (onAdvance) => {
+      sim.onAdvance = onAdvance
+      sim.injector.start()
+      await runPhases(sim, suite.setup?.() ?? [])
+      suite.start()
+      await sim.runWorkload()
+      suite.stop()
+      sim.heal()
+      await runPhases(sim, suite.recovery())
+      await sim.shutDown()
+    })
     sim.violations.unshift(...sim.world.allViolations())
     sim.violations.push(...suite.checkHistory())
     if (sim.world.exception) sim.violations.unshift(sim.world.exception)

@@ -2,7 +2,6 @@
 
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { type RunSchedule, runSuite } from '../engine/run.ts'
-import type { Simulation } from '../engine/simulation.ts'
 import { withActors } from './generate.ts'
 import { withGuards } from './guards.ts'
 import { checkOptions, schedulesOf } from './options.ts'
@@ -28,12 +27,11 @@ export function defineSimulation<Shared = undefined>(
     ...options,
     scheduleForSeed: schedulesOf(options),
     run: (schedule, runOptions) =>
-      watched(schedule.name, (onProgress) => {
-        const createSuite = (sim: Simulation): UserSuite<Shared> => {
-          sim.onAdvance = onProgress
-          return new UserSuite(sim, options)
-        }
-        return withGuards(() => runSuite(createSuite, withActors(schedule), runOptions))
-      }),
+      withGuards(() =>
+        runSuite((sim) => new UserSuite(sim, options), withActors(schedule), {
+          ...runOptions,
+          watch: watched,
+        }),
+      ),
   }
 }

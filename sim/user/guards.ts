@@ -1,8 +1,9 @@
 /**
  * Reports the use of real clocks, randomness, timers and I/O in user code.
  *
- * While a simulation runs, the functions are replaced by proxies. Outside guarded code the proxies
- * call the originals, so the test runner and other tests in the process are not affected.
+ * The functions are replaced by proxies for the life of the process, so that the copies that modules
+ * make are proxies too. Outside guarded code they call the originals, so the test runner and other
+ * tests are not affected.
  */
 
 import { AsyncLocalStorage, createHook } from 'node:async_hooks'
@@ -46,6 +47,7 @@ export interface GuardedCode {
 }
 
 const guarded = new AsyncLocalStorage<GuardedCode | undefined>()
+let runs = 0
 
 /** Guards `run`, and the continuations of the promises that it awaits. */
 export const runGuarded = <T>(code: GuardedCode, run: () => T): T => guarded.run(code, run)
@@ -59,7 +61,7 @@ export class NonDeterministicCall extends Error {
 }
 
 function reportUse(source: Source, what: string): NonDeterministicCall | undefined {
-  const code = guarded.getStore()
+  const code = runs > 0 ? guarded.getStore() : undefined
   const advice = code && (ADVICE[code.type] as Partial<Record<Source, string>>)[source]
   if (code === undefined || advice === undefined) return undefined
   // Node's own frames can be deep, and the user's come after them.
@@ -98,18 +100,8 @@ const FUNCTIONS: readonly [Source, prefix: string, owner: () => object, keys: st
 
 type Callable = (...args: unknown[]) => unknown
 
-/** Returns a function that restores the original. */
-function intercept(owner: object, key: string, traps: ProxyHandler<Callable>): () => void {
-  const isOwn = Object.hasOwn(owner, key)
-  const original = Reflect.get(owner, key) as Callable
-  const proxy = new Proxy(original, traps)
-  Reflect.set(owner, key, proxy)
-  return () => {
-    // A mock that was installed meanwhile stays.
-    if (Reflect.get(owner, key) !== proxy) return
-    if (isOwn) Reflect.set(owner, key, original)
-    else Reflect.deleteProperty(owner, key)
-  }
+function intercept(owner: object, key: string, traps: ProxyHandler<Callable>): void {
+  Reflect.set(owner, key, new Proxy(Reflect.get(owner, key) as Callable, traps))
 }
 
 const forbidCalls = (source: Source, name: string): ProxyHandler<Callable> => ({
@@ -130,7 +122,7 @@ const DATE_TRAPS: ProxyHandler<Callable> = {
 /** The resources of work that completes in real time. Writes to the console are not among them. */
 const REAL_WORK = /^(FS|FILEHANDLE|DIRHANDLE|TCP|UDP|GET|QUERY|HTTP|PROCESS|WORKER|ZLIB)|REQUEST$/
 
-/** Sees what the proxies cannot: I/O, and timer functions that were copied before the run. */
+/** Sees what the proxies cannot: I/O, and timer functions that were copied before `installGuards`. */
 const resources = createHook({
   init(_id, type) {
     if (type === 'PROMISE') return
@@ -139,29 +131,23 @@ const resources = createHook({
   },
 })
 
-function install(): () => void {
-  const restores = FUNCTIONS.flatMap(([source, prefix, owner, keys]) =>
-    keys.map((key) => intercept(owner(), key, forbidCalls(source, `${prefix}${key}()`))),
-  )
-  restores.push(intercept(globalThis, 'Date', DATE_TRAPS))
-  syncBuiltinESMExports()
-  resources.enable()
-  return () => {
-    resources.disable()
-    for (const restore of restores.reverse()) restore()
-    syncBuiltinESMExports()
+/** Replaces the functions. Call it once, before the user's modules are evaluated. */
+export function installGuards(): void {
+  for (const [source, prefix, owner, keys] of FUNCTIONS) {
+    for (const key of keys) intercept(owner(), key, forbidCalls(source, `${prefix}${key}()`))
   }
+  intercept(globalThis, 'Date', DATE_TRAPS)
+  // Libraries recognize a date by `value.constructor === Date`.
+  Date.prototype.constructor = Date
+  syncBuiltinESMExports()
 }
-
-let runs = 0
-let uninstall = (): void => {}
 
 /** `runGuarded` has an effect only while such a run is in progress. */
 export async function withGuards<T>(run: () => Promise<T>): Promise<T> {
-  if (runs++ === 0) uninstall = install()
+  if (runs++ === 0) resources.enable()
   try {
     return await run()
   } finally {
-    if (--runs === 0) uninstall()
+    if (--runs === 0) resources.disable()
   }
 }

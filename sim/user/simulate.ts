@@ -1,7 +1,8 @@
 /** Runs a user's simulation from a test, and explains its first failure. */
 
+import { hash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { relative, sep } from 'node:path'
+import { basename, relative, sep } from 'node:path'
 import { Counters } from '../engine/coverage.ts'
 import { explainFailure } from '../engine/failure/explain.ts'
 import { confirmRun } from '../engine/failure/repeat.ts'
@@ -11,11 +12,10 @@ import type { RunReport } from '../engine/report.ts'
 import { defineSimulation } from './define.ts'
 import { asCustom } from './generate.ts'
 import { invalidOptions } from './options.ts'
+import { identifyCall, REPLAY_VARIABLE } from './replay.ts'
 import type { SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
 import { userFile, userFrames } from './user-stack.ts'
-import { whyVacuous } from './vacuity.ts'
-
-const REPLAY_VARIABLE = 'PLASMA_SIM_SCHEDULE'
+import { Vacuity } from './vacuity.ts'
 
 /** A run that failed. The message explains the failure, and how to replay it. */
 export class SimulationFailure extends Error {
@@ -45,25 +45,39 @@ export async function simulate<Shared = undefined>(
 ): Promise<SimulationResult> {
   const site = new Error()
   const { run, scheduleForSeed } = atCallSite(site, () => defineSimulation(options))
-  const replayed = process.env[REPLAY_VARIABLE] || undefined
-  const file = replayed ?? options.schedule
-  const written = file === undefined ? undefined : atCallSite(site, () => readSchedule(file))
+  const read = (file: string | undefined): Schedule | undefined =>
+    file ? atCallSite(site, () => readSchedule(file)) : undefined
+  const call = identifyCall()
+  const requested = read(process.env[REPLAY_VARIABLE])
+  if (requested && call.skipUnlessNeededBy(requested)) return totalsOf([])
+  const replayed = requested && call.owns(requested) ? requested : undefined
+  const written = replayed ?? read(options.schedule)
   const { seed, seeds = 20, directory = '.plasma/sim', shrinkMs = 30_000 } = options
   const reports: RunReport[] = []
+  const vacuity = new Vacuity()
   const isSingle = written !== undefined || seed !== undefined
   for (let i = 1; i <= (isSingle ? 1 : seeds); i++) {
-    const schedule = written ?? scheduleForSeed(seed ?? i)
+    const base = written ?? scheduleForSeed(seed ?? i)
+    const schedule = { ...base, workload: { ...base.workload, test: call.id } }
     let report = await run(schedule)
     // A repeat exposes the sources of non-determinism that the guards cannot see.
     if (i === 1 && !isSingle && report.verdict === 'pass')
       report = await confirmRun(run, schedule, report)
     reports.push(report)
+    vacuity.add(report)
     if (report.verdict === 'pass') continue
     const test = userFile(site) ?? relative('', process.argv[1] ?? '')
     const replay = (path: string): string =>
       `${REPLAY_VARIABLE}=${quote(path)} ${nodeCommand()} --test ${quote(test)}`
     const budget = replayed || shrinkMs === 0 ? { attempts: 0 } : { ms: shrinkMs }
-    const explained = await explainFailure(run, schedule, report, { budget, directory, replay })
+    // Simulations that fail in the same way must not overwrite each other's files.
+    const suffix = hash('sha256', `${basename(test)} ${call.id}`).slice(0, 6)
+    const explained = await explainFailure(run, schedule, report, {
+      budget,
+      directory,
+      replay,
+      suffix,
+    })
     const fields = {
       violation: explained.report.violations[0]?.invariant,
       seed: schedule.seed,
@@ -78,7 +92,7 @@ export async function simulate<Shared = undefined>(
     throw withStackOf(site, failure)
   }
   // A schedule that was shrunk may have no calls left.
-  const problem = written ? undefined : whyVacuous(reports)
+  const problem = written ? undefined : vacuity.problem
   if (problem !== undefined) throw withStackOf(site, invalidOptions(problem))
   return totalsOf(reports)
 }
@@ -109,7 +123,7 @@ function totalsOf(reports: readonly RunReport[]): SimulationResult {
     undetermined: reports.reduce((sum, { counts }) => sum + counts.indeterminate, 0),
     faults: faults.counts(),
     longestOutageMs: reports.reduce((ms, report) => Math.max(ms, outageMs(report)), 0),
-    hashes: reports.map(({ hash }) => hash),
+    hashes: reports.map((report) => report.hash),
   }
 }
 

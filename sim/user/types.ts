@@ -116,7 +116,7 @@ export interface SeedOptions {
   readonly seed?: number
   /**
    * Runs a schedule file, which replaces `nodes`, `clients`, `operations` and `faults`. The variable
-   * `PLASMA_SIM_SCHEDULE` does the same for every simulation in the process.
+   * `PLASMA_SIM_SCHEDULE` does the same for the simulation that saved the file.
    */
   readonly schedule?: string
   /** Where the schedule and the page of a failure are written. Default: `.plasma/sim`. */

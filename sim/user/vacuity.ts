@@ -21,17 +21,38 @@ export function workloadTotals(
   return lateFaults > 0 ? { ...totals, [LATE_FAULTS]: lateFaults } : totals
 }
 
-/** Returns why these runs, which all passed, prove nothing. */
-export function whyVacuous(reports: readonly RunReport[]): string | undefined {
-  const totals = reports.map(({ counts }) => counts.totals)
-  if (totals.every((total) => total[SUCCEEDED] === 0)) {
-    const keys = totals.flatMap(Object.keys).filter((key) => key.startsWith(FAILED))
-    const codes = [...new Set(keys)].map((key) => key.slice(FAILED.length))
-    return codes.length === 0
-      ? 'the workload made no calls; await them in a loop: while (running()) { … }'
-      : `every call of the workload failed (${codes.join(', ')}); await the calls and rethrow their errors to see why`
+/** Judges a series of runs together, because faults may leave a single one without a success. */
+export class Vacuity {
+  #runs = 0
+  #hasFailure = false
+  #hasSuccess = false
+  #hasTimelyFaults = false
+  readonly #codes = new Set<string>()
+
+  /** The number of runs so far. */
+  get runs(): number {
+    return this.#runs
   }
-  if (totals.every((total) => LATE_FAULTS in total))
+
+  add({ verdict, counts: { totals } }: RunReport): void {
+    this.#runs++
+    this.#hasFailure ||= verdict !== 'pass'
+    this.#hasSuccess ||= totals[SUCCEEDED] !== 0
+    this.#hasTimelyFaults ||= !(LATE_FAULTS in totals)
+    for (const key of Object.keys(totals)) {
+      if (key.startsWith(FAILED)) this.#codes.add(key.slice(FAILED.length))
+    }
+  }
+
+  /** Why the runs prove nothing. Undefined if one of them failed. */
+  get problem(): string | undefined {
+    if (this.#runs === 0 || this.#hasFailure) return undefined
+    if (!this.#hasSuccess) {
+      return this.#codes.size === 0
+        ? 'the workload made no calls; await them in a loop: while (running()) { … }'
+        : `every call of the workload failed (${[...this.#codes].join(', ')}); await the calls and rethrow their errors to see why`
+    }
+    if (this.#hasTimelyFaults) return undefined
     return 'a step in faults fires after the workloads have returned; move it, or raise operations'
-  return undefined
+  }
 }

@@ -12,6 +12,7 @@ import { withUserFrames } from './user-stack.ts'
 
 const LIMIT_MS = 10_000
 const REPORT_TIMEOUT_MS = 30_000
+const MAX_FRAMES = 15
 const EVENT = 'plasma-sim-stuck'
 /** Indexes into the shared counters. */
 const [RUNS, PROGRESS] = [0, 1]
@@ -81,8 +82,14 @@ function start(limitMs: number): void {
   // It runs on top of the interrupted code, so it knows which code is guarded.
   process.on(EVENT, (stack: string) => {
     const problem = `used ${limitMs / 1000} s of CPU time while virtual time stood still`
-    const text = `${latest}: ${guardedName() ?? 'the run'} ${problem}; look for an endless loop`
-    writeSync(2, `${withUserFrames(text, Object.assign(new Error(), { stack }))}\n`)
+    const name = guardedName()
+    const text = `${latest}: ${name ?? 'the run'} ${problem}; look for an endless loop`
+    // Outside a user's functions, the loop may be in Plasma's own code.
+    const lines =
+      name === undefined
+        ? [text, ...stack.split('\n', MAX_FRAMES)]
+        : [withUserFrames(text, Object.assign(new Error(), { stack }))]
+    writeSync(2, `${lines.join('\n')}\n`)
   })
   const workerData = { counters, limitMs }
   const worker = new Worker(THREAD, { eval: true, workerData, execArgv: [], env: {} })

@@ -51,3 +51,69 @@ it('rejects bad arguments with code 5, which no verdict has', async () => {
     assert.match(stderr, message)
   }
 })
+
+const SIMULATION = `import { defineSimulation, simulate } from '${import.meta.resolve('../../sim/index.ts')}'
+import { defineDurableActor, handler, z } from '${import.meta.resolve('../../src/actors/index.ts')}'
+const handlers = { echo: handler(z.number(), (_, number) => number) }
+const actor = defineDurableActor({ kind: 'echo', state: z.object({}), handlers })
+const simulation = (input) => defineSimulation({
+  actors: [actor], nodes: 1, clients: 1, faults: [],
+  workload: ({ cluster }) => cluster.actor(actor, 'a').echo(input).catch(() => {}),
+})
+`
+
+it('does not pass a simulation in which no call succeeds', async () => {
+  writeFileSync(join(cwd, 'vacuous.mjs'), `${SIMULATION}export default simulation('text')`)
+  const commands = [
+    ['seed', '1'],
+    ['seed', '1..2'],
+    ['fuzz', '--jobs', '1', '--minutes', '60'],
+  ]
+  for (const args of commands) {
+    const { code, stderr } = await sim(...args, '--suite', './vacuous.mjs')
+    assert.equal(code, 5, stderr)
+    assert.match(stderr, /vacuous.mjs: invalid simulation: every call .* failed \(invalid\)/)
+  }
+})
+
+it('replays only the simulation that failed', async () => {
+  writeFileSync(
+    join(cwd, 'many.test.mjs'),
+    `${SIMULATION}import { describe, it } from 'node:test'
+    const run = (seed) => simulate({
+      ...simulation(1), seed: process.env.PLASMA_SIM_SCHEDULE ? seed + 10 : seed, shrinkMs: 0,
+      invariants: { good: () => false },
+    }).then(
+      () => console.log('result', seed, 'returned'),
+      (error) => console.log('result', seed, 'failed with seed', error.seed, error.replay),
+    )
+    describe('all', () => {
+      it('before', () => run(2))
+      it('target', async (t) => {
+        await run(1)
+        await t.test('inner', () => run(1).then(() => run(2)))
+      })
+      it('after', () => run(2))
+    })`,
+  )
+  const results = async (command: string): Promise<string[]> => {
+    const { stdout } = await runProgram('sh', ['-c', command], { cwd })
+    return stdout.match(/(?<=result ).*/g) ?? []
+  }
+  const node = `'${process.execPath}'`
+  const failed = await results(`${node} --test many.test.mjs`)
+  const commands = failed.map((line) => line.slice(line.indexOf('PLASMA_SIM_SCHEDULE')))
+  assert.equal(new Set(commands).size, 5, failed.join('\n'))
+  const replayed = await results((commands[3] ?? '').replace(/ (npx )?node /, ` ${node} `))
+  // Only the saved schedule has a seed below 10.
+  assert.deepEqual(
+    replayed.map((line) => line.replace(/ PLASMA.*/, '')),
+    [
+      '2 returned',
+      '1 failed with seed 11',
+      '1 failed with seed 11',
+      '2 failed with seed 2',
+      '2 returned',
+    ],
+  )
+})

@@ -8,6 +8,7 @@ import { readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, it } from 'node:test'
+import { setTimeout as importedSetTimeout } from 'node:timers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { readSchedule } from '../../sim/commands/load.ts'
 import {
@@ -29,7 +30,16 @@ import {
 const directory = mkdtempSync(join(tmpdir(), 'plasma-simulate-'))
 after(() => rmSync(directory, { recursive: true }))
 
-const copiedRandom = Math.random
+/** As a module with actors makes them when it is imported. */
+const copies = {
+  'Date.now()': Date.now,
+  'Date()': Date,
+  'Math.random()': Math.random,
+  'performance.now()': performance.now.bind(performance),
+  'setTimeout()': importedSetTimeout.bind(undefined, () => {}),
+  'setImmediate()': setImmediate.bind(undefined, () => {}),
+}
+let stamps = 0
 let inHandler = (): unknown => undefined
 
 const account = defineDurableActor({
@@ -37,7 +47,7 @@ const account = defineDurableActor({
   state: z.object({ balance: z.number().default(0) }),
   handlers: {
     add: handler(z.number(), (state, amount) => (state.balance += amount)),
-    stamp: handler(z.undefined(), (state) => (state.balance = copiedRandom())),
+    stamp: handler(z.undefined(), (state) => (state.balance = ++stamps)),
     probe: handler(z.undefined(), () => swallow(inHandler)),
   },
 })
@@ -115,9 +125,7 @@ it('finds a client that ignores undetermined calls, and replays the saved schedu
 
   assert.throws(() => readSchedule(failure.scheduleFile), /needs your own simulation/)
 
-  process.env.PLASMA_SIM_SCHEDULE = failure.scheduleFile
-  const replay = simulate({ ...buggy, ...options, faults: [] })
-  delete process.env.PLASMA_SIM_SCHEDULE
+  const replay = simulate({ ...buggy, ...options, faults: [], schedule: failure.scheduleFile })
   await assert.rejects(replay, { violation: failure.violation })
 
   const fixed = await simulate({ ...deposits(settle), directory, schedule: failure.scheduleFile })
@@ -125,16 +133,15 @@ it('finds a client that ignores undetermined calls, and replays the saved schedu
 })
 
 it('concurrent simulations affect neither each other nor other code', async () => {
-  const originals = [Date, Date.now, setTimeout, Math.random, process.hrtime.bigint]
   const run = (seed: number) => simulate({ ...deposits(settle), directory, seed, nodes: 1 })
   const alone = await run(2)
   const runs = Promise.all([run(2), run(6)])
   await delay(1)
   assert.ok(new Date() instanceof Date && Date.now() > Math.random())
+  assert.equal(new Date().constructor, Date)
   const [first, second] = await runs
   assert.deepEqual(first, alone)
   assert.notDeepEqual(second.hashes, alone.hashes)
-  assert.deepEqual([Date, Date.now, setTimeout, Math.random, process.hrtime.bigint], originals)
 })
 
 it('an invariant sees a race between clients', async () => {
@@ -169,7 +176,7 @@ it('names the source of non-determinism in a handler, although the error is caug
   }
   const probe = () =>
     violationOf({ workload: ({ cluster }) => cluster.actor(account, 'ada').probe() })
-  for (const [name, use] of Object.entries(uses)) {
+  for (const [name, use] of [...Object.entries(uses), ...Object.entries(copies)]) {
     inHandler = use
     const violation = await probe()
     assert.ok(
@@ -232,15 +239,18 @@ it('does not pass a simulation that tests nothing, or cannot be repeated', async
   }
 })
 
-it('ends a process whose run loops, and names the loop', () => {
-  const watchdog = new URL('../../sim/user/watchdog.ts', import.meta.url)
-  const script = `import { watched } from '${watchdog}'
-    await watched('seed 1', async function spin() { for (;;); }, 300)`
+it('ends a process whose run loops, also in a built-in suite, and names the loop', () => {
+  const script = `import { loadSuite } from '${import.meta.resolve('../../sim/commands/load.ts')}'
+    import { watched } from '${import.meta.resolve('../../sim/user/watchdog.ts')}'
+    const { run, scheduleForSeed } = await loadSuite('chainfire')
+    await watched('sets the limit', async () => {}, 1000)
+    function spin() { for (;;); }
+    await run(scheduleForSeed(1), { log: { debug: spin, info: spin, warn: spin, error: spin } })`
   const { signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
     encoding: 'utf8',
     timeout: 120_000,
   })
-  assert.match(stderr, /seed 1: the run used 0.3 s of CPU time.*endless loop\s+at .*spin/)
+  assert.match(stderr, /: the run used 1 s of CPU time.*endless loop\s+at spin .*\/src\//s)
   assert.equal(signal, 'SIGKILL')
 })
 

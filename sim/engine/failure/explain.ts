@@ -15,6 +15,8 @@ import { formatSize, type ShrinkOptions, type Size, shrink, sizeOf } from './shr
 export interface ExplainOptions extends ShrinkOptions {
   /** Receives the files. It is created if necessary. */
   readonly directory: string
+  /** Ends the names of the files. */
+  readonly suffix?: string
   /** Returns the command that runs a schedule file. */
   replay(file: string): string
 }
@@ -46,7 +48,7 @@ export async function explainFailure(
     report: isRepeatable(failed) ? await confirmRun(run, schedule, failed) : failed,
   }
   const smallest = isRepeatable(original.report) ? await shrink(run, original, options) : original
-  const name = `${smallest.report.violations[0]?.invariant}-${schedule.name}`
+  const name = `${smallest.report.violations[0]?.invariant}-${schedule.name}-${options.suffix ?? ''}`
   const file = await saveSchedule(options.directory, name, smallest.schedule)
   const saved = parseSchedule(file, await readFile(file, 'utf8'))
   const report = isRepeatable(smallest.report)

@@ -47,6 +47,8 @@ export interface FuzzOptions extends Pick<ExplainOptions, 'budget' | 'directory'
   readonly jobs: number
   /** No seed starts once it returns true. */
   isOver(): boolean
+  /** Receives the report of each seed whose run ends. */
+  onReport?(report: RunReport): void
   onFailure(group: FailureGroup, saved: SavedFailure): void
 }
 
@@ -97,6 +99,7 @@ export class Fuzzer {
     const report = await orAborted(this.#runAndConfirm(run, schedule, repeat))
     if (report instanceof RunAborted)
       return this.#add(suite, seed, 'aborted', () => saveAborted(report))
+    this.#options.onReport?.(report)
     if (report.verdict === 'pass') return
     await this.#add(suite, seed, failureKind(report) ?? report.verdict, async () => {
       const found = await orAborted(

@@ -124,6 +124,8 @@ export interface WorkloadSpec {
   readonly actors?: boolean
   /** If true, the actors and the workload are a user's, so no built-in suite may run the schedule. */
   readonly custom?: boolean
+  /** The call of `simulate` that saved the schedule. */
+  readonly test?: string
   /** If set, the workload ends at this time instead of after `operations`. */
   readonly durationUs?: number
   /** The range of the TTLs that Chainfire clients request. The default is 2 s to 8 s. */

@@ -184,6 +184,7 @@ const workload = mapping<WorkloadSpec>({
   clients: optional('clients', integer(0, 64), 'Clients that make random calls', 6),
   actors: optional('actors', flag, 'The clients call durable actors instead of Chainfire'),
   custom: optional('custom', flag, "Only a user's simulation may run the schedule"),
+  test: optional('test', text(200), 'The call of simulate that PLASMA_SIM_SCHEDULE replays'),
   watchers: optional('watchers', integer(0, 64), 'Chainfire watchers', 2),
   keys: optional('keys', integer(1, 64), 'Number of keys, named k0, k1 and so on', 8),
   operations: optional('operations', integer(0, 1_000_000), 'Number of calls', 2000),
