@@ -6,6 +6,7 @@
  *   node test/run.ts WORD...  from both suites, the stage named WORD or, if there is none, the files
  *                             whose path contains WORD
  *
+ *   --full           with words, selects only from the full suite
  *   --except         runs all that the words do not select
  *   --no-timeouts    does not limit the time of a file, for a run at the lowest priority
  */
@@ -57,9 +58,8 @@ const PATTERNS: readonly (readonly [string, Stage])[] = [
   ['test/cluster/**', STAGES.cluster],
   ['test/cli/**', STAGES.cli],
   ['test/compat/**', STAGES.compat],
-  // These two wait in real time, which the `sim` stages must not: see `.ci/run`.
+  // It waits in real time, which the slow simulations must not: see `.ci/run`.
   ['test/sim/html.slow.test.ts', STAGES.slowUnits],
-  ['test/sim/simulate.test.ts', STAGES.units],
   ['test/sim/**/*.slow.test.ts', STAGES.slowSim],
   ['test/sim/**', STAGES.sim],
   ['test/fuzz/**', STAGES.slowUnits],
@@ -104,7 +104,7 @@ const { values: flags, positionals: words } = parseArgs({
 const total = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
-if (words.length === 0 ? !flags.full : words.includes('check') !== flags.except) runCheckStage()
+if (!flags.full && (words.length === 0 || words.includes('check') !== flags.except)) runCheckStage()
 const allFiles = globSync('test/**/*.test.ts', { cwd: ROOT }).sort()
 for (const stage of Object.values<Stage>(STAGES)) {
   const files = allFiles.filter((file) => stageOf(file) === stage && isSelected(file, stage))
@@ -126,6 +126,7 @@ function stageOf(file: string): Stage {
 
 function isSelected(file: string, stage: Stage): boolean {
   if (words.length === 0) return stage.suite === (flags.full ? 'full' : 'quick')
+  if (flags.full && stage.suite !== 'full') return false
   const isStage = (word: string) => Object.values(STAGES).some(({ name }) => name === word)
   const matches = (word: string) => (isStage(word) ? word === stage.name : file.includes(word))
   return words.some(matches) !== flags.except
