@@ -179,6 +179,18 @@ export class RandomPolicy {
     }
   }
 
+  /** A condition, and a request for it. Two letters make a glob backtrack often. */
+  evaluation(): { condition: Condition; request: AuthorizationRequest } {
+    const request = this.request()
+    if (this.#oneIn(2)) return { condition: this.#condition(false), request }
+    const text = (alphabet: string) =>
+      this.#some(0, 6, () => this.#random.pick([...alphabet])).join('')
+    return {
+      condition: { key: 'resource.label.env', is: 'string-like', of: [text('ab**?')] },
+      request: { ...request, resource: { ...request.resource, labels: { env: text('ab') } } },
+    }
+  }
+
   #resource(): ResourceRef {
     const random = this.#random
     const details = {

@@ -5,6 +5,7 @@
  */
 
 import type { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
+import { compileCondition } from '../../src/core/iam/condition.ts'
 import { decide } from '../../src/core/iam/decide.ts'
 import { explain } from '../../src/core/iam/explain.ts'
 import type { Operation } from '../../src/core/iam/policy/change.ts'
@@ -15,6 +16,7 @@ import type { AuthorizationRequest } from '../../src/core/iam/types.ts'
 import type { Violation } from '../engine/report.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
+import { truthOf } from './checkers/conditions.ts'
 import { type KeyRequest, keyProblem } from './checkers/credentials.ts'
 import { type Query, queryProblems } from './checkers/decisions.ts'
 import { type Change, changeProblem } from './checkers/policy-changes.ts'
@@ -28,6 +30,7 @@ const ROUND_US = 200_000
 const VALIDATIONS = 16
 const REQUESTS = 24
 const KEYS = 4
+const CONDITIONS = 16
 const AUDIT_INFO = {
   actor: 'a run',
   action: 'iam:policy:change',
@@ -46,6 +49,7 @@ type Observation = { readonly revision: number; readonly atUs: number } & (
 export class TenantWorkload {
   readonly #world: World
   readonly #random: RandomStream
+  readonly #conditionRandom: RandomStream
   readonly #endpoints: Endpoints
   readonly #observations: Observation[] = []
   #rounds = 0
@@ -54,6 +58,7 @@ export class TenantWorkload {
     this.#world = world
     this.#endpoints = endpoints
     this.#random = world.randomness.stream('tenants', '')
+    this.#conditionRandom = world.randomness.stream('tenants', 'conditions')
   }
 
   start(): void {
@@ -73,6 +78,7 @@ export class TenantWorkload {
     const generator = new RandomPolicy(this.#random, nowMs)
     for (let i = 0; i < REQUESTS; i++) this.#query(policy, snapshot, generator.request())
     for (let i = 0; i < KEYS; i++) this.#requestKey(policy, generator, nowMs)
+    for (let i = 0; i < CONDITIONS; i++) this.#evaluateCondition(nowMs)
     const changes = Array.from({ length: VALIDATIONS }, () =>
       this.#validate(
         policy,
@@ -149,6 +155,16 @@ export class TenantWorkload {
       revision: snapshot.revision,
       atUs: this.#world.scheduler.nowUs,
     })
+  }
+
+  /** Few decisions depend on a condition, so conditions are also evaluated on their own. */
+  #evaluateCondition(nowMs: number): void {
+    const { condition, request } = new RandomPolicy(this.#conditionRandom, nowMs).evaluation()
+    const found = compileCondition(condition)(request)
+    const expected = String(truthOf(condition, request) ?? 'unknown')
+    if (found === expected) return
+    const message = `${JSON.stringify({ condition, request })} is ${found}, expected ${expected}`
+    this.#world.reportViolation('policy.condition', message)
   }
 
   #requestKey({ records }: PolicyCache, generator: RandomPolicy, nowMs: number): void {
