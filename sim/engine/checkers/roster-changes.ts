@@ -84,6 +84,32 @@ interface Reply {
   readonly warnings: readonly string[]
 }
 
+function stayingIn({ members }: Roster): Member[] {
+  const joined = members.filter(({ state }) => state === 'joining' || state === 'active')
+  return joined.filter(({ id }) => joined.every(({ replaces }) => replaces !== id))
+}
+
+/**
+ * A change warns of too few replicas exactly if it makes a node leave, and fewer nodes stay than a
+ * region has `replicas`. No earlier attempt at the change may have taken effect.
+ */
+export function replicaWarningProblem(
+  before: Roster,
+  change: Change,
+  { roster, member, warnings }: Reply,
+  replicas = 0,
+): string | undefined {
+  // Otherwise the reply also contains other changes.
+  if (roster.version !== before.version + 1) return undefined
+  const nodes = stayingIn(roster).length
+  const state = before.members.find(({ id }) => id === member.id)?.state
+  const leaves = change.type === 'remove' && (state === 'joining' || state === 'active')
+  const expected = leaves && nodes < replicas ? `only ${nodes} of ${replicas} replicas` : undefined
+  const found = warnings.join().match(/only \d+ of \d+ replicas/)?.[0]
+  if (found === expected) return undefined
+  return `its warnings [${warnings}] do not fit ${nodes} nodes and ${replicas} replicas`
+}
+
 /** Describes what is wrong with the reply to an accepted change, if no other change was concurrent. */
 export function replyProblem(
   change: Change,
@@ -101,8 +127,7 @@ export function replyProblem(
     listed?.peerUrls.join() !== change.peerUrls.join()
   )
     return `the member has the peer URLs ${listed?.peerUrls}`
-  const joined = roster.members.filter(({ state }) => state === 'joining' || state === 'active')
-  const staying = joined.filter(({ id }) => joined.every(({ replaces }) => replaces !== id))
+  const staying = stayingIn(roster)
   const hasWarning = (text: string): boolean => warnings.some((warning) => warning.includes(text))
   const voters =
     staying.filter(({ role }) => role === 'voter').length + Number(member.state === 'added')

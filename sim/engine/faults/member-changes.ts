@@ -21,6 +21,7 @@ import {
 import { isMember, removalOf } from '../../../src/core/membership/standing.ts'
 import type { MessageOf } from '../../../src/runtime/index.ts'
 import { isQuorum } from '../checkers/quorums.ts'
+import { replicaWarningProblem } from '../checkers/roster-changes.ts'
 import { TEMPORARY_REFUSALS } from '../marks.ts'
 import { emptyFiles } from '../world/identity-files.ts'
 import type { SimNode } from '../world/node.ts'
@@ -54,6 +55,8 @@ export class MemberChanges {
   readonly #random: RandomStream
   /** Requests in progress, with their last outcome. */
   readonly #pending = new Map<Request, string>()
+  /** The requests of which an attempt may have taken effect without a reply. */
+  readonly #undetermined = new Set<Request>()
   /** Nodes that must not start: they have not joined yet, or are lost for good. */
   readonly #absent: Set<SimNode>
   /** The nodes that are being removed or replaced. */
@@ -269,12 +272,19 @@ export class MemberChanges {
       return
     }
     this.#pending.set(request, 'sent')
-    sendChange(world, this.#random, change, (outcome) => {
+    const checkReply = (reply: Accepted): void => {
+      if (roster === undefined || this.#undetermined.has(request)) return
+      const problem = replicaWarningProblem(roster, change, reply, world.regionReplicas)
+      if (problem) world.reportViolation('roster.reply', `${request.name}: ${problem}`)
+    }
+    const onOutcome = (outcome: Roster | string): void => {
       if (typeof outcome !== 'string') {
         if (request.onAccepted?.(change, outcome)) this.#run(request)
         else this.#pending.delete(request)
-      } else if (outcome === 'timeout' || outcome === 'no-leader') retry(outcome)
-      else {
+      } else if (outcome === 'timeout' || outcome === 'no-leader') {
+        this.#undetermined.add(request)
+        retry(outcome)
+      } else {
         const temporary = TEMPORARY_REFUSALS.find((code) => code === outcome)
         world.mark(`member.refused.${temporary ?? 'invalid'}`, '')
         // A place that was reserved must be claimed.
@@ -283,7 +293,8 @@ export class MemberChanges {
         if (wasOutdated || (insists && temporary) || isRequired) retry(outcome)
         else this.#pending.delete(request)
       }
-    })
+    }
+    sendChange(world, this.#random, change, onOutcome, checkReply)
   }
 
   #after(delayUs: number, run: () => void): void {

@@ -194,6 +194,11 @@ export class World {
     return this.members.filter(({ isStore }) => !isStore)
   }
 
+  /** The configured number of replicas of a region. Undefined without FlareDB. */
+  get regionReplicas(): number | undefined {
+    return this.#options?.placement.replicas
+  }
+
   node(name: string): SimNode {
     return must(this.#nodes.get(name), `unknown node ${name}`)
   }
