@@ -12,6 +12,7 @@ import type { SimNode } from '../engine/world/node.ts'
 import { KEEP_REVISIONS } from '../engine/world/slices.ts'
 import { GROUP, type World } from '../engine/world/world.ts'
 import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
+import { TicketWorkload } from '../membership/tickets.ts'
 import { Compactions, checkErrors } from './checkers/errors.ts'
 import { checkLeases, LeaseModel } from './checkers/lease.ts'
 import { checkLeaseQueries } from './checkers/lease-queries.ts'
@@ -39,7 +40,8 @@ export class ChainfireSuite implements Suite {
   readonly #clients: Client[] = []
   readonly #watchers: Watcher[] = []
   readonly #connections = new Map<Shard, Connection>()
-  readonly #iam: readonly IamWorkload[]
+  /** The workloads that have their own clients and checkers. */
+  readonly #others: readonly (IamWorkload | TicketWorkload)[]
   readonly #scripts: Script[] = []
   readonly #scripted: ScriptedClients
 
@@ -51,9 +53,11 @@ export class ChainfireSuite implements Suite {
     this.#scripted = new ScriptedClients(this.#world, this.#history, (node) =>
       this.#connectTo(this.#world.node(node)),
     )
-    this.#iam = sim.schedule.cluster.iam
-      ? createIamWorkloads(this.#world, sim.schedule.workload)
-      : []
+    const { cluster, workload } = sim.schedule
+    this.#others = [
+      ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
+      ...(workload.tickets ? [new TicketWorkload(this.#world)] : []),
+    ]
   }
 
   onExit(node: string, shard: number | undefined): void {
@@ -82,17 +86,17 @@ export class ChainfireSuite implements Suite {
 
   start(): void {
     for (const worker of [...this.#clients, ...this.#watchers]) worker.start()
-    for (const workload of [...this.#iam, ...this.#scripts]) workload.start()
+    for (const workload of [...this.#others, ...this.#scripts]) workload.start()
   }
 
   get finished(): boolean {
-    return [...this.#clients, ...this.#iam, ...this.#scripts, this.#scripted].every(
+    return [...this.#clients, ...this.#others, ...this.#scripts, this.#scripted].every(
       ({ finished }) => finished,
     )
   }
 
   stop(): void {
-    for (const workload of this.#iam) workload.stop()
+    for (const workload of this.#others) workload.stop()
   }
 
   *recovery(): Iterable<Phase> {
@@ -101,7 +105,7 @@ export class ChainfireSuite implements Suite {
       this.#clients,
       this.#watchers,
       (node, value) => this.#probeWrite(node, value),
-      () => [...this.#sim.unmetMembership(), ...this.#iam.flatMap((each) => each.unmet())],
+      () => [...this.#sim.unmetMembership(), ...this.#others.flatMap((each) => each.unmet())],
     )
   }
 
@@ -120,7 +124,7 @@ export class ChainfireSuite implements Suite {
       ...checkErrors(calls, { timeline, compactions, leases }),
       ...checkLeaseQueries(calls, leases, timeline),
       ...checkValidations(validations),
-      ...this.#iam.flatMap((workload) => workload.check()),
+      ...this.#others.flatMap((workload) => workload.check()),
       ...this.#scripted.violations,
     ]
   }

@@ -20,8 +20,6 @@ const REPLACED = [
   // Only IAM's request handlers call these.
   'src/core/iam/reverse.ts',
   'src/core/iam/policy/credentials.ts',
-  // Simulated nodes join without tickets.
-  'src/core/membership/invites.ts',
 ]
 const NODE_ENTRIES = ['src/node/start.ts', 'src/node/worker.ts']
 

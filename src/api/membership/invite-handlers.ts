@@ -141,7 +141,7 @@ function placeOf(
   return { ok: true, value: { role, member: place?.id } }
 }
 
-function planRevoke(
+export function planRevoke(
   invites: readonly Invite[],
   id: string,
   { members }: Roster,

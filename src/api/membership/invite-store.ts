@@ -3,7 +3,7 @@
  * and the limit on their number atomic. Each change commits together with its administrative audit record.
  */
 
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout } from 'node:timers/promises'
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
 import { recordCodec } from '../../base/record-codec.ts'
 import { bool, count, list, optional, struct, text } from '../../base/schema.ts'
@@ -51,11 +51,16 @@ export type InviteAudit = Omit<AdminAuditInfo, 'target' | 'reason'>
 
 export class InviteStore {
   readonly #store: Pick<RecordStore, 'read' | 'change'>
+  readonly #pause: (ms: number) => Promise<void>
   #nextRead: Promise<Outcome<StoredRows>> | undefined
   #mayRead: Promise<unknown> = Promise.resolve()
 
-  constructor(store: Pick<RecordStore, 'read' | 'change'>) {
+  constructor(
+    store: Pick<RecordStore, 'read' | 'change'>,
+    pause: (ms: number) => Promise<void> = setTimeout,
+  ) {
     this.#store = store
+    this.#pause = pause
   }
 
   /**
@@ -66,7 +71,7 @@ export class InviteStore {
     this.#nextRead ??= this.#mayRead.then(() => {
       this.#nextRead = undefined
       const read = this.#store.read([KEY])
-      this.#mayRead = read.then(() => pause(SHARED_READ_INTERVAL_MS))
+      this.#mayRead = read.then(() => this.#pause(SHARED_READ_INTERVAL_MS))
       return read
     })
     const found = await this.#nextRead

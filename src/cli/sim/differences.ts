@@ -98,6 +98,7 @@ export function differencesOf({
     flare?.subscribers && 'cluster.flare.subscribers: no client reads the change feed',
     workload.watchers > 0 && !flare && 'workload.watchers: no client watches',
     workload.largeKeys && 'workload.large-keys: no client makes large requests',
+    workload.tickets && 'workload.tickets: no client creates or redeems tickets',
     workload.leaseTtlUs && 'workload.lease-ttl: only scripted clients use leases',
     workload.lostResponseRetryUs && 'workload.lost-response-retry: clients discard no responses',
     workload.late && 'workload.late: clients do not delay their requests',
