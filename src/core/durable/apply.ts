@@ -1,8 +1,9 @@
 /** Applies calls, messages and timers to an actor's record. User code runs behind `Environment`. */
 
+import { must } from '../../base/assert.ts'
 import type { Mark } from '../../base/marks.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
-import { type Delivery, enqueue, placeSends } from './outbox.ts'
+import { addOverflow, type Delivery, enqueue, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import { addResult, lookUpResult } from './sessions.ts'
 import type { ActorCall, ActorId, ActorProblem, CallResult, UserCodeLabel } from './types.ts'
@@ -62,6 +63,15 @@ const OUTBOX_FULL: Rejected = {
   type: 'rejected',
   code: 'overloaded',
   text: "the actor's outbox is full; retry later, or inspect the actor to see which receiver is behind",
+}
+
+function overflowFull({ outbox }: ActorRecord, { overflowBytes }: DurableLimits): Threw {
+  const oldest = must(outbox[0], 'a stalled outbox has a message')
+  const receiver = `${oldest.to.kind}/${abbreviate(oldest.to.key, 100)}`
+  const message =
+    `the actor's unsent messages have reached the limit of ${overflowBytes} bytes, and ${receiver} ` +
+    `does not accept ${oldest.handler}; check that it can run that handler, and that no cycle of actors multiplies its messages`
+  return { type: 'threw', name: 'RangeError', message }
 }
 
 /**
@@ -167,13 +177,14 @@ function run(record: ActorRecord, invocation: Invocation, environment: Environme
   if (result.type !== 'returned') return { record, outcome: result }
   const { reply, state, stateVersion, timers, sends } = result
   const place = placeSends(record, sends, invocation.source === 'message', environment)
-  if (place === 'nowhere') {
+  if (place === 'wait') {
     environment.mark('durable.outbox-full')
     return { record, outcome: OUTBOX_FULL }
   }
+  if (place === 'fail') return { record, outcome: overflowFull(record, environment.limits) }
   const changed = { ...record, state, stateVersion, timers }
   const outcome = { type: 'returned', reply } as const
   if (place === 'outbox') return { record: enqueue(changed, sends, environment.nowMs), outcome }
   environment.mark('durable.outbox-overflow')
-  return { record: { ...changed, overflowTo: record.overflowTo + 1 }, outcome, overflow: sends }
+  return { record: addOverflow(changed, sends), outcome, overflow: sends }
 }

@@ -54,6 +54,8 @@ export interface DurableLimits {
   readonly sessionBytes: number
   /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
   readonly outboxMessages: number
+  /** The overflow rows of one actor. */
+  readonly overflowBytes: number
   /** The delay before an actor tries its messages and timers again. It grows to ten times as much. */
   readonly retryMs: number
 }
@@ -69,6 +71,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   sessions: 256,
   sessionBytes: 128 * KIB,
   outboxMessages: MAX_SENDS,
+  overflowBytes: 64 * MIB,
   retryMs: 1000,
 }
 

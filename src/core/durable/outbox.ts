@@ -28,6 +28,10 @@ const MESSAGE_OVERHEAD_BYTES = 48
 const SEQUENCES_PER_MS = 128
 /** An outbox counts as stalled when its oldest message has waited for this many times `retryMs`. */
 const STALLED_RETRIES = 3
+/** After this many, an actor whose overflow rows are full too no longer lets messages wait. */
+const DEADLOCK_RETRIES = 60
+/** More than the longest key of an overflow row. */
+const OVERFLOW_KEY_BYTES = 640
 
 export function newSend(to: ActorId, handler: string, input: string): Send {
   const textBytes = to.kind.length + utf8Length(to.key) + handler.length + utf8Length(input)
@@ -39,21 +43,33 @@ export const hasOverflow = (record: ActorRecord): boolean => record.overflowFrom
 /**
  * Where a handler's `sends` go. Half of the outbox is reserved for the handlers of messages. If even
  * that is full and does not drain, its receivers may be waiting for this actor, so a message is applied
- * anyway, and what it sends is stored in an overflow row.
+ * anyway, and what it sends is stored in an overflow row. When those are full too, only the
+ * failure of a message can end a deadlock. It waits much longer first, in case the receiver is just slow.
  */
 export function placeSends(
   record: ActorRecord,
   sends: readonly Send[],
   isMessage: boolean,
   { nowMs, limits }: { readonly nowMs: number; readonly limits: DurableLimits },
-): 'outbox' | 'overflow' | 'nowhere' {
+): 'outbox' | 'overflow' | 'wait' | 'fail' {
   if (sends.length === 0) return 'outbox'
   const { outbox } = record
   const fits = outbox.length === 0 || fitsHalves(outbox, sends, isMessage ? 2 : 1, limits)
   if (fits && !hasOverflow(record)) return 'outbox'
   const waitedMs = nowMs - (outbox[0]?.sentMs ?? nowMs)
-  return isMessage && waitedMs >= STALLED_RETRIES * limits.retryMs ? 'overflow' : 'nowhere'
+  if (!isMessage || waitedMs < STALLED_RETRIES * limits.retryMs) return 'wait'
+  if (record.overflowBytes + overflowRowBytes(sends) <= limits.overflowBytes) return 'overflow'
+  return waitedMs < DEADLOCK_RETRIES * limits.retryMs ? 'wait' : 'fail'
 }
+
+const overflowRowBytes = (sends: readonly Send[]): number => OVERFLOW_KEY_BYTES + sumBytes(sends)
+
+/** Accounts for a new overflow row. */
+export const addOverflow = (record: ActorRecord, sends: readonly Send[]): ActorRecord => ({
+  ...record,
+  overflowTo: record.overflowTo + 1,
+  overflowBytes: record.overflowBytes + overflowRowBytes(sends),
+})
 
 const fitsHalves = (
   outbox: readonly OutboxMessage[],
@@ -69,8 +85,10 @@ export const canRefill = (record: ActorRecord, limits: DurableLimits): boolean =
   hasOverflow(record) && fitsHalves(record.outbox, [], 1, limits)
 
 /** Adds the messages of the first overflow row. */
-export const refill = (record: ActorRecord, sends: readonly Send[], nowMs: number): ActorRecord =>
-  enqueue({ ...record, overflowFrom: record.overflowFrom + 1 }, sends, nowMs)
+export function refill(record: ActorRecord, sends: readonly Send[], nowMs: number): ActorRecord {
+  const overflowBytes = record.overflowBytes - overflowRowBytes(sends)
+  return enqueue({ ...record, overflowFrom: record.overflowFrom + 1, overflowBytes }, sends, nowMs)
+}
 
 export function enqueue(record: ActorRecord, sends: readonly Send[], sentMs: number): ActorRecord {
   if (sends.length === 0) return record

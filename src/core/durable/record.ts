@@ -79,6 +79,8 @@ export interface ActorRecord extends SessionTable {
   /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
   readonly overflowFrom: number
   readonly overflowTo: number
+  /** An upper bound on the size of those rows. */
+  readonly overflowBytes: number
   readonly failures: readonly Failure[]
   /** The due time of the actor's entry in the wake-up index, if it has one. */
   readonly wakeMs: number | undefined
@@ -92,6 +94,7 @@ export const NEW_RECORD: ActorRecord = {
   lastSequence: 0,
   overflowFrom: 0,
   overflowTo: 0,
+  overflowBytes: 0,
   failures: [],
   wakeMs: undefined,
   sessions: [],
@@ -141,6 +144,7 @@ export const actorRecord: RecordCodec<ActorRecord> = recordCodec(
     lastSequence: count,
     overflowFrom: count,
     overflowTo: count,
+    overflowBytes: count,
     failures: list(
       struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
       MAX_FAILURES,

@@ -50,6 +50,20 @@ const relay = defineDurableActor({
   },
 })
 
+const peer: DurableActor = defineDurableActor({
+  kind: 'peer',
+  state: z.object({ answers: z.array(z.number()).default([]) }),
+  handlers: {
+    start: handler(z.string(), (_, to, { send }) => {
+      for (let n = 0; n < 40; n++) send(peer, to).ask?.(n)
+    }),
+    ask: handler(z.number(), (_, n, { send, sender }) =>
+      send(peer, sender?.key ?? '').answer?.({ n, padding: 'x'.repeat(30_000) }),
+    ),
+    answer: handler(z.object({ n: z.number() }), (state, { n }) => state.answers.push(n)),
+  },
+})
+
 const actors = [log, relay]
 const codeOf = (outcome: ActorOutcome<unknown>) => (outcome.ok ? 'ok' : outcome.problem.code)
 const returned = (reply: string) => ({ ok: true, value: { type: 'returned', reply } })
@@ -224,19 +238,6 @@ test('messages and timers wait for their code, and a full outbox rejects calls',
 })
 
 test('actors whose full outboxes wait for each other continue, also after a crash', async () => {
-  const peer: DurableActor = defineDurableActor({
-    kind: 'peer',
-    state: z.object({ answers: z.array(z.number()).default([]) }),
-    handlers: {
-      start: handler(z.string(), (_, to, { send }) => {
-        for (let n = 0; n < 40; n++) send(peer, to).ask?.(n)
-      }),
-      ask: handler(z.number(), (_, n, { send, sender }) =>
-        send(peer, sender?.key ?? '').answer?.({ n, padding: 'x'.repeat(30_000) }),
-      ),
-      answer: handler(z.object({ n: z.number() }), (state, { n }) => state.answers.push(n)),
-    },
-  })
   const world = new DurableWorld({ nodes: 1, actors: [peer], region: { splitBytes: 2 ** 30 } })
   const { cluster } = world
   await world.sendAll([
@@ -255,6 +256,19 @@ test('actors whose full outboxes wait for each other continue, also after a cras
   const query = { op: 'get', keys: [key('peer/self\0o0')], readTs: undefined } as const
   const read = await cluster.read({ ...query, bypassTxns: [] }, idOf((await world.regions(1))[0]))
   assert.deepEqual(read.op === 'get' && read.rows, [])
+})
+
+test('actors that also fill their overflow rows fail messages instead of waiting forever', async () => {
+  const durable = { overflowBytes: 100_000, retryMs: 100 }
+  const world = new DurableWorld({ nodes: 1, actors: [peer], durable })
+  await world.call('peer/self', 'start', 'self')
+  await world.cluster.world.advance(30_000)
+  const { state, outbox, failures } = (await world.snapshot('peer/self')) ?? assert.fail()
+  const { answers } = JSON.parse(state) as { answers: number[] }
+  assert.deepEqual([outbox, answers], [[], answers.toSorted((a, b) => a - b)])
+  assert.ok(answers.length > 0 && answers.length < 40, `${answers.length} answers`)
+  assert.match(failures[0]?.message ?? '', /limit of 100000 bytes/)
+  assert.equal(codeOf(await world.send(await world.newCall('peer/self', 'start', 'b'))), 'ok')
 })
 
 test('regions split between actors, and a listing spans them', async () => {

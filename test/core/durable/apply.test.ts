@@ -8,7 +8,7 @@ import {
   type InvocationResult,
 } from '../../../src/core/durable/apply.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
-import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import { enqueue, newSend, refill } from '../../../src/core/durable/outbox.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
@@ -17,7 +17,7 @@ const actor = { kind: 'a', key: 'k' }
 /** The state is the text of all inputs, and the handler's name selects what else happens. */
 const environment: Environment = {
   nowMs: 100,
-  limits: { ...DURABLE_LIMITS, outboxMessages: 1 },
+  limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
   observe() {},
   mark() {},
@@ -88,6 +88,19 @@ test('a stalled outbox overflows for messages, and nothing overtakes the overflo
   const drained = { ...record, outbox: [] }
   assert.equal(call(drained, 'send', 1).outcome.type, 'rejected')
   assert.equal(deliver(drained, 0, ['add', 'send']).cursor, 1)
+})
+
+test('with full overflow rows, a message waits for a minute and then fails', () => {
+  const sends = [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')]
+  const fullFor = (ms: number) =>
+    deliver(enqueue(NEW_RECORD, sends, environment.nowMs - ms), 0, ['send'])
+  const waiting = fullFor(59_999).record
+  assert.deepEqual(deliver(waiting, 0, ['send']), { record: waiting, cursor: 0 })
+  const full = fullFor(60_000)
+  const { record, ...rest } = deliver(full.record, 1, ['send', 'send', 'add'])
+  assert.deepEqual([record.state, record.overflowTo, rest], ['13', 1, { cursor: 3 }])
+  assert.match(record.failures[0]?.message ?? '', /1000 bytes, and a\/k does not accept add/)
+  assert.equal(refill(record, full.overflow ?? [], 0).overflowBytes, 0)
 })
 
 test('due timers run earliest first, unless they are cancelled or unknown', () => {
