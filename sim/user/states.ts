@@ -18,11 +18,14 @@ import { hashText, mixWords } from '../engine/world/hash.ts'
 interface Committed {
   readonly commitTs: bigint
   readonly text: string
-  /** Undefined until a handler has returned. */
+  /** Undefined until a handler has returned, and after a deletion. */
   readonly state: unknown
   readonly messages: number
   readonly timers: number
 }
+
+const parseState = (text: string): unknown =>
+  text === '' ? undefined : JSON.parse(text, (_, part) => Object.freeze(part))
 
 export class CommittedStates {
   /** A hash of all changes so far. */
@@ -89,7 +92,7 @@ export class CommittedStates {
     // An overflow row has at least one message.
     const messages = outbox.length + record.overflowTo - record.overflowFrom
     const hasChanged = text !== (known?.text ?? '')
-    const state = hasChanged ? JSON.parse(text, (_, part) => Object.freeze(part)) : known?.state
+    const state = hasChanged ? parseState(text) : known?.state
     actors.set(key, { commitTs, text, state, messages, timers: timers.length })
     this.#kinds.set(kind, actors)
     if (!hasChanged) return undefined

@@ -26,6 +26,11 @@ export interface DurableContext<Timer extends string = string> {
   setTimer(name: Timer, afterMs: number, id?: string): void
   /** Does nothing if no such timer is pending. */
   cancelTimer(name: Timer, id?: string): void
+  /**
+   * Deletes this actor's state, timers and failures when the handler returns. Its reply and messages are
+   * still delivered. The next call or message to its key starts with a new state.
+   */
+  deleteSelf(): void
 }
 
 /** A function with the schema of its input. Create it with `handler`. */

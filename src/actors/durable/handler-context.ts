@@ -34,6 +34,7 @@ export class HandlerContext implements DurableContext {
   readonly #sends: Send[] = []
   #sendBytes = 0
   #timers: readonly PendingTimer[]
+  #isDeleted = false
   #closed = false
 
   constructor(
@@ -48,6 +49,10 @@ export class HandlerContext implements DurableContext {
     this.#actor = actor
     this.#services = services
     this.#timers = timers
+  }
+
+  get isDeleted(): boolean {
+    return this.#isDeleted
   }
 
   /** Returns the handler's effects. From now on, the other methods throw. */
@@ -99,6 +104,11 @@ export class HandlerContext implements DurableContext {
 
   readonly cancelTimer = (name: string, id = ''): void => {
     this.#timers = this.#timersExcept(name, id)
+  }
+
+  readonly deleteSelf = (): void => {
+    this.#checkOpen()
+    this.#isDeleted = true
   }
 
   #timersExcept(name: string, id: string): readonly PendingTimer[] {

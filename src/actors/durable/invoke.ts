@@ -88,6 +88,10 @@ function run(
     )
     rejectPromise(name, result)
     const reply = source === 'call' ? boundedJson(result, 'reply', MAX_REPLY_BYTES) : ''
+    if (context.isDeleted) {
+      const { sends } = context.close()
+      return { type: 'returned', reply, state: '', stateVersion: 0, timers: [], sends }
+    }
     const text = boundedJson(state, 'state', MAX_STATE_BYTES)
     checkState(actor.state, state, `${name} left an invalid state`)
     return { type: 'returned', reply, state: text, stateVersion: actor.version, ...context.close() }

@@ -7,7 +7,7 @@
  */
 
 import { EMPTY, type KeyText, keyText } from '../../base/bytes.ts'
-import { applyTimers } from '../../core/durable/apply.ts'
+import { applyEviction, applyTimers } from '../../core/durable/apply.ts'
 import type { Batch, RowWrites } from '../../core/durable/batch.ts'
 import {
   actorOfRow,
@@ -131,8 +131,9 @@ export class WakeIndex {
   }
 
   #wake(batch: Batch, actor: KeyText, dueMs: number): void {
-    const before = batch.record(actor)
-    const after = applyTimers(before, actorOfRow(actor), this.#options.environment)
+    const { environment } = this.#options
+    const before = applyEviction(batch.record(actor), environment.nowMs)
+    const after = applyTimers(before, actorOfRow(actor), environment)
     batch.setRecord(actor, after)
     batch.wake(actor, dueMs, after === before)
   }

@@ -5,7 +5,7 @@ import type { Mark } from '../../base/marks.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
 import { addOverflow, type Delivery, enqueue, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
-import { addResult, lookUpResult } from './sessions.ts'
+import { addResult, evictAll, lookUpResult } from './sessions.ts'
 import type { ActorCall, ActorId, ActorProblem, CallResult, UserCodeLabel } from './types.ts'
 
 /** One run of a handler or timer. */
@@ -25,6 +25,7 @@ export type InvocationResult =
   | {
       readonly type: 'returned'
       readonly reply: string
+      /** Empty, with version 0, if the handler has deleted its actor. */
       readonly state: string
       readonly stateVersion: number
       /** All pending timers. */
@@ -91,7 +92,8 @@ export function applyCall(before: ActorRecord, call: ActorCall, environment: Env
   const { record, outcome } = applied
   if (outcome.type === 'rejected') return applied
   const { sessions, evicted } = addResult(record, call.id, outcome, environment.limits)
-  return { record: { ...record, sessions, evicted }, outcome }
+  const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
+  return { record: { ...record, sessions, evicted, evictMs }, outcome }
 }
 
 /**
@@ -147,6 +149,14 @@ export function applyTimers(
   return record
 }
 
+const nextEvictMs = ({ nowMs, limits }: Environment): number => nowMs + limits.deletedResultsMs
+
+/** Evicts the sessions of a deleted actor, if that is due. */
+export const applyEviction = (record: ActorRecord, nowMs: number): ActorRecord =>
+  record.evictMs !== undefined && record.evictMs <= nowMs
+    ? { ...record, ...evictAll(record), evictMs: undefined }
+    : record
+
 /** Runs a message or timer. Returns an error code if it must be tried again later. */
 function consume(
   before: ActorRecord,
@@ -182,7 +192,11 @@ function run(record: ActorRecord, invocation: Invocation, environment: Environme
     return { record, outcome: OUTBOX_FULL }
   }
   if (place === 'fail') return { record, outcome: overflowFull(record, environment.limits) }
-  const changed = { ...record, state, stateVersion, timers }
+  // A deletion keeps the sessions and the outbox, so that calls and messages are still applied once.
+  const isDeleted = state === ''
+  const failures = isDeleted ? [] : record.failures
+  const evictMs = isDeleted ? nextEvictMs(environment) : undefined
+  const changed = { ...record, state, stateVersion, timers, failures, evictMs }
   const outcome = { type: 'returned', reply } as const
   if (place === 'outbox') return { record: enqueue(changed, sends, environment.nowMs), outcome }
   environment.mark('durable.outbox-overflow')

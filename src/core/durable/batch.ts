@@ -1,7 +1,7 @@
 /**
  * The changes of one commit, on top of the cache. It also maintains the wake-up index: an actor with
- * timers or messages has an entry there that is due no later than they are. An entry may be early or
- * unnecessary, so most commits leave it alone.
+ * timers, messages or an eviction has an entry there that is due no later than they are. An entry may be
+ * early or unnecessary, so most commits leave it alone.
  */
 
 import { must } from '../../base/assert.ts'
@@ -134,5 +134,5 @@ function nextWakeMs(
   for (const { dueMs } of record.timers) {
     wakeMs = Math.min(wakeMs, isStalled && dueMs <= nowMs ? retryAt(dueMs) : dueMs)
   }
-  return wakeMs
+  return Math.min(wakeMs, record.evictMs ?? wakeMs)
 }

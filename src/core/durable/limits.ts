@@ -52,6 +52,8 @@ export interface DurableLimits {
   /** Sessions per actor, and the size of their stored replies. */
   readonly sessions: number
   readonly sessionBytes: number
+  /** A deleted actor keeps its sessions for this long after its deletion and its last call. */
+  readonly deletedResultsMs: number
   /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
   readonly outboxMessages: number
   /** The overflow rows of one actor. */
@@ -70,6 +72,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   pageRows: 1024,
   sessions: 256,
   sessionBytes: 128 * KIB,
+  deletedResultsMs: 60 * 60 * 1000,
   outboxMessages: MAX_SENDS,
   overflowBytes: 64 * MIB,
   retryMs: 1000,

@@ -70,7 +70,7 @@ export interface SessionTable {
 }
 
 export interface ActorRecord extends SessionTable {
-  /** JSON text. Empty, with version 0, until a handler has returned. */
+  /** JSON text. Empty, with version 0, until a handler has returned, and after a deletion. */
   readonly state: string
   readonly stateVersion: number
   readonly timers: readonly PendingTimer[]
@@ -82,6 +82,8 @@ export interface ActorRecord extends SessionTable {
   /** An upper bound on the size of those rows. */
   readonly overflowBytes: number
   readonly failures: readonly Failure[]
+  /** When a deleted actor evicts its sessions. */
+  readonly evictMs: number | undefined
   /** The due time of the actor's entry in the wake-up index, if it has one. */
   readonly wakeMs: number | undefined
 }
@@ -96,6 +98,7 @@ export const NEW_RECORD: ActorRecord = {
   overflowTo: 0,
   overflowBytes: 0,
   failures: [],
+  evictMs: undefined,
   wakeMs: undefined,
   sessions: [],
   evicted: NO_TS,
@@ -149,6 +152,7 @@ export const actorRecord: RecordCodec<ActorRecord> = recordCodec(
       struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
       MAX_FAILURES,
     ),
+    evictMs: optional(count),
     wakeMs: optional(count),
     sessions: list(session, MAX_RESULTS),
     evicted: timestamp,
@@ -170,10 +174,10 @@ export function recordBytes({ state, timers, outbox, failures, sessions }: Actor
   return bytes
 }
 
-/** Returns undefined for an actor that has only recorded failed calls. */
+/** Returns undefined for an actor that is deleted, or has only recorded failed calls. */
 export function snapshotOf(record: ActorRecord): ActorSnapshot | undefined {
   const { state, stateVersion, timers, outbox, failures } = record
-  if (state === '' && failures.length === 0) return undefined
+  if (state === '' && failures.length === 0 && outbox.length === 0) return undefined
   const messages = outbox.map(({ to, handler }) => ({ to, handler }))
   return { state: state || '{}', stateVersion, timers, outbox: messages, failures }
 }

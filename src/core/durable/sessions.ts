@@ -41,6 +41,11 @@ export function addResult(
   return { sessions: dropReplies(sessions, limits.sessionBytes), evicted }
 }
 
+export const evictAll = ({ sessions, evicted }: SessionTable): SessionTable => ({
+  sessions: [],
+  evicted: sessions.reduce((latest, { id }) => laterTs(latest, id), evicted),
+})
+
 function addToSession(
   known: Session | undefined,
   key: IdempotencyKey,

@@ -31,6 +31,12 @@ const log = defineDurableActor({
     later: handler(z.object({ id: z.string(), ms: z.number() }), (_, { id, ms }, context) =>
       context.setTimer('ring', ms, id),
     ),
+    close: handler(z.string(), (state, to, { deleteSelf, send }): number => {
+      deleteSelf()
+      if (to === 'bad') throw new Error('bad key')
+      send(relay, 'r').send({ [to]: state.items })
+      return state.items.length
+    }),
   },
 })
 
@@ -269,6 +275,45 @@ test('actors that also fill their overflow rows fail messages instead of waiting
   assert.ok(answers.length > 0 && answers.length < 40, `${answers.length} answers`)
   assert.match(failures[0]?.message ?? '', /limit of 100000 bytes/)
   assert.equal(codeOf(await world.send(await world.newCall('peer/self', 'start', 'b'))), 'ok')
+})
+
+test('a deleted actor loses its state and timers, but applies no call or message again', async () => {
+  const world = new DurableWorld({ nodes: 1, actors })
+  const add = await world.newCall('log/a', 'add', 'x')
+  await world.send(add)
+  await world.call('relay/r', 'send', { a: ['bad', 'y'] })
+  await world.call('log/a', 'later', { id: 'timer', ms: 5000 })
+  await world.send(await world.newCall('log/a', 'close', 'bad'))
+  await world.cluster.world.advance(500)
+  const close = await world.newCall('log/a', 'close', 'b')
+  assert.deepEqual(await world.send(close), returned('2'))
+  await restartAll(world)
+  await world.cluster.world.advance(10_000)
+  assert.deepEqual(await world.sendAll([add, close]), [returned('1'), returned('2')])
+  assert.equal(await world.snapshot('log/a'), undefined)
+  assert.deepEqual(await world.state('log/b'), { items: ['x', 'y'] })
+
+  await world.call('relay/r', 'send', { a: ['z'] })
+  await world.cluster.world.advance(500)
+  assert.deepEqual(await world.send(close), returned('2'))
+  assert.deepEqual(await world.state('log/a'), { items: ['z'] })
+})
+
+test('a deleted actor drops its results later, unless it is used again', async () => {
+  const world = new DurableWorld({ nodes: 1, actors, durable: { deletedResultsMs: 5000 } })
+  const [a, b] = [
+    await world.newCall('log/a', 'close', 'c'),
+    await world.newCall('log/b', 'close', 'c'),
+  ]
+  await world.sendAll([a, b])
+  await world.call('log/b', 'add', 'x')
+  await world.cluster.world.advance(3000)
+  await world.send(await world.newCall('log/a', 'add', 'bad'))
+  await world.cluster.world.advance(3000)
+  assert.deepEqual(await world.send(a), returned('0'))
+  await world.cluster.world.advance(3000)
+  assert.deepEqual((await world.sendAll([a, b])).map(codeOf), ['session-expired', 'ok'])
+  assert.equal(await world.call('log/a', 'add', 'x'), 1)
 })
 
 test('regions split between actors, and a listing spans them', async () => {
