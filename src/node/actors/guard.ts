@@ -5,8 +5,10 @@ import type { RunUserCode, UserCodeLabel } from '../../core/durable/types.ts'
 import type { ActivitySlot } from '../../runtime/threads/activity-slot.ts'
 import { runAs } from './stray-errors.ts'
 
-/** A handler with this many recent incidents is not run for any key or input. */
+/** A handler with this many recent incidents is not run for keys that begin as all of theirs do. */
 const SUSPEND_AFTER = 3
+/** Each further incident shortens the suspended prefix, so this bounds their number. */
+const MAX_PREFIX_CHARACTERS = 16
 
 interface Site {
   readonly actorKind: string
@@ -34,6 +36,16 @@ export function parseSite(activity: string): Site {
 
 const namedError = (name: string, message: string): Error =>
   Object.assign(new Error(message), { name })
+
+/** Tenants own actors by prefix, so the incidents of one tenant do not reach beyond its keys. */
+function commonPrefix(incidents: readonly Incident[]): string {
+  let prefix = ''
+  for (const character of [...(incidents[0]?.key ?? '')].slice(0, MAX_PREFIX_CHARACTERS)) {
+    if (!incidents.every(({ key }) => key.startsWith(prefix + character))) break
+    prefix += character
+  }
+  return prefix
+}
 
 export class UserCodeGuard {
   readonly #slot: ActivitySlot | undefined
@@ -70,9 +82,11 @@ export class UserCodeGuard {
       throw namedError('HandlerStuck', `handler ${handler} of ${actorKind}/${key} ${same.reason}`)
     }
     if (incidents.length < SUSPEND_AFTER) return
+    const prefix = commonPrefix(incidents)
+    if (!key.startsWith(prefix)) return
     throw namedError(
       'HandlerSuspended',
-      `handler ${handler} of ${actorKind} is suspended, because ${incidents.length} of its recent calls had to be stopped`,
+      `handler ${handler} of ${actorKind}/${prefix}* is suspended, because ${incidents.length} of its recent calls had to be stopped`,
     )
   }
 }

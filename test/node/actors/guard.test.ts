@@ -24,13 +24,32 @@ test('only the call that got stuck is refused', () => {
   for (const part of Object.keys(CALL)) assert.ok(run({ ...CALL, [part]: 'other' }, () => true))
 })
 
-test('three incidents suspend that handler for all keys', () => {
+test('three incidents with unrelated keys suspend that handler for all keys', () => {
   const incidents = ['x', 'y', 'z'].map((key) => incidentOf({ ...CALL, key }))
   const guard = new UserCodeGuard(incidents, undefined)
   assert.throws(() => guard.run(CALL, assert.fail), { name: 'HandlerSuspended' })
   assert.ok(guard.run({ ...CALL, handler: 'other' }, () => true))
   guard.update(incidents.slice(1))
   assert.ok(guard.run(CALL, () => true))
+})
+
+test("one tenant's incidents suspend a handler only for its keys, and their number is bounded", () => {
+  const incidents: Incident[] = []
+  const guard = new UserCodeGuard(incidents, undefined)
+  // The longest sequence of keys that each avoid the prefix of the earlier ones.
+  for (let length = 500; length >= 0; length--) {
+    const label = { ...CALL, key: `acme-${'a'.repeat(length)}b` }
+    try {
+      guard.run(label, () => incidents.push(incidentOf(label)))
+    } catch {}
+    guard.update(incidents)
+  }
+  assert.equal(incidents.length, 3 + 16 - 'acme-'.length)
+  assert.throws(() => guard.run({ ...CALL, key: 'acme-z' }, assert.fail), {
+    name: 'HandlerSuspended',
+    message: /^handler pay of account\/acme-\* is suspended/,
+  })
+  assert.ok(guard.run({ ...CALL, key: 'acme2-a' }, () => true))
 })
 
 test('an overrun is one activity that spans enough checks, not a busy or an idle thread', () => {
