@@ -28,7 +28,8 @@ type FinalStates = Map<string, LedgerState>
 
 /** Each seed lowers about half of the limits. */
 function generateLimits(random: RandomStream): DurableLimits {
-  const small: DurableLimits = {
+  // The checkers expect that no message fails for lack of space, and that no actor is deleted.
+  const small: Omit<DurableLimits, 'overflowBytes' | 'deletedResultsMs'> = {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,
     queueBytes: 2048,

@@ -19,6 +19,7 @@ import {
   simulate,
 } from '../../sim/index.ts'
 import {
+  type DurableActor,
   defineActor,
   defineDurableActor,
   field,
@@ -142,6 +143,40 @@ it('concurrent simulations affect neither each other nor other code', async () =
   const [first, second] = await runs
   assert.deepEqual(first, alone)
   assert.notDeepEqual(second.hashes, alone.hashes)
+})
+
+it('actors that delete themselves during faults neither lose nor repeat an effect', async () => {
+  const purse: DurableActor = defineDurableActor({
+    kind: 'purse',
+    state: z.object({ coins: z.number().default(0) }),
+    handlers: {
+      add: handler(z.number(), (state, coins) => (state.coins += coins)),
+      close: handler(z.string(), ({ coins }, to, { send, deleteSelf }) => {
+        send(purse, to).add?.(coins + 1)
+        deleteSelf()
+      }),
+    },
+  })
+  await simulate({
+    actors: [purse],
+    directory,
+    seeds: 2,
+    setup: () => ({ closed: 0 }),
+    async workload({ cluster, running, random, shared }) {
+      while (running()) {
+        const [from, to] = [random.pick(['a', 'b']), random.pick(['a', 'b', 'c'])]
+        await settle(cluster.call('purse', from, 'close', to)).then(
+          () => shared.closed++,
+          (error) => assert.ok(error instanceof ActorError),
+        )
+      }
+    },
+    check({ states, shared }) {
+      const all = [...states(purse).values()] as { coins: number }[]
+      const total = all.reduce((sum, { coins }) => sum + coins, 0)
+      assert.equal(total, shared.closed)
+    },
+  })
 })
 
 it('an invariant sees a race between clients', async () => {

@@ -44,7 +44,7 @@ export const hasOverflow = (record: ActorRecord): boolean => record.overflowFrom
  * Where a handler's `sends` go. Half of the outbox is reserved for the handlers of messages. If even
  * that is full and does not drain, its receivers may be waiting for this actor, so a message is applied
  * anyway, and what it sends is stored in an overflow row. When those are full too, only the
- * failure of a message can end a deadlock. It waits much longer first, in case the receiver is just slow.
+ * failure of a message can end a deadlock. It waits much longer first, in case the receiver is only unavailable.
  */
 export function placeSends(
   record: ActorRecord,
