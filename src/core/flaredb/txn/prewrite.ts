@@ -21,7 +21,7 @@ import {
   mutationsOf,
   type PendingRequests,
 } from './requests.ts'
-import type { TxnMutation, TxnResponse, TxnSpec } from './types.ts'
+import type { TxnMutation, TxnSpec } from './types.ts'
 
 const MIN_TTL_MS = 3000
 const MAX_TTL_MS = 20_000
@@ -39,8 +39,6 @@ const MAX_LOCK_ATTEMPTS = 12
 
 /** Limits retries when readers push the transaction above its commit timestamp. */
 export const MAX_COMMIT_ATTEMPTS = 12
-
-type Result = Extract<TxnResponse, { readonly type: 'result' }>
 
 /** Exactly one of these is called. */
 interface PrewriteCallbacks {
@@ -65,6 +63,8 @@ export class Prewriter {
   #queue: Batch[] = []
   /** Batches that may hold locks, now or when a delayed request arrives. */
   readonly maybeLocked = new Set<Batch>()
+  /** Batches with a send that got no response. It may arrive after any number of later ones. */
+  readonly #lost = new Set<Batch>()
   #inFlight = 0
   primaryLocked = false
   /** The highest `minCommitTs` of the prewritten batches. */
@@ -126,8 +126,11 @@ export class Prewriter {
       (response) => {
         this.#inFlight -= 1
         if (this.#finished) return
-        if ('lost' in response) this.maybeCommitted ||= onePhase && response.lost
-        if (response.type === 'result') this.#onResult(batch, response, attempts)
+        if ('lost' in response && response.lost) {
+          this.#lost.add(batch)
+          this.maybeCommitted ||= onePhase
+        }
+        if (response.type === 'result') this.#onResult(batch, response.result, attempts)
         else if (response.type === 'moved') this.#regroup(batch)
         else if (response.type === 'unknown' && onePhase)
           this.#finish(() => this.#callbacks.undetermined())
@@ -136,13 +139,14 @@ export class Prewriter {
     )
   }
 
-  #onResult(batch: Batch, { result, lost }: Result, attempts: number): void {
+  #onResult(batch: Batch, result: CommandResult, attempts: number): void {
     if (isFinal(result)) this.maybeCommitted = false
     if (result.op === 'prewritten') {
       this.minCommitTs = laterTs(this.minCommitTs, result.minCommitTs)
       this.#onPrewritten(batch, result.committed)
       return
     }
+    const lost = this.#lost.has(batch)
     if (!lost && !this.maybeCommitted) this.maybeLocked.delete(batch)
     if (result.op === 'locked') this.#onLocked(batch, result.locks, attempts)
     else if (result.op === 'conflict') this.#fail(abortOnConflict(result))

@@ -249,6 +249,19 @@ describe('TxnCoordinator', () => {
     }
   })
 
+  it('rolls back a batch whose lost prewrite was followed by an answered one', () => {
+    const later = { ...lockOf('x'), startTs: timestamp(150n) }
+    const blocked = result({ op: 'locked', locks: [later] }, true)
+    const conflict = result({
+      op: 'conflict',
+      key: bytesOf('x'),
+      reason: 'exists',
+      version: timestamp(40n),
+    })
+    const { requests } = commit(['a', 'x'], respondTo('prewrite', [PREWRITTEN, blocked, conflict]))
+    assert.deepEqual(requests.slice(-3), ['prewrite x', 'rollback a', 'rollback x'])
+  })
+
   it('does not roll back a batch that was certainly never locked', () => {
     const locked = result({ op: 'locked', locks: [lockOf('a')] })
     const { requests, outcome } = commit(['a'], (request) =>
