@@ -151,7 +151,7 @@ const EVENTUAL_OPERATIONS = 150
 const SMALL_SKEW_MS = 180
 const LARGE_SKEW_MS = 900
 
-/** Adds an eventual namespace, with smaller regions and less clock skew. */
+/** Adds an eventual namespace, with smaller regions and less clock skew. Even seeds use TTLs and scans. */
 export function generateEventualSchedule(seed: number, operations = EVENTUAL_OPERATIONS): Schedule {
   const base = generateFlareSchedule(seed, operations)
   const random = new Randomness(seed).stream('eventual', '')
@@ -173,7 +173,7 @@ export function generateEventualSchedule(seed: number, operations = EVENTUAL_OPE
         { skewMs: random.between(-skewMs, skewMs), driftPpm },
       ]),
     ),
-    workload: { ...base.workload, operations },
+    workload: { ...base.workload, operations, eventualOptions: seed % 2 === 0 },
     timeline: base.timeline.map((step) => keepDisk(limitClockJump(step, random))),
   }
 }

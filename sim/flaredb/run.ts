@@ -17,6 +17,7 @@ import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
+import { checkAborts } from './checkers/aborts.ts'
 import { checkAtomicity } from './checkers/atomicity.ts'
 import { checkListAppend } from './checkers/list-append.ts'
 import { FlareRecoveryChecker, TimeAdvanceChecker } from './checkers/recovery.ts'
@@ -37,6 +38,7 @@ import { Operator } from './workload/operator.ts'
 import { RandomRequests } from './workload/random-requests.ts'
 import { Setup } from './workload/setup.ts'
 import { StaleTargets } from './workload/stale.ts'
+import { recordTxnRequests, type TxnRequest } from './workload/txn-requests.ts'
 
 const SETUP_TIMEOUT_US = 60_000_000
 const TIMEOUT_MS = 5000
@@ -50,6 +52,7 @@ export class FlareSuite implements Suite {
   readonly #world: World
   readonly #keys: KeySpace
   readonly #calls: FlareCall[] = []
+  readonly #txnRequests: TxnRequest[] = []
   readonly #clients: FlareClient[] = []
   readonly #operator: Operator
   readonly #random: RandomStream
@@ -74,7 +77,11 @@ export class FlareSuite implements Suite {
     const tombstonesMs = schedule.cluster.flare?.tombstonesMs ?? 0
     const modeChanges = schedule.cluster.flare?.modeChanges === true
     if (tombstonesMs > 0 && !modeChanges)
-      this.#eventual = new EventualWorkload(this.#world, () => this.#anyRouter())
+      this.#eventual = new EventualWorkload(
+        this.#world,
+        () => this.#anyRouter(),
+        schedule.workload.eventualOptions === true,
+      )
     if (modeChanges) this.#modeChange = new ModeChangeWorkload(this.#world, () => this.#anyRouter())
     const subscribers = schedule.cluster.flare?.subscribers ?? 0
     const versions = () => this.#invariants.versions
@@ -153,6 +160,7 @@ export class FlareSuite implements Suite {
       : undefined
     try {
       yield this.#recovered(time)
+      yield* this.#eventual?.finalReads() ?? []
       const { scheduler } = this.#world
       if (this.#schedule.workload.until?.mark === 'driver.source-destroyed') yield this.#merged()
       yield new ContentionChecker(scheduler, this.#calls, this.#keys.lists, () => this.#anyRouter())
@@ -224,7 +232,7 @@ export class FlareSuite implements Suite {
   }
 
   checkHistory(): Violation[] {
-    const { versions } = this.#invariants
+    const { versions, disks } = this.#invariants
     // The run was aborted, so the disks may lack writes that the history contains.
     const earlier = this.#sim.violations
     if (this.#world.hasViolation) return []
@@ -235,6 +243,7 @@ export class FlareSuite implements Suite {
         calls.filter((call) => call.type === 'timestamps').filter(({ first }) => first > 0n),
       ),
       ...checkAtomicity(calls, versions),
+      ...(disks.merges.count === 0 ? checkAborts(calls, this.#txnRequests) : []),
       ...checkRegisters(calls, versions),
       ...checkSnapshots(calls, this.#keys, versions),
       ...checkBank(this.#keys, versions),
@@ -259,6 +268,7 @@ export class FlareSuite implements Suite {
     const context: FlareContext = {
       scheduler,
       calls: this.#calls,
+      observeRequest: recordTxnRequests(scheduler, this.#txnRequests),
       keys: this.#keys,
       mix: overrideMix(generateFlareMix(randomness.stream('mix', '')), workload),
       thinkTimeUs: workload.thinkTimeUs,

@@ -99,6 +99,7 @@ function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
     late: workload.late,
     'lost-response-retry': workload.lostResponseRetryUs,
     'eventual-until': workload.eventualUntilUs,
+    'eventual-options': workload.eventualOptions,
   }
   for (const [key, value] of Object.entries(flareOnly)) {
     if (!flare && value !== undefined) yield problem('needs cluster.flare', 'workload', key)

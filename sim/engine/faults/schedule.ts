@@ -153,6 +153,8 @@ export interface WorkloadSpec {
   readonly late?: { readonly ppm: number; readonly byUs: readonly [low: number, high: number] }
   /** If set, the clients of the eventual namespace stop at this time. */
   readonly eventualUntilUs?: number
+  /** The clients of the eventual namespace also use TTLs and scans. */
+  readonly eventualOptions?: boolean
 }
 
 export const FLARE_OPERATION_NAMES = [
@@ -168,6 +170,7 @@ export const FLARE_OPERATION_NAMES = [
   'append',
   'timestamps',
   'stale',
+  'mismatch',
 ] as const
 export type FlareOperation = (typeof FLARE_OPERATION_NAMES)[number]
 

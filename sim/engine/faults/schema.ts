@@ -239,6 +239,11 @@ const workload = mapping<WorkloadSpec>({
     time,
     'The time at which the clients of the eventual namespace stop',
   ),
+  eventualOptions: optional(
+    'eventual-options',
+    flag,
+    'The clients of the eventual namespace also use TTLs and scans',
+  ),
 })
 
 const key = required('key', name, 'The key')

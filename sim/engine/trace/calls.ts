@@ -18,6 +18,8 @@ const RESULT_FIELDS = [
   'status',
   'accepted',
   'first',
+  'next',
+  'converged',
   'subBatches',
   'version',
 ]

@@ -167,6 +167,11 @@ export class World {
     return group === SYSTEM ? this.systemObserver : this.#chainfireObserver
   }
 
+  /** The cluster time of each member, in Unix milliseconds. */
+  clusterTimesMs(): number[] {
+    return this.members.map(({ name }) => this.#wallMs(name))
+  }
+
   /** The latest cluster time among the node's shards. */
   #wallMs(name: string): number {
     const { shards, setup } = this.node(name)

@@ -1,7 +1,7 @@
 /**
  * Checks eventual namespaces. Acknowledged writes and read results must be durable, and all
- * replicas must converge on the latest version that any disk ever stored. Tombstones may have been
- * collected.
+ * replicas must converge on the latest version that any disk ever stored. Tombstones and expired
+ * rows may have been collected.
  */
 
 import type { RegionDescriptor } from '../../../src/core/flaredb/region/types.ts'
@@ -15,7 +15,8 @@ import { keyText } from '../../engine/checkers/timeline.ts'
 import { shownBy, type Violation } from '../../engine/report.ts'
 import { ALL_EVENTUAL, EventualKeys, readEventualRow } from '../../engine/world/decoders.ts'
 import type { World } from '../../engine/world/world.ts'
-import type { EventualCall, EventualReadCall, EventualWriteCall } from '../workload/history.ts'
+import type { EventualCall, EventualWriteCall } from '../workload/history.ts'
+import { checkEventualRead } from './eventual-reads.ts'
 
 const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
@@ -37,11 +38,12 @@ export function checkConverged(world: World): Violation[] {
   }
   for (const message of divergentRegions(world)) report('converged', message)
   const stored = latestVersions(world)
+  const nowMs = latestTimeMs(world)
   for (const key of flare.eventual.keys()) {
     const latest = flare.eventual.latest(key)
     const current = stored.get(key)
     if (latest === undefined || current === latest.version) continue
-    if (current === undefined && latest.value === undefined) continue
+    if (current === undefined && (latest.value === undefined || hasExpired(latest, nowMs))) continue
     report(
       'lost',
       `${key} is ${current ?? 'missing'}, but ${latest.value ?? 'its deletion'} at ${latest.version} was durable`,
@@ -49,6 +51,11 @@ export function checkConverged(world: World): Violation[] {
   }
   return violations
 }
+
+const latestTimeMs = (world: World): number => Math.max(...world.clusterTimesMs())
+
+const hasExpired = ({ expiryMs }: { readonly expiryMs: number }, nowMs: number): boolean =>
+  expiryMs > 0 && expiryMs <= nowMs
 
 function eventualRegions({ flare }: World): readonly RegionDescriptor[] {
   const active = flare?.disks.activeIds() ?? []
@@ -62,9 +69,10 @@ function compare(world: World, descriptor: RegionDescriptor): string | undefined
     ({ name }) => world.flare?.disks.peerOn(name, descriptor.id) !== undefined,
   )
   const range = new EventualKeys(descriptor.namespace).range(descriptor)
+  const nowMs = latestTimeMs(world)
   const [first, ...others] = replicas.map(({ name, setup }) => ({
     name,
-    rows: retainedRows(setup.disk, range),
+    rows: retainedRows(setup.disk, range, nowMs),
   }))
   for (const other of others) {
     const differingKey = difference(first?.rows ?? new Map(), other.rows)
@@ -75,12 +83,12 @@ function compare(world: World, descriptor: RegionDescriptor): string | undefined
   return undefined
 }
 
-/** Returns the rows, by key, without tombstones that a replica may collect. */
-function retainedRows(disk: Disk, range: KeyRange): ReadonlyMap<string, string> {
+/** Returns the rows, by key, without the tombstones and expired rows that a replica may collect. */
+function retainedRows(disk: Disk, range: KeyRange, nowMs: number): ReadonlyMap<string, string> {
   const rows = new Map<string, string>()
   for (const row of disk.rows.page(range, UNLIMITED).rows) {
     const read = readEventualRow(row)
-    if (read.kind === 'tombstone') continue
+    if (read.kind === 'tombstone' || hasExpired(read, nowMs)) continue
     rows.set(keyText(read.key), Buffer.from(row[1]).toString('latin1'))
   }
   return rows
@@ -117,14 +125,14 @@ interface Disk {
 
 /**
  * Checks that acknowledged writes and read results were durable before the call returned, and that
- * writes respect `after`.
+ * writes respect `after` and their TTL.
  */
 export function checkEventualCalls(
   calls: readonly EventualCall[],
   observer: EventualObserver,
 ): Violation[] {
   return calls.flatMap((call) =>
-    call.type === 'write' ? checkWrite(call, observer) : checkRead(call, observer),
+    call.type === 'write' ? checkWrite(call, observer) : checkEventualRead(call, observer),
   )
 }
 
@@ -139,10 +147,16 @@ function checkWrite(call: EventualWriteCall, observer: EventualObserver) {
       report('after', `${client} wrote version ${version}, which is not after ${after}`)
     }
     for (const index of positions) {
-      const { key, value } = ops[index] as EventualWriteCall['ops'][number]
+      const { key, value, ttlMs } = ops[index] as EventualWriteCall['ops'][number]
       const durable = observer
         .rowsOf(key)
         .find((row) => row.version === version && row.value?.trimEnd() === value)
+      const expiryMs = value === undefined || ttlMs === 0 ? 0 : Number(version >> 16n) + ttlMs
+      if (durable !== undefined && durable.expiryMs !== expiryMs)
+        report(
+          'ttl',
+          `${client}'s write ${key} = ${value} expires at ${durable.expiryMs}, not at ${expiryMs}`,
+        )
       if (durable !== undefined && durable.atUs <= (returnUs ?? 0)) continue
       report(
         'acknowledged',
@@ -151,16 +165,4 @@ function checkWrite(call: EventualWriteCall, observer: EventualObserver) {
     }
   }
   return violations
-}
-
-function checkRead(call: EventualReadCall, observer: EventualObserver): Violation[] {
-  const { client, rows, returnUs } = call
-  return (rows ?? []).flatMap(({ key, value, version }) => {
-    const durable = observer
-      .rowsOf(key)
-      .find((row) => row.version === version && row.value === value)
-    if (durable !== undefined && durable.atUs <= (returnUs ?? 0)) return []
-    const message = `${client} read ${key} = ${value} at ${version}, which was not durable`
-    return [{ invariant: 'eventual.read', message, keys: [key], ...shownBy(call) }]
-  })
 }

@@ -14,7 +14,7 @@ import type { FlareOperation, WorkloadSpec } from '../../engine/faults/schedule.
 import type { ShardTarget } from '../../engine/simulation.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
-import type { FaultyCaller } from './faulty-caller.ts'
+import type { FaultyCaller, RequestObserver } from './faulty-caller.ts'
 import type { FlareCall, ObservedRow } from './history.ts'
 import type { KeySpace } from './keys.ts'
 
@@ -22,6 +22,7 @@ import type { KeySpace } from './keys.ts'
 export interface FlareContext {
   readonly scheduler: Scheduler
   readonly calls: FlareCall[]
+  readonly observeRequest: RequestObserver
   readonly keys: KeySpace
   readonly mix: FlareMix
   /** Approximate think time between a response and the next call. */
@@ -99,7 +100,7 @@ export const toObservedRow = ({ key, value, version }: ResultRow): ObservedRow =
   version,
 })
 
-/** Operation weights. Each seed disables a random subset of the operations. */
+/** Operation weights. Each seed disables a random subset of the operations. Only a schedule's `mix` has `mismatch`. */
 const FLARE_OPERATIONS = {
   put: 16,
   get: 12,
@@ -113,7 +114,7 @@ const FLARE_OPERATIONS = {
   append: 14,
   timestamps: 3,
   stale: 3,
-} as const satisfies Record<FlareOperation, number>
+} as const satisfies Record<Exclude<FlareOperation, 'mismatch'>, number>
 
 interface FlareMix {
   pick(random: RandomStream): FlareOperation

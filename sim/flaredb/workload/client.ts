@@ -125,6 +125,7 @@ export class FlareClient implements ClientHandle {
       target.shard.external,
       () => this.#onConnectionLost(connection),
       nextDelayMs,
+      this.context.observeRequest,
     )
     const router = FlareRouter.create(external, {
       node: nodeName(target.node),
@@ -164,6 +165,10 @@ export class FlareClient implements ClientHandle {
         this.#writes.write(key, this.uniqueValue(), this.knownVersions.get(key) ?? 0n)
         return
       }
+      case 'mismatch':
+        // Waits for the locks of transfers, and then fails, because no key has this version.
+        this.#writes.write(random.pick(keys.accounts), this.uniqueValue(), 1n)
+        return
       case 'get':
         this.#reads.get(
           connection,

@@ -5,22 +5,30 @@ import { EMPTY } from '../../../src/base/bytes.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
 import type { Violation } from '../../engine/report.ts'
+import type { Phase } from '../../engine/suite.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
 import type { World } from '../../engine/world/world.ts'
 import { checkConverged, checkEventualCalls, divergentRegions } from '../checkers/convergence.ts'
-import { toObservedRow } from './client-context.ts'
+import {
+  EVENTUAL_KEYS,
+  EVENTUAL_NAMESPACE,
+  randomScan,
+  readConverged,
+  sendRead,
+} from './eventual-reads.ts'
 import type { EventualCall, EventualReadCall, EventualWriteCall } from './history.ts'
 
-/** The name is sent and stored, so changing it would change every run. */
-const EVENTUAL_NAMESPACE = 'loose'
 const CALL_TIMEOUT_US = 9_000_000
 const MAX_BATCH_OPS = 8
+/** Rows expire at once, during the run, or after it. */
+const TTLS_MS = [0, 0, 0, 1, 300, 3000, 20_000, 3_600_000]
 
 interface EventualContext {
   readonly scheduler: Scheduler
   readonly calls: EventualCall[]
-  readonly keys: readonly string[]
+  /** Whether the clients use TTLs and scans. */
+  readonly usesOptions: boolean
   readonly thinkTimeUs: number
   connect(): FlareRouter | undefined
   takeOperation(): boolean
@@ -59,12 +67,11 @@ class EventualClient {
 
   #write(router: FlareRouter): void {
     const count = this.#random.below(3) === 0 ? this.#random.between(2, MAX_BATCH_OPS) : 1
-    const keys = [
-      ...new Set(Array.from({ length: count }, () => this.#random.pick(this.#context.keys))),
-    ]
+    const keys = [...new Set(Array.from({ length: count }, () => this.#random.pick(EVENTUAL_KEYS)))]
     const ops = keys.map((key) => ({
       key,
       value: this.#random.below(5) === 0 ? undefined : `${this.#name}.${++this.#sequence}`,
+      ttlMs: this.#context.usesOptions ? this.#random.pick(TTLS_MS) : 0,
     }))
     const read = keys.map((key) => this.#knownVersions.get(key) ?? 0n)
     const after = this.#random.below(2) === 0 ? undefined : highest(read)
@@ -76,11 +83,11 @@ class EventualClient {
       ...this.#newCall(),
     }
     this.#begin(call)
-    const encodedOps = ops.map(({ key, value }) => ({
+    const encodedOps = ops.map(({ key, value, ttlMs }) => ({
       key: bytesOf(key),
       action: value === undefined ? ('delete' as const) : ('put' as const),
       value: value === undefined ? EMPTY : bytesOf(value.padEnd(60)),
-      ttlMs: 0,
+      ttlMs: value === undefined ? 0 : ttlMs,
     }))
     const batch = {
       ops: encodedOps,
@@ -100,15 +107,14 @@ class EventualClient {
   }
 
   #read(router: FlareRouter): void {
-    const keys = this.#random.subset(this.#context.keys)
-    const call: EventualReadCall = { type: 'read', rows: undefined, ...this.#newCall() }
+    const isScan = this.#context.usesOptions && this.#random.below(2) === 0
+    const query = isScan ? randomScan(this.#random) : { keys: this.#random.subset(EVENTUAL_KEYS) }
+    const call: EventualReadCall = { type: 'read', query, rows: undefined, ...this.#newCall() }
     this.#begin(call)
-    router.rawGet(EVENTUAL_NAMESPACE, keys.map(bytesOf), (result) => {
+    sendRead(router, query, (result) => {
       if (this.#call !== call) return
-      if (result.ok) {
-        call.rows = result.value.map(toObservedRow)
-        for (const { key, version } of call.rows) this.#knownVersions.set(key, version)
-      }
+      Object.assign(call, result)
+      for (const { key, version } of result.rows ?? []) this.#knownVersions.set(key, version)
       this.#end(call)
     })
   }
@@ -146,7 +152,6 @@ function highest(values: readonly bigint[]): bigint {
 
 const RETRY_US = 400_000
 const CLIENTS = 4
-const KEYS = 60
 const OPERATIONS = 900
 /** Spreads the operations over the same window as the faults. */
 const THINK_TIME_US = 90_000
@@ -154,20 +159,22 @@ const THINK_TIME_US = 90_000
 export class EventualWorkload {
   readonly #world: World
   readonly #router: () => FlareRouter | undefined
+  readonly #usesOptions: boolean
   readonly history: EventualCall[] = []
   readonly #clients: EventualClient[] = []
   #issued = 0
   #stopped = false
   created = false
 
-  constructor(world: World, router: () => FlareRouter | undefined) {
+  constructor(world: World, router: () => FlareRouter | undefined, usesOptions: boolean) {
     this.#world = world
     this.#router = router
+    this.#usesOptions = usesOptions
     const { scheduler, randomness } = world
     const context = {
       scheduler,
       calls: this.history,
-      keys: Array.from({ length: KEYS }, (_, i) => `e${String(i).padStart(2, '0')}`),
+      usesOptions,
       thinkTimeUs: THINK_TIME_US,
       connect: () => this.#router(),
       takeOperation: () => !this.#stopped && this.#issued++ < OPERATIONS,
@@ -207,6 +214,11 @@ export class EventualWorkload {
     return this.finished
       ? divergentRegions(this.#world)
       : ['a client of the eventual namespace has not finished']
+  }
+
+  /** Call once `unmet` is empty. */
+  *finalReads(): Iterable<Phase> {
+    if (this.#usesOptions) yield readConverged(this.#world, this.#router, this.history)
   }
 
   check(): Violation[] {

@@ -14,17 +14,29 @@ import type {
   ResultOf,
 } from '../../../src/runtime/index.ts'
 
+/** Called for each request, before any delay. Returns undefined to ignore it. */
+export type RequestObserver = (
+  message: unknown,
+) => { onSent(): void; onReply(reply: unknown): void } | undefined
+
 export class FaultyCaller implements ExternalCaller {
   readonly #inner: ExternalCaller
   readonly #onCrash: () => void
   readonly #nextDelayMs: () => number
+  readonly #observe: RequestObserver
   #requestsLeft = Number.POSITIVE_INFINITY
   #crashed = false
 
-  constructor(inner: ExternalCaller, onCrash: () => void, nextDelayMs: () => number) {
+  constructor(
+    inner: ExternalCaller,
+    onCrash: () => void,
+    nextDelayMs: () => number,
+    observe: RequestObserver,
+  ) {
     this.#inner = inner
     this.#onCrash = onCrash
     this.#nextDelayMs = nextDelayMs
+    this.#observe = observe
   }
 
   /** Sends this many more requests, then crashes instead of sending the next. */
@@ -48,12 +60,17 @@ export class FaultyCaller implements ExternalCaller {
       this.#onCrash()
       return
     }
+    const observer = this.#observe(message)
     let pending = true
     const finish = (result: ResultOf<P, K>): void => {
+      if (result.ok) observer?.onReply(result.value)
       if (pending && !this.#crashed) onResult(result)
       pending = false
     }
-    const send = (): void => this.#inner.ask<P, K>(to, message, timeoutMs, finish)
+    const send = (): void => {
+      observer?.onSent()
+      this.#inner.ask<P, K>(to, message, timeoutMs, finish)
+    }
     const delayMs = this.#nextDelayMs()
     if (delayMs === 0 || !this.#inner.after(delayMs, send)) send()
     else this.#inner.after(timeoutMs, () => finish({ ok: false, reason: 'timeout' }))

@@ -56,6 +56,8 @@ export interface TxnCall extends BaseCall {
   readonly readKeys: string[]
   readonly writes: { readonly key: string; readonly value: string }[]
   readonly appends: { readonly key: string; readonly element: string }[]
+  /** When the client asked the router to commit. */
+  commitUs?: number
   outcome:
     | { readonly type: 'committed'; readonly commitTs: bigint }
     | { readonly type: 'aborted' }
@@ -113,17 +115,41 @@ interface BaseEventualCall {
 
 export interface EventualWriteCall extends BaseEventualCall {
   readonly type: 'write'
-  /** An undefined value is a delete. */
-  readonly ops: readonly { readonly key: string; readonly value: string | undefined }[]
+  /** An undefined value is a delete. A TTL of 0 never ends. */
+  readonly ops: readonly {
+    readonly key: string
+    readonly value: string | undefined
+    readonly ttlMs: number
+  }[]
   /** The write must get a higher version than this. */
   readonly after: bigint | undefined
   /** The acknowledged sub-batches: their indexes in `ops` and their version. */
   readonly subBatches: { readonly ops: readonly number[]; readonly version: bigint }[]
 }
 
+/** A get, or one page of a scan. An empty `to` is the end of the namespace. */
+export type EventualQuery =
+  | { readonly keys: readonly string[] }
+  | {
+      readonly from: string
+      readonly to: string
+      readonly limit: number
+      readonly reverse: boolean
+      readonly keysOnly: boolean
+    }
+
+export interface EventualResultRow extends ObservedRow {
+  readonly expiryMs: number
+}
+
 export interface EventualReadCall extends BaseEventualCall {
   readonly type: 'read'
-  rows: readonly ObservedRow[] | undefined
+  readonly query: EventualQuery
+  /** Set if the replicas had converged: since when, and the nodes' times before and after the call. */
+  readonly converged?: { readonly sinceUs: number; readonly clocksMs: readonly number[] }
+  rows: readonly EventualResultRow[] | undefined
+  /** Where the scan continues. */
+  next?: string | undefined
 }
 
 export type EventualCall = EventualWriteCall | EventualReadCall

@@ -114,6 +114,7 @@ export class Transactions {
     const mutations = mutationsOf(call)
     const startTs = timestamp(call.startTs)
     const firstStartTs = plan.retry?.firstStartTs
+    call.commitUs = this.#client.context.scheduler.nowUs
     connection.router.commitRetry(firstStartTs, startTs, mutations, (result) => {
       if (this.#client.pending !== call) return
       if (!result.ok) call.outcome = result.problem

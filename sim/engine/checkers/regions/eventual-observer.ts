@@ -22,6 +22,8 @@ interface DurableRow {
   readonly version: bigint
   /** Undefined for a deletion. */
   readonly value: string | undefined
+  /** Unix time in milliseconds, or 0 for never. */
+  readonly expiryMs: number
   readonly atUs: number
 }
 
@@ -100,6 +102,7 @@ export class EventualObserver {
       timestamp,
       version: versionOf(timestamp),
       value,
+      expiryMs: row.expiryMs,
       atUs,
       hash,
     })
