@@ -8,7 +8,9 @@ cluster: { nodes: 1, flare: { split-size: 3KiB } }
 workload:
   clients: 24
   keys: 6
-  operations: 400
+  operations: 300
   think-time: 20ms
   mix: [transfer]
   late: { share: 20%, by: 800ms..1800ms }
+timeline:
+  - { at: 0s, region: { action: split, tries: 10 } }
