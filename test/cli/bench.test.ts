@@ -7,10 +7,9 @@ import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import type { Report } from '../../bench/report.ts'
 import { Child, runProgram } from '../support/child.ts'
-import { unlessInstalled } from '../support/etcd.ts'
+import { ETCD, unlessEtcd } from '../support/etcd.ts'
 import { PLASMA } from '../support/program.ts'
 
-const ETCD = '/usr/bin/etcd'
 const root = mkdtempSync(join(tmpdir(), 'plasma-bench-test-'))
 const newDirectory = (): string => mkdtempSync(join(root, 'd'))
 
@@ -43,7 +42,7 @@ function assertNothingRemains(directory: string): void {
 describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
   after(() => rmSync(root, { recursive: true, force: true }))
 
-  it('runs every default row beside etcd', { skip: unlessInstalled(ETCD) }, async () => {
+  it('runs every default row beside etcd', { skip: unlessEtcd() }, async () => {
     const out = newDirectory()
     const args = ['--systems', 'etcd,shards=0', '--etcd', ETCD, '--out', out]
     const { code, stderr, report } = await bench(...args)

@@ -14,11 +14,19 @@ const loaded = loadSync(
     'etcdserverpb/cluster.proto',
     'etcdserverpb/maintenance.proto',
     'etcdserverpb/auth.proto',
+    'v3lockpb/v3lock.proto',
+    'v3electionpb/v3election.proto',
     'grpc/health/v1/health.proto',
   ].map((file) => join(PROTO, file)),
   { includeDirs: [PROTO], keepCase: true, longs: String, enums: String, oneofs: false },
 )
 const packages = grpc.loadPackageDefinition(loaded)
+
+const PACKAGE_NAMES: Readonly<Record<string, string>> = {
+  Health: 'grpc.health.v1',
+  Lock: 'v3lockpb',
+  Election: 'v3electionpb',
+}
 
 const BYTE_FIELDS = new Set(['key', 'range_end', 'value', 'keys'])
 
@@ -88,7 +96,7 @@ export class RawClient {
     const [service = '', name = ''] = path.split('/')
     let client = this.#clients.get(service)
     if (client === undefined) {
-      const scope = service === 'Health' ? 'grpc.health.v1' : 'etcdserverpb'
+      const scope = PACKAGE_NAMES[service] ?? 'etcdserverpb'
       const found = `${scope}.${service}`
         .split('.')
         .reduce<unknown>((inner, part) => Reflect.get(inner as object, part), packages)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
-import { ETCD, ETCDCTL, startEtcd, unlessInstalled } from '../support/etcd.ts'
+import { ETCDCTL, startEtcd, unlessEtcd } from '../support/etcd.ts'
 import { RawClient } from './grpc.ts'
 
 const PEER = 'http://127.0.0.1:1'
@@ -92,7 +92,7 @@ async function addAndRemove(cluster: TestCluster): Promise<void> {
   await etcdctl(0, 'put', 'key', 'alone')
 }
 
-const skip = unlessInstalled(ETCD, ETCDCTL)
+const skip = unlessEtcd()
 
 it('etcdctl member behaves as against etcd', { skip, timeout: 120_000 }, async (t) => {
   const etcd = await startEtcd()

@@ -8,7 +8,7 @@ const ATTACHED_KEYS = /attached keys\(\[(.*)\]\)/g
 const RETRY_WARNING = /^\{"level":"warn".*\}$/gm
 const GRPC_ERROR = /"error":"((?:[^"\\]|\\.)*)"/
 
-/** Normalizes everything except lease IDs, which `LeaseNames` handles. */
+/** Normalizes everything except the values in `Variables`. */
 export function normalize(text: string): string {
   return text
     .replace(HEADER_IDS, '"$1":0')
@@ -19,26 +19,29 @@ export function normalize(text: string): string {
     .trimEnd()
 }
 
-/** Maps the script's lease names to server-assigned IDs. */
-export class LeaseNames {
-  readonly #hex = new Map<string, string>()
+/** Maps the script's names to values that differ between clusters, such as lease IDs. */
+export class Variables {
+  readonly #values = new Map<string, string>()
 
-  register(name: string, hex: string): void {
-    this.#hex.set(name, hex)
+  define(name: string, value: string): void {
+    this.#values.set(name, value)
   }
 
-  /** Replaces each `$name` with its ID. */
+  /** Replaces each `$name` with its value. */
   expand(text: string): string {
-    return text.replace(/\$(\w+)/g, (match, name: string) => this.#hex.get(name) ?? match)
+    return text.replace(/\$(\w+)/g, (match, name: string) => this.#values.get(name) ?? match)
   }
 
-  /** Replaces each ID, in hex or decimal, with its `$name`. */
+  /** Replaces each value with its `$name`. A hexadecimal ID is also replaced in decimal. */
   mask(text: string): string {
     let masked = text
-    for (const [name, hex] of this.#hex) {
-      masked = masked
-        .replaceAll(hex, `$${name}`)
-        .replaceAll(BigInt(`0x${hex}`).toString(), `$${name}`)
+    for (const [name, value] of this.#values) {
+      masked = masked.replaceAll(value, () => `$${name}`)
+      if (!/^[\da-f]+$/.test(value)) continue
+      const id = BigInt(`0x${value}`)
+      for (const form of [id.toString(16), id.toString()]) {
+        masked = masked.replaceAll(form, () => `$${name}`)
+      }
     }
     return masked
   }

@@ -1,58 +1,61 @@
 /** Runs the script against one server and records the normalized output. */
 
-import { Child, runProgram } from '../support/child.ts'
+import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { ETCDCTL } from '../support/etcd.ts'
 import { plain, RawClient } from './grpc.ts'
-import { LeaseNames, normalize } from './normalize.ts'
+import { normalize, Variables } from './normalize.ts'
 import type { Section } from './script/all.ts'
-import {
-  type CallStep,
-  type CtlStep,
-  describeStep,
-  type Step,
-  type StreamAction,
-  type StreamStep,
+import type {
+  CallStep,
+  CtlStep,
+  Step,
+  StepContext,
+  StreamAction,
+  StreamStep,
+  Target,
 } from './steps.ts'
 
 const RESPONSE_TIMEOUT_MS = 5_000
 
 export interface StepOutput {
   readonly section: string
-  readonly step: string
+  readonly step: Step
   readonly output: string
 }
 
 export async function runScript(
-  script: readonly Section[],
-  endpoint: string,
+  sections: readonly Section[],
+  target: Target,
 ): Promise<StepOutput[]> {
-  const runner = new ScriptRunner(endpoint)
-  const output: StepOutput[] = []
+  const runner = new ScriptRunner(target)
+  const outputs: StepOutput[] = []
   try {
-    for (const section of script) {
-      const steps = section.steps(await runner.revision())
-      for (const step of steps) {
-        output.push({
-          section: section.name,
-          step: describeStep(step),
-          output: await runner.runStep(step),
-        })
+    for (const section of sections) {
+      for (const step of section.steps(await runner.revision())) {
+        outputs.push({ section: section.name, step, output: await runner.runStep(step) })
       }
     }
   } finally {
     runner.close()
   }
-  return output
+  return outputs
 }
 
 class ScriptRunner {
-  readonly #endpoint: string
+  readonly #target: Target
   readonly #raw: RawClient
-  readonly #leases = new LeaseNames()
+  readonly #variables = new Variables()
 
-  constructor(endpoint: string) {
-    this.#endpoint = endpoint
-    this.#raw = new RawClient(endpoint)
+  constructor(target: Target) {
+    this.#target = target
+    this.#raw = new RawClient(target.endpoint)
+    this.#variables.define('DIR', target.directory)
+    // First, so that the receiving member has the same name in the output of every variant.
+    this.#variables.define('ENDPOINT', target.endpoint)
+    for (const [i, endpoint] of target.endpoints.entries()) {
+      this.#variables.define(`ENDPOINT${i}`, endpoint)
+    }
+    this.#variables.define('ALL', target.endpoints.join(','))
   }
 
   close(): void {
@@ -65,37 +68,60 @@ class ScriptRunner {
   }
 
   async runStep(step: Step): Promise<string> {
+    let output = this.#variables.mask(await this.#outputOf(step))
+    for (const [pattern, replacement] of step.masks ?? []) {
+      output = output.replace(pattern, replacement)
+    }
+    return output
+  }
+
+  async #outputOf(step: Step): Promise<string> {
     switch (step.kind) {
       case 'ctl':
-        return this.#leases.mask(
-          await (step.lines ? this.#watch(step, step.lines) : this.#run(step)),
-        )
+        return step.lines ? this.#watch(step, step.lines) : this.#run(step)
       case 'call':
-        return this.#leases.mask(await this.#call(step))
+        return this.#call(step)
       case 'stream':
-        return this.#leases.mask(await this.#stream(step))
+        return this.#stream(step)
       case 'pause':
         await sleep(step.ms)
         return ''
+      case 'custom':
+        return normalize(await step.run(this.#context()))
     }
   }
 
-  #argsOf(step: CtlStep): string[] {
-    return [`--endpoints=${this.#endpoint}`, ...step.args.map((arg) => this.#leases.expand(arg))]
+  #context(): StepContext {
+    return {
+      ...this.#target,
+      raw: this.#raw,
+      etcdctl: (args, input) => this.#etcdctl(args, input),
+      run: (step) => this.runStep(step),
+      define: (name, value) => this.#variables.define(name, value),
+    }
+  }
+
+  #argsOf(args: readonly string[]): string[] {
+    const hasEndpoints = args.some((arg) => arg.startsWith('--endpoints'))
+    const endpoints = hasEndpoints ? [] : [`--endpoints=${this.#target.endpoint}`]
+    return [...endpoints, ...args.map((arg) => this.#variables.expand(arg))]
+  }
+
+  #etcdctl(args: readonly string[], input = ''): Promise<ProgramResult> {
+    return runProgram(ETCDCTL, this.#argsOf(args), { input: this.#variables.expand(input) })
   }
 
   async #run(step: CtlStep): Promise<string> {
-    const input = this.#leases.expand(step.input)
-    const { code, stdout, stderr } = await runProgram(ETCDCTL, this.#argsOf(step), { input })
+    const { code, stdout, stderr } = await this.#etcdctl(step.args, step.input)
     const granted = /lease ([0-9a-f]+) granted/.exec(stdout)
     if (step.lease !== undefined && granted !== null) {
-      this.#leases.register(step.lease, granted[1] as string)
+      this.#variables.define(step.lease, granted[1] as string)
     }
     return normalize(`exit ${code}\n${stdout}${stderr}`)
   }
 
   async #watch(step: CtlStep, lines: number): Promise<string> {
-    const child = new Child(ETCDCTL, this.#argsOf(step))
+    const child = new Child(ETCDCTL, this.#argsOf(step.args))
     child.process.stdin?.write(step.input)
     const started = performance.now()
     while (child.lines.length < lines && performance.now() - started < RESPONSE_TIMEOUT_MS)

@@ -1,86 +1,103 @@
 /**
- * Runs one script of etcdctl commands and raw requests against etcd and each Plasma node. All
- * output must be identical, apart from the known differences.
+ * The differential test. It runs scripts of etcdctl commands and raw requests against etcd and
+ * Plasma. All output must be identical, apart from the declared differences.
+ *
+ * `--test-name-pattern` selects a script. `PLASMA_COMPAT_SECTIONS=a,b` runs only these sections, and
+ * prints etcd's output.
  */
 
 import assert from 'node:assert/strict'
-import { before, describe, it } from 'node:test'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it } from 'node:test'
 import { TestCluster } from '../support/cluster.ts'
-import { ETCD, ETCDCTL, startEtcd, unlessInstalled } from '../support/etcd.ts'
-import { DIFFERENCES } from './differences.ts'
+import { startEtcd, unlessEtcd } from '../support/etcd.ts'
+import { RawClient } from './grpc.ts'
 import { runScript, type StepOutput } from './play.ts'
-import { SCRIPT } from './script/all.ts'
+import { SCRIPTS, type Script, type Variant } from './script/all.ts'
+import { describeStep, type Target } from './steps.ts'
 
-const MIN_STEPS = 150
+const SELECTED = process.env.PLASMA_COMPAT_SECTIONS?.split(',')
 
-describe('the compatibility script', { skip: unlessInstalled(ETCD, ETCDCTL) }, () => {
-  let etcdOutputs: readonly StepOutput[]
-  let ours: readonly (readonly StepOutput[])[]
-
-  // Run concurrently, because much of the script waits for leases to expire.
-  before(async () => {
-    const nodes = Promise.all([0, 1, 2].map(runOnNode))
-    ;[etcdOutputs, ours] = await Promise.all([runOnEtcd(), nodes])
-  })
-
-  it('has the minimum number of steps', () => assert.ok(etcdOutputs.length >= MIN_STEPS))
-
-  for (const node of [0, 1, 2]) {
-    describe(`at node ${node + 1} of three`, () => {
-      let outputs: readonly StepOutput[]
-
-      before(() => {
-        outputs = ours[node] as readonly StepOutput[]
-      })
-
-      it("matches etcd's output", () => {
-        assert.equal(outputs.length, etcdOutputs.length)
-        const mismatches = etcdOutputs.flatMap((expected, i) =>
-          compare(expected, outputs[i] as StepOutput),
-        )
-        assert.equal(mismatches.join('\n\n'), '')
-      })
-      it('has exactly the listed differences', () => {
-        for (const { step, plasmaOutput } of DIFFERENCES) {
-          const index = etcdOutputs.findIndex((expected) => expected.step === step)
-          assert.notEqual(index, -1, `no step is called ${step}`)
-          assert.equal(withoutRevision((outputs[index] as StepOutput).output), plasmaOutput)
-          assert.notEqual(
-            (etcdOutputs[index] as StepOutput).output,
-            (outputs[index] as StepOutput).output,
-            `${step} no longer differs`,
-          )
-        }
-      })
-    })
+// Scripts run concurrently, because they spend much of their time waiting.
+describe('Plasma responds like etcd', { skip: unlessEtcd(), concurrency: 2 }, () => {
+  for (const script of SCRIPTS) {
+    const sections = script.sections.filter(({ name }) => SELECTED?.includes(name) ?? true)
+    if (sections.length > 0) it(script.name, () => check({ ...script, sections }))
   }
 })
 
-async function runOnEtcd(): Promise<readonly StepOutput[]> {
-  const etcd = await startEtcd()
+async function check(script: Script): Promise<void> {
+  const { variants = [{ at: 'leader', shards: 0 }] } = script
+  const runs = [runOnEtcd(script), ...variants.map((variant) => runOnPlasma(script, variant))]
+  await Promise.allSettled(runs)
+  const [expected = [], ...actual] = await Promise.all(runs)
+  if (SELECTED) for (const { step, output } of expected) console.log(describeStep(step), output)
+  assert.notEqual(expected.length, 0)
+  const mismatches = variants.flatMap(({ at, shards }, v) =>
+    expected
+      .flatMap((etcd, i) => compare(etcd, actual[v]?.[i]?.output ?? 'no output'))
+      .map((mismatch) => `at the ${at} with ${shards} shards, ${mismatch}`),
+  )
+  assert.ok(mismatches.length === 0, mismatches.join('\n\n'))
+}
+
+function compare({ section, step, output }: StepOutput, ours: string): string[] {
+  const { difference } = step
+  const isExpected = difference
+    ? difference.plasma.test(ours) && !difference.plasma.test(output)
+    : ours === output
+  if (isExpected) return []
+  const note = difference ? `\nonly ours must match ${difference.plasma}: ${difference.reason}` : ''
+  return [`${section}: ${describeStep(step)}\netcd: ${output}\nours: ${ours}${note}`]
+}
+
+async function runOnEtcd(script: Script): Promise<StepOutput[]> {
+  const etcd = await startEtcd({ members: script.members ?? 1, flags: script.etcdFlags ?? [] })
   try {
-    return await runScript(SCRIPT, etcd.endpoint)
+    const leader = (await Promise.all(etcd.endpoints.map(isLeader))).indexOf(true)
+    return await runAt(script, 'etcd', startingAt(etcd.endpoints, leader), 0)
   } finally {
     await etcd.stop()
   }
 }
 
-async function runOnNode(node: number): Promise<readonly StepOutput[]> {
-  const cluster = await TestCluster.start()
+async function runOnPlasma(script: Script, { at, shards }: Variant): Promise<StepOutput[]> {
+  const sets = [`shards=${shards}`, ...(script.sets ?? [])]
+  const cluster = await TestCluster.start({ nodes: script.members ?? 1, sets })
   try {
-    await cluster.leader()
-    return await runScript(SCRIPT, cluster.node(node).endpoint)
+    const endpoints = startingAt(cluster.endpoints, await cluster.leader())
+    return await runAt(script, 'plasma', endpoints, at === 'leader' ? 0 : 1)
   } finally {
     await cluster.stop()
   }
 }
 
-function compare(expected: StepOutput, ours: StepOutput): string[] {
-  if (expected.output === ours.output) return []
-  if (DIFFERENCES.some(({ step }) => step === expected.step)) return []
-  return [`${expected.section}: ${expected.step}\netcd: ${expected.output}\nours: ${ours.output}`]
+async function runAt(
+  { sections }: Script,
+  system: Target['system'],
+  endpoints: readonly string[],
+  member: number,
+): Promise<StepOutput[]> {
+  const directory = mkdtempSync(join(tmpdir(), 'plasma-compat-'))
+  const endpoint = endpoints[member] as string
+  try {
+    return await runScript(sections, { system, endpoint, endpoints, directory })
+  } finally {
+    rmSync(directory, { recursive: true, force: true })
+  }
 }
 
-function withoutRevision(output: string): string {
-  return output.replace(/"revision":("?)\d+"?/, '"revision":$1REV$1')
+const startingAt = (endpoints: readonly string[], first: number): string[] => [
+  ...endpoints.slice(first),
+  ...endpoints.slice(0, first),
+]
+
+async function isLeader(endpoint: string): Promise<boolean> {
+  const client = new RawClient(endpoint)
+  const status = await client.call('Maintenance/Status', {}, {})
+  client.close()
+  const { header, leader } = status as { header: { member_id: string }; leader: string }
+  return header.member_id === leader
 }

@@ -3,7 +3,38 @@
  * expected output.
  */
 
-/** An `etcdctl` command. */
+import type { ProgramResult } from '../support/child.ts'
+import type { RawClient } from './grpc.ts'
+
+/** The running cluster that receives the steps. */
+export interface Target {
+  readonly system: 'etcd' | 'plasma'
+  /** `host:port` of the member that receives the steps. */
+  readonly endpoint: string
+  /** All members. The first was the leader at the start. */
+  readonly endpoints: readonly string[]
+  /** An empty temporary directory. */
+  readonly directory: string
+}
+
+/** What a custom step can use. */
+export interface StepContext extends Target {
+  readonly raw: RawClient
+  /** Runs etcdctl against `endpoint`, unless the arguments have `--endpoints`. */
+  etcdctl(args: readonly string[], input?: string): Promise<ProgramResult>
+  run(step: Step): Promise<string>
+  /** Lets later etcdctl steps use `$name`, and replaces the value with `$name` in their output. */
+  define(name: string, value: string): void
+}
+
+export interface StepOptions {
+  /** Replacements that remove what may differ from the output. */
+  readonly masks?: readonly (readonly [RegExp, string])[]
+  /** Plasma's output matches the pattern, and etcd's does not. */
+  readonly difference?: { readonly plasma: RegExp; readonly reason: string }
+}
+
+/** An `etcdctl` command. It can use `$DIR`, `$ENDPOINT`, `$ENDPOINT0` to `$ENDPOINT2`, and `$ALL`. */
 export interface CtlStep {
   readonly kind: 'ctl'
   readonly args: readonly string[]
@@ -45,7 +76,28 @@ export interface PauseStep {
   readonly ms: number
 }
 
-export type Step = CtlStep | CallStep | StreamStep | PauseStep
+/** Any other action. The text that it returns is compared. */
+export interface CustomStep {
+  readonly kind: 'custom'
+  readonly name: string
+  run(context: StepContext): Promise<string>
+}
+
+export type Step = (CtlStep | CallStep | StreamStep | PauseStep | CustomStep) & StepOptions
+
+export function custom(name: string, run: CustomStep['run']): CustomStep {
+  return { kind: 'custom', name, run }
+}
+
+/** Replaces a part of the step's output that may differ, such as a size or a duration. */
+export function masked(step: Step, pattern: RegExp, replacement = '*'): Step {
+  return { ...step, masks: [...(step.masks ?? []), [pattern, replacement]] }
+}
+
+/** Declares an intended difference. The test fails if the outputs no longer differ. */
+export function differs(step: Step, plasma: RegExp, reason: string): Step {
+  return { ...step, difference: { plasma, reason } }
+}
 
 /** A string command is split at spaces. Pass an array if an argument contains spaces. */
 export function ctl(command: string | readonly string[], input = ''): CtlStep {
@@ -82,7 +134,7 @@ function words(command: string | readonly string[]): readonly string[] {
   return typeof command === 'string' ? command.split(' ') : command
 }
 
-/** Returns the step's name in reports and in the list of differences. */
+/** Returns the step's name in reports. */
 export function describeStep(step: Step): string {
   switch (step.kind) {
     case 'ctl':
@@ -93,6 +145,8 @@ export function describeStep(step: Step): string {
       return `${step.method} ${abbreviate(step.actions)}`
     case 'pause':
       return `pause ${step.ms} ms`
+    case 'custom':
+      return step.name
   }
 }
 

@@ -1,16 +1,22 @@
 /**
- * Runs the system's etcd as a reference. Tests that need it are skipped if it is not installed,
- * except on CI.
+ * Runs the etcd on the PATH as a reference. Tests that need it are skipped if it is missing or older
+ * than 3.5, except on CI.
  */
 
+import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { Child } from './child.ts'
 import { freePorts } from './ports.ts'
 
-export const ETCD = '/usr/bin/etcd'
-export const ETCDCTL = '/usr/bin/etcdctl'
+function findOnPath(name: string): string {
+  const paths = (process.env.PATH ?? '').split(delimiter).map((directory) => join(directory, name))
+  return paths.find((path) => existsSync(path)) ?? name
+}
+
+export const ETCD = findOnPath('etcd')
+export const ETCDCTL = findOnPath('etcdctl')
 
 /** Returns the `skip` option for a test that needs these programs. */
 export function unlessInstalled(...programs: readonly string[]): string | false {
@@ -19,34 +25,63 @@ export function unlessInstalled(...programs: readonly string[]): string | false 
   return `needs ${missing.join(', ')}`
 }
 
+/** Returns the `skip` option for a test that needs etcd or etcdctl. On CI, throws instead. */
+export function unlessEtcd(): string | false {
+  const problem = versionProblem(ETCD, '--version') ?? versionProblem(ETCDCTL, 'version')
+  if (problem === undefined) return false
+  const message = `needs etcd 3.5 on the PATH, but ${problem}; see CONTRIBUTING.md`
+  if (process.env.CI !== undefined) throw new Error(message)
+  return message
+}
+
+function versionProblem(program: string, argument: string): string | undefined {
+  const { stdout } = spawnSync(program, [argument], { encoding: 'utf8' })
+  const [, minor] = /version: 3\.(\d+)/i.exec(stdout ?? '') ?? []
+  if (minor === undefined) return `${program} is missing`
+  return Number(minor) < 5 ? `${program} is version 3.${minor}` : undefined
+}
+
+export interface EtcdOptions {
+  /** Default: 1. They are named n1, n2 and so on, like the nodes of a test cluster. */
+  readonly members?: number
+  readonly flags?: readonly string[]
+}
+
 export interface Etcd {
+  /** `host:port` of the first member. */
   readonly endpoint: string
+  readonly endpoints: readonly string[]
   stop(): Promise<void>
 }
 
-/** A fresh single-member etcd in a temporary directory. */
-export async function startEtcd(): Promise<Etcd> {
+/** Starts a new etcd cluster in a temporary directory. */
+export async function startEtcd({ members = 1, flags = [] }: EtcdOptions = {}): Promise<Etcd> {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-etcd-'))
-  const [client, peer] = await freePorts(2)
-  const endpoint = `127.0.0.1:${client}`
-  const child = new Child(ETCD, [
-    '--name=oracle',
-    `--data-dir=${directory}/data`,
-    `--listen-client-urls=http://${endpoint}`,
-    `--advertise-client-urls=http://${endpoint}`,
-    `--listen-peer-urls=http://127.0.0.1:${peer}`,
-    `--initial-advertise-peer-urls=http://127.0.0.1:${peer}`,
-    `--initial-cluster=oracle=http://127.0.0.1:${peer}`,
-  ])
+  const addresses = (await freePorts(2 * members)).map((port) => `127.0.0.1:${port}`)
+  const [endpoints, peers] = [addresses.slice(0, members), addresses.slice(members)]
+  const children = endpoints.map(
+    (endpoint, i) =>
+      new Child(ETCD, [
+        `--name=n${i + 1}`,
+        `--data-dir=${directory}/n${i + 1}`,
+        `--listen-client-urls=http://${endpoint}`,
+        `--advertise-client-urls=http://${endpoint}`,
+        `--listen-peer-urls=http://${peers[i]}`,
+        `--initial-advertise-peer-urls=http://${peers[i]}`,
+        `--initial-cluster=${peers.map((peer, j) => `n${j + 1}=http://${peer}`)}`,
+        ...flags,
+      ]),
+  )
   const stop = async (): Promise<void> => {
-    await child.stop()
+    // After SIGTERM, a leader would wait to transfer its leadership.
+    await Promise.all(children.map((child) => child.stop('SIGKILL')))
     rmSync(directory, { recursive: true, force: true })
   }
   try {
-    await child.waitForLine(/ready to serve client requests/, 20_000)
+    await Promise.all(children.map((child) => child.waitForLine(/ready to serve client/, 60_000)))
   } catch (error) {
     await stop()
     throw error
   }
-  return { endpoint, stop }
+  return { endpoint: endpoints[0] as string, endpoints, stop }
 }

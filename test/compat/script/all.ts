@@ -1,4 +1,4 @@
-/** The sections of the script, which run in order on one store. */
+/** The scripts of the differential test. Each runs on its own new clusters. */
 
 import type { Step } from '../steps.ts'
 import { compactionScript } from './compaction.ts'
@@ -15,7 +15,26 @@ export interface Section {
   steps(revision: number): readonly Step[]
 }
 
-export const SCRIPT: readonly Section[] = [
+export interface Script {
+  readonly name: string
+  /** They run in order, on one store. */
+  readonly sections: readonly Section[]
+  /** The size of both clusters. Default: 1. */
+  readonly members?: 1 | 3
+  readonly etcdFlags?: readonly string[]
+  /** Plasma's settings, as `key=value`. */
+  readonly sets?: readonly string[]
+  /** Each variant runs on its own Plasma cluster. Default: at the leader, with 0 shards. */
+  readonly variants?: readonly Variant[]
+}
+
+export interface Variant {
+  readonly at: 'leader' | 'follower'
+  readonly shards: number
+}
+
+/** Prefer a section here to a new script, which costs the start of two clusters. */
+const MAIN: readonly Section[] = [
   { name: 'kv', steps: () => KV },
   { name: 'txn', steps: () => TXN },
   { name: 'watch', steps: watchScript },
@@ -23,4 +42,16 @@ export const SCRIPT: readonly Section[] = [
   { name: 'errors', steps: () => ERRORS },
   { name: 'compaction', steps: compactionScript },
   { name: 'surface', steps: () => SURFACE },
+]
+
+export const SCRIPTS: readonly Script[] = [
+  {
+    name: 'main',
+    sections: MAIN,
+    members: 3,
+    variants: [
+      { at: 'leader', shards: 0 },
+      { at: 'follower', shards: 2 },
+    ],
+  },
 ]
