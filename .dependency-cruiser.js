@@ -105,7 +105,7 @@ const PACKAGES = {
   '@swc/core': ['sim/measure'],
   'ipaddr.js': ['src/base'],
   'classic-level': ['src/storage/level'],
-  '@node-rs/crc32': ['src/storage'],
+  '@node-rs/crc32': ['src/storage', 'src/api/backup/formats'],
   hyperdht: ['src/net/swarm'],
   hyperswarm: ['src/net/swarm'],
   '@hyperswarm/secret-stream': ['src/net/swarm'],

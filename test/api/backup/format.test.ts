@@ -1,0 +1,147 @@
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { test } from 'node:test'
+import { gzipSync } from 'node:zlib'
+import fc from 'fast-check'
+import { encodeFrame, paddingAfter } from '../../../src/api/backup/formats/frames.ts'
+import { InvalidBackup, readBackup } from '../../../src/api/backup/formats/reader.ts'
+import type { BackupRecord } from '../../../src/api/backup/formats/records.ts'
+import { writeBackup } from '../../../src/api/backup/formats/writer.ts'
+import { keyBytes } from '../../../src/base/bytes.ts'
+
+const pair = (key: string, modRevision: number, lease = 0n) => ({
+  key: keyBytes(key),
+  value: keyBytes(`value of ${key}`),
+  createRevision: 2,
+  modRevision,
+  version: 1,
+  lease,
+})
+const row = (key: string) => ({
+  key: keyBytes(key),
+  value: keyBytes('v'),
+  version: 2n ** 63n + 1n,
+  expiryMs: 1_800_000_000_000,
+})
+const namespace = { type: 'namespace', modeEpoch: 0, quota: { bytes: 0, keys: 0 } } as const
+
+const RECORDS: readonly BackupRecord[] = [
+  {
+    type: 'header',
+    clusterId: 'c1',
+    clusterName: 'test',
+    node: 'n1',
+    createdMs: 1_700_000_000_000,
+    plasmaVersion: '0.1.0',
+    settings: [['access', 'open']],
+  },
+  { type: 'group', name: 'chainfire', revision: 9 },
+  { type: 'leases', leases: [{ id: -5n, ttl: 60, owner: 'alice' }] },
+  { type: 'pairs', pairs: [pair('b', 3, -5n), pair('a', 3)] },
+  { type: 'pairs', pairs: [pair('c', 9)] },
+  { type: 'group', name: 'system', revision: 1 },
+  { type: 'flare', timestamp: 77n },
+  { ...namespace, id: 1, name: 'bank', mode: 'strong' },
+  { type: 'rows', rows: [row('x'), row('y')] },
+  { ...namespace, id: 2, name: 'cache', mode: 'eventual' },
+  { type: 'rows', rows: [row('a')] },
+]
+
+async function encode(records: readonly BackupRecord[]): Promise<Buffer> {
+  const pieces = []
+  for await (const piece of writeBackup(records)) pieces.push(piece)
+  assert.equal(pieces.at(-1)?.length, 32, 'the hash is a piece of its own')
+  return Buffer.concat(pieces)
+}
+
+const FILE = await encode(RECORDS)
+
+const rejects = (file: Uint8Array, message = /./) =>
+  assert.rejects(
+    readBackup([file]),
+    (error) => error instanceof InvalidBackup && message.test(error.message),
+  )
+
+test('a backup has the size and the hash that etcdctl expects', () => {
+  assert.equal(FILE.length % 512, 32)
+  assert.deepEqual(FILE.subarray(-32), createHash('sha256').update(FILE.subarray(0, -32)).digest())
+})
+
+test('the reader returns the records and their counts, however the file is divided', async () => {
+  await fc.assert(
+    fc.asyncProperty(fc.array(fc.nat(FILE.length), { maxLength: 40 }), async (offsets) => {
+      const ends = [...offsets.toSorted((a, b) => a - b), FILE.length]
+      const chunks = ends.map((end, i) => FILE.subarray(ends[i - 1] ?? 0, end))
+      const records: BackupRecord[] = []
+      const { manifest, bytes } = await readBackup(chunks, (record) => void records.push(record))
+      assert.deepEqual(records, RECORDS)
+      assert.equal(bytes, FILE.length)
+      assert.deepEqual(manifest, {
+        groups: [
+          { name: 'chainfire', revision: 9, leases: 1, keys: 3, bytes: 33 },
+          { name: 'system', revision: 1, leases: 0, keys: 0, bytes: 0 },
+        ],
+        timestamp: 77n,
+        namespaces: [
+          { name: 'bank', mode: 'strong', keys: 2, bytes: 4 },
+          { name: 'cache', mode: 'eventual', keys: 1, bytes: 2 },
+        ],
+      })
+    }),
+  )
+})
+
+test('every truncation is rejected, and so is data after the end', async () => {
+  await rejects(FILE.subarray(0, 0), /is empty/)
+  for (let length = 1; length < FILE.length; length++) {
+    await rejects(FILE.subarray(0, length), new RegExp(`truncated: it ends after ${length} bytes`))
+  }
+  await rejects(Buffer.concat([FILE, Buffer.alloc(1)]), /data follows its end/)
+})
+
+test('a change of any byte is rejected, and no changed record is passed on', async () => {
+  await fc.assert(
+    fc.asyncProperty(fc.integer({ min: 1, max: 255 }), async (mask) => {
+      for (let offset = 0; offset < FILE.length; offset++) {
+        const file = Buffer.from(FILE)
+        file[offset] = (file[offset] as number) ^ mask
+        const records: BackupRecord[] = []
+        const reading = readBackup([file], (record) => void records.push(record))
+        await assert.rejects(reading, InvalidBackup)
+        assert.deepEqual(records, RECORDS.slice(0, records.length))
+      }
+    }),
+    { numRuns: 3 },
+  )
+})
+
+test('a missing record is rejected, although all checksums match', async () => {
+  const { manifest } = await readBackup([FILE])
+  for (const missing of RECORDS) {
+    const frames = RECORDS.filter((record) => record !== missing).map(encodeFrame)
+    const last = encodeFrame({ type: 'manifest', ...manifest })
+    const body = Buffer.concat([FILE.subarray(0, 16), ...frames, last])
+    const padded = Buffer.concat([body, Buffer.alloc(paddingAfter(body.length))])
+    const hash = createHash('sha256').update(padded).digest()
+    await rejects(Buffer.concat([padded, hash]), /is damaged at byte \d+: .*(must be|manifest)/)
+  }
+})
+
+test('the writer rejects records that are out of order or too large', async () => {
+  const replaced = (index: number, record: BackupRecord) => encode(RECORDS.with(index, record))
+  const large = { ...pair('c', 9), value: new Uint8Array(2 ** 21) }
+  await assert.rejects(replaced(4, { type: 'pairs', pairs: [pair('c', 2)] }), /mod revision/)
+  await assert.rejects(replaced(4, { type: 'pairs', pairs: [pair('c', 10)] }), /mod revision/)
+  await assert.rejects(replaced(4, { type: 'pairs', pairs: Array(4).fill(large) }), /at most/)
+  await assert.rejects(replaced(8, { type: 'rows', rows: [row('x'), row('x')] }), /key order/)
+  await assert.rejects(encode(RECORDS.slice(0, 5)), /after all groups/)
+})
+
+test('the error for a foreign file says what it is', async () => {
+  const bolt = Buffer.alloc(4096)
+  bolt.writeUInt32LE(0xed0cdaed, 16)
+  await rejects(bolt, /snapshot of etcd.*plasma import/)
+  await rejects(gzipSync(FILE), /gzip/)
+  await rejects(Buffer.from('cluster:\n  name: test\n'), /not a Plasma backup/)
+  await rejects(Buffer.from(FILE).fill(2, 15, 16), /has backup format 2/)
+})
