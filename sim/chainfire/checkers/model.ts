@@ -95,7 +95,10 @@ function run(view: View, command: Command): CommandResult {
     case 'compact':
       return { op: 'compact' }
     case 'lease-checkpoint':
-      return { op: 'lease-checkpoint' }
+    case 'hash-check':
+      return { op: command.op }
+    case 'alarm':
+      return { op: 'alarm', affected: [] }
   }
 }
 

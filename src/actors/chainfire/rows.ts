@@ -3,7 +3,7 @@
  *
  *     R | main (8) | sub (4)   consecutive versions, starting at this revision
  *     e | lease ID (8)         a lease
- *     a                        the applied state
+ *     a                        the applied state, followed by the alarms
  *
  * Versions that are written together share a small row, because a row per version takes LevelDB
  * three times as long. Each is encoded as follows, with version 0 for a tombstone:
@@ -29,6 +29,8 @@ import {
 } from '../../base/bytes.ts'
 import { MalformedMessage } from '../../base/schema.ts'
 import type {
+  Alarm,
+  AlarmType,
   KeyValue,
   KvMeta,
   KvWrite,
@@ -73,6 +75,9 @@ function leaseKey(keys: GroupKeys, id: bigint): Bytes {
 /** The fixed part of a lease row. The owner follows, one byte per character. */
 const LEASE_BYTES = 24
 const META_BYTES = 48
+/** An alarm is the index of its type (1) and its member ID (8). */
+const ALARM_BYTES = 9
+const ALARM_TYPES: readonly AlarmType[] = ['NOSPACE', 'CORRUPT']
 
 /** Encodes the writes of consecutive commands. The operations must be committed atomically. */
 export function kvOps(
@@ -115,7 +120,15 @@ export function readLease(keys: GroupKeys, [key, value]: Row): LeaseRecord {
 
 export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
   const payload = openRecord(keys.applied(), value)
-  if (payload.length !== META_BYTES) throw new CorruptRecord('the applied state has the wrong size')
+  if (payload.length < META_BYTES || (payload.length - META_BYTES) % ALARM_BYTES !== 0) {
+    throw new CorruptRecord('the applied state has the wrong size')
+  }
+  const alarms: Alarm[] = []
+  for (let offset = META_BYTES; offset < payload.length; offset += ALARM_BYTES) {
+    const type = ALARM_TYPES[payload[offset] as number]
+    if (type === undefined) throw new CorruptRecord('the applied state has an unknown alarm')
+    alarms.push({ type, member: new ByteReader(payload, offset + 1).uint64() })
+  }
   return {
     appliedIndex: getUint64(payload, 0),
     appliedTerm: getUint64(payload, 8),
@@ -123,6 +136,7 @@ export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
     compactRevision: getUint64(payload, 24) - 1,
     finishedCompactRevision: getUint64(payload, 32) - 1,
     hash: getUint64(payload, 40),
+    alarms,
   }
 }
 
@@ -137,13 +151,19 @@ function putLease(key: Bytes, lease: LeaseRecord): StoreOp {
 
 /** The compact revisions can be -1, so they are stored plus one. */
 function putMeta(key: Bytes, meta: KvMeta): StoreOp {
-  const payload = new Uint8Array(META_BYTES)
+  const payload = new Uint8Array(META_BYTES + meta.alarms.length * ALARM_BYTES)
   putUint64(payload, 0, meta.appliedIndex)
   putUint64(payload, 8, meta.appliedTerm)
   putUint64(payload, 16, meta.revision)
   putUint64(payload, 24, meta.compactRevision + 1)
   putUint64(payload, 32, meta.finishedCompactRevision + 1)
   putUint64(payload, 40, meta.hash)
+  let offset = META_BYTES
+  for (const { type, member } of meta.alarms) {
+    payload[offset] = ALARM_TYPES.indexOf(type)
+    putBigUint64(payload, offset + 1, BigInt.asUintN(64, member))
+    offset += ALARM_BYTES
+  }
   return { type: 'put', key, value: sealRecord(key, payload) }
 }
 

@@ -16,8 +16,10 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
+import { MAX_ALARMS_PER_TYPE } from '../../core/chainfire/kv/alarms.ts'
 import type { Result } from '../../core/chainfire/kv/results.ts'
 import type {
+  Alarm,
   Command,
   CommandResult,
   Compare,
@@ -52,6 +54,7 @@ export const rejectionReason = oneOf(
   'no-leader',
   'overloaded',
   'no-space',
+  'corrupt',
   'stopping',
   'leader-changed',
   'timeout',
@@ -152,6 +155,9 @@ const revokeGuard = struct({
   deletable: list(struct({ key, rangeEnd: key }), MAX_ROWS),
 })
 
+const alarm: Schema<Alarm> = struct({ type: oneOf('NOSPACE', 'CORRUPT'), member: id })
+export const alarms = list(alarm, 2 * MAX_ALARMS_PER_TYPE)
+
 /** Also the format of a command in the Raft log. Decoded keys and values are views of the entry. */
 export const command: Schema<Command> = union('op', {
   put: struct({ request: putRequest }),
@@ -167,6 +173,8 @@ export const command: Schema<Command> = union('op', {
     term: count,
     remaining: list(struct({ id, grantIndex: count, seconds: count }), MAX_TXN_OPS),
   }),
+  alarm: struct({ action: oneOf('activate', 'deactivate'), alarm }),
+  'hash-check': struct({}),
 })
 
 const rangeResponse: Schema<RangeResponse> = struct({
@@ -201,6 +209,8 @@ const kvError = oneOf(
   'duplicate-key',
   'stale-revoke',
   'lease-changed',
+  'no-space',
+  'too-many-alarms',
 )
 
 const commandResults = {
@@ -211,6 +221,8 @@ const commandResults = {
   'lease-grant': struct({ id, ttl: count }),
   'lease-revoke': struct({}),
   'lease-checkpoint': struct({}),
+  alarm: struct({ affected: alarms }),
+  'hash-check': struct({}),
   error: struct({ error: kvError }),
 }
 

@@ -36,6 +36,7 @@ export const ETCD_ERRORS = {
   unhealthy: etcd(Code.UNAVAILABLE, 'unhealthy cluster'),
   timeout: etcd(Code.UNAVAILABLE, 'request timed out'),
   noLeader: etcd(Code.UNAVAILABLE, 'no leader'),
+  noSpace: etcd(Code.RESOURCE_EXHAUSTED, 'mvcc: database space exceeded'),
   stopped: etcd(Code.UNAVAILABLE, 'server stopped'),
 } as const
 
@@ -50,12 +51,15 @@ const KV_ERRORS: Readonly<Record<KvError, Status>> = {
   'stale-revoke': etcd(Code.UNAVAILABLE, 'leader changed'),
   // Reaches a client only if the lease changed during each of several attempts.
   'lease-changed': etcd(Code.UNAVAILABLE, 'lease changed during the request; retry'),
+  'no-space': ETCD_ERRORS.noSpace,
+  'too-many-alarms': etcd(Code.RESOURCE_EXHAUSTED, 'too many alarms; disarm some first'),
 }
 
 const UNAVAILABLE: Readonly<Record<Unavailable, Status>> = {
   'no-leader': ETCD_ERRORS.noLeader,
   overloaded: ETCD_ERRORS.tooManyRequests,
-  'no-space': etcd(Code.RESOURCE_EXHAUSTED, 'mvcc: database space exceeded'),
+  'no-space': ETCD_ERRORS.noSpace,
+  corrupt: etcd(Code.DATA_LOSS, 'corrupt cluster'),
   'too-large': ETCD_ERRORS.requestTooLarge,
   'response-too-large': etcd(
     Code.RESOURCE_EXHAUSTED,

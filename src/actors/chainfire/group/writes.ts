@@ -11,7 +11,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
-import type { Command, RequestOp } from '../../../core/chainfire/kv/types.ts'
+import { canGrow } from '../../../core/chainfire/kv/alarms.ts'
 import type { ActorRef, Caller, ReplyOf, ResultOf } from '../../../runtime/index.ts'
 import { decodeCommands, entryData, type Origin } from '../command.ts'
 import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
@@ -266,8 +266,3 @@ function splitBySize(writes: readonly PendingWrite[]): readonly PendingWrite[][]
 
 /** Whether etcd would reject this command or batch during a NOSPACE alarm. */
 export const needsSpace = (command: Bytes): boolean => decodeCommands(command).some(canGrow)
-
-function canGrow(command: Command | RequestOp): boolean {
-  if (command.op !== 'txn') return command.op === 'put' || command.op === 'lease-grant'
-  return command.request.success.some(canGrow) || command.request.failure.some(canGrow)
-}

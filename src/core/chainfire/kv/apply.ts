@@ -8,10 +8,12 @@ import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../bas
 import type { Lessor } from '../lease/lessor.ts'
 import type { KeyHistory } from '../mvcc/key-index.ts'
 import { type KeySpan, spanContains, spanOf } from '../mvcc/keys.ts'
+import { canGrow, changeAlarms, hasAlarm } from './alarms.ts'
 import { ALL_SUBS, EMPTY_RANGE, type PendingResult, plainRange, type Query } from './results.ts'
 import { COST, type Sliced, walkIndex, walkMap } from './slices.ts'
 import { checkPutState, chooseTxnPath, type TxnPath } from './txn-path.ts'
 import type {
+  Alarm,
   Command,
   CommandResult,
   DeleteRangeRequest,
@@ -44,6 +46,7 @@ interface TxnState extends StoreView {
 
 interface ApplyState extends TxnState {
   readonly position: EntryPosition
+  readonly alarms: readonly Alarm[]
 }
 
 interface Execution {
@@ -53,11 +56,14 @@ interface Execution {
   readonly leaseWrites?: readonly KvWrite[]
   readonly leaseEvents?: readonly LeaseEvent[]
   readonly compactTo?: number
+  /** Replaces all alarms. */
+  readonly alarms?: readonly Alarm[]
 }
 
 /** Executes a command on `state`. Every error is detected before the first change. */
 export function* execute(command: Command, state: ApplyState): Sliced<Execution> {
   state.budget.spend(COST.operation)
+  if (hasAlarm(state.alarms, 'NOSPACE') && canGrow(command)) return failed('no-space')
   switch (command.op) {
     case 'put': {
       const error = checkPutState(command.request, state)
@@ -75,6 +81,13 @@ export function* execute(command: Command, state: ApplyState): Sliced<Execution>
       return yield* executeTxn(command.request, state)
     case 'compact':
       return compact(command.revision, state)
+    case 'alarm': {
+      const change = changeAlarms(state.alarms, command)
+      if (typeof change === 'string') return failed(change)
+      return { result: { op: 'alarm', affected: change.affected }, alarms: change.alarms }
+    }
+    case 'hash-check':
+      return { result: { op: 'hash-check' } }
     case 'lease-grant':
       return grant(command, state)
     case 'lease-revoke':

@@ -1,7 +1,7 @@
 /**
- * Chainfire's replicated state machine: the MVCC key index, leases and compaction. The same entries
- * produce the same state and results on every member. Values are on disk: the machine reads them
- * through a `ValueReader` and returns the writes to make.
+ * Chainfire's replicated state machine: the MVCC key index, leases, compaction and alarms. The same
+ * entries produce the same state and results on every member. Values are on disk: the machine reads
+ * them through a `ValueReader` and returns the writes to make.
  *
  * - KV-I1: entries are applied in order, exactly once.
  * - KV-I2: a rejected command changes no key, lease or revision.
@@ -29,6 +29,7 @@ import { RangeCounts } from './range-counts.ts'
 import { ALL_SUBS, EMPTY_RANGE, type PendingResult, type Query } from './results.ts'
 import type { Sliced } from './slices.ts'
 import type {
+  Alarm,
   Command,
   CommandResult,
   EntryPosition,
@@ -91,6 +92,7 @@ export class KvMachine {
   #compactRevision: number
   #finishedCompactRevision: number
   #compaction: IndexCompaction | undefined
+  #alarms: readonly Alarm[]
   /** Pins of the snapshots that are reading the rows. */
   readonly #snapshotPins = new Set<Pin>()
 
@@ -105,6 +107,7 @@ export class KvMachine {
     this.#revision = meta.revision
     this.#compactRevision = meta.compactRevision
     this.#finishedCompactRevision = meta.finishedCompactRevision
+    this.#alarms = meta.alarms
   }
 
   get revision(): number {
@@ -118,6 +121,10 @@ export class KvMachine {
   /** Revision of the last finished physical compaction, or -1. */
   get finishedCompactRevision(): number {
     return this.#finishedCompactRevision
+  }
+
+  get alarms(): readonly Alarm[] {
+    return this.#alarms
   }
 
   get appliedIndex(): number {
@@ -146,8 +153,9 @@ export class KvMachine {
     this.#assertNext(position)
     this.#isApplying = true
     const hash = this.#hash
-    const { result, txn, compactTo, leaseWrites, leaseEvents } = yield* execute(command, {
+    const { result, txn, compactTo, alarms, leaseWrites, leaseEvents } = yield* execute(command, {
       position,
+      alarms: this.#alarms,
       index: this.#index,
       lessor: this.#lessor,
       read: io.read,
@@ -162,7 +170,9 @@ export class KvMachine {
     this.#isApplying = false
     this.#revision = txn?.revision ?? this.#revision
     this.#compactRevision = compactTo ?? this.#compactRevision
+    this.#alarms = alarms ?? this.#alarms
     this.#keyCount = this.#index.live
+    for (const { type, member } of alarms ?? NONE) hash.bytes(keyBytes(`${type}${member}`))
     if (leaseWrites !== undefined) for (const write of leaseWrites) hashWrite(hash, write)
     hash.number(position.index)
     hash.number(position.term)
@@ -187,6 +197,7 @@ export class KvMachine {
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       hash: this.#hash.value,
+      alarms: this.#alarms,
     }
   }
 
@@ -360,6 +371,7 @@ function emptyState(): KvState {
     compactRevision: NEVER_COMPACTED,
     finishedCompactRevision: NEVER_COMPACTED,
     hash: 0,
+    alarms: NONE,
   }
   return { index: new KeyIndex(), lessor: new Lessor(), meta }
 }

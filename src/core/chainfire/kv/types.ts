@@ -127,6 +127,14 @@ export interface RevokeGuard {
   readonly deletable: readonly { readonly key: Bytes; readonly rangeEnd: Bytes }[]
 }
 
+export type AlarmType = 'NOSPACE' | 'CORRUPT'
+
+export interface Alarm {
+  readonly type: AlarmType
+  /** etcd's member ID, unsigned. 0n names no member. */
+  readonly member: bigint
+}
+
 /** A command in the Raft log. */
 export type Command =
   | { readonly op: 'put'; readonly request: PutRequest }
@@ -137,6 +145,9 @@ export type Command =
       readonly guards?: readonly LeaseGuard[] | undefined
     }
   | { readonly op: 'compact'; readonly revision: number }
+  | { readonly op: 'alarm'; readonly action: 'activate' | 'deactivate'; readonly alarm: Alarm }
+  /** Changes nothing. It marks the position in the log at which all members hash their data. */
+  | { readonly op: 'hash-check' }
   /** The API server has already chosen `id` and raised `ttl` (seconds) to the minimum. */
   | {
       readonly op: 'lease-grant'
@@ -175,6 +186,8 @@ export type CommandResult =
   | { readonly op: 'delete-range'; readonly response: DeleteRangeResponse }
   | { readonly op: 'txn'; readonly response: TxnResponse }
   | { readonly op: 'compact' }
+  | { readonly op: 'alarm'; readonly affected: readonly Alarm[] }
+  | { readonly op: 'hash-check' }
   | { readonly op: 'lease-grant'; readonly id: bigint; readonly ttl: number }
   | { readonly op: 'lease-revoke' }
   | { readonly op: 'lease-checkpoint' }
@@ -190,6 +203,8 @@ export type KvError =
   | 'duplicate-key'
   | 'stale-revoke'
   | 'lease-changed'
+  | 'no-space'
+  | 'too-many-alarms'
 
 export interface Event {
   readonly type: 'put' | 'delete'
@@ -235,6 +250,8 @@ export interface KvMeta {
   readonly finishedCompactRevision: number
   /** The state hash. It is equal on all members at the same `appliedIndex`. */
   readonly hash: number
+  /** In order of activation. */
+  readonly alarms: readonly Alarm[]
 }
 
 /** A lease change, for the lease expirer. */

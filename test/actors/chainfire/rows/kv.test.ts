@@ -54,6 +54,7 @@ describe("Chainfire's rows on disk", () => {
       compactRevision: 1,
       finishedCompactRevision: 1,
       hash: 0,
+      alarms: [],
     }
     const writes: KvWrite[] = [version(2), version(3), { row: 'meta', meta }]
     const ops = kvOps(keys, new RevisionRows(keys), writes)
@@ -85,7 +86,11 @@ describe("Chainfire's rows on disk", () => {
       compactRevision: -1,
       finishedCompactRevision: -1,
       hash: 123,
-    }
+      alarms: [
+        { type: 'CORRUPT', member: 2n ** 64n - 1n },
+        { type: 'NOSPACE', member: 0n },
+      ],
+    } as const
     const store = await storeWith([{ row: 'meta', meta }])
     assert.deepEqual(readMeta(keys, store.get(keys.applied())!), meta)
   })
