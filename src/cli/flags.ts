@@ -3,8 +3,9 @@
 import { type Command, Option } from 'commander'
 import { NodeError } from '../node/error.ts'
 import { type CredentialFlags, withCredentialFlags } from './credentials.ts'
+import type { UserFlags } from './user.ts'
 
-export interface ConnectionFlags extends CredentialFlags {
+export interface ConnectionFlags extends CredentialFlags, UserFlags {
   readonly endpoints: string
   readonly token?: string
 }
@@ -15,6 +16,19 @@ export const withTokenFlag = (command: Command): Command =>
       'PLASMA_TOKEN',
     ),
   )
+
+export const withUserFlags = (command: Command): Command =>
+  command
+    .addOption(
+      new Option('--user <name[:password]>', "log in as a user of etcd's Auth service").env(
+        'PLASMA_USER',
+      ),
+    )
+    .addOption(
+      new Option('--password <text>', 'password of --user, which is then only a name').env(
+        'PLASMA_PASSWORD',
+      ),
+    )
 
 export function withConnectionFlags(command: Command): Command {
   const endpoints = new Option('-e, --endpoints <list>', 'comma-separated host:port endpoints')

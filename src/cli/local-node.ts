@@ -34,7 +34,7 @@ export async function useLocalNode(command: Command): Promise<void> {
       command.setOptionValue('cert', tls.cert).setOptionValue('key', tls.key)
   }
   const hasCredential =
-    flags.token || flags.cert !== undefined || loadLogin(endpoints) !== undefined
+    flags.token || flags.user || flags.cert !== undefined || loadLogin(endpoints) !== undefined
   if (access !== 'iam' || hasCredential) return
   const credential = await bootstrapCredential(nodes)
   if (credential === undefined) return

@@ -11,6 +11,7 @@ import { Iam } from './iam/client.ts'
 import { Tokens } from './iam/tokens.ts'
 import { Invites } from './membership/invites.ts'
 import { Members } from './membership/members.ts'
+import type { UserCredentials } from './password-login.ts'
 import type { Text } from './values.ts'
 
 export interface ConnectOptions {
@@ -22,6 +23,8 @@ export interface ConnectOptions {
   readonly tls?: ClientTls | undefined
   /** An access token, an API key or the bootstrap credential. Pass a function to renew tokens. */
   readonly token?: TokenSource | undefined
+  /** Logs in with a password instead of using `token`, and again when the login expires. */
+  readonly user?: UserCredentials | undefined
   /** The timeout per request, including retries. Default: 10 000. */
   readonly timeoutMs?: number
 }
@@ -37,8 +40,8 @@ export class PlasmaClient {
   readonly tokens: Tokens
   readonly #endpoints: Endpoints
 
-  constructor({ endpoints, tls, token, timeoutMs = 10_000 }: ConnectOptions) {
-    this.#endpoints = new Endpoints({ endpoints, tls, token, timeoutMs })
+  constructor({ endpoints, tls, token, user, timeoutMs = 10_000 }: ConnectOptions) {
+    this.#endpoints = new Endpoints({ endpoints, tls, token, user, timeoutMs })
     this.actors = new Actors(this.#endpoints, timeoutMs)
     this.kv = new Kv(this.#endpoints)
     this.lease = new Lease(this.#endpoints)

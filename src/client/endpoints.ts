@@ -16,8 +16,10 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js'
+import { AuthDefinition } from '../rpc/proto/etcdserverpb/auth.ts'
 import { type Encoder, encodeMessage } from '../rpc/protobuf.ts'
 import { CallFailed, failureOf } from './failure.ts'
+import { isTokenError, PasswordLogin, type UserCredentials } from './password-login.ts'
 
 /** A method of a generated service definition. */
 export interface UnaryMethod<Request, Response> {
@@ -104,6 +106,8 @@ export interface EndpointsOptions {
   readonly endpoints: readonly string[]
   readonly tls: ClientTls | undefined
   readonly token?: TokenSource | undefined
+  /** Takes precedence over `token`. */
+  readonly user?: UserCredentials | undefined
   readonly timeoutMs: number
 }
 
@@ -128,10 +132,13 @@ export class Endpoints {
   constructor(options: EndpointsOptions) {
     if (options.endpoints.length === 0) throw new Error('a client needs at least one endpoint')
     this.#options = options
-    const { token } = options
-    const settings = !token
-      ? CHANNEL_OPTIONS
-      : { ...CHANNEL_OPTIONS, interceptors: [bearerInterceptor(token)] }
+    const { token, user } = options
+    const { fullName, methods } = AuthDefinition
+    const login = user && new PasswordLogin(() => this.read(fullName, methods.authenticate, user))
+    const interceptor = login?.interceptor ?? (token && bearerInterceptor(token))
+    const settings = interceptor
+      ? { ...CHANNEL_OPTIONS, interceptors: [interceptor] }
+      : CHANNEL_OPTIONS
     this.#clients = options.endpoints.map((given) => {
       const [scheme, endpoint] = given.includes('://')
         ? given.replace(/\/$/, '').split('://')
@@ -246,6 +253,7 @@ export class Endpoints {
     const deadline = Date.now() + (options.timeoutMs ?? this.#options.timeoutMs)
     let readyConnection =
       endpoint === undefined ? this.#readyConnection(route?.preferred) : undefined
+    let mayLogInAgain = this.#options.user !== undefined
     for (let maybeApplied = false; ; readyConnection = undefined) {
       const connection = readyConnection ?? this.#selectConnection(endpoint)
       try {
@@ -255,6 +263,10 @@ export class Endpoints {
         return { response: await unary(connection, call, until), maybeApplied, failure: undefined }
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
+        if (mayLogInAgain && isTokenError(error.message)) {
+          mayLogInAgain = false
+          continue
+        }
         if (readyConnection !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
         const retries = options.retry !== false && this.#shouldRetry(error, repeatable, deadline)
         if (!retries) return { maybeApplied, failure: error }

@@ -5,3 +5,4 @@ export type { ActorClient, CallOptions, InspectedActor } from './actors/client.t
 export { ActorError, type ActorFailureCode } from './actors/error.ts'
 export { type ConnectOptions, connect, PlasmaClient } from './connect.ts'
 export type { ClientTls, TokenSource } from './endpoints.ts'
+export type { UserCredentials } from './password-login.ts'

@@ -1,12 +1,18 @@
 /** Shared by the IAM commands: connection flags, authentication and error reporting. */
 
 import type { Command } from 'commander'
-import { connect, type PlasmaClient } from '../../client/connect.ts'
+import { type ConnectOptions, connect, type PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { credentialsOf } from '../credentials.ts'
-import { type ConnectionFlags, parseEndpoints, withConnectionFlags } from '../flags.ts'
+import {
+  type ConnectionFlags,
+  parseEndpoints,
+  withConnectionFlags,
+  withUserFlags,
+} from '../flags.ts'
 import { EXIT, Output } from '../output.ts'
 import { renewedTokenOf } from '../token.ts'
+import { userOf } from '../user.ts'
 
 export interface ClusterFlags extends ConnectionFlags {
   readonly json?: boolean
@@ -19,7 +25,14 @@ export interface IamSession {
 }
 
 export function withClusterFlags(command: Command): Command {
-  return withConnectionFlags(command).option('--json', 'print JSON')
+  return withUserFlags(withConnectionFlags(command)).option('--json', 'print JSON')
+}
+
+/** The endpoints and credentials that the flags of `withClusterFlags` select. */
+export async function connectOptionsOf(flags: ConnectionFlags): Promise<ConnectOptions> {
+  const user = await userOf(flags)
+  const token = user === undefined ? await renewedTokenOf(flags) : undefined
+  return { endpoints: parseEndpoints(flags), tls: credentialsOf(flags), token, user }
 }
 
 export interface ChangeFlags extends ClusterFlags {
@@ -39,8 +52,7 @@ export const withIamSession =
     const flags = command.optsWithGlobals<Flags>()
     const out = new Output(flags.json === true, false)
     await reportFailures(out, async () => {
-      const token = await renewedTokenOf(flags)
-      const client = connect({ endpoints: parseEndpoints(flags), tls: credentialsOf(flags), token })
+      const client = connect(await connectOptionsOf(flags))
       try {
         await run({ client, out, flags }, flags, ...(args.slice(0, -2) as string[]))
       } finally {

@@ -5,13 +5,17 @@ import colors from 'picocolors'
 import { connect } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import type { MemberChange, NewMember } from '../../client/membership/members.ts'
-import { credentialsOf } from '../credentials.ts'
-import { parseDurationMs, parseEndpoints } from '../flags.ts'
-import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from '../iam/run.ts'
+import { parseDurationMs } from '../flags.ts'
+import {
+  type ClusterFlags,
+  connectOptionsOf,
+  type IamSession,
+  withClusterFlags,
+  withIamSession,
+} from '../iam/run.ts'
 import { printTicket } from '../invite.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, printNotice } from '../output.ts'
-import { renewedTokenOf } from '../token.ts'
 import { membersTable, nameOf } from './format.ts'
 import { waitForChange } from './wait.ts'
 
@@ -155,11 +159,8 @@ async function complete(
   change: MemberChange,
   fallbacks: readonly string[],
 ): Promise<boolean> {
-  const observer = connect({
-    endpoints: [...parseEndpoints(flags), ...fallbacks],
-    tls: credentialsOf(flags),
-    token: await renewedTokenOf(flags),
-  })
+  const options = await connectOptionsOf(flags)
+  const observer = connect({ ...options, endpoints: [...options.endpoints, ...fallbacks] })
   const problem = await waitForChange(observer.members, change, flags.timeout).finally(() =>
     observer.close(),
   )

@@ -12,6 +12,7 @@ export type {
   Members,
   NewMember,
 } from '../membership/members.ts'
+export type { UserCredentials } from '../password-login.ts'
 export { type KeyValue, type Span, type Text, textOf } from '../values.ts'
 export type { Cluster, EndpointStatus } from './cluster.ts'
 export type {
