@@ -92,7 +92,8 @@ export function stateOps(
   })
 }
 
-const emptyState = (descriptor: RegionDescriptor, applied: number): ReplicaMeta => ({
+/** The state of a strong region without rows. */
+export const emptyState = (descriptor: RegionDescriptor, applied: number): ReplicaMeta => ({
   descriptor,
   announced: [],
   mode: STRONG,

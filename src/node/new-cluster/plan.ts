@@ -29,21 +29,18 @@ import { NodeError } from '../error.ts'
 import { CHAINFIRE } from '../spec.ts'
 import { rowsIn } from '../stopped-node.ts'
 import { type GroupFacts, StoppedGroup } from './group.ts'
+import { type TimestampBump, windowAfter } from './window.ts'
 
 export interface Survivor {
   readonly node: NodeName
   readonly incarnation: string
 }
 
-export interface NewCluster {
+export interface NewCluster extends TimestampBump {
   readonly oldClusterId: string
   readonly roster: Roster
   /** Added to the revision of every group. */
   readonly bumpRevision: number
-  /** Timestamps resume this long after `nowMs`, or after the latest one on the disk. */
-  readonly bumpMs: number
-  /** Unix time. */
-  readonly nowMs: number
   /** For the audit log. Undefined if the cluster has none. */
   readonly reason: string | undefined
 }
@@ -119,21 +116,13 @@ async function regionsIn(store: Store): Promise<ReplicaMeta[]> {
   return regions
 }
 
-/**
- * The old oracle ran at most one window ahead of the clock. The floor of cluster time stays as it is,
- * because raising it would expire keys early.
- */
 function windowRow(
   stored: Bytes | undefined,
   regions: readonly ReplicaMeta[],
-  { nowMs, bumpMs }: NewCluster,
+  bump: TimestampBump,
 ): RowWrite {
-  const { endMs = 0, timeMs = 0 } = stored === undefined ? {} : windowRecord.decode(stored)
-  const latestMs = regions.reduce(
-    (latest, { maxCommitTs }) => Math.max(latest, physicalMs(maxCommitTs)),
-    Math.max(endMs, nowMs),
-  )
-  return { key: WINDOW_KEY, value: windowRecord.encode({ endMs: latestMs + bumpMs, timeMs }) }
+  const latestMs = regions.reduce((ms, { maxCommitTs }) => Math.max(ms, physicalMs(maxCommitTs)), 0)
+  return { key: WINDOW_KEY, value: windowRecord.encode(windowAfter(stored, latestMs, bump)) }
 }
 
 /** With an audit log, the recovery is the next record of its chain of administrative changes. */

@@ -106,5 +106,7 @@ export type RecordOf<T extends RecordType> = {
 /** Any record but the manifest, which the writer adds and the reader checks. */
 export type BackupRecord = RecordOf<Exclude<RecordType, 'manifest'>>
 
+export type FlareRecord = RecordOf<'flare' | 'namespace' | 'rows'>
+
 export type BackupHeader = Infer<typeof header>
 export type Manifest = Infer<typeof manifest>

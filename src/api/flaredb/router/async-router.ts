@@ -40,6 +40,10 @@ export class AsyncFlareRouter {
     return this.#router.watch(...args)
   }
 
+  backup() {
+    return this.#router.backup()
+  }
+
   get(...args: Args<FlareRouter['get']>) {
     return promisify(this.#router, this.#router.get, args)
   }

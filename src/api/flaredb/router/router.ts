@@ -23,6 +23,7 @@ import type { TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { Backoff } from '../../backoff.ts'
 import { AdminClient, namespaceOrDefault } from './admin-client.ts'
+import { BACKUP_LIMITS, BackupReader } from './backup-reader.ts'
 import {
   ChangeFeed,
   type WatchHandle,
@@ -231,6 +232,11 @@ export class FlareRouter {
       else this.#clients.timestamps.next(backoff, andThen(feed.fail, start))
     })
     return feed
+  }
+
+  /** Reads all namespaces, including that of durable actors. The router's timeout does not apply. */
+  backup(limits = BACKUP_LIMITS): BackupReader {
+    return new BackupReader(this.#clients, limits)
   }
 
   getTimestamps(count: number, done: Done<TimestampRange>): void {

@@ -28,6 +28,8 @@ const SHARED_SERVICE = 'shared'
  * stalled watch renews its service safe point indefinitely.
  */
 export const MAX_GC_DELAY_MS = 3_600_000
+/** That limit does not apply to backups, which renew their service safe point only as they progress. */
+export const BACKUP_SERVICE_PREFIX = 'backup/'
 
 export interface GcBounds {
   /** The GC life time. */
@@ -46,7 +48,9 @@ export function advanceSafePoint(
   const services = record.services.filter(({ untilMs }) => untilMs > nowMs)
   let target = nowMs > keepMs ? composeTs(nowMs - keepMs, 0) : NO_TS
   const floor = composeTs(Math.max(0, nowMs - keepMs - MAX_GC_DELAY_MS), 0)
-  for (const { ts } of services) target = earlierTs(target, laterTs(ts, floor))
+  for (const { service, ts } of services) {
+    target = earlierTs(target, service.startsWith(BACKUP_SERVICE_PREFIX) ? ts : laterTs(ts, floor))
+  }
   if (oldestLock <= target) target = oldestLock === NO_TS ? NO_TS : previousTs(oldestLock)
   return { safePoint: laterTs(record.safePoint, target), services }
 }
