@@ -1,6 +1,6 @@
 /**
- * The client port of one thread: all gRPC services, and a few HTTP/1.1 endpoints on the same port.
- * A node opens one on every thread that serves clients.
+ * The client port of one thread: all gRPC services, etcd's JSON gateway, and a few HTTP/1.1
+ * endpoints. A node opens one on every thread that serves clients.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -11,6 +11,7 @@ import { healthService } from '../rpc/grpc/health-service.ts'
 import { reflectionService } from '../rpc/grpc/reflection-service.ts'
 import { GrpcServer, type GrpcServerOptions } from '../rpc/grpc/server.ts'
 import type { Method } from '../rpc/grpc/service.ts'
+import { JsonGateway } from '../rpc/json/gateway.ts'
 import { Listener } from '../rpc/listener.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
 import {
@@ -23,6 +24,7 @@ import { authService, lockServices, maintenanceService } from './chainfire/admin
 import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
 import { etcdInterceptor, LeaderMonitor } from './chainfire/interceptor.ts'
+import { JSON_PREFIX, JSON_ROUTES } from './chainfire/json-routes.ts'
 import { kvService } from './chainfire/kv-service.ts'
 import { leaseService } from './chainfire/lease-service.ts'
 import type { Membership } from './chainfire/membership.ts'
@@ -123,8 +125,16 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }
-  const transport = new deps.Transport(options, (stream) => server.open(stream))
-  const listener = await Listener.open({ ...deps, transport, slots })
+  const gateway = new JsonGateway({
+    prefix: JSON_PREFIX,
+    routes: JSON_ROUTES,
+    maxMessageBytes: grpcOptions.maxMessageBytes,
+    open: (stream) => server.open(stream),
+  })
+  const transport = new deps.Transport(options, (stream) =>
+    (gateway.handles(stream.fields[':path'] ?? '') ? gateway : server).open(stream),
+  )
+  const listener = await Listener.open({ ...deps, transport, gateway, slots })
   return {
     port: listener.port,
     connections: () => transport.connections(),

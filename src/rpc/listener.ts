@@ -12,6 +12,8 @@ import {
 } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import type { ConnectionSlots, Slot } from './connection-slots.ts'
+import { Http1Streams } from './http1-streams.ts'
+import type { JsonGateway } from './json/gateway.ts'
 import { isTls, TlsAcceptor, type TlsIdentity } from './tls.ts'
 import { connectionId, type Transport } from './transport.ts'
 
@@ -126,6 +128,8 @@ export interface ListenerOptions {
   /** If absent, only HTTP/1.1 is served. */
   readonly transport?: Transport
   readonly httpHandler: RequestListener
+  /** Serves the HTTP/1.1 requests for its paths, in place of `httpHandler`. */
+  readonly gateway?: JsonGateway
   /** If absent, connections are not limited. */
   readonly slots?: ConnectionSlots
 }
@@ -136,11 +140,19 @@ export class Listener {
   readonly #transport: Transport | undefined
   readonly #httpServer: HttpServer
   readonly #pending = new PendingConnections()
+  readonly #http1 = new Http1Streams()
 
-  private constructor({ transport, httpHandler, tls, slots }: ListenerOptions) {
+  private constructor({ transport, httpHandler, gateway, tls, slots }: ListenerOptions) {
     this.#transport = transport
-    this.#httpServer = createHttpServer(httpHandler)
-    if (slots) this.#httpServer.on('request', (request, response) => pin(slots, request, response))
+    this.#httpServer = createHttpServer((request, response) => {
+      // The gRPC server pins the connections of the gateway's calls, once they are authorized.
+      if (gateway?.handles(request.url ?? '')) {
+        this.#http1.serve(request, response, (stream) => gateway.open(stream))
+        return
+      }
+      httpHandler(request, response)
+      if (slots) pin(slots, request, response)
+    })
     // This server never listens itself, but Node tracks connections and enforces request timeouts
     // only after this event.
     this.#httpServer.emit('listening')
@@ -179,7 +191,7 @@ export class Listener {
   async close(graceMs: number): Promise<void> {
     const stopped = new Promise((resolve) => this.#server.close(resolve))
     this.#pending.clear()
-    await this.#transport?.close(graceMs)
+    await Promise.all([this.#transport?.close(graceMs), this.#http1.drain(graceMs)])
     this.#httpServer.closeAllConnections()
     this.#httpServer.close()
     await stopped

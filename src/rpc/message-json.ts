@@ -41,7 +41,7 @@ export class InvalidJsonField extends Error {
  * Encodes a request. Throws `InvalidJsonField` for an unknown field or a value of the wrong type.
  */
 export function requestFromJson(method: MethodName, json: JsonFields): Bytes {
-  const { input } = describe(method)
+  const { input } = describeMethod(method)
   try {
     return toBinary(input, fromJson(input, json as JsonObject))
   } catch (error) {
@@ -53,11 +53,11 @@ export function requestFromJson(method: MethodName, json: JsonFields): Bytes {
  * Decodes a response. Fields with default values are included, except for absent nested messages.
  */
 export function responseToJson(method: MethodName, bytes: Bytes): JsonFields {
-  const { output } = describe(method)
+  const { output } = describeMethod(method)
   return toJson(output, fromBinary(output, bytes), { alwaysEmitImplicit: true }) as JsonFields
 }
 
-function describe({ service, name }: MethodName): DescMethod {
+export function describeMethod({ service, name }: MethodName): DescMethod {
   const found = REGISTRY.getService(service)?.methods.find((method) => method.name === name)
   if (found === undefined) throw new Error(`no .proto file defines ${service}/${name}`)
   return found

@@ -1,0 +1,121 @@
+/** Writes a call's responses as JSON, as fast as the client reads them and the turn budget allows. */
+
+import type { DescMethod } from '@bufbuild/protobuf'
+import type { Bytes } from '../../base/bytes.ts'
+import { OK_TRAILERS, type Status } from '../grpc/status.ts'
+import type { TransportStream } from '../transport.ts'
+import { END_OF_MESSAGE, ResponseText } from './response-text.ts'
+import { errorBody, errorHeaders, OK_HEADERS, respond, streamErrorBody } from './responses.ts'
+import type { TurnBudget } from './turn-budget.ts'
+
+const UNARY_CHUNK_BYTES = 64 * 1024
+/** Some clients, such as etcd3gw, expect each message of a stream in one chunk. */
+const STREAM_CHUNK_BYTES = 4 * 1024 * 1024
+
+export class ResponseWriter {
+  readonly #http: TransportStream
+  readonly #budget: TurnBudget
+  readonly #onDrained: () => void
+  readonly #isStream: boolean
+  /** Undefined once the response has ended. */
+  #source: ResponseText | undefined
+  #chunk = ''
+  #inMessage = false
+  /** The status line waits for the first message, because an earlier error determines it. */
+  #headersSent = false
+  #writable = true
+  #needsDrain = false
+  #outcome: { readonly error: Status | undefined } | undefined
+
+  constructor(
+    http: TransportStream,
+    method: DescMethod,
+    budget: TurnBudget,
+    onDrained: () => void,
+  ) {
+    this.#http = http
+    this.#budget = budget
+    this.#onDrained = onDrained
+    this.#isStream = method.methodKind !== 'unary'
+    this.#source = new ResponseText(method.output)
+  }
+
+  /** Takes part of a length-prefixed message. Returns false under backpressure: wait for `onDrained`. */
+  write(bytes: Bytes): boolean {
+    this.#source?.add(bytes)
+    this.#needsDrain ||= !this.#convert()
+    return !this.#needsDrain
+  }
+
+  /** Ends the response after the messages written so far. */
+  end(error: Status | undefined): void {
+    this.#outcome ??= { error }
+    this.#resume()
+  }
+
+  /** The client has read what was sent. */
+  drained(): void {
+    this.#writable = true
+    this.#resume()
+  }
+
+  /** Drops what was not sent. */
+  discard(): void {
+    this.#source = undefined
+    this.#chunk = ''
+  }
+
+  readonly #resume = (): void => {
+    if (this.#source === undefined) return
+    if (this.#needsDrain && !this.#convert()) return
+    this.#needsDrain = false
+    if (this.#outcome === undefined) this.#onDrained()
+    else this.#finish(this.#outcome.error)
+  }
+
+  /** Returns true if all input is converted and the client can take more. */
+  #convert(): boolean {
+    while (this.#source !== undefined) {
+      if (!this.#writable || !this.#budget.allows(this.#resume)) return false
+      const piece = this.#source.next()
+      if (piece === undefined) break
+      if (piece === END_OF_MESSAGE) this.#endMessage()
+      else this.#append(piece)
+    }
+    return true
+  }
+
+  #append(piece: string): void {
+    this.#budget.spend(piece.length)
+    this.#chunk += this.#isStream && !this.#inMessage ? `{"result":${piece}` : piece
+    this.#inMessage = true
+    const limit = this.#isStream ? STREAM_CHUNK_BYTES : UNARY_CHUNK_BYTES
+    if (this.#chunk.length >= limit) this.#flush()
+  }
+
+  #endMessage(): void {
+    this.#inMessage = false
+    if (this.#isStream) this.#chunk += '}\n'
+    if (this.#chunk !== '') this.#flush()
+  }
+
+  #flush(): void {
+    if (!this.#headersSent) this.#http.sendHeaders(OK_HEADERS)
+    this.#headersSent = true
+    this.#writable = this.#http.sendData(Buffer.from(this.#chunk))
+    this.#chunk = ''
+  }
+
+  #finish(error: Status | undefined): void {
+    this.discard()
+    const headers = error ? errorHeaders(error) : OK_HEADERS
+    if (error && !this.#isStream && !this.#headersSent) {
+      respond(this.#http, headers, errorBody(error))
+      return
+    }
+    // A stream is chunked even if it fails at once, because clients read it by its chunks.
+    if (!this.#headersSent) this.#http.sendHeaders(headers)
+    if (error && this.#isStream) this.#http.sendData(Buffer.from(streamErrorBody(error)))
+    this.#http.sendTrailers(OK_TRAILERS)
+  }
+}
