@@ -23,6 +23,7 @@ import { checkWatches } from './checkers/watch.ts'
 import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
 import { type History, isIndeterminate, servedCall, type WriteCall } from './workload/history.ts'
 import { LARGE_RANGE, largeRequests } from './workload/large-requests.ts'
+import { LockWorkload } from './workload/locks.ts'
 import { put } from './workload/requests.ts'
 import { ScriptedClients } from './workload/scripted.ts'
 import { Watcher } from './workload/watcher.ts'
@@ -41,8 +42,9 @@ export class ChainfireSuite implements Suite {
   readonly #watchers: Watcher[] = []
   readonly #connections = new Map<Shard, Connection>()
   /** The workloads that have their own clients and checkers. */
-  readonly #others: readonly (IamWorkload | TicketWorkload)[]
+  readonly #others: readonly (IamWorkload | LockWorkload | TicketWorkload)[]
   readonly #scripts: Script[] = []
+  readonly #locks: LockWorkload | undefined
   readonly #scripted: ScriptedClients
 
   constructor(sim: Simulation) {
@@ -54,7 +56,11 @@ export class ChainfireSuite implements Suite {
       this.#connectTo(this.#world.node(node)),
     )
     const { cluster, workload } = sim.schedule
+    this.#locks = workload.locks
+      ? new LockWorkload(this.#world, this.#history, (node) => this.#connectTo(node))
+      : undefined
     this.#others = [
+      ...(this.#locks ? [this.#locks] : []),
       ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
       ...(workload.tickets ? [new TicketWorkload(this.#world)] : []),
     ]
@@ -63,6 +69,7 @@ export class ChainfireSuite implements Suite {
   onExit(node: string, shard: number | undefined): void {
     for (const client of [...this.#clients, ...this.#watchers, this.#scripted])
       client.connectionLost(node, shard)
+    this.#locks?.connectionLost(node, shard)
   }
 
   nodesWithCalls(): string[] {

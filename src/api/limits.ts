@@ -18,6 +18,8 @@ export interface ClientLimits {
   readonly watchBufferBytes: number
   /** Per thread. One stream may have half of them. */
   readonly maxWatchers: number
+  /** The memory of one thread for waiting `Lock`, `Campaign` and `Observe` calls. */
+  readonly lockWaitBytes: number
   readonly maxConcurrentStreams: number
   /** Per thread. */
   readonly maxConnections: number
@@ -33,6 +35,7 @@ export const ETCD_LIMITS: ClientLimits = {
   watchWindowBytes: 512 * 1024,
   watchBufferBytes: 128 * 1024 * 1024,
   maxWatchers: 500_000,
+  lockWaitBytes: 128 * 1024 * 1024,
   maxConcurrentStreams: 4_294_967_295,
   maxConnections: Number.POSITIVE_INFINITY,
   slowMs: 500,

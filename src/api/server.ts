@@ -20,13 +20,14 @@ import {
   type Transport,
   type TransportOptions,
 } from '../rpc/transport.ts'
-import { authService, lockServices, maintenanceService } from './chainfire/admin-services.ts'
+import { authService, maintenanceService } from './chainfire/admin-services.ts'
 import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
 import { etcdInterceptor, LeaderMonitor } from './chainfire/interceptor.ts'
 import { JSON_PREFIX, JSON_ROUTES } from './chainfire/json-routes.ts'
 import { kvService } from './chainfire/kv-service.ts'
 import { leaseService } from './chainfire/lease-service.ts'
+import { lockServices } from './chainfire/locks/services.ts'
 import type { Membership } from './chainfire/membership.ts'
 import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
@@ -153,5 +154,5 @@ const chainfireServices = (deps: EtcdServiceDeps): readonly (readonly Method[])[
   clusterService(deps),
   maintenanceService(deps),
   authService(deps),
-  lockServices(),
+  ...lockServices(deps),
 ]

@@ -32,6 +32,7 @@ const BYTE_FIELDS = new Set(['key', 'range_end', 'value', 'keys'])
 
 /** Converts the strings in byte fields to Latin-1 buffers. */
 function withBytes(value: unknown, field = ''): unknown {
+  if (Buffer.isBuffer(value)) return value
   if (typeof value === 'string') {
     return BYTE_FIELDS.has(field) ? Buffer.from(value, 'latin1') : value
   }
@@ -55,7 +56,7 @@ type Unary = (
   metadata: grpc.Metadata,
   options: grpc.CallOptions,
   done: (error: grpc.ServiceError | null, response: unknown) => void,
-) => void
+) => grpc.ClientUnaryCall
 type Bidi = (metadata: grpc.Metadata) => grpc.ClientDuplexStream<unknown, unknown>
 
 export class RawClient {
@@ -66,16 +67,23 @@ export class RawClient {
     this.#endpoint = endpoint
   }
 
-  /** Resolves to the response, or to the error's code and details. */
-  call(method: string, request: object, metadata: Readonly<Record<string, string>>) {
+  /** Resolves to the response, or to the error's code and details. A call with a signal may wait long. */
+  call(
+    method: string,
+    request: object,
+    metadata: Readonly<Record<string, string>>,
+    signal?: AbortSignal,
+  ) {
     const { client, name } = this.#method(method)
     const headers = new grpc.Metadata()
     for (const [key, value] of Object.entries(metadata)) headers.set(key, value)
     const send = (Reflect.get(client, name) as Unary).bind(client)
     return new Promise<unknown>((resolve) => {
-      send(withBytes(request), headers, { deadline: Date.now() + 10_000 }, (error, response) => {
+      const options = { deadline: Date.now() + (signal ? 60_000 : 10_000) }
+      const started = send(withBytes(request), headers, options, (error, response) => {
         resolve(error === null ? plain(response) : { code: error.code, details: error.details })
       })
+      signal?.addEventListener('abort', () => started.cancel())
     })
   }
 
@@ -86,6 +94,12 @@ export class RawClient {
     const { client, name } = this.#method(method)
     const duplex = (Reflect.get(client, name) as Bidi).call(client, new grpc.Metadata())
     return { send: (request) => duplex.write(withBytes(request)), duplex }
+  }
+
+  /** Starts a call with one request and a stream of responses. */
+  subscribe(method: string, request: object): grpc.ClientReadableStream<unknown> {
+    const { client, name } = this.#method(method)
+    return Reflect.get(client, name).call(client, withBytes(request))
   }
 
   close(): void {

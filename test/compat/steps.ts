@@ -4,7 +4,7 @@
  */
 
 import type { ProgramResult } from '../support/child.ts'
-import type { RawClient } from './grpc.ts'
+import { plain, type RawClient } from './grpc.ts'
 
 /** The running cluster that receives the steps. */
 export interface Target {
@@ -152,6 +152,6 @@ export function describeStep(step: Step): string {
 
 /** Formats a value as JSON of at most 160 characters. */
 function abbreviate(value: object | string): string {
-  const text = JSON.stringify(value)
+  const text = JSON.stringify(plain(value))
   return text.length <= 160 ? text : `${text.slice(0, 157)}...`
 }

@@ -25,6 +25,10 @@ const FAILURES = new Set<number | undefined>([
   Code.DATA_LOSS,
 ])
 
+/** As in etcd, the Lock and Election services report these mistakes of a client with UNKNOWN. */
+const LOCK_ERRORS =
+  /^(election: no|"leader" field|etcdserver: (key is not provided|requested lease not found))/
+
 /** Maps each pagination field of a response to the request field that accepts its value. */
 const CONTINUATIONS = { nextKey: 'start_key', nextPageToken: 'page_token', next: 'from' }
 
@@ -105,7 +109,11 @@ async function send(
   const reply = await target.call(`${parent.typeName}/${name}`, messages, methodKind !== 'unary')
   // A mutation can reuse an acknowledged session sequence number, whose outcome is then unknown.
   const isReplay = request.session !== undefined && reply.text.includes('no longer known')
-  assert.ok(isReplay || !FAILURES.has(reply.code), `status ${reply.code}: ${reply.text}`)
+  const isLockError = parent.typeName.startsWith('v3') && LOCK_ERRORS.test(reply.text)
+  assert.ok(
+    isReplay || isLockError || !FAILURES.has(reply.code),
+    `status ${reply.code}: ${reply.text}`,
+  )
   // gRPC's clients accept 8 KiB of metadata by default.
   assert.ok(reply.text.length < 7 * 1024, `a status text of ${reply.text.length} bytes`)
   return reply

@@ -174,6 +174,20 @@ async function newLearner(target: Target, unique: number): Promise<bigint> {
   return BigInt((await callOk(target, 'etcdserverpb.Cluster/MemberAdd', request)).member.ID)
 }
 
+/** Deletes all keys first, so that the call does not wait whatever its name and lease are. */
+async function emptyQueue(target: Target): Promise<Tree> {
+  await callOk(target, 'etcdserverpb.KV/DeleteRange', { key: '\0', range_end: '\0' })
+  return { name: 'q', lease: LEASE }
+}
+
+async function elected(target: Target): Promise<Tree> {
+  const request = await emptyQueue(target)
+  const { leader } = await callOk(target, 'v3electionpb.Election/Campaign', request)
+  return { leader: { ...request, key: `q/${LEASE}`, rev: BigInt(leader.rev) } }
+}
+
+const OF_LEADER: Seed = { request: (target) => elected(target).then(() => ({ name: 'q' })) }
+
 const KEYS = 'etcd/key/'
 const ROWS = 'rows/'
 const RAW = { namespace: EVENTUAL }
@@ -198,6 +212,13 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   })),
   'etcdserverpb.Lease/LeaseKeepAlive': reads({ ID: LEASE }),
   'etcdserverpb.Lease/LeaseTimeToLive': reads({ ID: LEASE }),
+  'v3lockpb.Lock/Lock': writes('etcd/', emptyQueue),
+  'v3lockpb.Lock/Unlock': writes(KEYS, () => ({})),
+  'v3electionpb.Election/Campaign': writes('etcd/', emptyQueue),
+  'v3electionpb.Election/Proclaim': writes('etcd/', elected),
+  'v3electionpb.Election/Leader': [OF_LEADER],
+  'v3electionpb.Election/Observe': [OF_LEADER],
+  'v3electionpb.Election/Resign': writes(KEYS, elected),
   'etcdserverpb.Cluster/MemberAdd': audited({ request: (_, n) => peerUrls(n) }),
   'etcdserverpb.Cluster/MemberUpdate': audited({
     request: async (target, n) => ({ ID: await newLearner(target, n), ...peerUrls(-n) }),

@@ -218,13 +218,17 @@ export class Target {
     stream.on('response', (headers) => Object.assign(fields, headers))
     stream.on('trailers', (headers) => Object.assign(fields, headers))
     stream.on('error', (error) => Object.assign(fields, { 'grpc-message': error.message }))
-    stream.on('data', (chunk: Buffer) => {
-      chunks.push(chunk)
-      if (!isStream) return
+    const accept = () => {
       fields['grpc-status'] ??= '0'
       stream.close(constants.NGHTTP2_CANCEL)
+    }
+    stream.on('data', (chunk: Buffer) => {
+      chunks.push(chunk)
+      if (isStream) accept()
     })
     stream.end(Buffer.concat(messages.map((message) => frame(message))))
+    // Without a leader, Observe correctly sends nothing.
+    if (method.endsWith('/Observe')) stream.on('response', () => setTimeout(50).then(accept))
     const closed = new Promise((resolve) => stream.on('close', resolve))
     return this.wait(closed).then(() => ({
       code: fields['grpc-status'] === undefined ? undefined : Number(fields['grpc-status']),

@@ -91,6 +91,8 @@ function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
     yield problem('runs only beside Chainfire; remove flare or iam', 'cluster', 'iam')
   if (flare && workload.tickets)
     yield problem('runs only beside Chainfire; remove flare or tickets', 'workload', 'tickets')
+  if (flare && workload.locks)
+    yield problem('runs only beside Chainfire; remove flare or locks', 'workload', 'locks')
   if (flare?.modeChanges && flare.tombstonesMs === 0)
     yield problem('needs keep-tombstones', 'cluster', 'flare', 'mode-changes')
   const flareOnly = {

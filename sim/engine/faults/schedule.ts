@@ -138,6 +138,8 @@ export interface WorkloadSpec {
   readonly tenants?: boolean
   /** If true, an operator keeps reserving and cancelling places in the roster. */
   readonly reservations?: boolean
+  /** If true, further clients compete for a lock and in an election. */
+  readonly locks?: boolean
   /** If true, tickets are created, redeemed and revoked alongside Chainfire's clients. */
   readonly tickets?: boolean
   /**

@@ -226,6 +226,7 @@ const workload = mapping<WorkloadSpec>({
     flag,
     'An operator keeps reserving and cancelling places in the roster',
   ),
+  locks: optional('locks', flag, 'With Chainfire, clients compete for a lock and in an election'),
   tickets: optional('tickets', flag, 'With Chainfire, tickets are created, redeemed and revoked'),
   lostResponseRetryUs: optional(
     'lost-response-retry',

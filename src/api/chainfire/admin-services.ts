@@ -1,5 +1,5 @@
 /**
- * etcd's Maintenance, Auth, Lock and Election services. Methods without a handler return
+ * etcd's Maintenance and Auth services. Methods without a handler return
  * UNIMPLEMENTED.
  */
 
@@ -11,8 +11,6 @@ import {
   AlarmRequest_AlarmAction,
   MaintenanceDefinition,
 } from '../../rpc/proto/etcdserverpb/maintenance.ts'
-import { ElectionDefinition } from '../../rpc/proto/v3electionpb/v3election.ts'
-import { LockDefinition } from '../../rpc/proto/v3lockpb/v3lock.ts'
 import type { EtcdServiceDeps } from './deps.ts'
 import { ETCD_ERRORS } from './errors.ts'
 import { ETCD_VERSION, headerOf, memberIdOf, STORAGE_VERSION } from './membership.ts'
@@ -83,9 +81,3 @@ export function authService(deps: EtcdServiceDeps): readonly Method[] {
     },
   })
 }
-
-/** `v3lockpb.Lock` and `v3electionpb.Election`. All their methods return UNIMPLEMENTED. */
-export const lockServices = (): readonly Method[] => [
-  ...service(LockDefinition, {}),
-  ...service(ElectionDefinition, {}),
-]

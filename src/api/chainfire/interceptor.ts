@@ -19,7 +19,7 @@ const requiresLeader = (fields: Readonly<Record<string, string>>): boolean =>
  */
 export class LeaderMonitor {
   readonly #chainfire: Chainfire
-  readonly #streams = new Set<() => void>()
+  readonly #streams = new Map<() => void, { readonly isClosed: boolean }>()
   #timer: NodeJS.Timeout | undefined
   #missedPolls = 0
 
@@ -44,7 +44,7 @@ export class LeaderMonitor {
         call.finish(ETCD_ERRORS.noLeader)
         listener.aborted()
       }
-      this.#subscribe(onNoLeader)
+      this.#subscribe(onNoLeader, call)
       return {
         message: (request) => listener.message(request),
         rejected: (request, status) => listener.rejected?.(request, status) ?? false,
@@ -58,8 +58,8 @@ export class LeaderMonitor {
     }
   }
 
-  #subscribe(onNoLeader: () => void): void {
-    this.#streams.add(onNoLeader)
+  #subscribe(onNoLeader: () => void, call: { readonly isClosed: boolean }): void {
+    this.#streams.set(onNoLeader, call)
     if (this.#timer) return
     this.#missedPolls = 0
     this.#timer = setInterval(() => void this.#poll(), ELECTION_TIMEOUT_MS)
@@ -74,10 +74,12 @@ export class LeaderMonitor {
   }
 
   async #poll(): Promise<void> {
+    // A stream that its handler has finished is not aborted.
+    for (const [onNoLeader, call] of this.#streams) if (call.isClosed) this.#unsubscribe(onNoLeader)
     this.#missedPolls = (await this.hasLeader()) ? 0 : this.#missedPolls + 1
     if (this.#missedPolls < MAX_MISSED_POLLS) return
     this.#missedPolls = 0
-    for (const onNoLeader of [...this.#streams]) onNoLeader()
+    for (const onNoLeader of [...this.#streams.keys()]) onNoLeader()
   }
 }
 

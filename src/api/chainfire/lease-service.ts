@@ -148,7 +148,7 @@ function keepAliveHandler(
 }
 
 /** Returns a positive 63-bit integer. */
-function randomLeaseId(random: Random): bigint {
+export function randomLeaseId(random: Random): bigint {
   const high = BigInt(random.below(0x8000_0000))
   const low = BigInt(random.below(0x1_0000_0000))
   const id = (high << 32n) | low

@@ -284,7 +284,7 @@ function permissionDenied(
   { method }: InterceptedCall,
   { principal, action, resource }: AuthorizationRequest,
 ): Status {
-  if (method.service.startsWith('etcdserverpb.')) return ETCD_DENIED
+  if (/^(etcdserver|v3lock|v3election)pb\./.test(method.service)) return ETCD_DENIED
   const target = `${resource.kind}/${formatId(resource.kind, resource.id)}`
   const text = `${principal.kind}/${principal.id} may not ${action} on ${target}`
   return new Status(Code.PERMISSION_DENIED, `iam: denied: ${text}`)

@@ -126,11 +126,11 @@ function sendData(stream: TransportStream, frame: Frame): boolean {
   return writable
 }
 
-const NO_MESSAGE = new Status(
+export const NO_MESSAGE = new Status(
   Code.INTERNAL,
   'cardinality violation: received no request message from non-server-streaming RPC',
 )
-const TWO_MESSAGES = new Status(
+export const TWO_MESSAGES = new Status(
   Code.INTERNAL,
   'cardinality violation: received multiple request messages for non-client-streaming RPC',
 )
@@ -483,6 +483,10 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
       if (!this.#headersSent) this.#sendHeaders()
       this.#stream.sendTrailers(status?.trailers() ?? OK_TRAILERS)
     }
+  }
+
+  fail(error: unknown): void {
+    this.abort(unexpectedErrorStatus(this.#context, this.method, error))
   }
 
   reset(): void {

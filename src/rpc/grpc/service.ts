@@ -97,6 +97,7 @@ export interface StreamingCall<Response> {
   readonly peer: Peer
   /** Set by the `MessageInterceptor` from the first message on. */
   readonly caller: unknown
+  readonly isClosed: boolean
   /** Returns false under backpressure: wait for `drained`. */
   send(message: Response): boolean
   /**
@@ -114,6 +115,8 @@ export interface StreamingCall<Response> {
   retain(): () => void
   /** Ends the call, by default with OK. Later calls do nothing. */
   finish(status?: Status): void
+  /** Logs an exception of the handler, and aborts the call with UNKNOWN. */
+  fail(error: unknown): void
   /**
    * Ends the call at once and discards its unsent messages, even after `finish`. The client sees
    * UNAVAILABLE, and an open call's listener gets `aborted`.
@@ -144,11 +147,14 @@ export type StreamingHandler<Request, Response> = (
 
 type RequestOf<M extends MethodDefinition> = ReturnType<M['requestType']['decode']>
 type ResponseOf<M extends MethodDefinition> = ReturnType<M['responseType']['decode']>
+/** A unary method may have a streaming handler, which must send one response before it ends with OK. */
 type HandlerOf<M extends MethodDefinition> = M extends {
   readonly requestStream: false
   readonly responseStream: false
 }
-  ? UnaryHandler<RequestOf<M>, ResponseOf<M>>
+  ?
+      | UnaryHandler<RequestOf<M>, ResponseOf<M>>
+      | { readonly streaming: StreamingHandler<RequestOf<M>, ResponseOf<M>> }
   : StreamingHandler<RequestOf<M>, ResponseOf<M>>
 
 export type HandlersOf<D extends ServiceDefinition> = {
@@ -233,6 +239,10 @@ function bindHandler(method: MethodDefinition, handler: unknown): Method['run'] 
   if (handler === undefined) {
     const text = `method ${method.name} not implemented`
     return { type: 'absent', status: new Status(Code.UNIMPLEMENTED, text) }
+  }
+  if (typeof handler === 'object') {
+    const { streaming } = handler as { streaming: StreamingHandler<unknown, unknown> }
+    return { type: 'streaming', handler: streaming }
   }
   return method.requestStream || method.responseStream
     ? { type: 'streaming', handler: handler as StreamingHandler<unknown, unknown> }

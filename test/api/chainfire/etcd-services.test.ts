@@ -19,7 +19,6 @@ import {
 import { MaintenanceDefinition } from '../../../src/rpc/proto/etcdserverpb/maintenance.ts'
 import { WatchDefinition, type WatchResponse } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
 import { HealthDefinition } from '../../../src/rpc/proto/grpc/health/v1/health.ts'
-import { LockDefinition } from '../../../src/rpc/proto/v3lockpb/v3lock.ts'
 import { openServerOn, type RunningServer, startServer } from '../../support/client-server.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
 import { bytes, KV, kv, NONE, putOf, rangeOf } from '../../support/kv-requests.ts'
@@ -236,11 +235,6 @@ describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
       caller.call(fullName, methods.defragment, {}),
       status.UNIMPLEMENTED,
       'method Defragment not implemented',
-    )
-    await assertFails(
-      caller.call(LockDefinition.fullName, LockDefinition.methods.lock, { name: NONE, lease: 0n }),
-      status.UNIMPLEMENTED,
-      'method Lock not implemented',
     )
     const unimplemented = [...Object.values(AuthDefinition.methods)].filter(
       ({ name }) => name !== 'Authenticate' && name !== 'AuthStatus',

@@ -53,6 +53,7 @@ function requestOf(rpc: string, overrides: object = {}): object {
     namespace: 'shop',
     kind: 'shop',
     name: rpc.startsWith('v3') ? keys.key : 'shop',
+    leader: keys,
     compare: [keys],
     mutations: [{ namespace: 'shop' }],
     keys: [{ namespace: 'shop' }],

@@ -5,6 +5,7 @@ import { compactionScript } from './compaction.ts'
 import { ERRORS } from './errors.ts'
 import { KV } from './kv.ts'
 import { LEASE } from './lease.ts'
+import { electionScript, LOCK } from './lock.ts'
 import { SURFACE } from './surface.ts'
 import { TXN } from './txn.ts'
 import { watchScript } from './watch.ts'
@@ -39,6 +40,8 @@ const MAIN: readonly Section[] = [
   { name: 'txn', steps: () => TXN },
   { name: 'watch', steps: watchScript },
   { name: 'lease', steps: () => LEASE },
+  { name: 'lock', steps: () => LOCK },
+  { name: 'election', steps: electionScript },
   { name: 'errors', steps: () => ERRORS },
   { name: 'compaction', steps: compactionScript },
   { name: 'surface', steps: () => SURFACE },

@@ -22,8 +22,9 @@ import {
   MaintenanceDefinition,
 } from '../../../rpc/proto/etcdserverpb/maintenance.ts'
 import { type WatchCreateRequest, WatchDefinition } from '../../../rpc/proto/etcdserverpb/watch.ts'
-import { ElectionDefinition } from '../../../rpc/proto/v3electionpb/v3election.ts'
+import { ElectionDefinition, type LeaderKey } from '../../../rpc/proto/v3electionpb/v3election.ts'
 import { LockDefinition } from '../../../rpc/proto/v3lockpb/v3lock.ts'
+import { queueOf } from '../../chainfire/locks/requests.ts'
 import {
   ANONYMOUS,
   AUTHENTICATED,
@@ -116,12 +117,19 @@ function operation({ request }: RequestOp): readonly RequiredAccess[] {
 const writeMembers = onSystem('cluster:member:write')
 const operate = onSystem('chainfire:server:operate')
 const writeAuth = onSystem('chainfire:auth:write')
-const election: Rule<object> = (request) => {
-  const name = 'name' in request ? (request.name as Bytes) : NO_END
-  return name.length === 0
-    ? [onKeys('write', ALL_KEYS)]
-    : [onKeys('write', { key: name, rangeEnd: NO_END })]
-}
+
+/** A lock or an election consists of the keys under `NAME/`. The handlers check leases. */
+const onQueue =
+  (...verbs: readonly string[]): Rule<{ readonly name: Bytes }> =>
+  ({ name }) =>
+    verbs.map((verb) => onKeys(verb, queueOf(name)))
+
+const onLeader =
+  (...verbs: readonly string[]): Rule<{ readonly leader: LeaderKey | undefined }> =>
+  ({ leader }) =>
+    verbs.map((verb) => onKeys(verb, { key: leader?.key ?? NO_END, rangeEnd: NO_END }))
+
+const enqueue = onQueue('read', 'watch', 'write', 'delete')
 
 export const CHAINFIRE_RULES = [
   ...rulesFor(KVDefinition, {
@@ -179,12 +187,15 @@ export const CHAINFIRE_RULES = [
     roleGrantPermission: writeAuth,
     roleRevokePermission: writeAuth,
   }),
-  ...rulesFor(LockDefinition, { lock: election, unlock: election }),
+  ...rulesFor(LockDefinition, {
+    lock: enqueue,
+    unlock: ({ key }) => [onKeys('delete', { key, rangeEnd: NO_END })],
+  }),
   ...rulesFor(ElectionDefinition, {
-    campaign: election,
-    proclaim: election,
-    leader: election,
-    observe: election,
-    resign: election,
+    campaign: enqueue,
+    proclaim: onLeader('read', 'write', 'delete'),
+    leader: onQueue('read'),
+    observe: onQueue('read', 'watch'),
+    resign: onLeader('read', 'delete'),
   }),
 ]

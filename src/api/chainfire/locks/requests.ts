@@ -1,0 +1,94 @@
+/** The key-value requests from which locks and elections are built. */
+
+import { type Bytes, concatBytes, EMPTY } from '../../../base/bytes.ts'
+import type {
+  Compare,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from '../../../core/chainfire/kv/types.ts'
+
+export interface Span {
+  readonly key: Bytes
+  readonly rangeEnd: Bytes
+}
+
+/** One life of a key. A key that is deleted and created again is another candidate. */
+export interface Candidate {
+  readonly key: Bytes
+  readonly createRevision: number
+}
+
+const ascii = (text: string): Bytes => new TextEncoder().encode(text)
+
+export const single = (key: Bytes): Span => ({ key, rangeEnd: EMPTY })
+
+/** The keys under `NAME/`. */
+export const queueOf = (name: Bytes): Span => ({
+  key: concatBytes(name, ascii('/')),
+  rangeEnd: concatBytes(name, ascii('0')),
+})
+
+export const keyOf = (name: Bytes, lease: bigint): Bytes =>
+  concatBytes(name, ascii(`/${lease.toString(16)}`))
+
+export const rangeOf = (span: Span): RangeRequest => ({
+  ...span,
+  limit: 1,
+  revision: 0,
+  sortOrder: 'none',
+  sortTarget: 'key',
+  keysOnly: false,
+  countOnly: false,
+  minModRevision: 0,
+  maxModRevision: 0,
+  minCreateRevision: 0,
+  maxCreateRevision: 0,
+  serializable: false,
+})
+
+export const oldestIn = (queue: Span): RangeRequest => ({
+  ...rangeOf(queue),
+  sortTarget: 'create',
+  sortOrder: 'ascend',
+})
+
+/** The newest key that is older than the candidate. */
+export const predecessorIn = (queue: Span, { createRevision }: Candidate): RangeRequest => ({
+  ...oldestIn(queue),
+  sortOrder: 'descend',
+  keysOnly: true,
+  maxCreateRevision: createRevision - 1,
+})
+
+export const read = (request: RangeRequest): RequestOp => ({ op: 'range', request })
+
+export const put = (key: Bytes, value: Bytes, lease: bigint): RequestOp => ({
+  op: 'put',
+  request: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
+})
+
+export const remove = (key: Bytes): RequestOp => ({
+  op: 'delete-range',
+  request: { ...single(key), prevKv: false },
+})
+
+const created = (span: Span, result: Compare['result'], value: number): Compare => ({
+  ...span,
+  result,
+  operand: { target: 'create', value },
+})
+
+/** Runs `success` if the key has that create revision, which is 0 for an absent key. */
+export const ifCreatedAt = (
+  { key, createRevision }: Candidate,
+  success: readonly RequestOp[],
+  failure: readonly RequestOp[] = [],
+): TxnRequest => ({ compare: [created(single(key), 'equal', createRevision)], success, failure })
+
+/** Runs `request` if the queue has a key that is older than the candidate. */
+export const ifWaiting = (queue: Span, candidate: Candidate, request: TxnRequest): TxnRequest => ({
+  compare: [created(queue, 'greater', candidate.createRevision - 1)],
+  success: [],
+  failure: [{ op: 'txn', request }],
+})

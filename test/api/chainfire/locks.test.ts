@@ -1,0 +1,103 @@
+/** Limits and permissions of the Lock and Election services. test/compat compares them with etcd. */
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { after, before, describe, it } from 'node:test'
+import { ETCD_LIMITS } from '../../../src/api/limits.ts'
+import { ElectionDefinition } from '../../../src/rpc/proto/v3electionpb/v3election.ts'
+import { LockDefinition } from '../../../src/rpc/proto/v3lockpb/v3lock.ts'
+import { startServer } from '../../support/client-server.ts'
+import { until } from '../../support/cluster.ts'
+import { GrpcCaller } from '../../support/grpc-caller.ts'
+import type { IamServer } from '../../support/iam-server.ts'
+import { bytes, KV, kv, rangeOf } from '../../support/kv-requests.ts'
+import { runTwoTenants } from '../../support/two-tenants.ts'
+
+const [LOCK, ELECTION] = [LockDefinition.methods, ElectionDefinition.methods]
+
+function clientOf(grpc: GrpcCaller, user = 'root') {
+  const fields = { authorization: `Bearer ${user}` }
+  const [locks, elections] = [LockDefinition.fullName, ElectionDefinition.fullName]
+  const count = async (name: string) => {
+    const request = { ...rangeOf(`${name}/`), rangeEnd: bytes(`${name}0`) }
+    return Number((await grpc.call(KV, kv.range, request, fields)).count)
+  }
+  return {
+    lock: (name: string, lease = 0n) =>
+      grpc.call(locks, LOCK.lock, { name: bytes(name), lease }, fields),
+    unlock: (key: Uint8Array) => grpc.call(locks, LOCK.unlock, { key }, fields),
+    campaign: (name: string, value: Uint8Array) =>
+      grpc.call(elections, ELECTION.campaign, { name: bytes(name), lease: 0n, value }, fields),
+    observe(name: string) {
+      const stream = grpc.stream(elections, ELECTION.observe, fields)
+      return stream.end({ name: bytes(name) })
+    },
+    untilKeys: (name: string, expected: number) =>
+      until(
+        20_000,
+        () => `${name} does not have ${expected} keys`,
+        async () => (await count(name)) === expected,
+      ),
+  }
+}
+
+describe('locks on one node', { timeout: 60_000 }, () => {
+  it('bounds the memory of waiting calls, and ends them when the server stops', async (t) => {
+    const server = await startServer({ limits: { ...ETCD_LIMITS, lockWaitBytes: 20_000 } })
+    const grpc = new GrpcCaller(server.endpoint)
+    t.after(() => server.close().then(() => grpc.close()))
+    const client = clientOf(grpc)
+    await assert.rejects(client.campaign('e', new Uint8Array(20_000)), /RESOURCE_EXHAUSTED/)
+    await assert.rejects(client.lock('m'.repeat(300_000)), /request is too large/)
+    const { key } = await client.lock('m')
+    const second = client.lock('m')
+    await client.untilKeys('m', 2)
+    const third = assert.rejects(client.lock('m'), /server stopped/)
+    await client.untilKeys('m', 3)
+    await assert.rejects(client.lock('m'), /too many calls wait/)
+    await client.unlock(key)
+    await second
+    await client.lock('other')
+    await server.server.close()
+    await third
+  })
+})
+
+describe('locks with IAM', { timeout: 60_000 }, () => {
+  let node: IamServer
+  let grpc: GrpcCaller
+  before(async () => {
+    node = await runTwoTenants()
+    grpc = new GrpcCaller(node.endpoint)
+  })
+  after(async () => {
+    grpc.close()
+    await node.close()
+  })
+  const DENIED = /PERMISSION_DENIED: etcdserver: permission denied/
+
+  it("a tenant can use neither another's locks nor its leases", async () => {
+    const [shop, bank] = [clientOf(grpc, 'shop-member'), clientOf(grpc, 'bank-member')]
+    const { id } = await node.clientAs('shop-member').lease.grant(600)
+    const { key } = await shop.lock('shop/a', id)
+    await assert.rejects(bank.lock('shop/a'), DENIED)
+    await assert.rejects(bank.unlock(key), DENIED)
+    await assert.rejects(bank.lock('bank/a', id), DENIED)
+    await bank.lock('bank')
+    await shop.unlock(key)
+  })
+
+  it('a caller that loses its permission stops waiting and leaves the queue', async () => {
+    const [admin, member] = [clientOf(grpc, 'shop-admin'), clientOf(grpc, 'shop-member')]
+    await admin.lock('shop/b')
+    const waiting = assert.rejects(member.lock('shop/b'), DENIED)
+    const observer = member.observe('shop/b')
+    await once(observer, 'data')
+    const observed = once(observer, 'error')
+    await admin.untilKeys('shop/b', 2)
+    await node.clientAs('root').iam.remove('binding', 'acme/shop/shop-member-allow')
+    await waiting
+    assert.match(String(await observed), DENIED)
+    await admin.untilKeys('shop/b', 1)
+  })
+})
