@@ -23,6 +23,7 @@ import {
 import { authService, maintenanceService } from './chainfire/admin-services.ts'
 import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
+import { importService } from './chainfire/import-service.ts'
 import { etcdInterceptor, LeaderMonitor } from './chainfire/interceptor.ts'
 import { JSON_PREFIX, JSON_ROUTES } from './chainfire/json-routes.ts'
 import { kvService } from './chainfire/kv-service.ts'
@@ -120,6 +121,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
     ...flare,
     ...iamServices(deps),
     membershipService(deps.membership),
+    importService(deps),
     actorService(deps.actors, meter),
     health,
   ]

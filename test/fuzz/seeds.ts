@@ -250,6 +250,24 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     }),
   }),
   'plasma.v1.Membership/ListInvites': audited({}),
+  'plasma.v1.Import/Step': [
+    { request: () => ({}) },
+    { rejected: 'the store has keys', request: () => ({ start: { source: 1n, run: 1n } }) },
+    {
+      rejected: 'no import is running',
+      request: () => {
+        const changes = [{ key: 'k', create_revision: 9n, mod_revision: 9n, version: 1n }]
+        const leases = [{ id: 1n, ttl: 1n }]
+        return {
+          copy: { run: 1n, sequence: 1n, revision: 9n, changes, leases, ended_leases: [2n] },
+        }
+      },
+    },
+    {
+      rejected: 'no import is running',
+      request: () => ({ end: { run: 1n, sequence: 1n, revision: 9n } }),
+    },
+  ],
   'plasma.v1.Actors/Call': writes('actors/', deposit),
   'plasma.v1.Actors/CallLocal': reads({
     node: 'n2',

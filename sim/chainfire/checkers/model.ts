@@ -92,6 +92,8 @@ function run(view: View, command: Command): CommandResult {
       for (const kv of all) view.write(deletion(view, kv))
       return { op: 'lease-revoke' }
     }
+    case 'import':
+      throw new RangeError('imports have their own model')
     case 'compact':
       return { op: 'compact' }
     case 'lease-checkpoint':

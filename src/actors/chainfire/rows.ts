@@ -28,9 +28,11 @@ import {
   putUint64,
 } from '../../base/bytes.ts'
 import { MalformedMessage } from '../../base/schema.ts'
+import { endOfVersions } from '../../core/chainfire/kv/import.ts'
 import type {
   Alarm,
   AlarmType,
+  ImportState,
   KeyValue,
   KvMeta,
   KvWrite,
@@ -64,7 +66,7 @@ function decodeRevisionKey(keys: GroupKeys, key: Bytes): RevisionId {
 
 /** Whether a revision row belongs to an entry that was being applied when the member stopped. */
 export const isUnfinished = (keys: GroupKeys, [key]: Row, applied: KvMeta): boolean =>
-  decodeRevisionKey(keys, key).main > applied.revision
+  compareRevisions(decodeRevisionKey(keys, key), endOfVersions(applied)) >= 0
 
 function leaseKey(keys: GroupKeys, id: bigint): Bytes {
   const key = keys.key('e', 8)
@@ -75,6 +77,10 @@ function leaseKey(keys: GroupKeys, id: bigint): Bytes {
 /** The fixed part of a lease row. The owner follows, one byte per character. */
 const LEASE_BYTES = 24
 const META_BYTES = 48
+/** If there has been an import, its state precedes the alarms. Its first byte is no alarm's. */
+const IMPORT_BYTES = 57
+const IMPORT_TAG = 0xff
+const IMPORT_PHASES: readonly ImportState['phase'][] = ['running', 'finished', 'aborted']
 /** An alarm is the index of its type (1) and its member ID (8). */
 const ALARM_BYTES = 9
 const ALARM_TYPES: readonly AlarmType[] = ['NOSPACE', 'CORRUPT']
@@ -120,11 +126,13 @@ export function readLease(keys: GroupKeys, [key, value]: Row): LeaseRecord {
 
 export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
   const payload = openRecord(keys.applied(), value)
-  if (payload.length < META_BYTES || (payload.length - META_BYTES) % ALARM_BYTES !== 0) {
+  const hasImport = payload[META_BYTES] === IMPORT_TAG
+  const alarmsOffset = META_BYTES + (hasImport ? IMPORT_BYTES : 0)
+  if (payload.length < alarmsOffset || (payload.length - alarmsOffset) % ALARM_BYTES !== 0) {
     throw new CorruptRecord('the applied state has the wrong size')
   }
   const alarms: Alarm[] = []
-  for (let offset = META_BYTES; offset < payload.length; offset += ALARM_BYTES) {
+  for (let offset = alarmsOffset; offset < payload.length; offset += ALARM_BYTES) {
     const type = ALARM_TYPES[payload[offset] as number]
     if (type === undefined) throw new CorruptRecord('the applied state has an unknown alarm')
     alarms.push({ type, member: new ByteReader(payload, offset + 1).uint64() })
@@ -137,7 +145,33 @@ export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
     finishedCompactRevision: getUint64(payload, 32) - 1,
     hash: getUint64(payload, 40),
     alarms,
+    ...(hasImport && { import: readImport(new ByteReader(payload, META_BYTES + 1)) }),
   }
+}
+
+function readImport(reader: ByteReader): ImportState {
+  const phase = IMPORT_PHASES[reader.count()]
+  if (phase === undefined) throw new CorruptRecord('the import has an unknown phase')
+  return {
+    phase,
+    source: reader.uint64(),
+    run: reader.uint64(),
+    sequence: reader.count(),
+    pendingChanges: reader.count(),
+    verifiedRevision: reader.count(),
+    rejectedWrites: reader.count(),
+  }
+}
+
+function writeImport(writer: ByteWriter, state: ImportState): void {
+  writer.byte(IMPORT_TAG)
+  writer.count(IMPORT_PHASES.indexOf(state.phase))
+  writer.uint64(state.source)
+  writer.uint64(state.run)
+  writer.count(state.sequence)
+  writer.count(state.pendingChanges)
+  writer.count(state.verifiedRevision)
+  writer.count(state.rejectedWrites)
 }
 
 function putLease(key: Bytes, lease: LeaseRecord): StoreOp {
@@ -151,14 +185,15 @@ function putLease(key: Bytes, lease: LeaseRecord): StoreOp {
 
 /** The compact revisions can be -1, so they are stored plus one. */
 function putMeta(key: Bytes, meta: KvMeta): StoreOp {
-  const payload = new Uint8Array(META_BYTES + meta.alarms.length * ALARM_BYTES)
+  let offset = META_BYTES + (meta.import ? IMPORT_BYTES : 0)
+  const payload = new Uint8Array(offset + meta.alarms.length * ALARM_BYTES)
   putUint64(payload, 0, meta.appliedIndex)
   putUint64(payload, 8, meta.appliedTerm)
   putUint64(payload, 16, meta.revision)
   putUint64(payload, 24, meta.compactRevision + 1)
   putUint64(payload, 32, meta.finishedCompactRevision + 1)
   putUint64(payload, 40, meta.hash)
-  let offset = META_BYTES
+  if (meta.import) writeImport(new ByteWriter(payload, META_BYTES), meta.import)
   for (const { type, member } of meta.alarms) {
     payload[offset] = ALARM_TYPES.indexOf(type)
     putBigUint64(payload, offset + 1, BigInt.asUintN(64, member))
@@ -287,6 +322,8 @@ function readVersion(reader: ByteReader, baseRevision: number): StoredVersion {
  * a row of 32 KiB takes six times as long. Smaller rows make writes slower and reads no faster.
  */
 const MAX_ROW_BYTES = 2 * 1024
+/** A row stores revisions relative to its first one, and imported revisions can be far apart. */
+const MAX_REVISION_OFFSET = 2 ** 32 - 1
 /** Bounds the I/O of one compaction step: even a few versions can be large. */
 const MAX_REWRITTEN_BYTES = 1024 * 1024
 
@@ -486,11 +523,13 @@ export class RevisionRows {
 
 /** Returns the exclusive end of the row that starts with `versions[from]`. */
 function endOfRow(versions: readonly VersionWrite[], from: number): number {
+  const last = (versions[from] as VersionWrite).revisionId.main + MAX_REVISION_OFFSET
   let to = from
   let bytes = 0
   do bytes += versionBytes(versions[to++] as VersionWrite)
   while (
     to < versions.length &&
+    (versions[to] as VersionWrite).revisionId.main <= last &&
     bytes + versionBytes(versions[to] as VersionWrite) <= MAX_ROW_BYTES
   )
   return to

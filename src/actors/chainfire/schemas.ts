@@ -17,6 +17,7 @@ import {
   union,
 } from '../../base/schema.ts'
 import { MAX_ALARMS_PER_TYPE } from '../../core/chainfire/kv/alarms.ts'
+import { MAX_IMPORT_ITEMS } from '../../core/chainfire/kv/import.ts'
 import type { Result } from '../../core/chainfire/kv/results.ts'
 import type {
   Alarm,
@@ -26,6 +27,8 @@ import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
   Event,
+  ImportState,
+  ImportStep,
   KeyValue,
   PutRequest,
   PutResponse,
@@ -158,6 +161,31 @@ const revokeGuard = struct({
 const alarm: Schema<Alarm> = struct({ type: oneOf('NOSPACE', 'CORRUPT'), member: id })
 export const alarms = list(alarm, 2 * MAX_ALARMS_PER_TYPE)
 
+const importStep: Schema<ImportStep> = union('type', {
+  status: struct({}),
+  start: struct({ source: id, run: id, previousRun: id }),
+  copy: struct({
+    run: id,
+    sequence: count,
+    leases: list(struct({ id, ttl: count }), MAX_IMPORT_ITEMS),
+    changes: list(keyValue, MAX_IMPORT_ITEMS),
+    endedLeases: list(id, MAX_IMPORT_ITEMS),
+    revision: count,
+    verifiedRevision: count,
+  }),
+  end: struct({ run: id, sequence: count, revision: count, phase: oneOf('finished', 'aborted') }),
+})
+
+const importState: Schema<ImportState> = struct({
+  phase: oneOf('running', 'finished', 'aborted'),
+  source: id,
+  run: id,
+  sequence: count,
+  pendingChanges: count,
+  verifiedRevision: count,
+  rejectedWrites: count,
+})
+
 /** Also the format of a command in the Raft log. Decoded keys and values are views of the entry. */
 export const command: Schema<Command> = union('op', {
   put: struct({ request: putRequest }),
@@ -173,6 +201,7 @@ export const command: Schema<Command> = union('op', {
     term: count,
     remaining: list(struct({ id, grantIndex: count, seconds: count }), MAX_TXN_OPS),
   }),
+  import: struct({ step: importStep }),
   alarm: struct({ action: oneOf('activate', 'deactivate'), alarm }),
   'hash-check': struct({}),
 })
@@ -209,6 +238,11 @@ const kvError = oneOf(
   'duplicate-key',
   'stale-revoke',
   'lease-changed',
+  'import-running',
+  'import-not-empty',
+  'import-other-source',
+  'import-superseded',
+  'import-invalid',
   'no-space',
   'too-many-alarms',
 )
@@ -224,6 +258,7 @@ const commandResults = {
   alarm: struct({ affected: alarms }),
   'hash-check': struct({}),
   error: struct({ error: kvError }),
+  import: struct({ state: optional(importState), keys: count, leases: count }),
 }
 
 export const commandResult: Schema<CommandResult> = union('op', commandResults)

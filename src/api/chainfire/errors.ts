@@ -8,6 +8,9 @@ import type { Unavailable } from '../chainfire/router/chainfire.ts'
 
 const etcd = (code: CodeNumber, text: string): Status => new Status(code, `etcdserver: ${text}`)
 
+const ofImport = (reason: string, text: string): Status =>
+  new Status(Code.FAILED_PRECONDITION, `import: ${reason}: ${text}`)
+
 export const ETCD_ERRORS = {
   emptyKey: etcd(Code.INVALID_ARGUMENT, 'key is not provided'),
   keyNotFound: etcd(Code.INVALID_ARGUMENT, 'key not found'),
@@ -45,6 +48,14 @@ const KV_ERRORS: Readonly<Record<KvError, Status>> = {
   'future-revision': etcd(Code.OUT_OF_RANGE, 'mvcc: required revision is a future revision'),
   'lease-not-found': etcd(Code.NOT_FOUND, 'requested lease not found'),
   'lease-exists': etcd(Code.FAILED_PRECONDITION, 'lease already exists'),
+  'import-running': etcd(
+    Code.FAILED_PRECONDITION,
+    'an import from etcd is in progress; write to etcd until "plasma import --cutover" has finished',
+  ),
+  'import-not-empty': ofImport('not-empty', 'the target has keys or leases'),
+  'import-other-source': ofImport('other-source', 'an import from another cluster is in progress'),
+  'import-superseded': ofImport('superseded', 'another "plasma import" has taken over'),
+  'import-invalid': ofImport('invalid', 'the step does not follow from the state of the import'),
   'key-not-found': ETCD_ERRORS.keyNotFound,
   'duplicate-key': ETCD_ERRORS.duplicateKey,
   // Only the lease expirer can get this error.

@@ -115,7 +115,8 @@ export class Applier {
     const leaseWrites: KvWrite[] = []
     for (const command of decodeCommands(commandOf(entry.data))) {
       if (this.#io.budget.exhausted) yield
-      this.#events = []
+      // The changes of an import belong to several revisions.
+      this.#events = command.op === 'import' ? undefined : []
       this.#eventBytes = 0
       const applied = yield* kv.apply(entry, command, this.#io)
       const { revision, result } = applied

@@ -4,6 +4,7 @@
  */
 
 import type { PeerId } from '../../../base/ids.ts'
+import { endOfVersions } from '../../../core/chainfire/kv/import.ts'
 import type { KvMachine } from '../../../core/chainfire/kv/machine.ts'
 import type { KvSnapshot } from '../../../core/chainfire/kv/types.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'
@@ -19,7 +20,7 @@ import type {
   Staging,
   StateMachine,
 } from '../../raft-host/state-machine.ts'
-import { kvOp } from '../rows.ts'
+import { kvOp, revisionKey } from '../rows.ts'
 import { spareKeys, spareStaging, statePrefixes, stateRanges, switchPlan } from '../state-keys.ts'
 import { Applier } from './applier.ts'
 import { Compactor } from './compactor.ts'
@@ -176,10 +177,11 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   create(): OutgoingSnapshot<SnapshotHeader> {
     const { kv, revisions, keys, directory } = this.#replica
     const snapshot = kv.snapshot()
+    const { main, sub } = endOfVersions(snapshot.meta)
     return {
       header: directory.members(),
       head: headOps(keys, snapshot),
-      ranges: [revisions.range(0, snapshot.meta.revision)],
+      ranges: [{ ...revisions.range(0, main), to: revisionKey(keys, main, sub) }],
       release: snapshot.release,
     }
   }

@@ -99,7 +99,7 @@ export class Notifier {
   }
 
   #sendLeasePage(): void {
-    const { context, options } = this.#replica
+    const { context, kv, options } = this.#replica
     const unsent = this.#unsent
     if (unsent === undefined) return
     const leases: LeaseRecord[] = []
@@ -109,7 +109,8 @@ export class Notifier {
       else leases.push(value)
     }
     const last = this.#unsent === undefined
-    context.sendNow(this.#expirer, { kind: 'load', page: unsent.page++, leases, last })
+    const { isImporting } = kv
+    context.sendNow(this.#expirer, { kind: 'load', page: unsent.page++, leases, last, isImporting })
   }
 
   #sendRevisions(revisions: readonly AppliedRevision[], compacted: boolean): void {

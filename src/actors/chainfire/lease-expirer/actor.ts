@@ -88,6 +88,7 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
   readonly #listings: Listings
   /** The page of leases that is expected next; undefined once all are loaded. */
   #nextPage: number | undefined = 0
+  #isImporting = false
   #leader: NodeName | undefined
   /** Requests covered by the confirmation in flight; undefined if none is in flight. */
   #confirmingRequests: readonly UnconfirmedRequest[] | undefined
@@ -163,7 +164,8 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     this.#expectPage(0)
   }
 
-  #load({ page, leases, last }: MessageOf<LeaseExpirerProtocol, 'load'>): void {
+  #load({ page, leases, last, isImporting }: MessageOf<LeaseExpirerProtocol, 'load'>): void {
+    this.#isImporting = isImporting
     if (page === 0) this.#perform(this.#clock.clear())
     else if (page === this.#nextPage) this.#context.mark('lease.load-sliced')
     // An earlier page was dropped, and `onOverflow` starts over.
@@ -180,10 +182,14 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     this.#listings.setPaused(page !== undefined)
   }
 
-  /** Time stands still while the leases are loaded, because renewals wait. */
+  /**
+   * Time stands still while the leases are loaded, because renewals wait, and during an import,
+   * because they go to its source.
+   */
   #servingMs(): number {
     const { nowMs } = this.#context
-    return this.#nextPage === undefined ? this.#time.read(nowMs) : this.#time.skipTo(nowMs)
+    const isServing = this.#nextPage === undefined && !this.#isImporting
+    return isServing ? this.#time.read(nowMs) : this.#time.skipTo(nowMs)
   }
 
   #apply(event: LeaseEvent): void {
@@ -193,6 +199,10 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
         return
       case 'revoked':
         this.#perform(this.#clock.onRevoked(event.id, this.#servingMs()))
+        return
+      case 'import':
+        this.#time.skipTo(this.#context.nowMs)
+        this.#isImporting = event.isRunning
         return
       case 'checkpointed':
         this.#perform(this.#clock.onCheckpointed(event.id, event.remaining))
@@ -282,6 +292,8 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     const expiryDue = this.#expiryDue
     this.#confirmingRequests = undefined
     this.#expiryDue = undefined
+    // Skips the time that must not count, which `onUnblocked` would read.
+    this.#servingMs()
     this.#time.onUnblocked(this.#context.nowMs)
     if (this.#nextPage !== undefined) {
       this.#queuedRequests = [...requests, ...this.#queuedRequests]

@@ -31,6 +31,7 @@ const leaseEvent: Schema<LeaseEvent> = union('type', {
   granted: struct({ lease: leaseRecord }),
   revoked: struct({ id }),
   checkpointed: struct({ id, remaining: count }),
+  import: struct({ isRunning: bool }),
 })
 
 /** If `owner` is set, a lease with another owner counts as missing. */
@@ -93,7 +94,10 @@ const leaseExpirerProtocol = {
    * From the group: a page of the applied leases, in order with `applied`. Page 0 replaces all leases;
    * it is sent on request and after a snapshot is installed. `next-leases` requests each further page.
    */
-  load: message({ page: count, leases: list(leaseRecord, MAX_LEASES), last: bool }, notification),
+  load: message(
+    { page: count, leases: list(leaseRecord, MAX_LEASES), last: bool, isImporting: bool },
+    notification,
+  ),
   /** From the group: the effects of newly applied entries on leases. */
   applied: message({ events: list(leaseEvent, MAX_LEASES) }, notification),
 }

@@ -6,6 +6,7 @@ import { ACTOR_RULES } from './actors.ts'
 import { CHAINFIRE_RULES } from './chainfire.ts'
 import { FLARE_RULES } from './flaredb.ts'
 import { IAM_RULES } from './iam.ts'
+import { IMPORT_RULES } from './import.ts'
 import { MEMBERSHIP_RULES } from './membership.ts'
 import { type AnyRule, AUTHENTICATED, onSystem, rulesFor } from './rule.ts'
 
@@ -29,6 +30,7 @@ export const RULES: ReadonlyMap<string, AnyRule> = new Map([
   ...CHAINFIRE_RULES,
   ...FLARE_RULES,
   ...IAM_RULES,
+  ...IMPORT_RULES,
   ...MEMBERSHIP_RULES,
   ...MONITORING_RULES,
   ...rulesFor(HealthDefinition, { check: AUTHENTICATED, watch: AUTHENTICATED }),

@@ -28,6 +28,8 @@ export function changeAlarms(
 
 /** Whether a command may add data. Deletions add only tombstones, which compaction removes. */
 export function canGrow(command: Command | RequestOp): boolean {
+  if (command.op === 'import')
+    return command.step.type === 'copy' && command.step.changes.some(({ version }) => version > 0)
   if (command.op !== 'txn') return command.op === 'put' || command.op === 'lease-grant'
   return command.request.success.some(canGrow) || command.request.failure.some(canGrow)
 }

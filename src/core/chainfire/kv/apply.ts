@@ -9,6 +9,7 @@ import type { Lessor } from '../lease/lessor.ts'
 import type { KeyHistory } from '../mvcc/key-index.ts'
 import { type KeySpan, spanContains, spanOf } from '../mvcc/keys.ts'
 import { canGrow, changeAlarms, hasAlarm } from './alarms.ts'
+import { executeImport, type Imported, rejectDuringImport } from './import.ts'
 import { ALL_SUBS, EMPTY_RANGE, type PendingResult, plainRange, type Query } from './results.ts'
 import { COST, type Sliced, walkIndex, walkMap } from './slices.ts'
 import { checkPutState, chooseTxnPath, type TxnPath } from './txn-path.ts'
@@ -20,6 +21,7 @@ import type {
   DeleteRangeResponse,
   EntryPosition,
   Event,
+  ImportState,
   KeyValue,
   KvError,
   KvWrite,
@@ -46,6 +48,7 @@ interface TxnState extends StoreView {
 
 interface ApplyState extends TxnState {
   readonly position: EntryPosition
+  readonly import: ImportState | undefined
   readonly alarms: readonly Alarm[]
 }
 
@@ -53,6 +56,7 @@ interface Execution {
   readonly result: CommandResult
   /** Absent for commands that cannot change keys. */
   readonly txn?: WriteTxn
+  readonly imported?: Imported
   readonly leaseWrites?: readonly KvWrite[]
   readonly leaseEvents?: readonly LeaseEvent[]
   readonly compactTo?: number
@@ -64,7 +68,11 @@ interface Execution {
 export function* execute(command: Command, state: ApplyState): Sliced<Execution> {
   state.budget.spend(COST.operation)
   if (hasAlarm(state.alarms, 'NOSPACE') && canGrow(command)) return failed('no-space')
+  const rejection = rejectDuringImport(command, state)
+  if (rejection !== undefined) return rejection
   switch (command.op) {
+    case 'import':
+      return yield* executeImport(command.step, state)
     case 'put': {
       const error = checkPutState(command.request, state)
       if (error !== undefined) return failed(error)

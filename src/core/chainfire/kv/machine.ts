@@ -5,8 +5,8 @@
  *
  * - KV-I1: entries are applied in order, exactly once.
  * - KV-I2: a rejected command changes no key, lease or revision.
- * - KV-I3: finishedCompactRevision <= compactRevision <= revision, and a command increases the
- *   revision by at most one.
+ * - KV-I3: finishedCompactRevision <= compactRevision <= revision, and a command other than an
+ *   import increases the revision by at most one.
  * - KV-I4: a command is applied in slices, but becomes visible at once, when the revision advances.
  * - KV-I5: `meta`, snapshots and physical compaction see only entries that are finished.
  */
@@ -24,6 +24,7 @@ import {
   type RevisionId,
 } from '../mvcc/key-index.ts'
 import { deletedKv, execute, executeReadTxn } from './apply.ts'
+import { endOfVersions } from './import.ts'
 import type { Selection } from './range.ts'
 import { RangeCounts } from './range-counts.ts'
 import { ALL_SUBS, EMPTY_RANGE, type PendingResult, type Query } from './results.ts'
@@ -34,6 +35,7 @@ import type {
   CommandResult,
   EntryPosition,
   Event,
+  ImportState,
   KeyValue,
   KvError,
   KvMeta,
@@ -87,6 +89,7 @@ export class KvMachine {
   /** The state after the last finished entry. */
   #finished: Omit<KvMeta, 'finishedCompactRevision'>
   #isApplying = false
+  #import: ImportState | undefined
   #keyCount: number
   #revision: number
   #compactRevision: number
@@ -103,6 +106,7 @@ export class KvMachine {
     this.#lessor = state.lessor
     this.#hash = new RollingHash(meta.hash)
     this.#finished = meta
+    this.#import = meta.import
     this.#keyCount = state.index.live
     this.#revision = meta.revision
     this.#compactRevision = meta.compactRevision
@@ -143,6 +147,10 @@ export class KvMachine {
     return this.#lessor.size
   }
 
+  get isImporting(): boolean {
+    return this.#import?.phase === 'running'
+  }
+
   /** Whether a command is between two of its slices. */
   get isApplying(): boolean {
     return this.#isApplying
@@ -153,8 +161,9 @@ export class KvMachine {
     this.#assertNext(position)
     this.#isApplying = true
     const hash = this.#hash
-    const { result, txn, compactTo, alarms, leaseWrites, leaseEvents } = yield* execute(command, {
+    const execution = yield* execute(command, {
       position,
+      import: this.#import,
       alarms: this.#alarms,
       index: this.#index,
       lessor: this.#lessor,
@@ -167,8 +176,10 @@ export class KvMachine {
         io.onVersion(write, event)
       },
     })
+    const { result, txn, imported, compactTo, alarms, leaseWrites, leaseEvents } = execution
     this.#isApplying = false
-    this.#revision = txn?.revision ?? this.#revision
+    this.#import = imported?.state ?? this.#import
+    this.#revision = (txn ?? imported)?.revision ?? this.#revision
     this.#compactRevision = compactTo ?? this.#compactRevision
     this.#alarms = alarms ?? this.#alarms
     this.#keyCount = this.#index.live
@@ -194,6 +205,7 @@ export class KvMachine {
     this.#finished = {
       appliedIndex: position.index,
       appliedTerm: position.term,
+      ...(this.#import && { import: this.#import }),
       revision: this.#revision,
       compactRevision: this.#compactRevision,
       hash: this.#hash.value,
@@ -337,7 +349,10 @@ export class KvMachine {
       this.#compactRevision <= this.#revision,
       'KV-I3: the compact revision is ahead of the revision',
     )
-    this.#index.checkInvariants(this.#revision + Number(this.#isApplying))
+    const newest = this.#revision + Number(this.#isApplying)
+    // A running import may be ahead by any number of revisions, and its history skips versions.
+    if (this.isImporting) this.#index.checkInvariants(Infinity, Infinity)
+    else this.#index.checkInvariants(newest, this.#import === undefined ? 0 : this.#compactRevision)
     this.#lessor.checkInvariants()
   }
 
@@ -382,12 +397,14 @@ function emptyState(): KvState {
  */
 export class KvRestore {
   readonly #meta: KvMeta
+  readonly #end: RevisionId
   readonly #index = new KeyIndex()
   readonly #lessor = new Lessor()
   #last: RevisionId = { main: 0, sub: 0 }
 
   constructor(meta: KvMeta) {
     this.#meta = meta
+    this.#end = endOfVersions(meta)
   }
 
   /** All leases must be added before the first version. */
@@ -403,7 +420,7 @@ export class KvRestore {
       'versions must be restored in revision order',
     )
     assert(
-      revisionId.main <= this.#meta.revision,
+      compareRevisions(revisionId, this.#end) < 0,
       'a stored version is newer than the applied state',
     )
     this.#last = revisionId

@@ -135,6 +135,51 @@ export interface Alarm {
   readonly member: bigint
 }
 
+/** One step of an import: see import.ts. A run is one process of the importer. */
+export type ImportStep =
+  | { readonly type: 'status' }
+  /** Starts an import, or takes it over from `previousRun`. */
+  | {
+      readonly type: 'start'
+      readonly source: bigint
+      readonly run: bigint
+      readonly previousRun: bigint
+    }
+  | {
+      readonly type: 'copy'
+      readonly run: bigint
+      readonly sequence: number
+      readonly leases: readonly { readonly id: bigint; readonly ttl: number }[]
+      /** In order of mod revision, up to `revision` + 1. Version 0 deletes a key. */
+      readonly changes: readonly KeyValue[]
+      readonly endedLeases: readonly bigint[]
+      /** The store's new revision. */
+      readonly revision: number
+      readonly verifiedRevision: number
+    }
+  | {
+      readonly type: 'end'
+      readonly run: bigint
+      readonly sequence: number
+      readonly revision: number
+      readonly phase: 'finished' | 'aborted'
+    }
+
+/** The store's last import. */
+export interface ImportState {
+  readonly phase: 'running' | 'finished' | 'aborted'
+  /** The source's cluster ID. */
+  readonly source: bigint
+  readonly run: bigint
+  /** The last step of that run. */
+  readonly sequence: number
+  /** The number of stored versions of the revision after the store's. */
+  readonly pendingChanges: number
+  /** Stored for the importer, which has compared the values up to this mod revision with the source. */
+  readonly verifiedRevision: number
+  readonly rejectedWrites: number
+}
+
 /** A command in the Raft log. */
 export type Command =
   | { readonly op: 'put'; readonly request: PutRequest }
@@ -144,6 +189,7 @@ export type Command =
       readonly request: TxnRequest
       readonly guards?: readonly LeaseGuard[] | undefined
     }
+  | { readonly op: 'import'; readonly step: ImportStep }
   | { readonly op: 'compact'; readonly revision: number }
   | { readonly op: 'alarm'; readonly action: 'activate' | 'deactivate'; readonly alarm: Alarm }
   /** Changes nothing. It marks the position in the log at which all members hash their data. */
@@ -185,6 +231,12 @@ export type CommandResult =
   | { readonly op: 'put'; readonly response: PutResponse }
   | { readonly op: 'delete-range'; readonly response: DeleteRangeResponse }
   | { readonly op: 'txn'; readonly response: TxnResponse }
+  | {
+      readonly op: 'import'
+      readonly state: ImportState | undefined
+      readonly keys: number
+      readonly leases: number
+    }
   | { readonly op: 'compact' }
   | { readonly op: 'alarm'; readonly affected: readonly Alarm[] }
   | { readonly op: 'hash-check' }
@@ -196,6 +248,11 @@ export type CommandResult =
 /** Deterministic command errors. src/api/chainfire/errors.ts maps them to etcd's statuses. */
 export type KvError =
   | 'compacted'
+  | 'import-running'
+  | 'import-not-empty'
+  | 'import-other-source'
+  | 'import-superseded'
+  | 'import-invalid'
   | 'future-revision'
   | 'lease-not-found'
   | 'lease-exists'
@@ -243,6 +300,7 @@ export interface LeaseRecord {
 export interface KvMeta {
   readonly appliedIndex: number
   readonly appliedTerm: number
+  readonly import?: ImportState | undefined
   readonly revision: number
   /** Reads below this revision fail. -1 if the store was never compacted. */
   readonly compactRevision: number
@@ -259,6 +317,8 @@ export type LeaseEvent =
   | { readonly type: 'granted'; readonly lease: LeaseRecord }
   | { readonly type: 'revoked'; readonly id: bigint }
   | { readonly type: 'checkpointed'; readonly id: bigint; readonly remaining: number }
+  /** No lease expires during an import. */
+  | { readonly type: 'import'; readonly isRunning: boolean }
 
 /** The log entry that contains a command. */
 export interface EntryPosition {

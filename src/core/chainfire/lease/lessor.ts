@@ -121,10 +121,16 @@ export class Lessor {
   }
 
   checkpoint(id: bigint, remaining: number): LeaseRecord {
-    const lease = must(this.#leases.get(id), 'the lease to checkpoint exists')
+    const record = must(this.get(id), 'the lease to checkpoint exists')
+    return this.replace({ ...record, remaining: Math.min(remaining, record.ttl) })
+  }
+
+  /** Changes a lease's record, other than its grant index. Its keys stay attached. */
+  replace(record: LeaseRecord): LeaseRecord {
+    const lease = must(this.#leases.get(record.id), 'the lease to change exists')
     this.#beforeChange(lease.record)
-    lease.record = { ...lease.record, remaining: Math.min(remaining, lease.record.ttl) }
-    return lease.record
+    lease.record = record
+    return record
   }
 
   /** Detaches a key from its current lease and attaches it to `id`, unless that is 0n. */

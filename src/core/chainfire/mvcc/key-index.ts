@@ -216,8 +216,8 @@ export class KeyIndex {
     return this.#keys.walk(from, to, visit)
   }
 
-  /** Throws if an invariant is violated. */
-  checkInvariants(revision: number): void {
+  /** Throws if an invariant is violated. An import may have skipped versions up to `imported`. */
+  checkInvariants(revision: number, imported = 0): void {
     this.#keys.checkInvariants()
     let live = 0
     assert(this.#keys.size === this.#byKey.size, 'MVCC-I4: the two maps differ in size')
@@ -225,7 +225,7 @@ export class KeyIndex {
       assert(this.#byKey.get(key) === history, 'MVCC-I4: the two maps differ')
       assert(history.hasVersions && history.slots > 0, 'MVCC-I1: a key has no version')
       assert(history.main <= revision, "MVCC-I2: a version is newer than the store's revision")
-      checkHistory(history)
+      checkHistory(history, imported)
       if (history.alive) live++
       return true
     })
@@ -233,7 +233,7 @@ export class KeyIndex {
   }
 }
 
-function checkHistory(history: KeyHistory): void {
+function checkHistory(history: KeyHistory, imported: number): void {
   for (let slot = 0; slot < history.slots; slot++) {
     const version = history.versionAt(slot)
     const create = history.createAt(slot)
@@ -244,7 +244,7 @@ function checkHistory(history: KeyHistory): void {
       (history.mainAt(slot) === history.mainAt(slot - 1) &&
         history.subAt(slot) > history.subAt(slot - 1))
     assert(ascends, 'HISTORY-I1: versions out of order')
-    if (version > 1) {
+    if (version > 1 && history.mainAt(slot) > imported) {
       assert(history.versionAt(slot - 1) === version - 1, 'HISTORY-I2: a version was skipped')
     }
   }
