@@ -49,7 +49,12 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
     ...base,
     name: `flare seed ${seed}`,
     cluster,
-    workload: { ...base.workload, watchers: 0, keys: random.between(3, 6) },
+    workload: {
+      ...base.workload,
+      watchers: 0,
+      keys: random.between(3, 6),
+      ...(seed % 5 === 2 && { flareBackups: true }),
+    },
     timeline,
   }
 }

@@ -19,12 +19,14 @@ import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
 import { checkAborts } from './checkers/aborts.ts'
 import { checkAtomicity } from './checkers/atomicity.ts'
+import { checkBackups } from './checkers/backups.ts'
 import { checkListAppend } from './checkers/list-append.ts'
 import { FlareRecoveryChecker, TimeAdvanceChecker } from './checkers/recovery.ts'
 import { checkRegisters } from './checkers/registers.ts'
 import { checkReplicas } from './checkers/replicas.ts'
 import { checkBank, checkSnapshots, checkStale } from './checkers/snapshots.ts'
 import { checkTimestamps } from './checkers/timestamps.ts'
+import { BackupWorkload } from './workload/backups.ts'
 import { FlareClient } from './workload/client.ts'
 import { type FlareContext, generateFlareMix, overrideMix } from './workload/client-context.ts'
 import { ContentionChecker } from './workload/contention.ts'
@@ -61,6 +63,7 @@ export class FlareSuite implements Suite {
   readonly #feed: FeedWorkload
   readonly #requests: RandomRequests | undefined
   readonly #reservations: Reservations | undefined
+  readonly #backups: BackupWorkload | undefined
   readonly #large: Script | undefined
 
   constructor(sim: Simulation) {
@@ -88,6 +91,8 @@ export class FlareSuite implements Suite {
     this.#feed = new FeedWorkload(this.#world, () => this.#anyRouter(), versions, subscribers)
     const { largeKeys, randomRequests, reservations } = schedule.workload
     if (reservations) this.#reservations = new Reservations(this.#world)
+    if (schedule.workload.flareBackups)
+      this.#backups = new BackupWorkload(this.#world, () => this.#anyRouter())
     if (randomRequests !== undefined) {
       const keepVersionsMs = schedule.cluster.flare?.keepVersionsMs ?? 0
       this.#requests = new RandomRequests(
@@ -141,6 +146,7 @@ export class FlareSuite implements Suite {
     this.#modeChange?.start()
     this.#feed.start()
     this.#large?.start()
+    this.#backups?.start()
     this.#requests?.start()
     this.#reservations?.start()
     for (const client of this.#clients) client.start()
@@ -151,6 +157,7 @@ export class FlareSuite implements Suite {
     this.#modeChange?.stop()
     this.#requests?.stop()
     this.#reservations?.stop()
+    this.#backups?.stop()
     this.#operator.end()
   }
 
@@ -217,6 +224,7 @@ export class FlareSuite implements Suite {
         ...(this.#eventual?.unmet() ?? []),
         ...(this.#modeChange?.unmet() ?? []),
         ...this.#feed.unmet(),
+        ...(this.#backups?.unmet() ?? []),
         ...(this.#requests?.unmet() ?? []),
         ...(this.#reservations?.unmet() ?? []),
         ...(time?.done === false ? ["the oracle's time is not advancing"] : []),
@@ -247,6 +255,7 @@ export class FlareSuite implements Suite {
       ...checkRegisters(calls, versions),
       ...checkSnapshots(calls, this.#keys, versions),
       ...checkBank(this.#keys, versions),
+      ...checkBackups(this.#backups?.completed ?? [], this.#keys, versions),
       ...checkListAppend(txns.filter(({ workload }) => workload === 'append')),
       ...checkStale(calls),
       ...this.#feed.check(),
@@ -323,6 +332,7 @@ export class FlareSuite implements Suite {
         versions: versions.keys().reduce((sum, key) => sum + versions.historyOf(key).length, 0),
         transactions: txns.length,
         ...(this.#feed.receivedChanges === 0 ? {} : { 'feed changes': this.#feed.receivedChanges }),
+        ...(this.#backups && { backups: this.#backups.completed.length }),
         committed: txns.filter(({ outcome }) => outcome && 'commitTs' in outcome).length,
       },
     }

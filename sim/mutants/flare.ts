@@ -16,6 +16,15 @@ const onBusyRegions = (...args: Parameters<typeof mutant>): Mutant => ({
 })
 
 export const FLARE_MUTANTS: readonly Mutant[] = [
+  mutant(
+    'backup-reads-latest',
+    'a backup reads all pages of strong namespaces at one timestamp',
+    edit(
+      'api/flaredb/router/backup-reader.ts',
+      "mode === 'strong' ? timestamp : undefined",
+      'timestamp < 0n ? timestamp : undefined',
+    ),
+  ),
   onBusyRegions(
     'stale-epoch-served',
     'a region rejects requests with a stale epoch (G4)',

@@ -102,6 +102,7 @@ function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
     'lost-response-retry': workload.lostResponseRetryUs,
     'eventual-until': workload.eventualUntilUs,
     'eventual-options': workload.eventualOptions,
+    'flare-backups': workload.flareBackups,
   }
   for (const [key, value] of Object.entries(flareOnly)) {
     if (!flare && value !== undefined) yield problem('needs cluster.flare', 'workload', key)

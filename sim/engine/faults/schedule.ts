@@ -157,6 +157,8 @@ export interface WorkloadSpec {
   readonly eventualUntilUs?: number
   /** The clients of the eventual namespace also use TTLs and scans. */
   readonly eventualOptions?: boolean
+  /** Another client keeps taking backups of FlareDB. */
+  readonly flareBackups?: boolean
 }
 
 export const FLARE_OPERATION_NAMES = [

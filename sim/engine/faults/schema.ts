@@ -245,6 +245,7 @@ const workload = mapping<WorkloadSpec>({
     flag,
     'The clients of the eventual namespace also use TTLs and scans',
   ),
+  flareBackups: optional('flare-backups', flag, 'Another client keeps taking backups of FlareDB'),
 })
 
 const key = required('key', name, 'The key')

@@ -45,7 +45,7 @@ export function checkBank({ accounts }: KeySpace, versions: VersionObserver): Vi
   return []
 }
 
-function checkSnapshot(
+export function checkSnapshot(
   readTs: bigint,
   keys: readonly string[],
   rows: readonly ObservedRow[],

@@ -79,6 +79,11 @@ export interface StaleCall extends BaseCall {
   accepted: boolean
 }
 
+export interface Backup {
+  timestamp: bigint
+  readonly namespaces: { readonly name: string; readonly rows: ObservedRow[] }[]
+}
+
 export type FlareCall = WriteCall | ReadCall | TxnCall | TimestampsCall | StaleCall
 
 /** Leaves out stale requests, which are meant to fail. */

@@ -1,0 +1,84 @@
+/** Takes one backup after another, slowly and in small pages, so that each one spans faults. */
+
+import type { FlareRecord } from '../../../src/api/backup/formats/records.ts'
+import type { BackupReader } from '../../../src/api/flaredb/router/backup-reader.ts'
+import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
+import { keyText } from '../../engine/checkers/timeline.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { World } from '../../engine/world/world.ts'
+import type { Backup } from './history.ts'
+
+const TIMEOUT_MS = 5000
+const HOLD_MS = 10_000
+/** Without a response for this long, the node has died. The first record takes three calls. */
+const ABANDON_US = 4 * TIMEOUT_MS * 1000
+const RETRY_US = 200_000
+const MAX_PAUSES_US = [1000, 50_000, 300_000]
+
+export class BackupWorkload {
+  readonly completed: Backup[] = []
+  readonly #world: World
+  readonly #random: RandomStream
+  readonly #router: () => FlareRouter | undefined
+  /** Identifies the step in progress. Earlier ones are ignored. */
+  #step = 0
+  #isStopping = false
+  #isDone = false
+
+  constructor(world: World, router: () => FlareRouter | undefined) {
+    this.#world = world
+    this.#random = world.randomness.stream('backups', '')
+    this.#router = router
+  }
+
+  start(): void {
+    const pageRows = this.#random.between(2, 24)
+    const reader = this.#router()?.backup({ timeoutMs: TIMEOUT_MS, holdMs: HOLD_MS, pageRows })
+    if (reader === undefined) this.#after(RETRY_US, () => this.start())
+    else this.#read(reader, { timestamp: 0n, namespaces: [] }, this.#random.pick(MAX_PAUSES_US))
+  }
+
+  /** It ends when the next backup is complete. */
+  stop(): void {
+    this.#isStopping = true
+  }
+
+  unmet(): readonly string[] {
+    return this.#isDone ? [] : ['no backup has completed']
+  }
+
+  #read(reader: BackupReader, backup: Backup, maxPauseUs: number): void {
+    const step = this.#after(ABANDON_US, () => this.start())
+    reader.next((outcome) => {
+      if (step !== this.#step) return
+      if (outcome.ok && outcome.value !== undefined) {
+        add(backup, outcome.value)
+        const pauseUs = this.#isStopping ? 0 : this.#random.below(maxPauseUs)
+        this.#after(pauseUs, () => this.#read(reader, backup, maxPauseUs))
+        return
+      }
+      reader.close()
+      if (outcome.ok) this.completed.push(backup)
+      this.#isDone = outcome.ok && this.#isStopping
+      this.#after(RETRY_US, () => this.#isDone || this.start())
+    })
+  }
+
+  /** Replaces the step in progress. */
+  #after(delayUs: number, run: () => void): number {
+    const step = ++this.#step
+    this.#world.scheduler.after(delayUs, { node: '', kind: 'backup' }, () => {
+      if (step === this.#step) run()
+    })
+    return step
+  }
+}
+
+function add(backup: Backup, record: FlareRecord): void {
+  if (record.type === 'flare') backup.timestamp = record.timestamp
+  else if (record.type === 'namespace') backup.namespaces.push({ name: record.name, rows: [] })
+  else {
+    for (const { key, value, version } of record.rows)
+      backup.namespaces.at(-1)?.rows.push({ key: keyText(key), value: keyText(value), version })
+  }
+}
