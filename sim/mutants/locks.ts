@@ -38,16 +38,4 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     ],
     schedule,
   },
-  {
-    name: 'waiter-fails-without-leader',
-    breaks: 'a waiter survives a leader change',
-    edits: [
-      edit(
-        QUEUES,
-        'if (!isTransient(outcome)) return statusOf(outcome)',
-        'return statusOf(outcome)',
-      ),
-    ],
-    schedule,
-  },
 ]

@@ -17,6 +17,9 @@ import type {
 
 const RESPONSE_TIMEOUT_MS = 5_000
 
+/** The arguments of every etcdctl command that has run, without flags. */
+export const ETCDCTL_COMMANDS = new Set<string>()
+
 export interface StepOutput {
   readonly section: string
   readonly step: Step
@@ -44,6 +47,7 @@ export async function runScript(
 class ScriptRunner {
   readonly #target: Target
   readonly #raw: RawClient
+  readonly #children: Child[] = []
   readonly #variables = new Variables()
 
   constructor(target: Target) {
@@ -60,6 +64,7 @@ class ScriptRunner {
 
   close(): void {
     this.#raw.close()
+    for (const child of this.#children) child.kill('SIGKILL')
   }
 
   async revision(): Promise<number> {
@@ -96,15 +101,23 @@ class ScriptRunner {
       ...this.#target,
       raw: this.#raw,
       etcdctl: (args, input) => this.#etcdctl(args, input),
+      spawn: (args) => this.#spawn(args),
       run: (step) => this.runStep(step),
       define: (name, value) => this.#variables.define(name, value),
     }
   }
 
   #argsOf(args: readonly string[]): string[] {
+    ETCDCTL_COMMANDS.add(args.filter((arg) => !arg.startsWith('-')).join(' '))
     const hasEndpoints = args.some((arg) => arg.startsWith('--endpoints'))
     const endpoints = hasEndpoints ? [] : [`--endpoints=${this.#target.endpoint}`]
     return [...endpoints, ...args.map((arg) => this.#variables.expand(arg))]
+  }
+
+  #spawn(args: readonly string[]): Child {
+    const child = new Child(ETCDCTL, this.#argsOf(args))
+    this.#children.push(child)
+    return child
   }
 
   #etcdctl(args: readonly string[], input = ''): Promise<ProgramResult> {
@@ -121,7 +134,7 @@ class ScriptRunner {
   }
 
   async #watch(step: CtlStep, lines: number): Promise<string> {
-    const child = new Child(ETCDCTL, this.#argsOf(step.args))
+    const child = this.#spawn(step.args)
     child.process.stdin?.write(step.input)
     const started = performance.now()
     while (child.lines.length < lines && performance.now() - started < RESPONSE_TIMEOUT_MS)

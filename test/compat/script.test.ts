@@ -24,7 +24,8 @@ const SELECTED = process.env.PLASMA_COMPAT_SECTIONS?.split(',')
 describe('Plasma responds like etcd', { skip: unlessEtcd(), concurrency: 2 }, () => {
   for (const script of SCRIPTS) {
     const sections = script.sections.filter(({ name }) => SELECTED?.includes(name) ?? true)
-    if (sections.length > 0) it(script.name, () => check({ ...script, sections }))
+    if (sections.length > 0)
+      it(script.name, { skip: script.skip ?? false }, () => check({ ...script, sections }))
   }
 })
 

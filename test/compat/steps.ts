@@ -3,7 +3,7 @@
  * expected output.
  */
 
-import type { ProgramResult } from '../support/child.ts'
+import type { Child, ProgramResult } from '../support/child.ts'
 import { plain, type RawClient } from './grpc.ts'
 
 /** The running cluster that receives the steps. */
@@ -22,6 +22,8 @@ export interface StepContext extends Target {
   readonly raw: RawClient
   /** Runs etcdctl against `endpoint`, unless the arguments have `--endpoints`. */
   etcdctl(args: readonly string[], input?: string): Promise<ProgramResult>
+  /** Like `etcdctl`, for a command that keeps running. It is killed after the script. */
+  spawn(args: readonly string[]): Child
   run(step: Step): Promise<string>
   /** Lets later etcdctl steps use `$name`, and replaces the value with `$name` in their output. */
   define(name: string, value: string): void

@@ -2,14 +2,17 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { type QueueDeps, Queues } from '../../../src/api/chainfire/locks/queues.ts'
 import { ETCD_LIMITS } from '../../../src/api/limits.ts'
+import { Status } from '../../../src/rpc/grpc/status.ts'
 import { ElectionDefinition } from '../../../src/rpc/proto/v3electionpb/v3election.ts'
 import { LockDefinition } from '../../../src/rpc/proto/v3lockpb/v3lock.ts'
 import { startServer } from '../../support/client-server.ts'
 import { until } from '../../support/cluster.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
 import type { IamServer } from '../../support/iam-server.ts'
+import { runInline } from '../../support/inline-cluster.ts'
 import { bytes, KV, kv, rangeOf } from '../../support/kv-requests.ts'
 import { runTwoTenants } from '../../support/two-tenants.ts'
 
@@ -61,6 +64,63 @@ describe('locks on one node', { timeout: 60_000 }, () => {
     await server.server.close()
     await third
   })
+})
+
+describe('a waiter', { timeout: 60_000 }, () => {
+  const NAME = bytes('m')
+  const NO_LEADER = { ok: false, unavailable: 'no-leader' } as const
+  const never = new AbortController().signal
+
+  /** Lease 1 holds the lock, and lease 2 is free. */
+  async function heldLock(t: TestContext) {
+    const { chainfire, close } = await runInline()
+    t.after(close)
+    for (const id of [1n, 2n]) await chainfire.write({ op: 'lease-grant', id, ttl: 86_400 })
+    const deps: QueueDeps = {
+      chainfire,
+      write: (request) => chainfire.write({ op: 'txn', request }),
+      sleep: async () => {},
+    }
+    const queues = new Queues(deps)
+    await queues.lock(NAME, 1n, never)
+    const holder = async () => {
+      const leader = await queues.leader(NAME)
+      return leader instanceof Status ? undefined : leader.kv.lease
+    }
+    return { chainfire, deps, queues, holder }
+  }
+
+  it('survives failed reads, and a compaction of the release that it waits for', async (t) => {
+    const { chainfire, deps, queues, holder } = await heldLock(t)
+    let reads = 0
+    const readTxn: typeof chainfire.readTxn = async (request) => {
+      if (++reads <= 2) return NO_LEADER
+      const outcome = await chainfire.readTxn(request)
+      if (reads > 3) return outcome
+      await queues.unlock(bytes('m/1'))
+      await queues.lock(bytes('other'), 1n, never)
+      assert.ok((await chainfire.write({ op: 'compact', revision: 5 })).ok)
+      return outcome
+    }
+    const waiter = new Queues({ ...deps, chainfire: { ...chainfire, readTxn } })
+    assert.ok(!((await waiter.lock(NAME, 2n, never)) instanceof Status))
+    assert.equal(await holder(), 2n)
+  })
+
+  for (const hasWon of [false, true]) {
+    it(`that fails to withdraw ${hasWon ? 'keeps a key that has won since' : 'tries again'}`, async (t) => {
+      const { deps, queues, holder } = await heldLock(t)
+      let writes = 0
+      const write: QueueDeps['write'] = async (request) => {
+        if (++writes !== 2) return deps.write(request)
+        if (hasWon) await queues.unlock(bytes('m/1'))
+        return NO_LEADER
+      }
+      await new Queues({ ...deps, write }).lock(NAME, 2n, AbortSignal.abort())
+      await queues.unlock(bytes('m/1'))
+      assert.equal(await holder(), hasWon ? 2n : undefined)
+    })
+  }
 })
 
 describe('locks with IAM', { timeout: 60_000 }, () => {

@@ -2,11 +2,14 @@
 
 import type { Step } from '../steps.ts'
 import { compactionScript } from './compaction.ts'
+import { ENDPOINT, HTTP } from './endpoint.ts'
 import { ERRORS } from './errors.ts'
 import { KV } from './kv.ts'
 import { LEASE } from './lease.ts'
 import { electionScript, LOCK } from './lock.ts'
+import { MEMBER } from './member.ts'
 import { SURFACE } from './surface.ts'
+import { TOOLS } from './tools.ts'
 import { TXN } from './txn.ts'
 import { watchScript } from './watch.ts'
 
@@ -22,6 +25,7 @@ export interface Script {
   readonly sections: readonly Section[]
   /** The size of both clusters. Default: 1. */
   readonly members?: 1 | 3
+  readonly skip?: string | false
   readonly etcdFlags?: readonly string[]
   /** Plasma's settings, as `key=value`. */
   readonly sets?: readonly string[]
@@ -50,11 +54,22 @@ const MAIN: readonly Section[] = [
 export const SCRIPTS: readonly Script[] = [
   {
     name: 'main',
-    sections: MAIN,
+    sections: [
+      ...MAIN,
+      { name: 'endpoint', steps: () => ENDPOINT },
+      { name: 'http', steps: () => HTTP },
+    ],
     members: 3,
     variants: [
       { at: 'leader', shards: 0 },
       { at: 'follower', shards: 2 },
+    ],
+  },
+  {
+    name: 'tools',
+    sections: [
+      { name: 'member', steps: () => MEMBER },
+      { name: 'tools', steps: () => TOOLS },
     ],
   },
 ]

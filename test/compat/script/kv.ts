@@ -66,7 +66,7 @@ export const KV: readonly Step[] = [
   call('KV/Range', {
     key: 'p/',
     range_end: 'p0',
-    sort_target: 'VERSION',
+    sort_target: 'MOD',
     keys_only: true,
     limit: '1',
   }),
