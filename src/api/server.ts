@@ -20,7 +20,10 @@ import {
   type Transport,
   type TransportOptions,
 } from '../rpc/transport.ts'
-import { authService, maintenanceService } from './chainfire/admin-services.ts'
+import { maintenanceService } from './chainfire/admin-services.ts'
+import type { EtcdAuth } from './chainfire/auth/components.ts'
+import { iamAuthService } from './chainfire/auth/iam-service.ts'
+import { authService } from './chainfire/auth/service.ts'
 import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
 import { importService } from './chainfire/import-service.ts'
@@ -58,8 +61,8 @@ export interface ClientServerOptions {
   readonly actors: ActorServiceDeps
   readonly policy: PolicyCache
   readonly tokens: TokenComponents
-  /** Whether etcd clients must authenticate. */
-  readonly authEnabled: boolean
+  /** Undefined with `access: iam`. */
+  readonly etcdAuth: EtcdAuth | undefined
   /** Absent with `access: open`. */
   readonly audit?: AuditClient | undefined
   readonly membership: Membership
@@ -149,12 +152,14 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   }
 }
 
-const chainfireServices = (deps: EtcdServiceDeps): readonly (readonly Method[])[] => [
+const chainfireServices = (
+  deps: ClientServerOptions & EtcdServiceDeps,
+): readonly (readonly Method[])[] => [
   kvService(deps),
   watchService(deps),
   leaseService(deps),
   clusterService(deps),
   maintenanceService(deps),
-  authService(deps),
+  deps.etcdAuth ? authService(deps, deps.etcdAuth) : iamAuthService(deps),
   ...lockServices(deps),
 ]

@@ -12,10 +12,8 @@ import {
 } from '../api/chainfire/membership.ts'
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
-import { type Gate, OPEN_GATE } from '../api/gate/gate.ts'
-import { NODE_CERTIFICATE_GATE } from '../api/gate/node-certificates.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
-import { type ClientServer, openClientServer } from '../api/server.ts'
+import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
@@ -28,7 +26,7 @@ import {
 } from './access-control.ts'
 import { actorServiceDeps } from './actor-service.ts'
 import type { ClientUrls } from './client-urls.ts'
-import { clientAuthOf } from './config/tls-files.ts'
+import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
 import { requestMetrics } from './metrics-channel.ts'
 import { applyPendingRecovery } from './recovery.ts'
@@ -72,23 +70,23 @@ export const VERSIONS = {
   storage: STORAGE_VERSION,
 }
 
-/** Selects the gate, and starts the background work that `access: iam` needs. */
+/** Selects the gate, and starts its background work. */
 function startGate(
   spec: NodeSpec,
   shard: number,
   access: AccessControl,
-  { log }: ReadyShard,
-): Gate {
+  ready: ReadyShard,
+  roster: () => Roster | undefined,
+): Pick<ClientServerOptions, 'gate' | 'etcdAuth'> {
   const { policy, gate } = access
   if (gate === undefined) {
-    const { tls } = spec.inviter
-    const hasNodeAuthority = tls?.issuerCert !== undefined && clientAuthOf(tls) === 'required'
-    return hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE
+    const etcdAuth = startEtcdAuth(spec, shard, ready, roster)
+    return { gate: etcdAuth.gate, etcdAuth }
   }
   policy.poller.ensurePolling()
   // One thread per node is enough.
-  if (shard <= 1) void applyPendingRecovery(access, spec, log)
-  return gate
+  if (shard <= 1) void applyPendingRecovery(access, spec, ready.log)
+  return { gate, etcdAuth: undefined }
 }
 
 export interface NodeClientServer extends ClientServer {
@@ -127,7 +125,6 @@ export async function startClientServer(
     policy,
     tokens,
     audit,
-    authEnabled: spec.access === 'iam',
     membership: createMembership(spec, ready, {
       roster,
       flare: tree.flare && flare,
@@ -135,7 +132,7 @@ export async function startClientServer(
       invites: new InviteStore(policy.store),
     }),
     random: host.random,
-    gate: startGate(spec, shard, access, ready),
+    ...startGate(spec, shard, access, ready, roster),
     Transport: Http2Transport,
     limits: spec.clientLimits,
     hasSpace: async () => (await health.space.run()) === undefined,

@@ -7,6 +7,7 @@ import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/iam/audit/protocol.ts'
 import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../actors/options.ts'
+import { createHashLock } from '../api/chainfire/auth/hasher.ts'
 import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
@@ -64,6 +65,8 @@ export interface NodeSpec {
   readonly maxStalenessMs: number
   readonly callsPerSecond: number
   readonly tokens: NodeTokens
+  /** Shared by all threads, so that they hash one password at a time. */
+  readonly hashLock: BigInt64Array
   readonly audit: AuditBufferOptions
   readonly clientLimits: ClientLimits
   readonly logLevel: LogLevel
@@ -138,6 +141,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       trustDomain: config.iam.trustDomain,
       secrets: [config.cluster.secret].flat(),
     },
+    hashLock: createHashLock(),
     clientLimits: { ...clientLimits(config), maxConnections: input.maxConnections.client },
     logLevel: config.log.level,
     faults: config.debug.faults,

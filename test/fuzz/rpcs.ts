@@ -61,6 +61,10 @@ async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
         if (sizeOf(request) > MAX_REQUEST_BYTES) return undefined
         const reply = await send(target, method, request, valid)
         if (reply.code === Code.UNIMPLEMENTED) return undefined
+        if ((seed.onlyWith ?? target.access) !== target.access) {
+          assert.equal(reply.code, Code.FAILED_PRECONDITION, reply.text)
+          return undefined
+        }
         if (mutations.length === 0) {
           example = valid
           assert.ok(

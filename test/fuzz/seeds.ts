@@ -11,14 +11,17 @@ import {
   ScalarType,
   toJson,
 } from '@bufbuild/protobuf'
+import { AUTH_SEEDS } from './auth-seeds.ts'
 import { encode, METHODS, type Tree } from './messages.ts'
-import type { Target } from './target.ts'
+import type { Access, Target } from './target.ts'
 
 export interface Seed {
   /** The prefix of the entries of `State` that an accepted request may change. */
   readonly writes?: string
   /** If set, the reason why even the unmodified request is rejected. */
   readonly rejected?: string
+  /** With the other kind of access, even the unmodified request is rejected. */
+  readonly onlyWith?: Access
   /** Even a rejected request may extend the chain of administrative changes. */
   readonly audited?: true
   /** Returns the fields that override the defaults. `unique` differs in each call. */
@@ -277,6 +280,7 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   }),
   'plasma.v1.Actors/Inspect': reads(ACCOUNT),
   'plasma.v1.Actors/List': reads({ kind: 'account', after: 'a' }),
+  ...AUTH_SEEDS,
   'etcdserverpb.Auth/Authenticate': [
     {
       rejected: 'with open access, authentication is not enabled',

@@ -35,6 +35,7 @@ import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
 import {
   actorServiceOf,
   BANK_ACTORS,
+  etcdAuthOf,
   membershipOf,
   openServerOn,
 } from '../support/client-server.ts'
@@ -118,7 +119,8 @@ export class Target {
   async #open(): Promise<void> {
     await this.#cluster.leader()
     await this.#cluster.leader(20_000, SYSTEM)
-    const { policy, tokens, audit, gate = OPEN_GATE } = this.#accessControl
+    const etcdAuth = this.access === 'open' ? etcdAuthOf(this.#cluster, N1) : undefined
+    const { policy, tokens, audit, gate = etcdAuth?.gate ?? OPEN_GATE } = this.#accessControl
     const records = [account('root'), binding('root', user('root'), 'SystemAdmin')]
     const operations = records.map((record) => ({ type: 'create', record }) as const)
     assert.ok(
@@ -133,7 +135,7 @@ export class Target {
       tokens,
       audit,
       gate,
-      authEnabled: this.access === 'iam',
+      etcdAuth,
       log: this.#log,
     }
     const membership = {
@@ -251,6 +253,7 @@ export class Target {
     const sections = await Promise.all([
       this.#keys('etcd/key/', chainfire, '\0', '\0'),
       this.#keys('', this.#cluster.router(N1, SYSTEM), CACHED_RECORDS.from, CACHED_RECORDS.to),
+      this.#keys('', this.#cluster.router(N1, SYSTEM), 'etcd-auth/', 'etcd-auth0'),
       this.#unwrap(chainfire.leases()).then((ids) => ids.map((id) => [`etcd/lease/${id}`, '~'])),
       this.#unwrap(this.#flare.stores()).then(({ stores }) =>
         stores.map(({ name, state }) => [`placement/${name}`, state]),

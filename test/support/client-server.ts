@@ -1,6 +1,8 @@
 /** A client server on one inline node, for tests of the API and the client libraries. */
 
+import { hash } from 'node:crypto'
 import { userActorDeps } from '../../src/actors/user/definitions.ts'
+import { createEtcdAuth, type EtcdAuthOptions } from '../../src/api/chainfire/auth/components.ts'
 import { type Membership, memberIdOf } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
@@ -87,6 +89,26 @@ export const membershipOf = (cluster: InlineCluster, node: NodeName): Membership
 
 const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
 
+/** etcd's authentication on a node of an inline cluster, with a fast password hash. */
+export const etcdAuthOf = (
+  cluster: InlineCluster,
+  node: NodeName,
+  overrides: Partial<EtcdAuthOptions> = {},
+) =>
+  createEtcdAuth(cluster.node(node).external(1), {
+    ...identity,
+    node,
+    roster: () => cluster.roster(node),
+    timeoutMs: 8_000,
+    hasher: { hash: async (_source, password) => hash('sha256', password, 'buffer') },
+    baseGate: OPEN_GATE,
+    namesUser: () => true,
+    clock: SYSTEM_CLOCK,
+    randomBytes: secureRandomBytes,
+    meter: NOOP_METER,
+    ...overrides,
+  })
+
 export const BANK_ACTORS = userActorDeps([bankAccount, greeter])
 
 /** The actor service on a node of an inline cluster that runs FlareDB and `BANK_ACTORS`. */
@@ -128,7 +150,7 @@ export function openServerOn(
     }),
     policy,
     tokens: createTokenComponents({ ...identity, ...host, policy, bootstrap, audit: undefined }),
-    authEnabled: false,
+    etcdAuth: undefined,
     membership: MEMBERSHIP,
     random: new SeededRandom(1),
     gate: OPEN_GATE,
@@ -146,7 +168,9 @@ export async function startServer(
 ): Promise<RunningServer> {
   const inline: RunningInline = await runInline()
   const membership = membershipOf(inline.cluster, SINGLE_NODE.node)
-  const server = await openServerOn(inline.chainfire, { membership, ...overrides }).catch(
+  const etcdAuth = etcdAuthOf(inline.cluster, SINGLE_NODE.node)
+  const defaults = { membership, etcdAuth, gate: etcdAuth.gate }
+  const server = await openServerOn(inline.chainfire, { ...defaults, ...overrides }).catch(
     async (error: unknown) => {
       await inline.close()
       throw error

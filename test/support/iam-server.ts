@@ -123,7 +123,7 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     actors: actorServiceOf(cluster, node),
     membership,
     audit,
-    ...(clock && { tokens, authEnabled: true }),
+    ...(clock && { tokens }),
   })
   const clients: PlasmaClient[] = []
   const endpoint = `127.0.0.1:${server.port}`

@@ -266,6 +266,7 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_iam_token_checks_total:
     'Access token verifications, by whether they used the cache or checked the signature.',
   plasma_iam_callers_refused_total: 'Requests and logins that failed authentication.',
+  plasma_etcd_auth_failures_total: "Logins of etcd's users that failed or were throttled.",
   plasma_iam_calls_held_back_total:
     'Authorized calls that were throttled because their caller had too many.',
   plasma_iam_logins_held_back_total:

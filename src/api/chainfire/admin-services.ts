@@ -1,12 +1,10 @@
 /**
- * etcd's Maintenance and Auth services. Methods without a handler return
+ * etcd's Maintenance service. Methods without a handler return
  * UNIMPLEMENTED.
  */
 
-import type { Problem } from '../../core/iam/outcome.ts'
 import { type Method, service } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
-import { AuthDefinition } from '../../rpc/proto/etcdserverpb/auth.ts'
 import {
   AlarmRequest_AlarmAction,
   MaintenanceDefinition,
@@ -49,35 +47,6 @@ export function maintenanceService({ chainfire, membership }: EtcdServiceDeps): 
     async alarm({ action }) {
       if (action === AlarmRequest_AlarmAction.ACTIVATE) return ACTIVATE_UNIMPLEMENTED
       return { header: headerOf(membership, await chainfire.status()), alarms: [] }
-    },
-  })
-}
-
-function authErrorOf({ reason }: Problem): Status {
-  if (reason === 'too-often') return ETCD_ERRORS.tooManyRequests
-  return reason === 'denied' ? ETCD_ERRORS.authFailed : ETCD_ERRORS.noLeader
-}
-
-/**
- * `etcdserverpb.Auth`. `Authenticate` exchanges a service account ID and its API key, or a token,
- * for an access token. IAM replaces etcd's users and roles.
- */
-export function authService(deps: EtcdServiceDeps): readonly Method[] {
-  const { chainfire, membership, tokens, authEnabled } = deps
-  return service(AuthDefinition, {
-    async authenticate({ name, password }, { peer }) {
-      if (!authEnabled) return ETCD_ERRORS.authNotEnabled
-      const issuer = tokens.serviceFor(peer.address)
-      const client = await issuer.authenticate({ secret: password, account: name })
-      const grant = client.ok ? await issuer.issueForClient(client.value, '') : client
-      if (!grant.ok) return authErrorOf(grant.problem)
-      const header = headerOf(membership, await chainfire.status())
-      return { header, token: grant.value.access.token }
-    },
-
-    async authStatus() {
-      const header = headerOf(membership, await chainfire.status())
-      return { header, enabled: authEnabled, authRevision: 1n }
     },
   })
 }

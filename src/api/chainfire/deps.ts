@@ -16,6 +16,4 @@ export interface EtcdServiceDeps {
   readonly limits: ClientLimits
   readonly leaders: LeaderMonitor
   readonly tokens: TokenComponents
-  /** Whether clients must authenticate. */
-  readonly authEnabled: boolean
 }

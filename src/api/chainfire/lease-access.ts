@@ -14,7 +14,6 @@ import { hash } from 'node:crypto'
 import { setImmediate } from 'node:timers/promises'
 import type { PairSink } from '../../actors/chainfire/group/answers.ts'
 import { must } from '../../base/assert.ts'
-import { type Bytes, EMPTY, keyText, prefixEnd } from '../../base/bytes.ts'
 import type {
   CommandResult,
   LeaseGuard,
@@ -22,7 +21,6 @@ import type {
   RequestOp,
   TxnRequest,
 } from '../../core/chainfire/kv/types.ts'
-import { spanContains, spanOf } from '../../core/chainfire/mvcc/keys.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Scope } from '../../core/iam/types.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
@@ -36,9 +34,10 @@ import type {
   Reserve,
 } from '../chainfire/router/chainfire.ts'
 import { type Authorizer, type Caller, callerOf, type Gate } from '../gate/gate.ts'
-import { ALL_KEYS, type Keys, type LeaseVerb, onKeys, onLease } from '../gate/rules/chainfire.ts'
+import { type LeaseVerb, onLease } from '../gate/rules/chainfire.ts'
 import type { RequiredAccess } from '../gate/rules/rule.ts'
 import { statusOf } from './errors.ts'
+import { CHECKS_PER_TURN, LeaseKeys, leaseChanged, leasesIn, MAX_ATTEMPTS } from './lease-keys.ts'
 
 type Result<T> = Promise<Outcome<T> | Status>
 
@@ -63,7 +62,7 @@ export function leaseAccess(
   call: LeaseCall,
 ): LeaseAccess {
   if (gate.authorizer !== undefined) return new OwnedLeases(chainfire, gate.authorizer, call)
-  return {
+  const open: LeaseAccess = {
     grant: (id, ttl) => chainfire.write({ op: 'lease-grant', id, ttl }),
     revoke: (id) => chainfire.write({ op: 'lease-revoke', id, term: 0, grantIndex: 0 }),
     keepAlive: (id) => chainfire.keepAlive(id),
@@ -72,13 +71,40 @@ export function leaseAccess(
     put: (request) => chainfire.write({ op: 'put', request }),
     txn: (request, sink) => chainfire.write({ op: 'txn', request }, sink),
   }
+  const { etcdAuthorizer } = gate
+  return etcdAuthorizer ? checkingKeys(open, new LeaseKeys(chainfire, etcdAuthorizer, call)) : open
+}
+
+/** With etcd's users a lease has no owner, but using it needs the permission for all its keys. */
+function checkingKeys(open: LeaseAccess, keys: LeaseKeys): LeaseAccess {
+  async function checkAttach(op: RequestOp): Promise<Status | undefined> {
+    for (const id of new Set(leasesIn(op))) {
+      if (keys.mayDeleteAll) break
+      const found = await open.timeToLive(id, true)
+      if (found instanceof Status) return found
+      if (!found.ok) return statusOf(found)
+      const writable = await keys.allowedRanges('write', found.value.keys)
+      if (writable instanceof Status) return writable
+    }
+    return undefined
+  }
+  return {
+    ...open,
+    revoke: (id) => keys.revoke(id, (withKeys) => open.timeToLive(id, withKeys)),
+    async timeToLive(id, withKeys) {
+      const found = await open.timeToLive(id, withKeys)
+      if (found instanceof Status || !found.ok) return found
+      const readable = await keys.allowedRanges('read', found.value.keys)
+      return readable instanceof Status ? readable : found
+    },
+    put: async (request) => (await checkAttach({ op: 'put', request })) ?? open.put(request),
+    txn: async (request, sink) =>
+      (await checkAttach({ op: 'txn', request })) ?? open.txn(request, sink),
+  }
 }
 
 /** Bounds the size of a lease record. */
 const MAX_OWNER_SCOPES = 16
-const MAX_ATTEMPTS = 4
-/** The number of authorization checks after which a loop yields to the event loop. */
-const CHECKS_PER_TURN = 1000
 
 /**
  * Formats an owner as `acme/bank acme/shop|HASH`: the scopes, then the creator. Without scopes the
@@ -100,12 +126,14 @@ class OwnedLeases implements LeaseAccess {
   readonly #chainfire: Chainfire
   readonly #authorizer: Authorizer
   readonly #call: LeaseCall
+  readonly #keys: LeaseKeys
   #creatorHash: string | undefined
 
   constructor(chainfire: Chainfire, authorizer: Authorizer, call: LeaseCall) {
     this.#chainfire = chainfire
     this.#authorizer = authorizer
     this.#call = call
+    this.#keys = new LeaseKeys(chainfire, authorizer, call)
   }
 
   async grant(id: bigint, ttl: number): Result<CommandResult> {
@@ -114,25 +142,8 @@ class OwnedLeases implements LeaseAccess {
     return this.#chainfire.write({ op: 'lease-grant', id, ttl, owner })
   }
 
-  async revoke(id: bigint): Result<CommandResult> {
-    for (let attempt = 1; ; attempt++) {
-      const deletesAll = this.#allows(onKeys('delete', ALL_KEYS))
-      const found = await this.#lookUp('revoke', id, !deletesAll)
-      if (found instanceof Status || !found.ok) return found
-      const { ttl, owner, keys } = found.value
-      if (ttl < 0) return statusOf({ error: 'lease-not-found' })
-      const deletable = deletesAll ? [rangeOf(EMPTY)] : await this.#allowedRanges('delete', keys)
-      if (deletable instanceof Status) return deletable
-      const guard = { owner, deletable }
-      const outcome = await this.#chainfire.write({
-        op: 'lease-revoke',
-        id,
-        term: 0,
-        grantIndex: 0,
-        guard,
-      })
-      if (!leaseChanged(outcome) || attempt === MAX_ATTEMPTS) return outcome
-    }
+  revoke(id: bigint): Result<CommandResult> {
+    return this.#keys.revoke(id, (withKeys) => this.#lookUp('revoke', id, withKeys))
   }
 
   /**
@@ -153,7 +164,7 @@ class OwnedLeases implements LeaseAccess {
   async timeToLive(id: bigint, keys: boolean): Result<LeaseTimeToLive> {
     const found = await this.#lookUp('read', id, keys)
     if (found instanceof Status || !found.ok) return found
-    const readable = await this.#allowedRanges('read', found.value.keys)
+    const readable = await this.#keys.allowedRanges('read', found.value.keys)
     return readable instanceof Status ? readable : found
   }
 
@@ -233,36 +244,6 @@ class OwnedLeases implements LeaseAccess {
     return this.#require(this.#permissionsFor(verb, id, found.value.owner)) ?? found
   }
 
-  /**
-   * Returns key ranges that cover the sorted `keys` and in which `verb` is allowed. They are as
-   * wide as possible, so that a key attached concurrently rarely forces a revoke to be retried.
-   */
-  async #allowedRanges(verb: string, keys: readonly Bytes[]): Promise<readonly Keys[] | Status> {
-    const ranges: Keys[] = []
-    for (const [i, key] of keys.entries()) {
-      if (i % CHECKS_PER_TURN === CHECKS_PER_TURN - 1) await setImmediate()
-      const last = ranges.at(-1)
-      if (last && spanContains(spanOf(last.key, last.rangeEnd), keyText(key))) continue
-      const range = this.#widestRange(verb, key)
-      const denied = this.#require([onKeys(verb, range)])
-      if (denied) return denied
-      ranges.push(range)
-    }
-    return ranges
-  }
-
-  /** The range of the shortest prefix of `key` in which `verb` is allowed, or else the key alone. */
-  #widestRange(verb: string, key: Bytes): Keys {
-    let widest: Keys = { key, rangeEnd: EMPTY }
-    for (let low = 0, high = key.length; low <= high; ) {
-      const length = (low + high) >>> 1
-      const range = rangeOf(key.subarray(0, length))
-      if (this.#allows(onKeys(verb, range))) [widest, high] = [range, length - 1]
-      else low = length + 1
-    }
-    return widest
-  }
-
   #allows(required: RequiredAccess): boolean {
     return this.#authorizer.allows(this.#call, required)
   }
@@ -270,15 +251,4 @@ class OwnedLeases implements LeaseAccess {
   #require(required: readonly RequiredAccess[]): Rejection {
     return this.#authorizer.require(this.#call, required)
   }
-}
-
-const rangeOf = (prefix: Bytes): Keys =>
-  prefix.length === 0 ? ALL_KEYS : { key: prefix, rangeEnd: prefixEnd(prefix) ?? ALL_KEYS.rangeEnd }
-
-const leaseChanged = (outcome: Outcome<CommandResult>): boolean =>
-  'error' in outcome && outcome.error === 'lease-changed'
-
-function leasesIn({ op, request }: RequestOp): readonly bigint[] {
-  if (op === 'txn') return [...request.success, ...request.failure].flatMap(leasesIn)
-  return op === 'put' && request.lease !== 0n ? [request.lease] : []
 }

@@ -14,6 +14,7 @@ import {
   type WatchRequest,
 } from '../../rpc/proto/etcdserverpb/watch.ts'
 import { toNumber } from '../limits.ts'
+import { INVALID_TOKEN, NO_USER } from './auth/errors.ts'
 import type { EtcdServiceDeps } from './deps.ts'
 import { headerOf } from './membership.ts'
 import type { WatchCreate, WatchResponse } from './router/chainfire.ts'
@@ -34,6 +35,12 @@ const PER_WATCH: Partial<Record<CodeNumber, string>> = {
   [Code.PERMISSION_DENIED]: 'PermissionDenied',
   [Code.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
 }
+
+/** These too, so that an etcd client logs in again and repeats the request. */
+const LOGIN_ERRORS = new Map([
+  [NO_USER, 'InvalidArgument'],
+  [INVALID_TOKEN, 'Unauthenticated'],
+])
 
 /** A create request that has no response yet: admitted, or rejected with this cancel reason. */
 type PendingCreate = { readonly drop: () => void } | { readonly cancelReason: string }
@@ -123,10 +130,10 @@ function watchHandler({
         else if (request?.$case === 'progressRequest') stream.progress()
         pace()
       },
-      rejected({ requestUnion: request }, { code, message }) {
-        const name = PER_WATCH[code]
+      rejected({ requestUnion: request }, status) {
+        const name = PER_WATCH[status.code] ?? LOGIN_ERRORS.get(status)
         if (request?.$case !== 'createRequest' || name === undefined) return false
-        reject(request.value, `rpc error: code = ${name} desc = ${message}`)
+        reject(request.value, `rpc error: code = ${name} desc = ${status.message}`)
         pace()
         return true
       },

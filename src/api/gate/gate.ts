@@ -1,6 +1,6 @@
 /**
  * The gate authenticates and authorizes every request message before its handler runs. The `access`
- * setting selects the implementation: `OPEN_GATE` or `IamGate`.
+ * setting selects the implementation: `EtcdAuthGate` or `IamGate`.
  */
 
 import type { Permission, PrincipalRef, Scope } from '../../core/iam/types.ts'
@@ -12,14 +12,19 @@ import type { RequiredAccess } from './rules/rule.ts'
 export interface Gate extends MessageInterceptor {
   /** Absent with `access: open`. */
   readonly authorizer?: Authorizer
+  /** Present while etcd's authentication is enabled. It knows only Chainfire's permissions. */
+  readonly etcdAuthorizer?: KeyAuthorizer | undefined
 }
 
 /** Further decisions for an admitted call, when its permissions depend on stored state. */
-export interface Authorizer {
+export interface KeyAuthorizer {
   /** Decides and audits, as `admit` does. */
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection
   /** Decides without an audit record, to filter or to probe. False while the policy is unknown. */
   allows(call: InterceptedCall, required: RequiredAccess): boolean
+}
+
+export interface Authorizer extends KeyAuthorizer {
   /**
    * The scopes of the caller's bindings in which `required` is allowed. If it is allowed in the
    * system scope, returns only that scope.
@@ -73,5 +78,5 @@ export interface Authenticator {
   ): Caller | Status | Promise<Caller | Status>
 }
 
-/** The gate for `access: open`, which allows everything. */
+/** Allows everything. */
 export const OPEN_GATE: Gate = { admit: () => undefined }

@@ -13,7 +13,7 @@ import { formatId } from '../../core/iam/resource-id.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { AuthorizationRequest, ResourceRef, Scope } from '../../core/iam/types.ts'
-import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
+import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import type { ChangePoller } from '../iam/state/change-poller.ts'
 import {
@@ -24,57 +24,9 @@ import {
   unauthenticatedRecord,
 } from './audit-records.ts'
 import { type Authenticator, type Authorizer, type Caller, callerOf, type Gate } from './gate.ts'
+import { isStream, OpenStreams } from './open-streams.ts'
 import { RULES } from './rules/all.ts'
 import { ANONYMOUS, type RequiredAccess } from './rules/rule.ts'
-
-type OpenStream = InterceptedStream<RequiredAccess>
-
-const isStream = (call: InterceptedCall): call is OpenStream => 'abort' in call
-
-const RECHECK_INTERVAL_MS = 1_000
-
-/**
- * Reauthorizes open streams when the policy or a token changes, and every second to catch expiry. A
- * stream that is no longer allowed is aborted.
- */
-class StreamReauthorizer {
-  readonly #check: (
-    call: InterceptedCall,
-    required: readonly RequiredAccess[],
-  ) => Rejection | Promise<Rejection>
-  readonly #calls = new Set<OpenStream>()
-  #timer: NodeJS.Timeout | undefined
-
-  constructor(
-    check: (
-      call: InterceptedCall,
-      required: readonly RequiredAccess[],
-    ) => Rejection | Promise<Rejection>,
-  ) {
-    this.#check = check
-  }
-
-  track(call: OpenStream, required: readonly RequiredAccess[]): void {
-    call.granted = required
-    this.#calls.add(call)
-    this.#timer ??= setInterval(() => this.recheckAll(), RECHECK_INTERVAL_MS).unref()
-  }
-
-  recheckAll(): void {
-    for (const call of this.#calls) {
-      if (call.isClosed) this.#calls.delete(call)
-      else void this.#recheck(call, [call.granted, ...call.retained].flat())
-    }
-    if (this.#calls.size > 0) return
-    clearInterval(this.#timer)
-    this.#timer = undefined
-  }
-
-  async #recheck(call: OpenStream, required: readonly RequiredAccess[]): Promise<void> {
-    const rejection = await this.#check(call, required)
-    if (rejection instanceof Status) call.abort(rejection)
-  }
-}
 
 export interface GatePolicy {
   /** Undefined if the policy is not loaded yet or is stale. */
@@ -125,7 +77,7 @@ export class IamGate implements Gate, Authorizer {
   readonly #policy: GatePolicy
   readonly #authenticator: Authenticator
   readonly #meter: Meter
-  readonly #streams = new StreamReauthorizer((call, required) => this.#check(call, required, true))
+  readonly #streams = new OpenStreams(() => this.#recheckStreams())
   readonly #audit: GateAudit
   readonly #calls = new RateLimiter()
   readonly #rateLimit: RateLimit
@@ -137,7 +89,7 @@ export class IamGate implements Gate, Authorizer {
     policy.poller.listen({
       onReload() {},
       onRow() {},
-      onRevision: () => this.#streams.recheckAll(),
+      onRevision: () => this.#recheckStreams(),
     })
     this.#audit = audit
     this.#rateLimit = { burst: callsPerSecond, intervalMs: 1000 / callsPerSecond }
@@ -180,6 +132,11 @@ export class IamGate implements Gate, Authorizer {
     return [...scopes.values()].filter((scope) =>
       this.allows(call, { action, resource: { ...resource, ...scope } }),
     )
+  }
+
+  /** When the policy or a token changes, and every second to catch expiry. */
+  #recheckStreams(): void {
+    this.#streams.recheck((call, required) => this.#check(call, required, true))
   }
 
   #toRequest(

@@ -68,6 +68,6 @@ function limitsOf(address: string, account: string): readonly (readonly [string,
 }
 
 /** IPv6 addresses are counted by /64 prefix, because one host usually controls a whole /64. */
-function networkOf(address: string): string {
+export function networkOf(address: string): string {
   return parseIp(address)?.toByteArray().slice(0, 8).join('.') ?? address
 }

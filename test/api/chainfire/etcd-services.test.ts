@@ -236,19 +236,6 @@ describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
       status.UNIMPLEMENTED,
       'method Defragment not implemented',
     )
-    const unimplemented = [...Object.values(AuthDefinition.methods)].filter(
-      ({ name }) => name !== 'Authenticate' && name !== 'AuthStatus',
-    )
-    for (const method of unimplemented) {
-      const empty = method.requestType.decode(NONE) as never
-      const { code, details } = await caller.failure(
-        caller.call(AuthDefinition.fullName, method as never, empty),
-      )
-      assert.deepEqual(
-        [code, details],
-        [status.UNIMPLEMENTED, `method ${method.name} not implemented`],
-      )
-    }
   })
 
   it('calls are counted by type and client API version', async (context: TestContext) => {

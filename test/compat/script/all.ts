@@ -1,6 +1,7 @@
 /** The scripts of the differential test. Each runs on its own new clusters. */
 
 import type { Step } from '../steps.ts'
+import { AUTH } from './auth.ts'
 import { compactionScript } from './compaction.ts'
 import { ENDPOINT, HTTP } from './endpoint.ts'
 import { ERRORS } from './errors.ts'
@@ -49,6 +50,7 @@ const MAIN: readonly Section[] = [
   { name: 'errors', steps: () => ERRORS },
   { name: 'compaction', steps: compactionScript },
   { name: 'surface', steps: () => SURFACE },
+  { name: 'auth', steps: () => AUTH },
 ]
 
 export const SCRIPTS: readonly Script[] = [

@@ -6,9 +6,10 @@
  */
 
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import { isMember } from '../../../core/raft/configuration.ts'
+import { isMember, membersOf } from '../../../core/raft/configuration.ts'
 import type { RaftMessage } from '../../../core/raft/types.ts'
 import type { MemberAnnouncement } from '../command.ts'
+import { refused } from '../schemas.ts'
 import { stopAfterDiskLoss } from './bootstrap.ts'
 import { type GroupHandlers, groupActor } from './protocol.ts'
 import type { Replica } from './replica.ts'
@@ -26,7 +27,9 @@ export class Membership {
     this.#replica = replica
   }
 
-  readonly handlers: GroupHandlers<'raft' | 'incarnation-rejected' | 'knows-peer' | 'find-peer'> = {
+  readonly handlers: GroupHandlers<
+    'raft' | 'incarnation-rejected' | 'knows-peer' | 'find-peer' | 'applied-state' | 'durable-state'
+  > = {
     raft: ({ message, incarnation }, from) => this.#onRaftMessage(message, from.node, incarnation),
     'incarnation-rejected': ({ peer, incarnation }, from) => {
       const { context, self, options } = this.#replica
@@ -41,6 +44,24 @@ export class Membership {
       const own = members.find((peer) => peer.node === node && peer.incarnation === incarnation)
       caller.reply(own && { self: own.peer, members })
     },
+    'applied-state': (_, caller) =>
+      caller.replyNow({ isMember: this.#appliedMembers()?.includes(this.#replica.self) === true }),
+    'durable-state': (_, caller) => {
+      const { context, directory, kv } = this.#replica
+      const peers = this.#appliedMembers()
+      if (peers === undefined) return caller.rejectNow(refused('no-leader'))
+      const members = peers.flatMap((peer) => directory.nodeOf(peer) ?? [])
+      const { revision } = kv
+      context.whenAllDurable(() => caller.replyNow({ revision, members }))
+    },
+  }
+
+  /** Undefined while a snapshot replaces the applied state. */
+  #appliedMembers(): PeerId[] | undefined {
+    const { host, kv } = this.#replica
+    const { configurations, log } = host.raft.core
+    if (!host.intact || kv.appliedIndex < log.baseIndex) return undefined
+    return membersOf(configurations.at(kv.appliedIndex))
   }
 
   /** Records a member that a committed entry or a snapshot announces. */

@@ -201,6 +201,13 @@ export const kvProtocol = {
       error: kvFailure,
     },
   ),
+  /** Whether this member has applied the entry that added it to the group. Needs no quorum. */
+  'applied-state': request({}, { reply: struct({ isMember: bool }), error: kvFailure }),
+  /** A revision that this member keeps across a crash, and the group's members at that point. */
+  'durable-state': request(
+    {},
+    { reply: struct({ revision: count, members: list(node, MAX_MEMBERS) }), error: kvFailure },
+  ),
   /** Replies once this member has deleted the versions that a compaction at `revision` superseded. */
   'wait-for-compaction': request(
     { revision: int },

@@ -32,6 +32,7 @@ import {
   type RequiredAccess,
   type Rule,
   rulesFor,
+  SYSTEM_RESOURCE,
 } from './rule.ts'
 
 export interface Keys {
@@ -116,7 +117,11 @@ function operation({ request }: RequestOp): readonly RequiredAccess[] {
 
 const writeMembers = onSystem('cluster:member:write')
 const operate = onSystem('chainfire:server:operate')
-const writeAuth = onSystem('chainfire:auth:write')
+export const MANAGE_AUTH: RequiredAccess = {
+  action: 'chainfire:auth:write',
+  resource: SYSTEM_RESOURCE,
+}
+const writeAuth = onSystem(MANAGE_AUTH.action)
 
 /** A lock or an election consists of the keys under `NAME/`. The handlers check leases. */
 const onQueue =
@@ -174,14 +179,14 @@ export const CHAINFIRE_RULES = [
     authStatus: AUTHENTICATED,
     authenticate: ANONYMOUS,
     userAdd: writeAuth,
-    userGet: writeAuth,
+    userGet: ({ name }) => [{ ...MANAGE_AUTH, about: { user: name } }],
     userList: writeAuth,
     userDelete: writeAuth,
     userChangePassword: writeAuth,
     userGrantRole: writeAuth,
     userRevokeRole: writeAuth,
     roleAdd: writeAuth,
-    roleGet: writeAuth,
+    roleGet: ({ role }) => [{ ...MANAGE_AUTH, about: { role } }],
     roleList: writeAuth,
     roleDelete: writeAuth,
     roleGrantPermission: writeAuth,

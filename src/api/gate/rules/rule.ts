@@ -15,6 +15,8 @@ export interface RequiredAccess {
    * checks it against the owner, through the gate's `Authorizer`.
    */
   readonly inAnyScope?: true
+  /** With etcd's authentication, this user or a holder of this role does not need root. */
+  readonly about?: { readonly user: string } | { readonly role: string }
 }
 
 /** All returned permissions must be allowed. An empty list requires only authentication. */

@@ -1,0 +1,126 @@
+/** `etcdserverpb.Auth` with `access: open`: etcd's users and roles. */
+
+import { keyBytes, keyText } from '../../../base/bytes.ts'
+import { findByName } from '../../../core/chainfire/auth/changes.ts'
+import type { AuthState, PasswordHash, Permission } from '../../../core/chainfire/auth/state.ts'
+import type { InterceptedCall, Rejection } from '../../../rpc/grpc/interceptor.ts'
+import { type Method, service } from '../../../rpc/grpc/service.ts'
+import { Status } from '../../../rpc/grpc/status.ts'
+import { Permission_Type } from '../../../rpc/proto/authpb/auth.ts'
+import { AuthDefinition } from '../../../rpc/proto/etcdserverpb/auth.ts'
+import type { EtcdServiceDeps } from '../deps.ts'
+import { ETCD_ERRORS } from '../errors.ts'
+import { headerOf } from '../membership.ts'
+import type { EtcdAuth } from './components.ts'
+import { AUTH_ERRORS, HASHED_PASSWORD, NO_PERMISSION, UNKNOWN_PERMISSION } from './errors.ts'
+import type { RequestedChange } from './store.ts'
+
+const FAILURES = 'plasma_etcd_auth_failures_total'
+
+const TYPES = {
+  read: Permission_Type.READ,
+  write: Permission_Type.WRITE,
+  readwrite: Permission_Type.READWRITE,
+} as const
+const TYPE_NAMES = Object.keys(TYPES) as readonly Permission['type'][]
+
+export function authService(
+  { chainfire, membership }: EtcdServiceDeps,
+  { store, cache, tokens, passwords, gate, meter }: EtcdAuth,
+): readonly Method[] {
+  meter.count(FAILURES, 0)
+
+  async function respond<T extends object>(result: T | Status) {
+    if (result instanceof Status) return result
+    return { header: headerOf(membership, await chainfire.status()), ...result }
+  }
+
+  const done = (rejection: Rejection) => respond(rejection ?? {})
+
+  const change = (call: InterceptedCall, requested: RequestedChange) =>
+    store.change(requested, (state) => gate.requireRootIn(state, call)).then(done)
+
+  async function read<T extends object>(select: (state: AuthState) => T | Status) {
+    const state = await store.read()
+    return respond<T>(state instanceof Status ? state : select(state))
+  }
+
+  async function hashOf(
+    { peer }: InterceptedCall,
+    { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
+    isOmitted: boolean,
+  ): Promise<PasswordHash | undefined | Status> {
+    if (password === '' && hashedPassword !== '') return HASHED_PASSWORD
+    return isOmitted ? undefined : passwords.hash(peer.address, password)
+  }
+
+  return service(AuthDefinition, {
+    authEnable: (_, call) => store.enable((state) => gate.requireRootIn(state, call)).then(done),
+    authDisable: (_, call) => change(call, { op: 'disable' }),
+    authStatus: () =>
+      read(({ mode, revision }) => ({
+        enabled: mode === 'enabled',
+        authRevision: BigInt(revision),
+      })),
+
+    async authenticate({ name, password }, { peer }) {
+      const table = await cache.current()
+      if (table === undefined) return ETCD_ERRORS.timeout
+      if (!table.isEnabled) return ETCD_ERRORS.authNotEnabled
+      const user = table.user(name)
+      const login = { address: peer.address, name, password }
+      const rejection = await passwords.verify(login, user?.password)
+      if (rejection === undefined && user) return respond({ token: tokens.issue(table, user) })
+      meter.count(FAILURES)
+      return rejection ?? ETCD_ERRORS.authFailed
+    },
+
+    async userAdd(request, call) {
+      const password = await hashOf(call, request, request.options?.noPassword === true)
+      if (password instanceof Status) return password
+      return change(call, { op: 'add-user', user: request.name, password })
+    },
+    // As in etcd, an empty password leaves the user unable to log in.
+    async userChangePassword(request, call) {
+      const password = await hashOf(call, request, request.password === '')
+      if (password instanceof Status) return password
+      return change(call, { op: 'change-password', user: request.name, password })
+    },
+    userDelete: ({ name }, call) => change(call, { op: 'delete-user', user: name }),
+    userGrantRole: ({ user, role }, call) => change(call, { op: 'grant-role', user, role }),
+    userRevokeRole: ({ name, role }, call) => change(call, { op: 'revoke-role', user: name, role }),
+    userList: () => read(({ users }) => ({ users: users.map(({ name }) => name) })),
+    userGet: ({ name }) =>
+      read(({ users }) => {
+        const user = findByName(users, name)
+        return user === undefined ? AUTH_ERRORS['user-not-found'] : { roles: [...user.roles] }
+      }),
+
+    roleAdd: ({ name }, call) => change(call, { op: 'add-role', role: name }),
+    roleDelete: ({ role }, call) => change(call, { op: 'delete-role', role }),
+    async roleGrantPermission({ name, perm }, call) {
+      if (perm === undefined) return NO_PERMISSION
+      const type = TYPE_NAMES.find((each) => TYPES[each] === perm.permType)
+      if (type === undefined) return UNKNOWN_PERMISSION
+      const permission = { type, key: keyText(perm.key), rangeEnd: keyText(perm.rangeEnd) }
+      return change(call, { op: 'grant-permission', role: name, permission })
+    },
+    roleRevokePermission({ role, key, rangeEnd }, call) {
+      const range = { key: keyText(key), rangeEnd: keyText(rangeEnd) }
+      return change(call, { op: 'revoke-permission', role, range })
+    },
+    roleList: () => read(({ roles }) => ({ roles: roles.map(({ name }) => name) })),
+    roleGet: ({ role: name }) =>
+      read(({ roles }) => {
+        const role = findByName(roles, name)
+        if (role === undefined) return AUTH_ERRORS['role-not-found']
+        return { perm: role.permissions.map(messageOf) }
+      }),
+  })
+}
+
+const messageOf = ({ type, key, rangeEnd }: Permission) => ({
+  permType: TYPES[type],
+  key: keyBytes(key),
+  rangeEnd: keyBytes(rangeEnd),
+})

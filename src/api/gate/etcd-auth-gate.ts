@@ -1,0 +1,175 @@
+/**
+ * The gate for `access: open`. While etcd's authentication is enabled, it decides the permissions of
+ * `RULES` by etcd's users and roles. Otherwise it allows everything.
+ */
+
+import type { X509Certificate } from 'node:crypto'
+import { AccessTable, isRoot, type KeyAccess } from '../../core/chainfire/auth/access.ts'
+import type { AuthState, KeyRange, User } from '../../core/chainfire/auth/state.ts'
+import type { ResourceRef } from '../../core/iam/types.ts'
+import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
+import { Status } from '../../rpc/grpc/status.ts'
+import type { AuthCache } from '../chainfire/auth/cache.ts'
+import { DENIED, INVALID_TOKEN, NO_USER } from '../chainfire/auth/errors.ts'
+import type { AuthTokens } from '../chainfire/auth/tokens.ts'
+import { ETCD_ERRORS } from '../chainfire/errors.ts'
+import { bearerCredentialOf } from '../iam/tokens/authenticator.ts'
+import type { Gate, KeyAuthorizer } from './gate.ts'
+import { isStream, OpenStreams } from './open-streams.ts'
+import { RULES } from './rules/all.ts'
+import { MANAGE_AUTH } from './rules/chainfire.ts'
+import { ANONYMOUS, type RequiredAccess, type Rule } from './rules/rule.ts'
+
+/** The services to which etcd's users do not apply. Every other one is protected. */
+const OTHER_SERVICES = /^(?:flaredb\.|iam\.|grpc\.|plasma\.v1\.Actors\/)/
+/** They reveal no keys, and clients such as Patroni call them before they log in. */
+const PUBLIC_METHODS: ReadonlySet<string> = new Set([
+  'etcdserverpb.Cluster/MemberList',
+  'etcdserverpb.Maintenance/Status',
+  'plasma.v1.Membership/ListMembers',
+])
+
+const ROOT_ONLY: readonly RequiredAccess[] = [MANAGE_AUTH]
+
+/** By `service/method`: the rules, with etcd's exceptions. A method without a rule needs root. */
+const ETCD_RULES = new Map(RULES)
+for (const name of RULES.keys()) {
+  if (OTHER_SERVICES.test(name) || PUBLIC_METHODS.has(name)) ETCD_RULES.set(name, ANONYMOUS)
+}
+ETCD_RULES.delete('etcdserverpb.Auth/AuthStatus')
+const requireRoot: Rule<unknown> = () => ROOT_ONLY
+
+const KEY_ACCESS: Readonly<Record<string, KeyAccess>> = {
+  'chainfire:kv:read': 'read',
+  'chainfire:kv:watch': 'read',
+  'chainfire:kv:write': 'write',
+  'chainfire:kv:delete': 'write',
+}
+
+export interface EtcdAuthGateDeps {
+  readonly cache: Pick<AuthCache, 'current' | 'latest'>
+  readonly tokens: AuthTokens
+  readonly baseGate: Gate
+  readonly namesUser: (certificate: X509Certificate) => boolean
+}
+
+export class EtcdAuthGate implements Gate, KeyAuthorizer {
+  readonly #deps: EtcdAuthGateDeps
+  readonly #streams = new OpenStreams(() => void this.#recheckStreams())
+  /** The table with which the open streams were last checked. */
+  #streamsTable: AccessTable | undefined
+  readonly #commonNames = new WeakMap<X509Certificate, string>()
+  /** Avoids building a name for every request. */
+  readonly #rules = new WeakMap<InterceptedCall['method'], Rule<unknown> | typeof ANONYMOUS>()
+
+  constructor(deps: EtcdAuthGateDeps) {
+    this.#deps = deps
+  }
+
+  get etcdAuthorizer(): KeyAuthorizer | undefined {
+    return this.#deps.cache.latest.isEnabled ? this : undefined
+  }
+
+  admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
+    const base = this.#deps.baseGate.admit(call, request)
+    if (base instanceof Promise) return base.then((status) => status ?? this.#admit(call, request))
+    return base ?? this.#admit(call, request)
+  }
+
+  require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection {
+    return this.#decide(this.#deps.cache.latest, call, required)
+  }
+
+  allows(call: InterceptedCall, required: RequiredAccess): boolean {
+    return this.require(call, [required]) === undefined
+  }
+
+  /** Decides by `state` instead of this thread's copy. */
+  requireRootIn(state: AuthState, call: InterceptedCall): Rejection {
+    return this.#decide(new AccessTable({ ...state, roles: [] }), call, ROOT_ONLY)
+  }
+
+  #admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
+    const rule = this.#ruleOf(call.method)
+    if (rule === ANONYMOUS) return undefined
+    const table = this.#deps.cache.current()
+    if (table instanceof Promise)
+      return table.then((confirmed) => this.#admitBy(confirmed, call, rule(request)))
+    return table.isEnabled || isStream(call) ? this.#admitBy(table, call, rule(request)) : undefined
+  }
+
+  #ruleOf(method: InterceptedCall['method']): Rule<unknown> | typeof ANONYMOUS {
+    let rule = this.#rules.get(method)
+    if (rule === undefined) {
+      rule = ETCD_RULES.get(`${method.service}/${method.name}`) ?? requireRoot
+      this.#rules.set(method, rule)
+    }
+    return rule
+  }
+
+  #admitBy(
+    table: AccessTable | undefined,
+    call: InterceptedCall,
+    required: readonly RequiredAccess[],
+  ): Rejection {
+    const rejection = this.#decide(table, call, required)
+    if (rejection === undefined && isStream(call)) this.#streams.track(call, required)
+    return rejection
+  }
+
+  async #recheckStreams(): Promise<void> {
+    const table = await this.#deps.cache.current()
+    if (table !== undefined && table === this.#streamsTable) return
+    this.#streamsTable = table
+    this.#streams.recheck((call, required) => this.#decide(table, call, required))
+  }
+
+  #decide(
+    table: AccessTable | undefined,
+    call: InterceptedCall,
+    required: readonly RequiredAccess[],
+  ): Rejection {
+    if (table === undefined) return ETCD_ERRORS.noLeader
+    if (!table.isEnabled) return undefined
+    const user = this.#authenticate(table, call)
+    if (user instanceof Status) return user
+    return isRoot(user) || required.every((each) => permits(table, user, each)) ? undefined : DENIED
+  }
+
+  #authenticate(table: AccessTable, call: InterceptedCall): User | Status {
+    const token = bearerCredentialOf(call.fields)
+    if (token)
+      return this.#deps.tokens.verify(table, token, this.#streams.has(call)) ?? INVALID_TOKEN
+    const name = this.#commonNameOf(call)
+    return name === '' ? NO_USER : (table.user(name) ?? DENIED)
+  }
+
+  /** Empty unless the certificate has exactly one. As in etcd, it does not apply to the JSON gateway. */
+  #commonNameOf({ peer: { certificate }, fields }: InterceptedCall): string {
+    if (certificate === undefined || 'grpcgateway-accept' in fields) return ''
+    let name = this.#commonNames.get(certificate)
+    if (name === undefined) {
+      const names = certificate.toLegacyObject().subject?.CN
+      name = typeof names === 'string' && this.#deps.namesUser(certificate) ? names : ''
+      this.#commonNames.set(certificate, name)
+    }
+    return name
+  }
+}
+
+/** For a user without the root role, which everything needs that is not listed here. */
+function permits(table: AccessTable, user: User, required: RequiredAccess): boolean {
+  const { action, resource, about } = required
+  if (resource.kind === 'key') {
+    const access = KEY_ACCESS[action]
+    return access !== undefined && table.allows(user, access, rangeOf(resource))
+  }
+  if (about === undefined) return resource.kind === 'lease'
+  return 'user' in about ? about.user === user.name : user.roles.includes(about.role)
+}
+
+/** In a resource, an empty ID is the first key, and an empty end is no end. */
+const rangeOf = ({ id, end }: ResourceRef): KeyRange => ({
+  key: id || '\0',
+  rangeEnd: end === undefined ? '' : end || '\0',
+})

@@ -1,0 +1,85 @@
+/** Wires up etcd's authentication on one thread, and resets a lost root password. */
+
+import { X509Certificate } from 'node:crypto'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as pause } from 'node:timers/promises'
+import { createEtcdAuth, type EtcdAuth } from '../api/chainfire/auth/components.ts'
+import { PasswordHasher } from '../api/chainfire/auth/hasher.ts'
+import { OPEN_GATE } from '../api/gate/gate.ts'
+import { NODE_CERTIFICATE_GATE } from '../api/gate/node-certificates.ts'
+import type { Log } from '../base/ports.ts'
+import { ROOT } from '../core/chainfire/auth/state.ts'
+import type { Roster } from '../core/membership/roster.ts'
+import { Code, Status } from '../rpc/grpc/status.ts'
+import type { ReadyShard } from '../runtime/threads/deps.ts'
+import { secureRandomBytes } from '../runtime/threads/system.ts'
+import { clientAuthOf } from './config/tls-files.ts'
+import { routerTimeoutMs } from './routers.ts'
+import type { NodeSpec } from './spec.ts'
+
+const ROOT_PASSWORD_FILE = 'root-password'
+/** The retry interval while the cluster is unavailable. */
+const RETRY_MS = 1_000
+
+export function startEtcdAuth(
+  spec: NodeSpec,
+  shard: number,
+  { external, host, meter, log }: ReadyShard,
+  roster: () => Roster | undefined,
+): EtcdAuth {
+  const { tls } = spec.inviter
+  const hasNodeAuthority = tls?.issuerCert !== undefined && clientAuthOf(tls) === 'required'
+  const auth = createEtcdAuth(external, {
+    node: spec.tree.node,
+    roster,
+    timeoutMs: routerTimeoutMs(spec.tree),
+    secrets: spec.tokens.secrets,
+    hasher: new PasswordHasher(spec.hashLock),
+    baseGate: hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE,
+    namesUser: notIssuedBy(tls?.issuerCert, log),
+    clock: host.clock,
+    randomBytes: secureRandomBytes,
+    meter,
+  })
+  const file = join(spec.data, ROOT_PASSWORD_FILE)
+  // One thread per node is enough.
+  if (shard <= 1 && existsSync(file)) {
+    resetRootPassword(auth, file, log).catch((error: unknown) =>
+      log.error(
+        { file, error },
+        'root password reset failed; the node must be able to read and remove this file',
+      ),
+    )
+  }
+  return auth
+}
+
+/** Every node, even a removed one, has the key of the node CA, and could certify the name `root`. */
+function notIssuedBy(file: string | undefined, log: Log): (leaf: X509Certificate) => boolean {
+  if (file === undefined) return () => true
+  try {
+    const { publicKey } = new X509Certificate(readFileSync(file))
+    return (leaf) => !leaf.verify(publicKey)
+  } catch (error) {
+    log.warn({ file, error }, 'tls.issuerCert is unreadable, so no certificate names an etcd user')
+    return () => false
+  }
+}
+
+/** The first line of the file is the new password. Retries until the cluster responds. */
+async function resetRootPassword({ passwords, store }: EtcdAuth, file: string, log: Log) {
+  const [text = ''] = readFileSync(file, 'utf8').split(/\r?\n/)
+  // Removed first, so that no later start can undo a newer password.
+  rmSync(file)
+  const fail = (reason: string): void => log.error({ file, reason }, 'root password was not reset')
+  if (text === '') return fail('the first line is empty')
+  const password = await passwords.hash('', text)
+  if (password instanceof Status) return fail(password.message)
+  for (; ; await pause(RETRY_MS, undefined, { ref: false })) {
+    const change = { op: 'reset-password', user: ROOT, password } as const
+    const rejection = await store.change(change, () => undefined)
+    if (rejection === undefined) return log.warn({ file }, 'root password was reset')
+    if (rejection.code === Code.FAILED_PRECONDITION) return fail(rejection.message)
+  }
+}
