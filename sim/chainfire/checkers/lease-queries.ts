@@ -15,7 +15,10 @@ export function checkLeaseQueries(
   timeline: Timeline,
 ): Violation[] {
   return calls.flatMap((call) =>
-    [...problemsOf(call, leases), ...wrongKeys(call, calls, timeline)].map((problem) => ({
+    [
+      ...problemsOf(call, leases, () => isStale(call, calls)),
+      ...wrongKeys(call, calls, timeline),
+    ].map((problem) => ({
       invariant: 'lease.query',
       message: `${describeCall(call)}: ${problem}`,
       atUs: call.returnUs ?? call.invokeUs,
@@ -23,7 +26,16 @@ export function checkLeaseQueries(
   )
 }
 
-function* problemsOf(call: Call, leases: LeaseModel): Generator<string> {
+/** As in etcd, a member lists the leases that it has applied, even if it lags behind. */
+function isStale(call: Call, calls: readonly Call[]): boolean {
+  const { revision = 0, term = 0 } = headerOf(call) ?? {}
+  return calls.some((other) => {
+    const seen = (other.returnUs ?? call.invokeUs) < call.invokeUs ? headerOf(other) : undefined
+    return seen !== undefined && (seen.revision > revision || seen.term > term)
+  })
+}
+
+function* problemsOf(call: Call, leases: LeaseModel, isStale: () => boolean): Generator<string> {
   if (call.type === 'keep-alive' && call.outcome?.ok) {
     const { ttl } = call.outcome.value
     const isOwner = call.owner === undefined || call.owner === leases.ownerOf(call.id)
@@ -39,9 +51,10 @@ function* problemsOf(call: Call, leases: LeaseModel): Generator<string> {
     else if (ttl > grantedTtl + EXTENSION_SECONDS) yield `returned a TTL of ${ttl} of ${grantedTtl}`
   } else if (call.type === 'leases' && call.outcome?.ok) {
     const listed = call.outcome.value
+    const mayDiffer = isStale()
     for (const id of leases.ids) {
       const found = listed.filter((lease) => lease.id === id)
-      const exists = leases.exists(id, call)
+      const exists = mayDiffer ? 'possibly' : leases.exists(id, call)
       if (found.length !== Number(exists === 'possibly' ? found.length > 0 : exists))
         yield `listed lease ${id} ${found.length} times`
       if (found.some(({ owner }) => owner !== leases.ownerOf(id)))

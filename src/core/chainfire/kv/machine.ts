@@ -407,10 +407,10 @@ export class KvRestore {
     this.#end = endOfVersions(meta)
   }
 
-  /** All leases must be added before the first version. */
+  /** All leases must be added before the first version. A snapshot may repeat one. */
   addLease(record: LeaseRecord): void {
     assert(this.#last.main === 0, 'leases must be restored before versions')
-    this.#lessor.add(record)
+    if (!this.#lessor.has(record.id)) this.#lessor.add(record)
   }
 
   /** Must be called for every stored version, in revision order. */
