@@ -64,6 +64,12 @@ export interface GroupLimits {
    * it.
    */
   readonly keepRevisions: number
+  /** Automatic compaction retains the history of this long. 0 disables it. */
+  readonly keepMs: number
+  /** A write that would make the stored data larger raises the NOSPACE alarm. 0 disables it. */
+  readonly quotaBytes: number
+  /** The interval at which the members compare hashes of their data. 0 disables it. */
+  readonly corruptCheckMs: number
   /** Client requests are rejected while more committed entries than this are not applied. */
   readonly maxApplyLag: number
   /** Bound the entries that one input applies, or sends to a follower. See `RaftConfig`. */
@@ -110,6 +116,9 @@ export const GROUP_LIMITS: GroupLimits = {
   compactEntries: 10_000,
   keepEntries: 5000,
   keepRevisions: 0,
+  keepMs: 0,
+  quotaBytes: 8 * 1024 ** 3,
+  corruptCheckMs: 3_600_000,
   maxApplyLag: 5000,
   maxApplyBytes: RAFT_DEFAULTS.maxApplyBytes,
   maxAppendBytes: RAFT_DEFAULTS.maxAppendBytes,

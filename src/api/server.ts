@@ -20,7 +20,6 @@ import {
   type Transport,
   type TransportOptions,
 } from '../rpc/transport.ts'
-import { maintenanceService } from './chainfire/admin-services.ts'
 import type { EtcdAuth } from './chainfire/auth/components.ts'
 import { iamAuthService } from './chainfire/auth/iam-service.ts'
 import { authService } from './chainfire/auth/service.ts'
@@ -32,6 +31,7 @@ import { JSON_PREFIX, JSON_ROUTES } from './chainfire/json-routes.ts'
 import { kvService } from './chainfire/kv-service.ts'
 import { leaseService } from './chainfire/lease-service.ts'
 import { lockServices } from './chainfire/locks/services.ts'
+import { maintenanceService } from './chainfire/maintenance-service.ts'
 import type { Membership } from './chainfire/membership.ts'
 import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'

@@ -46,6 +46,7 @@ export const MARKS = [
   'group.incarnation-rejected',
   'history.auto-compacted',
   'kv.entry-paused',
+  'kv.hashes-agreed',
   'kv.read-paused',
   'kv.response-paged',
   'kv.unfinished-rows-deleted',

@@ -78,7 +78,23 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
   const failures = statuses
     .filter(({ failure }) => failure !== undefined)
     .map(({ name, failure }) => colors.red(` ${name}: ${failure}`))
-  return [table.toString(), ...warnings, ...failures].join('\n')
+  return [table.toString(), ...alarmLines(statuses), ...warnings, ...failures].join('\n')
+}
+
+const ALARM_EFFECTS = {
+  NOSPACE: 'Chainfire has reached limits.quotaBytes and rejects puts',
+  CORRUPT: 'it refuses Chainfire clients, because its data may be wrong',
+}
+
+function alarmLines(statuses: readonly NodeStatus[]): string[] {
+  const alarms = statuses.flatMap(({ report }) => (report && chainfireOf(report)?.alarms) ?? [])
+  const lines = alarms.map(({ type, member, node }) => {
+    const name = node ?? (member === '0' ? 'every member' : `member ${member}`)
+    return colors.red(
+      ` ${name}: alarm ${type}: ${ALARM_EFFECTS[type]}; see docs/guides/maintenance.md`,
+    )
+  })
+  return [...new Set(lines)]
 }
 
 const LINK_COLUMNS: readonly Column[] = [

@@ -182,9 +182,5 @@ function createMembership(
     },
     clientUrlOf: (name) => (Object.hasOwn(urls, name) ? urls[name] : undefined),
     ticketContacts: (roster, given) => ticketContacts(spec.inviter, roster, given),
-    sizes: () => {
-      const { diskBytes } = ready.host.store.stats()
-      return { allocatedBytes: diskBytes, inUseBytes: diskBytes, quotaBytes: 0 }
-    },
   }
 }

@@ -55,7 +55,6 @@ function createMetrics(deps: MetricsDeps): MetricText {
 
 async function collectMetrics(deps: MetricsDeps, totals: MetricsRegistry): Promise<NodeStats> {
   const { spec, links, chainfire } = deps
-  const { diskBytes } = deps.disk()
   const shards = await shardReports(deps.shards)
   return {
     node: spec.tree.node,
@@ -64,9 +63,6 @@ async function collectMetrics(deps: MetricsDeps, totals: MetricsRegistry): Promi
     memberId: memberIdOf(deps.roster(), spec.tree.node),
     members: deps.roster()?.members ?? [],
     chainfire: await chainfire.status(),
-    allocatedBytes: diskBytes,
-    inUseBytes: diskBytes,
-    quotaBytes: 0,
     shards: shards.map(({ fallen, ...shard }) => ({ ...shard, failedActors: fallen.length })),
     links: links.peers(),
     meters: totals.snapshot(),

@@ -198,6 +198,8 @@ function groupLimits({ raft, limits }: NodeConfig): GroupLimits {
   return {
     ...GROUP_LIMITS,
     ...limits,
+    keepMs: limits.keepSeconds * 1000,
+    corruptCheckMs: limits.corruptCheckSeconds * 1000,
     tickMs: raft.tickMs,
     electionTicks: raft.electionTicks,
     compactEntries: raft.snapshotCount,

@@ -196,8 +196,8 @@ export interface Context<Self extends Protocol = Record<never, never>> {
   fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void
   /** Reads one page of a range in the background. A page is empty only at the end of the range. */
   scan(range: KeyRange, limit: PageLimit, onPage: (page: Page) => void): void
-  /** Asks the store to reclaim the disk space of deleted rows, in the background. */
-  compact(range: KeyRange): void
+  /** Asks the store to reclaim the disk space of deleted rows, in the background, and then calls back. */
+  compact(range: KeyRange, onDone?: () => void): void
 
   createTimer(callback: () => void): Timer
   /** `lane` selects which queued messages run first: those of that lane and of higher ones. */

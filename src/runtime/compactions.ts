@@ -11,10 +11,15 @@ interface CompactionsOptions {
   onError(error: Error): void
 }
 
+interface Request {
+  readonly range: KeyRange
+  readonly callbacks: (() => void)[]
+}
+
 export class Compactions<Owner> {
   readonly #options: CompactionsOptions
   /** In request order. */
-  readonly #waiting = new Map<Owner, KeyRange>()
+  readonly #waiting = new Map<Owner, Request>()
   #busy = false
 
   constructor(options: CompactionsOptions) {
@@ -22,19 +27,22 @@ export class Compactions<Owner> {
   }
 
   /** Merging is safe because the keys between two ranges of an actor also belong to it. */
-  request(owner: Owner, range: KeyRange): void {
+  request(owner: Owner, range: KeyRange, onDone?: () => void): void {
     const waiting = this.#waiting.get(owner)
-    this.#waiting.set(owner, waiting === undefined ? range : coveringRange(waiting, range))
+    const callbacks = waiting?.callbacks ?? []
+    if (onDone !== undefined) callbacks.push(onDone)
+    this.#waiting.set(owner, { range: coveringRange(waiting?.range ?? range, range), callbacks })
     this.#next()
   }
 
   #next(): void {
     if (this.#busy) return
-    for (const [owner, range] of this.#waiting) {
+    for (const [owner, { range, callbacks }] of this.#waiting) {
       this.#waiting.delete(owner)
       this.#busy = true
       this.#options.compact(range, (error) => {
         if (error !== undefined) this.#options.onError(error)
+        else for (const callback of callbacks) callback()
         this.#busy = false
         this.#next()
       })

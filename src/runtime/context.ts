@@ -229,8 +229,9 @@ export class ActorContext implements Context<Protocol> {
     })
   }
 
-  compact(range: KeyRange): void {
-    this.#defer(() => this.#shard.compactions.request(this.#cell, range))
+  compact(range: KeyRange, onDone?: () => void): void {
+    const resume = onDone && (() => this.#resume(onDone))
+    this.#defer(() => this.#shard.compactions.request(this.#cell, range, resume))
   }
 
   // Timers and tasks take effect at once: if the input throws, `close` cancels them anyway.

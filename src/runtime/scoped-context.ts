@@ -73,6 +73,8 @@ export class ScopedContext<P extends Protocol = Record<never, never>> implements
     this.#parent.fetch(keys, this.#guard(onValues))
   readonly scan: Context['scan'] = (range, limit, onPage) =>
     this.#parent.scan(range, limit, this.#guard(onPage))
+  readonly compact: Context['compact'] = (range, onDone) =>
+    this.#parent.compact(range, onDone && this.#guard(onDone))
   readonly createTimer: Context['createTimer'] = (callback) =>
     this.#parent.createTimer(this.#guard(callback))
   readonly createTask: Context['createTask'] = (lane, callback) =>
@@ -87,7 +89,6 @@ export class ScopedContext<P extends Protocol = Record<never, never>> implements
   readonly write: Context['write'] = (ops) => this.#parent.write(ops)
   readonly writeLazily: Context['writeLazily'] = (ops) => this.#parent.writeLazily(ops)
   readonly read: Context['read'] = (key) => this.#parent.read(key)
-  readonly compact: Context['compact'] = (range) => this.#parent.compact(range)
   readonly start: Context['start'] = (kind, key) => this.#parent.start(kind, key)
   readonly stop: Context['stop'] = (kind, key) => this.#parent.stop(kind, key)
   readonly mark: Context['mark'] = (name) => this.#parent.mark(name)

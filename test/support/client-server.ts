@@ -67,7 +67,6 @@ export const MEMBERSHIP: Membership = {
   audit: undefined,
   invites: new InviteStore(new RecordStore(UNREACHABLE_CALLER, SINGLE_NODE)),
   ticketContacts: () => ({ keys: [], addresses: ['127.0.0.1:24791'], warnings: [] }),
-  sizes: () => ({ allocatedBytes: 4096, inUseBytes: 1024, quotaBytes: 0 }),
 }
 
 /** The membership as a node of an inline cluster sees it. */

@@ -355,9 +355,15 @@ export class RevisionRows {
   /** While `removeEmptyRows` moves rows to the front, the indexes in [from, to) are unused. */
   #gapFrom = 0
   #gapTo = 0
+  #totalBytes = 0
 
   constructor(keys: GroupKeys) {
     this.#keys = keys
+  }
+
+  /** The size of all rows, before the store compresses them. */
+  get totalBytes(): number {
+    return this.#totalBytes
   }
 
   /** Indexes an existing row and returns its versions. Rows must be loaded in order. */
@@ -460,9 +466,11 @@ export class RevisionRows {
       this.#dead[row] = 0
       // `compactable` returns the first such rows, in order.
       this.#firstDirty = row + 1
+      this.#totalBytes -= this.bytesOf(row)
       if (live.length === 0) return { type: 'delete', key }
       const op = revisionsOp(this.#keys, first, live.map(toWrite))
       this.#bytes[row] = op.value.length
+      this.#totalBytes += op.value.length
       return op
     })
   }
@@ -495,6 +503,7 @@ export class RevisionRows {
     this.#total.push(versions)
     this.#dead.push(0)
     this.#bytes.push(bytes)
+    this.#totalBytes += bytes
   }
 
   #firstOf(row: number): RevisionId {

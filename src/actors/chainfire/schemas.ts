@@ -158,8 +158,10 @@ const revokeGuard = struct({
   deletable: list(struct({ key, rangeEnd: key }), MAX_ROWS),
 })
 
-const alarm: Schema<Alarm> = struct({ type: oneOf('NOSPACE', 'CORRUPT'), member: id })
-export const alarms = list(alarm, 2 * MAX_ALARMS_PER_TYPE)
+export const MAX_ALARMS = 2 * MAX_ALARMS_PER_TYPE
+export const alarmType = oneOf('NOSPACE', 'CORRUPT')
+const alarm: Schema<Alarm> = struct({ type: alarmType, member: id })
+export const alarms = list(alarm, MAX_ALARMS)
 
 const importStep: Schema<ImportStep> = union('type', {
   status: struct({}),

@@ -180,8 +180,8 @@ export class LocalContext implements Context<Protocol> {
     })
   }
 
-  compact(range: KeyRange): void {
-    this.#parent.compact(this.#range(range))
+  compact(range: KeyRange, onDone?: () => void): void {
+    this.#parent.compact(this.#range(range), onDone && this.#wrap('(compact)', onDone))
   }
 
   createTimer(callback: () => void): ReturnType<Context['createTimer']> {

@@ -54,6 +54,8 @@ async function readFailure(
   const outcome: Outcome<unknown> = await chainfire.range({ ...PROBE_READ, serializable })
   if (outcome.ok) return undefined
   const reason = 'unavailable' in outcome ? outcome.unavailable : outcome.error
+  // The alarm has its own check. Failing `/livez` would cause restarts, which cannot clear it.
+  if (reason === 'corrupt') return undefined
   return ETCD_ERRORS[reason] ?? reason
 }
 
@@ -67,8 +69,10 @@ const livezChecks = (chainfire: Chainfire): readonly Check[] => [serializableRea
 const NON_LEARNER = 'non_learner'
 
 const readyzChecks = (chainfire: Chainfire): readonly Check[] => [
-  // There is no background corruption check: a read of a corrupt record fails by itself.
-  { name: 'data_corruption', run: async () => undefined },
+  {
+    name: 'data_corruption',
+    run: async () => ((await chainfire.status()).isFenced ? 'alarm activated: CORRUPT' : undefined),
+  },
   serializableRead(chainfire),
   { name: 'linearizable_read', run: () => readFailure(chainfire, false) },
   {
@@ -131,16 +135,18 @@ function healthPage(deps: HealthDeps): HttpHandler {
   }
 }
 
-/** Checks the space alarm, the leader and a read, in etcd's order. Returns '' if all pass. */
+/** Checks the alarms, the leader and a read, in etcd's order. Returns '' if all pass. */
 async function healthFailure(deps: HealthDeps, query: URLSearchParams): Promise<string> {
   const { chainfire, space, storeOnly } = deps
   const serializable = query.get('serializable') === 'true'
-  if (!query.getAll('exclude').includes('NOSPACE') && (await space?.run())) return 'ALARM NOSPACE'
+  const excluded = query.getAll('exclude')
+  if (!excluded.includes('NOSPACE') && (await space?.run())) return 'ALARM NOSPACE'
   if (storeOnly) return serializable ? '' : ((await storeOnly.run()) ?? '')
-  if (!serializable) {
-    const { leader } = await chainfire.status()
-    if (leader === undefined) return 'RAFT NO LEADER'
-  }
+  const { alarms, isFenced, leader } = await chainfire.status()
+  const isFull = alarms.some(({ type }) => type === 'NOSPACE')
+  if (isFull && !excluded.includes('NOSPACE')) return 'ALARM NOSPACE'
+  if (isFenced && !excluded.includes('CORRUPT')) return 'ALARM CORRUPT'
+  if (!serializable && leader === undefined) return 'RAFT NO LEADER'
   const failure = await readFailure(chainfire, serializable)
   return failure === undefined ? '' : `RANGE ERROR:${failure}`
 }

@@ -17,9 +17,6 @@ export interface NodeStats {
   /** From this node's copy of the roster. */
   readonly members: readonly Pick<Member, 'role' | 'state'>[]
   readonly chainfire: GroupStatus
-  readonly allocatedBytes: number
-  readonly inUseBytes: number
-  readonly quotaBytes: number
   readonly shards: readonly ShardStats[]
   readonly links: readonly LinkStats[]
   /** The combined readings of all threads. */
@@ -74,6 +71,7 @@ export function metricsSnapshotOf(stats: NodeStats): MetricsSnapshot {
       ...raftGauges(stats),
       ...memberGauges(stats),
       ...storeGauges(stats),
+      ...alarmGauges(stats),
       ...shardGauges(stats),
       ...accessGauges(stats),
       ...linkGauges(stats),
@@ -123,11 +121,20 @@ function memberGauges({ members }: NodeStats): Sample[] {
   )
 }
 
-function storeGauges({ chainfire, ...node }: NodeStats): Sample[] {
+/** This member's series always exist, so that they drop to 0 rather than disappear. */
+function alarmGauges({ chainfire, memberId }: NodeStats): Sample[] {
+  const series = (type: string, member: string) =>
+    `etcd_debugging_server_alarms{alarm_type="${type}",server_id="${member}"}`
+  const own = ['NOSPACE', 'CORRUPT'].map((type): Sample => [series(type, memberId.toString(16)), 0])
+  const active = chainfire.alarms.map(({ type, member }): Sample => [series(type, member), 1])
+  return [...new Map([...own, ...active])]
+}
+
+function storeGauges({ chainfire }: NodeStats): Sample[] {
   return [
-    ['etcd_mvcc_db_total_size_in_bytes', node.allocatedBytes],
-    ['etcd_mvcc_db_total_size_in_use_in_bytes', node.inUseBytes],
-    ['etcd_server_quota_backend_bytes', node.quotaBytes],
+    ['etcd_mvcc_db_total_size_in_bytes', chainfire.usedBytes + chainfire.unreclaimedBytes],
+    ['etcd_mvcc_db_total_size_in_use_in_bytes', chainfire.usedBytes],
+    ['etcd_server_quota_backend_bytes', chainfire.quotaBytes],
     ['etcd_debugging_mvcc_keys_total', chainfire.keys],
     ['etcd_debugging_mvcc_current_revision', chainfire.revision],
     ['etcd_debugging_mvcc_compact_revision', chainfire.compactRevision],
@@ -206,8 +213,13 @@ export const HELP: Readonly<Record<string, string>> = {
   etcd_server_health_success: 'Health checks that passed.',
   etcd_server_health_failures: 'Health checks that failed.',
   etcd_server_client_requests_total: 'Requests to the etcd API, by type and client API version.',
-  etcd_mvcc_db_total_size_in_bytes: 'Bytes on disk.',
-  etcd_mvcc_db_total_size_in_use_in_bytes: 'Bytes on disk that hold live data.',
+  etcd_mvcc_db_total_size_in_bytes:
+    "The size of Chainfire's data before compression, including deleted versions whose space is not reclaimed yet.",
+  etcd_mvcc_db_total_size_in_use_in_bytes:
+    "The size of Chainfire's data before compression. The quota applies to it.",
+  etcd_debugging_server_alarms: '1 while an alarm is active, by type and member ID.',
+  plasma_hash_mismatches_total:
+    "Hashes of a member's data that differed from another member's. Counted by the leader.",
   etcd_server_quota_backend_bytes: 'The storage quota in bytes; 0 if unlimited.',
   etcd_debugging_mvcc_keys_total: 'Keys in the store.',
   etcd_debugging_mvcc_current_revision: 'The revision of the store.',

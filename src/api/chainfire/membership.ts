@@ -6,20 +6,11 @@ import type { ResponseHeader } from '../../rpc/proto/etcdserverpb/header.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
 import type { Header } from './router/chainfire.ts'
 
-/** Disk usage of this node. */
-export interface StorageSizes {
-  readonly allocatedBytes: number
-  readonly inUseBytes: number
-  /** 0 if no quota is set. */
-  readonly quotaBytes: number
-}
-
 /** Supplied by the node. The IDs must be cheap to read, because every response header has them. */
 export interface Membership extends MembershipDeps {
   readonly clusterId: bigint
   /** This node's member ID. Both IDs are 0 until the node has a cluster. */
   readonly memberId: bigint
-  sizes(): StorageSizes
 }
 
 /** The member ID of a node, or 0 if there is none. */

@@ -161,6 +161,15 @@ const limits = z
       .describe(
         'Auto-compaction retention: keeps between this many revisions and twice as many. 0 disables it',
       ),
+    keepSeconds: integer(0, 180 * 86_400)
+      .default(0)
+      .describe('Auto-compaction retention: keeps the history of this many seconds. 0 disables it'),
+    quotaBytes: integer(0, Number.MAX_SAFE_INTEGER)
+      .default(8 * 1024 * MIB)
+      .describe("Size of Chainfire's data at which the NOSPACE alarm is raised. 0 disables it"),
+    corruptCheckSeconds: integer(0, 14 * 86_400)
+      .default(3600)
+      .describe("Interval at which members compare hashes of Chainfire's data. 0 disables it"),
     maxWaiting: integer(1, 10_000_000)
       .default(20_000)
       .describe('Maximum number of pending reads, and of pending writes, per Raft group'),

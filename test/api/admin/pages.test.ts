@@ -31,7 +31,6 @@ async function nodeStats(chainfire: Chainfire, meter: MetricsRegistry): Promise<
     chainfire: status,
     allocatedBytes: 1000,
     inUseBytes: 500,
-    quotaBytes: 0,
     shards: [
       {
         shard: 1,

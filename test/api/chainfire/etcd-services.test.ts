@@ -194,7 +194,8 @@ describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
     const report = await caller.call(fullName, methods.status, {})
     assert.equal(report.version, '3.6.5')
     assert.equal(report.leader, server.memberId)
-    assert.deepEqual([report.errors, report.dbSize, report.dbSizeInUse], [[], 4096n, 1024n])
+    assert.deepEqual([report.errors, report.dbSizeQuota], [[], 8n << 30n])
+    assert.ok(report.dbSize >= report.dbSizeInUse)
     assert.ok(report.raftIndex >= report.raftAppliedIndex && report.raftAppliedIndex > 0n)
     const alarms = await caller.call(fullName, methods.alarm, {
       action: 0,

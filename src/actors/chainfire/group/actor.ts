@@ -152,6 +152,7 @@ class Group implements Actor<GroupProtocol> {
         this.#subscribers.set(formatAddress(subscriber), subscriber),
       raft: ignore,
       'incarnation-rejected': ignore,
+      'hash-report': ignore,
       liveness: ignore,
       // The member subscribes and sends its state when it starts.
       resubscribe: ignore,

@@ -8,13 +8,21 @@
 
 import type { ApplyIo } from '../../../core/chainfire/kv/machine.ts'
 import { Budget, type Sliced } from '../../../core/chainfire/kv/slices.ts'
-import type { Event, KvWrite, LeaseEvent, VersionWrite } from '../../../core/chainfire/kv/types.ts'
+import type {
+  Command,
+  CommandResult,
+  Event,
+  KvWrite,
+  LeaseEvent,
+  VersionWrite,
+} from '../../../core/chainfire/kv/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Task } from '../../../runtime/index.ts'
 import { announcementOf, commandOf, decodeCommands, originOf } from '../command.ts'
 import { kvOps } from '../rows.ts'
 import type { AppliedRevision } from '../watch-hub/schemas.ts'
 import type { Compactor } from './compactor.ts'
+import type { CorruptionCheck } from './corruption-check.ts'
 import type { Membership } from './membership.ts'
 import type { Notifier } from './notifier.ts'
 import type { BatchResult } from './protocol.ts'
@@ -32,6 +40,7 @@ interface Components {
   readonly membership: Membership
   readonly compactor: Compactor
   readonly notifier: Notifier
+  readonly corruptionCheck: CorruptionCheck
 }
 
 export class Applier {
@@ -109,7 +118,7 @@ export class Applier {
 
   *#applyCommands(entry: Entry): Sliced<void> {
     const { kv } = this.#replica
-    const { reads, responses, writes } = this.#components
+    const { corruptionCheck, reads, responses, writes } = this.#components
     const reply = writes.takeReply(originOf(entry.data))
     const results: BatchResult[] = []
     const leaseWrites: KvWrite[] = []
@@ -125,10 +134,20 @@ export class Applier {
       for (const event of applied.leaseEvents) this.#leaseEvents.push(event)
       if (reply !== undefined) results.push({ revision, result, cursor: responses.defer(applied) })
       reads.onCommandApplied()
+      if (command.op === 'hash-check') corruptionCheck.onApplied(entry.index)
+      else if (command.op === 'alarm') this.#logAlarm(command, result)
     }
     for (const write of leaseWrites) this.#unwritten.push(write)
     kv.finishEntry(entry)
     reply?.(results)
+  }
+
+  #logAlarm({ action, alarm }: Command & { op: 'alarm' }, result: CommandResult): void {
+    if (result.op !== 'alarm' || result.affected.length === 0) return
+    const { log } = this.#replica.context
+    const fields = { alarm: alarm.type, member: alarm.member.toString(16) }
+    if (action === 'activate') log.warn(fields, 'alarm raised; see docs/guides/maintenance.md')
+    else log.info(fields, 'alarm disarmed')
   }
 
   #onVersion(write: VersionWrite, event: Event): void {

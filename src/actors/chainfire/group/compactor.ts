@@ -1,31 +1,29 @@
 /**
- * MVCC compaction in the background. The leader proposes compactions to enforce the retention
- * limit. Every member then runs the physical compaction in small steps. It removes the superseded
- * versions first from the index, then from their rows in key order. A row that also holds live
- * versions is rewritten.
+ * MVCC compaction in the background. Every member runs the physical compaction in small steps. It
+ * removes the superseded versions first from the index, then from their rows in key order. A row that
+ * also holds live versions is rewritten. The store then reclaims the space of the deleted rows.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
-import type { Context, SenderOf, Timer } from '../../../runtime/index.ts'
+import type { Context, Timer } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
-import { encodeCommand, entryData } from '../command.ts'
+import type { KeyRange } from '../../../storage/store.ts'
 import { type CompactableRow, kvOp, revisionKey } from '../rows.ts'
 import { refused } from '../schemas.ts'
-import { SYSTEM } from '../system/group.ts'
-import type { GroupHandlers, GroupProtocol } from './protocol.ts'
+import { statePrefixes } from '../state-keys.ts'
+import { type GroupHandlers, MAINTENANCE_TIMEOUT_MS } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
 interface Waiter {
   readonly revision: number
-  readonly caller: SenderOf<GroupProtocol, 'wait-for-compaction'>
   readonly deadlineMs: number
+  onCompacted(): void
+  onTimeout(): void
 }
 
-/** The system group's history is only needed to read one revision page by page. */
-const SYSTEM_KEEP_REVISIONS = 10_000
-/** The sequence number of a write for which no client waits. */
-const NO_CLIENT = 0
+/** Each defragmentation rewrites all data, so more of them would only be a client's mistake. */
+const MAX_DEFRAGMENTATIONS = 16
 /** A step may visit this many rows in memory for each version that it may delete. */
 const ROWS_PER_VERSION = 50
 
@@ -34,6 +32,7 @@ export class Compactor {
   readonly #reclaimer: SpaceReclaimer
   readonly #timer: Timer
   #waiters: Waiter[] = []
+  #defragmentations = 0
   /** The rows whose records are being fetched. */
   #fetchingRows: readonly CompactableRow[] | undefined
 
@@ -44,16 +43,45 @@ export class Compactor {
     this.#timer = context.createTimer(() => this.#step())
   }
 
-  readonly handlers: GroupHandlers<'wait-for-compaction'> = {
+  readonly handlers: GroupHandlers<'wait-for-compaction' | 'defragment'> = {
     'wait-for-compaction': ({ revision }, caller) => {
       if (this.#waiters.length >= this.#replica.options.limits.maxWaiting) {
         caller.rejectNow(refused('overloaded'))
         return
       }
-      this.#waiters.push({ revision, caller, deadlineMs: this.#replica.deadlineMs() })
-      this.#replyToWaiters()
-      this.#replica.host.keepTicking()
+      this.#wait({
+        revision,
+        deadlineMs: this.#replica.deadlineMs(),
+        onCompacted: () => caller.replyNow({ header: this.#replica.header() }),
+        onTimeout: () => caller.rejectNow(refused('timeout')),
+      })
     },
+    defragment: (_, caller) => {
+      const { context, kv } = this.#replica
+      if (this.#defragmentations >= MAX_DEFRAGMENTATIONS) {
+        caller.rejectNow(refused('overloaded'))
+        return
+      }
+      this.#defragmentations++
+      this.#wait({
+        revision: kv.compactRevision,
+        deadlineMs: context.nowMs + MAINTENANCE_TIMEOUT_MS,
+        onCompacted: () =>
+          this.#defragment(() => {
+            this.#defragmentations--
+            caller.replyNow({ header: this.#replica.header() })
+          }),
+        onTimeout: () => {
+          this.#defragmentations--
+          caller.rejectNow(refused('timeout'))
+        },
+      })
+    },
+  }
+
+  /** Bytes of deleted versions whose space the store was not yet asked to reclaim. */
+  get unreclaimedBytes(): number {
+    return this.#reclaimer.deletedBytes
   }
 
   /**
@@ -63,16 +91,6 @@ export class Compactor {
   get needsTicks(): boolean {
     const { kv } = this.#replica
     return this.#waiters.length > 0 || kv.finishedCompactRevision < kv.compactRevision
-  }
-
-  /** Compacts half of the history once it is twice the limit. A duplicate proposal is harmless. */
-  enforceRetention(): void {
-    const { context, group, host, kv, options, self } = this.#replica
-    const keep = group === SYSTEM ? SYSTEM_KEEP_REVISIONS : options.limits.keepRevisions
-    if (!host.isLeader || keep === 0 || kv.revision - kv.compactRevision < 2 * keep) return
-    const command = encodeCommand({ op: 'compact', revision: kv.revision - keep })
-    const origin = { peer: self, generation: context.generation, sequence: NO_CLIENT }
-    if (host.raft.propose(entryData(origin, command)).ok) context.mark('history.auto-compacted')
   }
 
   countApplied(bytes: number): void {
@@ -93,11 +111,27 @@ export class Compactor {
   }
 
   expire(): void {
-    this.#waiters = this.#waiters.filter(({ deadlineMs, caller }) => {
-      if (deadlineMs > this.#replica.context.nowMs) return true
-      caller.rejectNow(refused('timeout'))
+    // A snapshot may have replaced the store with one that is compacted already.
+    this.#replyToWaiters()
+    this.#waiters = this.#waiters.filter((waiter) => {
+      if (waiter.deadlineMs > this.#replica.context.nowMs) return true
+      waiter.onTimeout()
       return false
     })
+  }
+
+  #wait(waiter: Waiter): void {
+    this.#waiters.push(waiter)
+    this.#replyToWaiters()
+    this.#replica.host.keepTicking()
+  }
+
+  #defragment(onDone: () => void): void {
+    const { context, group } = this.#replica
+    const [first, second] = statePrefixes(group)
+    const range = { from: first.all().from, to: second.all().to }
+    // The deletions are lazy writes, and must reach the disk first.
+    context.whenAllDurable(() => this.#reclaimer.reclaim(range, onDone))
   }
 
   #step(): void {
@@ -143,7 +177,9 @@ export class Compactor {
   #rewrite(rows: readonly CompactableRow[], records: readonly (Bytes | undefined)[]): void {
     const { context, kv, keys, revisions, options } = this.#replica
     if (rows.length > 0) {
+      const bytesBefore = revisions.totalBytes
       context.writeLazily(revisions.compact(rows, records, (version) => kv.hasVersion(version)))
+      this.#reclaimer.deletedBytes += bytesBefore - revisions.totalBytes
       return
     }
     if (!revisions.removeEmptyRows(ROWS_PER_VERSION * options.limits.compactionBatchLimit)) return
@@ -154,9 +190,9 @@ export class Compactor {
   }
 
   #replyToWaiters(): void {
-    this.#waiters = this.#waiters.filter(({ revision, caller }) => {
-      if (this.#replica.kv.finishedCompactRevision < revision) return true
-      caller.replyNow({ header: this.#replica.header() })
+    this.#waiters = this.#waiters.filter((waiter) => {
+      if (this.#replica.kv.finishedCompactRevision < waiter.revision) return true
+      waiter.onCompacted()
       return false
     })
   }
@@ -169,6 +205,8 @@ const MAX_LIVE_PER_DEAD = 4
 
 /** Makes the store compact the range of the deleted versions, once that frees enough disk space. */
 export class SpaceReclaimer {
+  /** The size of the versions that were deleted since the last reclaim. */
+  deletedBytes = 0
   readonly #context: Pick<Context, 'compact' | 'createTimer'>
   readonly #keys: () => GroupKeys
   readonly #minBytes: number
@@ -188,7 +226,7 @@ export class SpaceReclaimer {
     this.#context = context
     this.#keys = keys
     this.#minBytes = minBytes
-    this.#timer = context.createTimer(() => this.#reclaim())
+    this.#timer = context.createTimer(() => this.#reclaimDead())
   }
 
   countApplied(bytes: number): void {
@@ -214,10 +252,16 @@ export class SpaceReclaimer {
     return this.#deadVersions * MAX_LIVE_PER_DEAD >= this.#liveKeys
   }
 
-  #reclaim(): void {
+  #reclaimDead(): void {
     if (!this.#isWorthwhile()) return
     const from = revisionKey(this.#keys(), this.#firstRevision, 0)
-    this.#context.compact({ from, to: revisionKey(this.#keys(), this.#lastRevision + 1, 0) })
+    this.reclaim({ from, to: revisionKey(this.#keys(), this.#lastRevision + 1, 0) })
+  }
+
+  /** Compacts `range` now. It must contain all deleted versions. */
+  reclaim(range: KeyRange, onDone?: () => void): void {
+    this.#context.compact(range, onDone)
+    this.deletedBytes = 0
     this.#firstRevision = Number.POSITIVE_INFINITY
     this.#lastRevision = 0
     this.#deadVersions = 0

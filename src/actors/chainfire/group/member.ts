@@ -7,6 +7,7 @@ import type { PeerId } from '../../../base/ids.ts'
 import { endOfVersions } from '../../../core/chainfire/kv/import.ts'
 import type { KvMachine } from '../../../core/chainfire/kv/machine.ts'
 import type { KvSnapshot } from '../../../core/chainfire/kv/types.ts'
+import { memberWithId } from '../../../core/membership/roster.ts'
 import type { RaftMachine } from '../../../core/raft/machine.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Handlers } from '../../../runtime/index.ts'
@@ -24,15 +25,19 @@ import { kvOp, revisionKey } from '../rows.ts'
 import { spareKeys, spareStaging, statePrefixes, stateRanges, switchPlan } from '../state-keys.ts'
 import { Applier } from './applier.ts'
 import { Compactor } from './compactor.ts'
+import { CorruptionCheck } from './corruption-check.ts'
+import { Hasher } from './hasher.ts'
 import { History } from './history.ts'
 import { StoreLoader } from './load.ts'
 import { Membership } from './membership.ts'
 import { Notifier, type Subscribers } from './notifier.ts'
 import type { GroupProtocol, GroupStatus } from './protocol.ts'
+import { Quota } from './quota.ts'
 import { Reads } from './reads.ts'
-import { reconfigurationHandlers } from './reconfiguration.ts'
+import { reconfigurationHandlers, transfer } from './reconfiguration.ts'
 import { type KvStore, Replica, type ReplicaOptions, type SnapshotHeader } from './replica.ts'
 import { Responses } from './responses.ts'
+import { Retention } from './retention.ts'
 import { Values } from './values.ts'
 import { Writes } from './writes.ts'
 
@@ -55,6 +60,9 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   readonly #history: History
   readonly #membership: Membership
   readonly #compactor: Compactor
+  readonly #retention: Retention
+  readonly #quota: Quota
+  readonly #hasher: Hasher
   readonly #notifier: Notifier
   readonly #applier: Applier
   #lastLeader: PeerId | undefined
@@ -64,12 +72,16 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     const replica = new Replica(options, this)
     this.#replica = replica
     this.#values = new Values(replica)
-    this.#writes = new Writes(replica)
+    this.#quota = new Quota(replica)
+    this.#writes = new Writes(replica, this.#quota)
     this.#responses = new Responses(replica, this.#values)
     this.#reads = new Reads(replica, this.#responses)
     this.#history = new History(replica, this.#values)
     this.#membership = new Membership(replica)
     this.#compactor = new Compactor(replica)
+    this.#retention = new Retention(replica)
+    this.#hasher = new Hasher(replica)
+    const corruptionCheck = new CorruptionCheck(replica, this.#hasher)
     this.#notifier = new Notifier(replica, subscribers)
     this.#applier = new Applier(replica, {
       values: this.#values,
@@ -79,6 +91,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       membership: this.#membership,
       compactor: this.#compactor,
       notifier: this.#notifier,
+      corruptionCheck,
     })
     this.handlers = {
       ...replica.host.handlers,
@@ -89,6 +102,8 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       ...this.#membership.handlers,
       ...reconfigurationHandlers(replica),
       ...this.#compactor.handlers,
+      ...this.#hasher.handlers,
+      ...corruptionCheck.handlers,
       ...this.#notifier.handlers,
       status: (_, caller) => caller.replyNow(this.#status()),
       liveness: (message, from) => {
@@ -114,6 +129,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   #status(): GroupStatus {
     const { host, directory, kv } = this.#replica
     const status = host.raft.status()
+    const roster = this.#replica.roster()
     const nameOf = (peer: PeerId): string => directory.nodeOf(peer) ?? `peer ${peer}`
     return {
       leader: status.leader === undefined ? undefined : nameOf(status.leader),
@@ -129,6 +145,14 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       quiescent: status.quiescent,
       voters: status.configuration.voters.map(nameOf),
       learners: status.configuration.learners.map(nameOf),
+      usedBytes: this.#replica.usedBytes,
+      unreclaimedBytes: this.#compactor.unreclaimedBytes,
+      quotaBytes: this.#quota.bytes,
+      alarms: kv.alarms.map(({ type, member: id }) => {
+        const member = id.toString(16)
+        return { type, member, node: roster && memberWithId(roster, member)?.name }
+      }),
+      isFenced: this.#replica.isFenced,
     }
   }
 
@@ -164,11 +188,22 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#compactor.expire()
     this.#compactor.schedule()
     if (++this.#ticks % HOUSEKEEPING_TICKS !== 0) return
-    this.#compactor.enforceRetention()
+    this.#retention.enforceCount()
+    if (this.#isCorruptLeader) transfer(this.#replica, undefined)
+  }
+
+  /** It hands over leadership, because it cannot send snapshots. */
+  get #isCorruptLeader(): boolean {
+    return this.#replica.host.isLeader && this.#replica.isCorrupt(this.#replica.self)
   }
 
   get needsTicks(): boolean {
-    return this.#writes.hasWaiters || this.#responses.size > 0 || this.#compactor.needsTicks
+    return (
+      this.#writes.hasWaiters ||
+      this.#responses.size > 0 ||
+      this.#compactor.needsTicks ||
+      this.#isCorruptLeader
+    )
   }
 
   // Snapshots
@@ -186,6 +221,11 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     }
   }
 
+  /** Corrupt data must not spread to other members. */
+  isCurrent(): boolean {
+    return !this.#replica.isCorrupt(this.#replica.self)
+  }
+
   rangesOf(): readonly KeyRange[] {
     return statePrefixes(this.#replica.group).flatMap(stateRanges)
   }
@@ -199,6 +239,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#history.abort()
     this.#values.abort()
     this.#compactor.abort()
+    this.#hasher.abort()
     for (const member of members) this.#membership.onAnnounced(member)
     proceed()
   }

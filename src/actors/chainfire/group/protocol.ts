@@ -29,11 +29,14 @@ import { livenessProtocol } from '../../failure-detector/protocol.ts'
 import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
 import { peer } from '../../raft-host/schemas.ts'
 import {
+  alarms,
+  alarmType,
   commandResult,
   header,
   key,
   keyValue,
   kvFailure,
+  MAX_ALARMS,
   rangeRequest,
   rejectionReason,
   result,
@@ -41,6 +44,9 @@ import {
   txnRequest,
   watchEvent,
 } from '../schemas.ts'
+
+/** The deadline of `hash` and `defragment`, which take as long as reading all data. */
+export const MAINTENANCE_TIMEOUT_MS = 30 * 60_000
 
 const MAX_FORWARDED_ENTRIES = 1 << 16
 const MAX_UNAPPLIED_ENTRIES = 1 << 22
@@ -91,6 +97,16 @@ const groupStatus = struct({
   quiescent: bool,
   voters: nodeNames,
   learners: nodeNames,
+  /** The size of the stored versions and leases before compression. The quota applies to it. */
+  usedBytes: count,
+  /** Deleted since this member started, and possibly still on disk. */
+  unreclaimedBytes: count,
+  /** 0 if there is no quota. */
+  quotaBytes: count,
+  /** `member` is an ID in hex, and `node` is its name if the roster has it. */
+  alarms: list(struct({ type: alarmType, member: text(17), node: optional(text(64)) }), MAX_ALARMS),
+  /** A CORRUPT alarm makes this member refuse its clients' reads and writes. */
+  isFenced: bool,
 })
 
 /** One member's view of its group. */
@@ -111,6 +127,11 @@ export const RECOVERING_STATUS: GroupStatus = {
   quiescent: false,
   voters: [],
   learners: [],
+  usedBytes: 0,
+  unreclaimedBytes: 0,
+  quotaBytes: 0,
+  alarms: [],
+  isFenced: false,
 }
 
 const announcement = { peer, node, incarnation }
@@ -208,6 +229,18 @@ export const kvProtocol = {
     {},
     { reply: struct({ revision: count, members: list(node, MAX_MEMBERS) }), error: kvFailure },
   ),
+  /** The active alarms. Linearizable. */
+  alarms: request({}, { reply: struct({ header, alarms }), error: kvFailure }),
+  /** Hashes this member's versions up to `revision`, or all of them if it is 0. */
+  hash: request(
+    { revision: count },
+    {
+      reply: struct({ header, hash: count, revision: count, compactRevision: int }),
+      error: kvFailure,
+    },
+  ),
+  /** Waits for physical compaction, and replies once the store has reclaimed the deleted rows. */
+  defragment: request({}, { reply: struct({ header }), error: kvFailure }),
   /** Replies once this member has deleted the versions that a compaction at `revision` superseded. */
   'wait-for-compaction': request(
     { revision: int },
@@ -295,6 +328,8 @@ export const groupProtocol = {
   'knows-peer': request({ peer }, { reply: bool }),
   /** The sender knows `peer` by another data directory. Only `incarnation` acts on this. */
   'incarnation-rejected': message({ peer, incarnation }),
+  /** To the leader: the hash of a member's data as of the `hash-check` entry at `index`. */
+  'hash-report': message({ peer, index: count, hash: count }),
   /** Sends `leadership` to an actor of this shard, now and on every change. */
   'subscribe-leadership': message({ subscriber: actorRef<LeadershipProtocol>() }, notification),
   /** From the lease expirer: resend all leases, and then the leadership. */

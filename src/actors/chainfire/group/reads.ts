@@ -1,6 +1,6 @@
 /**
- * Ranges, read-only transactions and the keys of leases. A linearizable read waits for a read index
- * and then runs like a serializable one.
+ * Ranges, read-only transactions, the keys of leases, and alarms. A linearizable read waits for a read
+ * index and then runs like a serializable one.
  */
 
 import { must } from '../../../base/assert.ts'
@@ -11,7 +11,7 @@ import type { Budget, Sliced } from '../../../core/chainfire/kv/slices.ts'
 import type { KeyLists } from '../../../core/chainfire/lease/lessor.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { revokedLeaseOf } from '../command.ts'
-import { type RejectionReason, type RevisionHeader, refused } from '../schemas.ts'
+import { type KvFailure, type RejectionReason, type RevisionHeader, refused } from '../schemas.ts'
 import type { GroupHandlers } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import type { AnswerCaller, Responses } from './responses.ts'
@@ -28,8 +28,12 @@ export class Reads {
   }
 
   readonly handlers: GroupHandlers<
-    'range' | 'read-txn' | 'confirm-leader' | 'confirm-leases' | 'lease-keys'
+    'range' | 'read-txn' | 'confirm-leader' | 'confirm-leases' | 'lease-keys' | 'alarms'
   > = {
+    alarms: (_, caller) =>
+      this.#readState(false, caller, () =>
+        caller.replyNow({ header: this.#replica.header(), alarms: this.#replica.kv.alarms }),
+      ),
     range: ({ request }, caller) =>
       this.#read(request.serializable, caller, () =>
         this.#responses.serve(caller, this.#replica.kv.range(request)),
@@ -63,7 +67,15 @@ export class Reads {
     return waiting >= options.limits.maxWaiting
   }
 
+  /** The fence is checked last, so that a linearizable read sees every earlier change of an alarm. */
   #read(serializable: boolean, caller: AnswerCaller, serve: () => void): void {
+    this.#readState(serializable, caller, () => {
+      if (this.#replica.isFenced) caller.rejectNow(refused('corrupt'))
+      else serve()
+    })
+  }
+
+  #readState(serializable: boolean, caller: Caller<never, KvFailure>, serve: () => void): void {
     const { host } = this.#replica
     if (this.#isOverloaded) {
       caller.rejectNow(refused('overloaded'))

@@ -97,8 +97,9 @@ function takeStep(raft: RaftMachine, step: GroupStep) {
 }
 
 /** Returns the reason if the transfer is refused. */
-function transfer({ host, directory }: Replica, node: NodeName | undefined): string | undefined {
-  const peer = node === undefined ? bestSuccessor(host.raft) : directory.newestOn(node)?.peer
+export function transfer(replica: Replica, node: NodeName | undefined): string | undefined {
+  const { host, directory } = replica
+  const peer = node === undefined ? bestSuccessor(replica) : directory.newestOn(node)?.peer
   if (peer === undefined) return 'no other voter'
   const outcome = host.raft.transfer(peer)
   host.scheduleFlush()
@@ -106,11 +107,11 @@ function transfer({ host, directory }: Replica, node: NodeName | undefined): str
 }
 
 /** The most up-to-date voter that is reachable and replicating, as a leader transfer requires. */
-function bestSuccessor(raft: RaftMachine): PeerId | undefined {
-  const { followers, configuration } = raft.status()
+function bestSuccessor(replica: Replica): PeerId | undefined {
+  const { followers, configuration } = replica.host.raft.status()
   return followers
     .filter(({ active, down, state }) => active && !down && state === 'replicate')
-    .filter(({ peer }) => configuration.voters.includes(peer))
+    .filter(({ peer }) => configuration.voters.includes(peer) && !replica.isCorrupt(peer))
     .toSorted((a, b) => b.match - a.match)
     .at(0)?.peer
 }

@@ -1,7 +1,10 @@
 /** The state that a member's components share: its Raft host, its key-value store and its peers. */
 
 import type { GroupId, PeerId } from '../../../base/ids.ts'
+import { hasAlarm } from '../../../core/chainfire/kv/alarms.ts'
 import type { KvMachine } from '../../../core/chainfire/kv/machine.ts'
+import type { Command } from '../../../core/chainfire/kv/types.ts'
+import { memberNamed, type Roster } from '../../../core/membership/roster.ts'
 import { isMember } from '../../../core/raft/configuration.ts'
 import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
 import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
@@ -10,12 +13,17 @@ import type { GroupLimits, NodeActorDeps, NodeActorOptions } from '../../options
 import { type HostLimits, RaftHost } from '../../raft-host/host.ts'
 import type { RecoveredRaft } from '../../raft-host/log-store.ts'
 import type { Peers, Snapshots, StateMachine } from '../../raft-host/state-machine.ts'
-import type { MemberAnnouncement } from '../command.ts'
+import { encodeCommand, entryData, type MemberAnnouncement } from '../command.ts'
 import type { RevisionRows } from '../rows.ts'
 import type { RejectionReason, RevisionHeader } from '../schemas.ts'
 import { Connectivity } from './connectivity.ts'
 import type { Directory } from './directory.ts'
 import { type GroupProtocol, groupActor } from './protocol.ts'
+
+/** The sequence number of a write for which no client waits. */
+const NO_CLIENT = 0
+/** What a lease counts toward the quota, as in etcd. */
+const LEASE_BYTES = 64
 
 export type SnapshotHeader = readonly MemberAnnouncement[]
 
@@ -52,6 +60,8 @@ export class Replica implements Peers<SnapshotHeader> {
   readonly options: NodeActorOptions
   readonly directory: Directory
   readonly host: RaftHost<SnapshotHeader>
+  /** The cached roster. It may be stale. */
+  readonly roster: () => Roster | undefined
   readonly connectivity = new Connectivity()
   /** A snapshot replaces this, `keys` and `revisions`. */
   kv: KvMachine
@@ -67,6 +77,7 @@ export class Replica implements Peers<SnapshotHeader> {
     this.self = directory.self
     this.options = options
     this.directory = directory
+    this.roster = () => nodeDeps.roster()
     this.kv = store.kv
     this.revisions = store.revisions
     this.host = new RaftHost({
@@ -106,6 +117,41 @@ export class Replica implements Peers<SnapshotHeader> {
   remoteLeader(): ActorRef<GroupProtocol> | undefined {
     const { leader } = this.host
     return leader === undefined || leader === this.self ? undefined : this.refOf(leader)
+  }
+
+  /** etcd's ID of the member that has a peer. */
+  memberIdOf(peer: PeerId): bigint | undefined {
+    const node = this.directory.nodeOf(peer)
+    const roster = this.roster()
+    const member = roster && node && memberNamed(roster, node)
+    return member ? BigInt(`0x${member.id}`) : undefined
+  }
+
+  /** Whether a CORRUPT alarm names the member that has a peer. */
+  isCorrupt(peer: PeerId): boolean {
+    return hasAlarm(this.kv.alarms, 'CORRUPT') && this.#hasCorruptAlarm(this.memberIdOf(peer))
+  }
+
+  /** Whether clients must be refused. Only an operator raises a CORRUPT alarm that names no member. */
+  get isFenced(): boolean {
+    return this.kv.alarms.length > 0 && (this.isCorrupt(this.self) || this.#hasCorruptAlarm(0n))
+  }
+
+  #hasCorruptAlarm(id: bigint | undefined): boolean {
+    return this.kv.alarms.some(({ type, member }) => type === 'CORRUPT' && member === id)
+  }
+
+  /** The size of the stored versions and leases, before compression. */
+  get usedBytes(): number {
+    return this.revisions.totalBytes + LEASE_BYTES * this.kv.leaseCount
+  }
+
+  /** Proposes a command for which no client waits. Returns false if Raft refuses it. */
+  propose(command: Command): boolean {
+    const origin = { peer: this.self, generation: this.context.generation, sequence: NO_CLIENT }
+    const { ok } = this.host.raft.propose(entryData(origin, encodeCommand(command)))
+    this.host.scheduleFlush()
+    return ok
   }
 
   header(): RevisionHeader {

@@ -11,11 +11,12 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
-import { canGrow } from '../../../core/chainfire/kv/alarms.ts'
+import type { Command } from '../../../core/chainfire/kv/types.ts'
 import type { ActorRef, Caller, ReplyOf, ResultOf } from '../../../runtime/index.ts'
 import { decodeCommands, entryData, type Origin } from '../command.ts'
 import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
 import type { BatchResult, GroupHandlers, GroupProtocol } from './protocol.ts'
+import { needsSpace, type Quota } from './quota.ts'
 import type { Replica } from './replica.ts'
 
 /** Sends the results of an entry's commands to the client. */
@@ -46,6 +47,7 @@ const FORWARD_WAIT_MS = 1000
 
 export class Writes {
   readonly #replica: Replica
+  readonly #quota: Quota
   /** By sequence number, and therefore in order of deadline. */
   readonly #pending = new ChurnMap<number, PendingWrite>()
   readonly #forwards = new ChurnMap<number, Forward>()
@@ -55,8 +57,9 @@ export class Writes {
   #lastSequence = 0
   #lastForward = 0
 
-  constructor(replica: Replica) {
+  constructor(replica: Replica, quota: Quota) {
     this.#replica = replica
+    this.#quota = quota
   }
 
   readonly handlers: GroupHandlers<'write' | 'write-batch' | 'forward'> = {
@@ -125,7 +128,10 @@ export class Writes {
 
   #submit(command: Bytes, caller: PendingWrite['caller'], reply: Reply): void {
     const { context, host, self } = this.#replica
-    const rejection = host.admission.checkWrite(() => needsSpace(command)) ?? this.#checkLoad()
+    const rejection =
+      this.#checkFence(command) ??
+      host.admission.checkWrite(() => needsSpace(command)) ??
+      this.#checkLoad()
     if (rejection !== undefined) {
       caller.rejectNow(refused(rejection))
       return
@@ -140,6 +146,11 @@ export class Writes {
     host.scheduleFlush()
   }
 
+  #checkFence(command: Bytes): RejectionReason | undefined {
+    const isRefused = this.#replica.isFenced && !decodeCommands(command).every(passesFence)
+    return isRefused ? 'corrupt' : undefined
+  }
+
   #checkLoad(): RejectionReason | undefined {
     const { options, host } = this.#replica
     const { maxWaiting, maxApplyLag } = options.limits
@@ -149,6 +160,7 @@ export class Writes {
 
   #propose(write: PendingWrite): void {
     const { host } = this.#replica
+    this.#quota.beforeProposal(write.data)
     const outcome = host.raft.propose(write.data)
     if (outcome.ok) write.sentTerm = host.term
     else if (outcome.reason === 'overloaded') this.#fail(write, 'overloaded')
@@ -162,6 +174,7 @@ export class Writes {
     let reason = host.isLeader ? this.#checkLoad() : 'no-leader'
     for (const data of entries) {
       if (reason !== undefined) break
+      this.#quota.beforeProposal(data)
       const outcome = host.raft.propose(data)
       if (outcome.ok) proposed += 1
       else reason = outcome.reason === 'overloaded' ? 'overloaded' : 'no-leader'
@@ -264,5 +277,8 @@ function splitBySize(writes: readonly PendingWrite[]): readonly PendingWrite[][]
   return batches
 }
 
-/** Whether etcd would reject this command or batch during a NOSPACE alarm. */
-export const needsSpace = (command: Bytes): boolean => decodeCommands(command).some(canGrow)
+/** A fenced member still changes alarms, and expires leases for as long as it leads. */
+function passesFence(command: Command): boolean {
+  if (command.op === 'lease-revoke') return command.term !== 0
+  return command.op === 'alarm' || command.op === 'lease-checkpoint'
+}

@@ -38,9 +38,25 @@ export const latestRevision = ({ members }) =>
 
 /** The cluster's overall health, followed by any further warnings. @param {Report} report @returns {readonly Notice[]} */
 export function healthNotices(report) {
-  if (!report.noSync) return [availability(report)]
+  const notices = [availability(report), ...alarmNotices(report)]
+  if (!report.noSync) return notices
   const text = `unsafe.noSync is enabled on ${report.node}: a machine crash can lose acknowledged writes.`
-  return [availability(report), notice('error', text)]
+  return [...notices, notice('error', text)]
+}
+
+const ALARM_EFFECTS = {
+  NOSPACE: 'Chainfire has reached its quota and rejects puts.',
+  CORRUPT: 'It refuses Chainfire clients, because its data may be wrong.',
+}
+
+/** @param {Report} report @returns {readonly Notice[]} */
+function alarmNotices({ members }) {
+  const alarms = members.flatMap((member) => groupOf(member, 'chainfire')?.alarms ?? [])
+  const texts = alarms.map(({ type, member, node }) => {
+    const name = node ?? (member === '0' ? 'every member' : `member ${member}`)
+    return `Alarm ${type} on ${name}. ${ALARM_EFFECTS[type]}`
+  })
+  return [...new Set(texts)].map((text) => notice('error', text))
 }
 
 /** @param {Report} report @returns {Notice} */

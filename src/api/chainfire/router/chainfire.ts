@@ -9,7 +9,9 @@ import type { PairSink } from '../../../actors/chainfire/group/answers.ts'
 import type { GroupStatus } from '../../../actors/chainfire/group/protocol.ts'
 import type { RejectionReason, RevisionHeader } from '../../../actors/chainfire/schemas.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import type { NodeName } from '../../../base/ids.ts'
 import type {
+  Alarm,
   Command,
   CommandResult,
   KvError,
@@ -50,6 +52,13 @@ export interface ListedLease {
   readonly owner: string
 }
 
+export interface StoreHash {
+  /** Below 2^53. Equal on all members for the same `revision` and `compactRevision`. */
+  readonly hash: number
+  readonly revision: number
+  readonly compactRevision: number
+}
+
 /** Reserves bytes for a list that is being read. Returning false fails with `response-too-large`. */
 export type Reserve = (bytes: number) => boolean
 
@@ -82,6 +91,14 @@ export interface Chainfire {
   timeToLive(id: bigint, keys: boolean, reserve?: Reserve): Promise<Outcome<LeaseTimeToLive>>
   leases(reserve?: Reserve): Promise<Outcome<readonly ListedLease[]>>
   status(): Promise<GroupStatus>
+  /** Linearizable, unlike the alarms in `status`. */
+  alarms(): Promise<Outcome<readonly Alarm[]>>
+  /** Hashes the versions on this node's disk up to `revision`, or all of them if it is 0. */
+  hash(revision: number): Promise<Outcome<StoreHash>>
+  /** Resolves once this node has reclaimed the disk space of all compacted versions. */
+  defragment(): Promise<Outcome<undefined>>
+  /** Resolves to whether this node leads and has started to transfer its leadership to `node`. */
+  transferLeader(node: NodeName): Promise<boolean>
   /**
    * Opens a watch stream. Events are delivered while fewer than `window` bytes are delivered but not
    * yet `consumed`. A large revision arrives as several `partial` responses.

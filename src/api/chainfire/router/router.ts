@@ -16,6 +16,7 @@ import {
   type BatchResult,
   groupActor,
   type KvProtocol,
+  MAINTENANCE_TIMEOUT_MS,
   RECOVERING_STATUS,
 } from '../../../actors/chainfire/group/protocol.ts'
 import {
@@ -238,6 +239,24 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
     async status() {
       const result = await askAsync(external, group, { kind: 'status' }, timeoutMs)
       return result.ok ? result.value : RECOVERING_STATUS
+    },
+    async alarms() {
+      const result = await askAsync(external, group, { kind: 'alarms' }, timeoutMs)
+      return toOutcome(result, ({ alarms }) => alarms)
+    },
+    async hash(revision) {
+      const request = { kind: 'hash', revision } as const
+      const result = await askAsync(external, group, request, MAINTENANCE_TIMEOUT_MS)
+      return toOutcome(result, ({ header: _, ...hash }) => hash)
+    },
+    async defragment() {
+      const result = await askAsync(external, group, { kind: 'defragment' }, MAINTENANCE_TIMEOUT_MS)
+      return toOutcome(result, () => undefined)
+    },
+    async transferLeader(to) {
+      const request = { kind: 'transfer-leader', node: to } as const
+      const result = await askAsync(external, group, request, timeoutMs)
+      return result.ok && result.value.rejection === undefined
     },
     watch: (window, deliver) => watches.open(window, deliver),
   }

@@ -24,6 +24,7 @@ import {
   type RevisionId,
 } from '../mvcc/key-index.ts'
 import { deletedKv, execute, executeReadTxn } from './apply.ts'
+import { DataHash, hashPair } from './data-hash.ts'
 import { endOfVersions } from './import.ts'
 import type { Selection } from './range.ts'
 import { RangeCounts } from './range-counts.ts'
@@ -36,7 +37,6 @@ import type {
   EntryPosition,
   Event,
   ImportState,
-  KeyValue,
   KvError,
   KvMeta,
   KvSnapshot,
@@ -221,6 +221,11 @@ export class KvMachine {
   /** Equal on all members at the same `appliedIndex`. */
   stateHash(): number {
     return this.#finished.hash
+  }
+
+  /** Starts to hash the versions up to `revision`, as of the current compact revision. */
+  dataHash(revision: number): DataHash {
+    return new DataHash(this.#index, revision, this.#compactRevision)
   }
 
   /** Starts a range read outside the log. Pin the compact revision until its pairs are read. */
@@ -468,13 +473,4 @@ function hashWrite(hash: RollingHash, write: KvWrite): void {
     default:
       unreachable(write)
   }
-}
-
-function hashPair(hash: RollingHash, kv: KeyValue): void {
-  hash.bytes(kv.key)
-  hash.bytes(kv.value)
-  hash.number(kv.createRevision)
-  hash.number(kv.modRevision)
-  hash.number(kv.version)
-  hash.id(kv.lease)
 }
