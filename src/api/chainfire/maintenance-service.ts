@@ -142,11 +142,13 @@ async function moveLeader(
   const isCorrupt = status.alarms.some((a) => a.type === 'CORRUPT' && a.member === target.id)
   if (isCorrupt && status.leader !== target.name) return ETCD_ERRORS.badTransferee
   const deadlineMs = external.nowMs() + timeoutMs
-  // Raft refuses a target that is behind, which may soon catch up.
-  for (let isStarted = false; status.leader !== target.name; status = await chainfire.status()) {
+  let isStarted = false
+  while (status.leader !== target.name) {
     if (external.nowMs() >= deadlineMs) return ETCD_ERRORS.timeout
-    isStarted ||= await chainfire.transferLeader(target.name)
+    // Raft refuses a target that is behind, which may soon catch up.
+    if (!isStarted) isStarted = await chainfire.transferLeader(target.name)
     await sleep(TRANSFER_POLL_MS)
+    status = await chainfire.status()
   }
   return undefined
 }

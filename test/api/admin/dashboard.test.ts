@@ -240,7 +240,15 @@ plasma_actor_timers_total{kind="cart",outcome="threw"} 1`)
   })
 })
 
-function reportAt(revision: number): ClusterReport {
+it('an alarm is shown as an error', () => {
+  const notices = healthNotices(reportAt(1, [{ type: 'NOSPACE', member: 'abc', node: 'n1' }]))
+  assert.deepEqual(notices.at(-1), {
+    severity: 'error',
+    text: 'Alarm NOSPACE on n1. Chainfire has reached its quota and rejects puts.',
+  })
+})
+
+function reportAt(revision: number, alarms: GroupStatus['alarms'] = []): ClusterReport {
   const group = {
     group: CHAINFIRE,
     leader: 'n1',
@@ -256,6 +264,11 @@ function reportAt(revision: number): ClusterReport {
     quiescent: false,
     voters: ['n1'],
     learners: [],
+    usedBytes: 0,
+    unreclaimedBytes: 0,
+    quotaBytes: 0,
+    alarms,
+    isFenced: false,
   } as const
   const node = nodeName('n1')
   const members = [{ ...VOTER, name: node, groups: [group] }]

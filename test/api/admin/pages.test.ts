@@ -9,6 +9,7 @@ import { type AdminPagesDeps, adminPages } from '../../../src/api/admin/pages.ts
 import type { Chainfire, GroupStatus } from '../../../src/api/chainfire/router/chainfire.ts'
 import { MetricsRegistry } from '../../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
+import type { AlarmType } from '../../../src/core/chainfire/kv/types.ts'
 import { serve } from '../../../src/rpc/http.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
 import {
@@ -29,8 +30,6 @@ async function nodeStats(chainfire: Chainfire, meter: MetricsRegistry): Promise<
     memberId: 0xabcn,
     members: [{ role: 'voter', state: 'active' }],
     chainfire: status,
-    allocatedBytes: 1000,
-    inUseBytes: 500,
     shards: [
       {
         shard: 1,
@@ -99,6 +98,33 @@ describe('the pages of a healthy node', () => {
     assert.ok(
       meter.snapshot().counters.some(([name, n]) => name.endsWith('health_success') && n >= 2),
     )
+  })
+
+  it('alarms fail the same checks as in etcd, and appear in the metrics', async () => {
+    const member = 0xabcn
+    const set = (action: 'activate' | 'deactivate', type: AlarmType, id = member) =>
+      node.chainfire.write({ op: 'alarm', action, alarm: { type, member: id } })
+    const statuses = (...paths: string[]) =>
+      Promise.all(paths.map(async (path) => (await get(path))[0]))
+    await set('activate', 'NOSPACE')
+    assert.deepEqual(await get('/health'), [503, '{"health":"false","reason":"ALARM NOSPACE"}\n'])
+    assert.deepEqual(await statuses('/health?exclude=NOSPACE', '/readyz'), [200, 200])
+    const { gauges } = metricsSnapshotOf(await nodeStats(node.chainfire, meter))
+    assert.deepEqual(
+      gauges.filter(([name]) => name.includes('alarms')),
+      [
+        ['etcd_debugging_server_alarms{alarm_type="NOSPACE",server_id="abc"}', 1],
+        ['etcd_debugging_server_alarms{alarm_type="CORRUPT",server_id="abc"}', 0],
+      ],
+    )
+    await set('deactivate', 'NOSPACE')
+
+    await set('activate', 'CORRUPT')
+    assert.deepEqual(await statuses('/health', '/readyz'), [200, 200], 'it names another member')
+    await set('activate', 'CORRUPT', 0n)
+    assert.deepEqual(await get('/health'), [503, '{"health":"false","reason":"ALARM CORRUPT"}\n'])
+    assert.deepEqual(await statuses('/readyz', '/ready', '/livez'), [503, 503, 200])
+    for (const id of [member, 0n]) await set('deactivate', 'CORRUPT', id)
   })
 
   it('only GET is allowed', async () => {
