@@ -65,6 +65,7 @@ async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
           assert.equal(reply.code, Code.FAILED_PRECONDITION, reply.text)
           return undefined
         }
+        await seed.undo?.(target)
         if (mutations.length === 0) {
           example = valid
           assert.ok(

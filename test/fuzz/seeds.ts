@@ -26,6 +26,8 @@ export interface Seed {
   readonly audited?: true
   /** Returns the fields that override the defaults. `unique` differs in each call. */
   request?(target: Target, unique: number): Tree | Promise<Tree>
+  /** Undoes what an accepted request may have done to later ones. */
+  undo?(target: Target): Promise<void>
 }
 
 export const STRONG = 'strong'
@@ -197,6 +199,17 @@ const RAW = { namespace: EVENTUAL }
 const PUT = { key: 'k', put: 'v' }
 const COMPARE = { key: 'k', target: 0, result: 1, version: -1n }
 
+async function disarmAll(target: Target): Promise<void> {
+  const name = 'etcdserverpb.Maintenance/Alarm'
+  for (const { memberID = 0, alarm } of (await callOk(target, name)).alarms ?? []) {
+    await callOk(target, name, {
+      action: 2,
+      memberID: BigInt(memberID),
+      alarm: alarm === 'NOSPACE' ? 1 : 2,
+    })
+  }
+}
+
 export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   'etcdserverpb.KV/Put': writes(KEYS, () => ({ lease: LEASE })),
   'etcdserverpb.KV/DeleteRange': writes(KEYS, () => ({})),
@@ -208,6 +221,19 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   'etcdserverpb.KV/Compact': writes(KEYS, async (target) => ({
     revision: BigInt((await callOk(target, 'etcdserverpb.KV/Put', { key: 'k' })).header.revision),
   })),
+  'etcdserverpb.Maintenance/Alarm': [
+    { request: () => ({ action: 1, memberID: 5n, alarm: 1 }), undo: disarmAll },
+  ],
+  'etcdserverpb.Maintenance/MoveLeader': [
+    {
+      request: async (target) => ({
+        targetID: BigInt((await callOk(target, 'etcdserverpb.Maintenance/Status')).leader),
+      }),
+    },
+  ],
+  'etcdserverpb.Maintenance/Downgrade': [
+    { rejected: 'no version is a valid target', request: () => ({ version: '3.5' }) },
+  ],
   'etcdserverpb.Watch/Watch': reads({ create_request: { key: 'k' } }),
   'etcdserverpb.Lease/LeaseGrant': writes('etcd/lease/', () => ({ TTL: 100n })),
   'etcdserverpb.Lease/LeaseRevoke': writes('etcd/', async (target) => ({

@@ -22,6 +22,7 @@ import {
   parseMetrics,
 } from '../../../src/api/admin/dashboard/metrics.js'
 import { dashboardPages } from '../../../src/api/admin/dashboard.ts'
+import type { GroupStatus } from '../../../src/api/chainfire/router/chainfire.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { serve } from '../../../src/rpc/http.ts'

@@ -1,5 +1,5 @@
 /**
- * etcd's services other than KV: leases, watches, status, members, unimplemented methods and
+ * etcd's services other than KV: leases, watches, status, members and
  * request metrics.
  */
 
@@ -228,15 +228,6 @@ describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
     const check = (service: string) => caller.call(HealthDefinition.fullName, health, { service })
     assert.equal((await check('')).status, 1)
     await assertFails(check('unknown'), status.NOT_FOUND, 'unknown service')
-  })
-
-  it('the error for an unimplemented method names it', async () => {
-    const { fullName, methods } = MaintenanceDefinition
-    await assertFails(
-      caller.call(fullName, methods.defragment, {}),
-      status.UNIMPLEMENTED,
-      'method Defragment not implemented',
-    )
   })
 
   it('calls are counted by type and client API version', async (context: TestContext) => {

@@ -8,6 +8,7 @@ import { ERRORS } from './errors.ts'
 import { KV } from './kv.ts'
 import { LEASE } from './lease.ts'
 import { electionScript, LOCK } from './lock.ts'
+import { MAINTENANCE, QUOTA_BYTES } from './maintenance.ts'
 import { MEMBER } from './member.ts'
 import { SURFACE } from './surface.ts'
 import { TOOLS } from './tools.ts'
@@ -73,5 +74,12 @@ export const SCRIPTS: readonly Script[] = [
       { name: 'member', steps: () => MEMBER },
       { name: 'tools', steps: () => TOOLS },
     ],
+  },
+  {
+    name: 'maintenance',
+    sections: [{ name: 'maintenance', steps: () => MAINTENANCE }],
+    members: 3,
+    etcdFlags: [`--quota-backend-bytes=${QUOTA_BYTES}`],
+    sets: [`limits.quotaBytes=${QUOTA_BYTES}`],
   },
 ]

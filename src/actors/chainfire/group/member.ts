@@ -49,6 +49,8 @@ export interface GroupInspection {
 }
 
 const HOUSEKEEPING_TICKS = 10
+/** A transfer that fails blocks writes for an election timeout, so it is repeated only after this many. */
+const HAND_OVER_ELECTIONS = 5
 
 export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   readonly handlers: Handlers<GroupProtocol>
@@ -67,6 +69,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   readonly #applier: Applier
   #lastLeader: PeerId | undefined
   #ticks = 0
+  #nextHandOverMs = 0
 
   constructor(options: ReplicaOptions, subscribers: Subscribers) {
     const replica = new Replica(options, this)
@@ -187,9 +190,17 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#responses.expire(this.#replica.context.nowMs)
     this.#compactor.expire()
     this.#compactor.schedule()
+    if (this.#isCorruptLeader) this.#handOver()
     if (++this.#ticks % HOUSEKEEPING_TICKS !== 0) return
     this.#retention.enforceCount()
-    if (this.#isCorruptLeader) transfer(this.#replica, undefined)
+  }
+
+  #handOver(): void {
+    const { context, options } = this.#replica
+    if (context.nowMs < this.#nextHandOverMs || transfer(this.#replica, undefined) !== undefined)
+      return
+    const { electionTicks, tickMs } = options.limits
+    this.#nextHandOverMs = context.nowMs + HAND_OVER_ELECTIONS * electionTicks * tickMs
   }
 
   /** It hands over leadership, because it cannot send snapshots. */

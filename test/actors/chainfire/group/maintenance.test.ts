@@ -124,6 +124,7 @@ test('alarms survive restarts and snapshots, and their number is bounded', async
     keepEntries: 0,
   })
   cluster.crash(first)
+  await cluster.world.advance(5000)
   const ids = Array.from({ length: MAX_ALARMS_PER_TYPE }, (_, i) => 2n ** 64n - 1n - BigInt(i))
   for (const id of ids) assert.equal(await write(leader, alarm('activate', 'CORRUPT', id)), 'ok')
   assert.equal(await write(leader, alarm('activate', 'CORRUPT', 1n)), 'too-many-alarms')
@@ -131,6 +132,7 @@ test('alarms survive restarts and snapshots, and their number is bounded', async
   const expected = await alarms(leader)
   cluster.start(first)
   assert.deepEqual(await alarms(first), expected)
+  assert.ok(cluster.marks.has('raft.snapshot-installed'))
   for (const name of cluster.names) cluster.crash(name)
   for (const name of cluster.names) cluster.start(name)
   assert.deepEqual(await alarms(first), expected)
@@ -205,6 +207,7 @@ test('a corrupt leader sends no snapshot', async () => {
     keepEntries: 0,
   })
   cluster.crash(first)
+  await cluster.world.advance(5000)
   for (let i = 0; i < 20; i++) await write(leader, put('key', `${i}`))
   await write(second, alarm('activate', 'CORRUPT', idOf(second)))
   await write(second, alarm('activate', 'CORRUPT', idOf(leader)))
