@@ -3,6 +3,7 @@
 import type { Step } from '../steps.ts'
 import { AUTH } from './auth.ts'
 import { compactionScript } from './compaction.ts'
+import { EDGES } from './edges.ts'
 import { ENDPOINT, HTTP } from './endpoint.ts'
 import { ERRORS } from './errors.ts'
 import { KV } from './kv.ts'
@@ -72,6 +73,7 @@ export const SCRIPTS: readonly Script[] = [
     name: 'tools',
     sections: [
       { name: 'member', steps: () => MEMBER },
+      { name: 'edges', steps: () => EDGES },
       { name: 'tools', steps: () => TOOLS },
     ],
   },
