@@ -31,8 +31,13 @@ export const SUITES = [
 ] as const
 export type Suite = (typeof SUITES)[number]
 
+function generateChainfireSchedule(seed: number, operations?: number): Schedule {
+  const base = generateSchedule(seed, operations)
+  return seed % 7 === 5 ? { ...base, workload: { ...base.workload, backups: true } } : base
+}
+
 const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => Schedule>> = {
-  chainfire: generateSchedule,
+  chainfire: generateChainfireSchedule,
   flare: generateFlareSchedule,
   merge: generateMergeSchedule,
   eventual: generateEventualSchedule,

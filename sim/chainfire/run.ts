@@ -13,6 +13,7 @@ import { KEEP_REVISIONS } from '../engine/world/slices.ts'
 import { GROUP, type World } from '../engine/world/world.ts'
 import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
 import { TicketWorkload } from '../membership/tickets.ts'
+import { checkBackups } from './checkers/backup.ts'
 import { Compactions, checkErrors } from './checkers/errors.ts'
 import { checkLeases, LeaseModel } from './checkers/lease.ts'
 import { checkLeaseQueries } from './checkers/lease-queries.ts'
@@ -20,6 +21,7 @@ import { checkLinearizable } from './checkers/linearizability.ts'
 import { RecoveryChecker } from './checkers/recovery.ts'
 import { checkValidations } from './checkers/validation.ts'
 import { checkWatches } from './checkers/watch.ts'
+import { BackupReaders } from './workload/backups.ts'
 import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
 import { type History, isIndeterminate, servedCall, type WriteCall } from './workload/history.ts'
 import { LARGE_RANGE, largeRequests } from './workload/large-requests.ts'
@@ -46,6 +48,7 @@ export class ChainfireSuite implements Suite {
   readonly #scripts: Script[] = []
   readonly #locks: LockWorkload | undefined
   readonly #scripted: ScriptedClients
+  readonly #backups: BackupReaders | undefined
 
   constructor(sim: Simulation) {
     this.#schedule = sim.schedule
@@ -59,6 +62,7 @@ export class ChainfireSuite implements Suite {
     this.#locks = workload.locks
       ? new LockWorkload(this.#world, this.#history, (node) => this.#connectTo(node))
       : undefined
+    this.#backups = workload.backups ? new BackupReaders(this.#world) : undefined
     this.#others = [
       ...(this.#locks ? [this.#locks] : []),
       ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
@@ -94,6 +98,7 @@ export class ChainfireSuite implements Suite {
   start(): void {
     for (const worker of [...this.#clients, ...this.#watchers]) worker.start()
     for (const workload of [...this.#others, ...this.#scripts]) workload.start()
+    this.#backups?.start()
   }
 
   get finished(): boolean {
@@ -104,6 +109,7 @@ export class ChainfireSuite implements Suite {
 
   stop(): void {
     for (const workload of this.#others) workload.stop()
+    this.#backups?.stop()
   }
 
   *recovery(): Iterable<Phase> {
@@ -131,6 +137,7 @@ export class ChainfireSuite implements Suite {
       ...checkErrors(calls, { timeline, compactions, leases }),
       ...checkLeaseQueries(calls, leases, timeline),
       ...checkValidations(validations),
+      ...checkBackups(this.#backups?.backups ?? [], { calls, timeline, leases }),
       ...this.#others.flatMap((workload) => workload.check()),
       ...this.#scripted.violations,
     ]

@@ -23,6 +23,7 @@ export const ALL_MARKS = [
   ...ROSTER_STEPS.map((step) => `roster.${step}` as const),
   ...TEMPORARY_REFUSALS.map((code) => `member.refused.${code}` as const),
   ...MISTAKES.map((mistake) => `identity.exit.${mistake}` as const),
+  'backup.finished',
   'disk.damage-detected',
   'member.deceived',
   'member.disk-replaced',

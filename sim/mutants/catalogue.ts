@@ -1,5 +1,6 @@
 /** The list of all mutants, and the mutants of Raft, the runtime and Chainfire. */
 
+import { BACKUP_MUTANTS } from './backup.ts'
 import { DURABLE_MUTANTS } from './durable.ts'
 import { EVENTUAL_MUTANTS } from './eventual.ts'
 import { FEED_MUTANTS } from './feed.ts'
@@ -342,4 +343,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...STALL_MUTANTS,
   ...SLICE_MUTANTS,
   ...STORAGE_MUTANTS,
+  ...BACKUP_MUTANTS,
 ]

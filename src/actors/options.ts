@@ -96,6 +96,8 @@ export interface GroupLimits {
   readonly pageBytes: number
   /** Bounds the pairs of one response, and the memory of all responses that a group is building. */
   readonly maxResponseBytes: number
+  /** A backup that requests no page for this long loses its revision. */
+  readonly backupIdleMs: number
   /** The approximate size of a snapshot chunk. */
   readonly snapshotChunkBytes: number
   /** The versions or leases that one step of loading, lease expiry or listing handles. */
@@ -136,6 +138,7 @@ export const GROUP_LIMITS: GroupLimits = {
   pagePairs: 1000,
   pageBytes: 1024 * 1024,
   maxResponseBytes: 256 * 1024 * 1024,
+  backupIdleMs: 120_000,
   snapshotChunkBytes: 128 * 1024,
   sliceRecords: 1000,
   compactionBatchLimit: 1000,

@@ -20,6 +20,7 @@ import {
   type Transport,
   type TransportOptions,
 } from '../rpc/transport.ts'
+import type { SnapshotDeps } from './backup/snapshot-handler.ts'
 import type { EtcdAuth } from './chainfire/auth/components.ts'
 import { iamAuthService } from './chainfire/auth/iam-service.ts'
 import { authService } from './chainfire/auth/service.ts'
@@ -66,6 +67,7 @@ export interface ClientServerOptions {
   /** Absent with `access: open`. */
   readonly audit?: AuditClient | undefined
   readonly membership: Membership
+  readonly backup: SnapshotDeps
   readonly random: Random
   readonly gate: Gate
   /** The HTTP/2 implementation. */

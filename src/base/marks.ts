@@ -4,6 +4,7 @@
  */
 
 export const MARKS = [
+  'backup.revision-compacted',
   'driver.became-leader',
   'driver.merge-adopted',
   'driver.merge-cancelled',

@@ -135,6 +135,11 @@ withCredentialFlags(doctor).action(async (target: string, options) => {
   process.exitCode = await runDoctor(target, options)
 })
 
+const backup = program
+  .command('backup')
+  .description('Save a backup of Chainfire, FlareDB and IAM, or verify one')
+if (isInvoked('backup')) (await import('./backup/command.ts')).addBackupCommands(backup)
+
 addRecoverCommand(program)
 addSkipEntryCommand(program)
 

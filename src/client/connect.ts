@@ -2,6 +2,7 @@
 
 import type { Calls, DurableActor } from '../actors/durable/definition.ts'
 import { Actors } from './actors/actors.ts'
+import { type BackupChunk, type BackupOptions, downloadBackup } from './backup.ts'
 import { Cluster } from './chainfire/cluster.ts'
 import { Kv } from './chainfire/kv.ts'
 import { Lease } from './chainfire/lease.ts'
@@ -60,6 +61,11 @@ export class PlasmaClient {
   /** Watches a key or range until `signal` aborts or the caller stops iterating. */
   watch(key: Text, options: WatchOptions = {}): AsyncGenerator<WatchBatch, void, void> {
     return watch(this.#endpoints, key, options)
+  }
+
+  /** Streams a backup file of the whole cluster. Throws `CallFailed`. It does not verify the file. */
+  backup(options: BackupOptions = {}): AsyncGenerator<BackupChunk, void, void> {
+    return downloadBackup(this.#endpoints, options)
   }
 
   /** Closes all connections, which also ends all watches. */

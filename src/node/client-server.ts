@@ -25,6 +25,7 @@ import {
   createAccessControl,
 } from './access-control.ts'
 import { actorServiceDeps } from './actor-service.ts'
+import { type BackupThread, backupDeps } from './backup/wiring.ts'
 import type { ClientUrls } from './client-urls.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
@@ -97,9 +98,10 @@ export async function startClientServer(
   spec: NodeSpec,
   shard: number,
   ready: ReadyShard,
-  roster: () => Roster | undefined,
+  thread: BackupThread,
   actors: UserActorDeps,
 ): Promise<NodeClientServer> {
+  const { roster } = thread
   const { tree, client } = spec
   const { log, meter, host } = ready
   const chainfire = chainfireRouter(spec, shard, ready.external)
@@ -131,6 +133,7 @@ export async function startClientServer(
       audit: audit && policy.store,
       invites: new InviteStore(policy.store),
     }),
+    backup: { ...backupDeps(spec, ready.external, thread), audit: audit && policy.store, log },
     random: host.random,
     ...startGate(spec, shard, access, ready, roster),
     Transport: Http2Transport,

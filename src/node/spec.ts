@@ -7,11 +7,13 @@ import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/iam/audit/protocol.ts'
 import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../actors/options.ts'
+import { NodeActivity } from '../api/backup/activity.ts'
 import { createHashLock } from '../api/chainfire/auth/hasher.ts'
 import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
+import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import { confirmedOf } from '../core/membership/roster-cache.ts'
 import type { Incident } from './actors/guard.ts'
@@ -22,6 +24,7 @@ import type { NodeConfig } from './config/schema.ts'
 import type { Identity } from './data-directory.ts'
 import type { ConnectionLimits } from './file-limit.ts'
 import type { InvitingNode } from './join/contacts.ts'
+import { clusterSettings } from './membership.ts'
 
 export interface NodeTokens {
   /** The `iss` claim of the cluster's tokens. */
@@ -38,6 +41,10 @@ export interface NodeSpec {
   /** Updated in place, so that a restarted worker starts with the newest. Read it through `RosterAccess`. */
   readonly roster: { current: Roster | undefined; confirmed: Roster | undefined }
   readonly version: string
+  /** The settings that must be equal on all nodes. */
+  readonly settings: readonly Setting[]
+  /** Shared by all threads. Use it through `NodeActivity`. */
+  readonly activity: Int32Array
   readonly tree: NodeActorOptions
   /** Absolute paths. Each thread imports them. */
   readonly actorFiles: readonly string[]
@@ -99,6 +106,8 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     clusterId: input.clusterId,
     roster: { current: identity.cluster?.roster, confirmed },
     version,
+    settings: clusterSettings(config),
+    activity: NodeActivity.counters(config.shards),
     tree: {
       node: nodeName(config.node),
       initialMembers: config.cluster.nodes.map(nodeName),

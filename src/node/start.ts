@@ -16,6 +16,7 @@ import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { type AccessControl, closeAudit } from './access-control.ts'
 import { IncidentLog } from './actors/incidents.ts'
+import { backupDeps, scheduleBackups } from './backup/wiring.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
 import { MEMBERS } from './client-server.ts'
 import { ClientUrlStore } from './client-urls.ts'
@@ -146,11 +147,14 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     slots: new ConnectionSlots({ ...thread, port: 'http', limit: maxConnections.http }),
   })
   const certificates = watchCertificates({ config, spec, shards, http, log: thread.log })
+  const stopBackups = scheduleBackups(config, backupDeps(spec, shards.external, thread), thread)
   announce(config, spec, links, thread.log)
   return {
     reloadCertificates: certificates && (() => certificates.reload()),
-    stop: () =>
-      stopNode({ config, spec, shards, links, http, access, certificates, log: thread.log }),
+    stop() {
+      stopBackups()
+      return stopNode({ config, spec, shards, links, http, access, certificates, log: thread.log })
+    },
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { defineActors, PORTS } from '../actors/tree.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
+import { NodeActivity } from '../api/backup/activity.ts'
 import { MetricsRegistry } from '../base/metrics-registry.ts'
 import type { LogLevel } from '../base/ports.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
@@ -13,6 +14,7 @@ import type { Store, StoreStats } from '../storage/store.ts'
 import { type Incident, UserCodeGuard } from './actors/guard.ts'
 import { defineIncidentReceiver, INCIDENTS, type IncidentLog } from './actors/incidents.ts'
 import { logStrayErrors } from './actors/stray-errors.ts'
+import { countingBatches } from './backup/wiring.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { startClientServer } from './client-server.ts'
 import { monitorEventLoopLag } from './event-loop-lag.ts'
@@ -34,6 +36,7 @@ const NO_DISK: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
 
 export interface NodeThread extends ShardDeps, RosterAccess {
   readonly meter: MetricsRegistry
+  readonly activity: NodeActivity
   disk(): StoreStats
 }
 
@@ -66,6 +69,7 @@ export function setUpThread(
   let store: Store | undefined
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
+  const activity = new NodeActivity(spec.activity, shard)
   const guard = new UserCodeGuard(spec.incidents.current, user.slot)
   const actors = defineActors(tree, {
     disk,
@@ -83,13 +87,14 @@ export function setUpThread(
     frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,
+    activity,
     disk,
     ...rosterAccess,
     openStore: async () => {
       const { storeDirectory: directory, sync } = spec
       const opened = await openShardStore({ directory, sync, shard, log })
       if (spec.faults) faulty = new FaultyStore(opened.store)
-      store = faulty ?? opened.store
+      store = countingBatches(faulty ?? opened.store, activity)
       return { store, close: opened.close }
     },
     onReady: async (ready) => {
@@ -97,7 +102,7 @@ export function setUpThread(
       // Workers serve the clients. The main thread does so only if there are no workers.
       const servesClients = shard > 0 || tree.workers === 0
       const server = servesClients
-        ? await startClientServer(spec, shard, ready, rosterAccess.roster, user.actors)
+        ? await startClientServer(spec, shard, ready, { ...rosterAccess, activity }, user.actors)
         : undefined
       ready.serve(REPORT, () => shardReport(ready, server))
       ready.serve(DRAIN_METRICS, () => meter.drain())

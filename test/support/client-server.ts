@@ -2,6 +2,8 @@
 
 import { hash } from 'node:crypto'
 import { userActorDeps } from '../../src/actors/user/definitions.ts'
+import { NodeActivity } from '../../src/api/backup/activity.ts'
+import type { SnapshotDeps } from '../../src/api/backup/snapshot-handler.ts'
 import { createEtcdAuth, type EtcdAuthOptions } from '../../src/api/chainfire/auth/components.ts'
 import { type Membership, memberIdOf } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
@@ -86,6 +88,16 @@ export const membershipOf = (cluster: InlineCluster, node: NodeName): Membership
   ),
 })
 
+/** Backups on the node that `membership` describes. */
+export const backupOf = (membership: Membership): SnapshotDeps => ({
+  ...membership,
+  clusterName: 'demo',
+  plasmaVersion: '0.0.0',
+  settings: [],
+  activity: new NodeActivity(NodeActivity.counters(0), 0),
+  log: NOOP_LOG,
+})
+
 const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
 
 /** etcd's authentication on a node of an inline cluster, with a fast password hash. */
@@ -151,6 +163,7 @@ export function openServerOn(
     tokens: createTokenComponents({ ...identity, ...host, policy, bootstrap, audit: undefined }),
     etcdAuth: undefined,
     membership: MEMBERSHIP,
+    backup: backupOf(overrides.membership ?? MEMBERSHIP),
     random: new SeededRandom(1),
     gate: OPEN_GATE,
     Transport: Http2Transport,

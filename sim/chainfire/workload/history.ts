@@ -11,6 +11,7 @@ import type {
 import type {
   Command,
   CommandResult,
+  KeyValue,
   RangeRequest,
   RangeResponse,
   TxnRequest,
@@ -82,6 +83,16 @@ export interface WatchRecord {
   }[]
   /** Whether the stream was closed or lost. */
   ended: boolean
+}
+
+/** Chainfire's section of a backup. `returnUs` is when its revision was returned. */
+export interface Backup {
+  readonly node: string
+  readonly invokeUs: number
+  readonly returnUs: number
+  readonly revision: number
+  readonly leases: { readonly id: bigint; readonly ttl: number; readonly owner: string }[]
+  readonly pairs: KeyValue[]
 }
 
 export interface History {

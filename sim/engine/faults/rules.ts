@@ -89,6 +89,8 @@ function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
   const { flare, iam } = cluster
   if (flare && iam)
     yield problem('runs only beside Chainfire; remove flare or iam', 'cluster', 'iam')
+  if (flare && workload.backups)
+    yield problem('runs only beside Chainfire; remove flare or backups', 'workload', 'backups')
   if (flare && workload.tickets)
     yield problem('runs only beside Chainfire; remove flare or tickets', 'workload', 'tickets')
   if (flare && workload.locks)

@@ -142,6 +142,8 @@ export interface WorkloadSpec {
   readonly locks?: boolean
   /** If true, tickets are created, redeemed and revoked alongside Chainfire's clients. */
   readonly tickets?: boolean
+  /** If true, backups of Chainfire are read alongside its clients. */
+  readonly backups?: boolean
   /**
    * If set, FlareDB clients discard half of the responses to session writes and retry within this
    * time.

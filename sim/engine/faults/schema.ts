@@ -227,6 +227,7 @@ const workload = mapping<WorkloadSpec>({
     'An operator keeps reserving and cancelling places in the roster',
   ),
   locks: optional('locks', flag, 'With Chainfire, clients compete for a lock and in an election'),
+  backups: optional('backups', flag, 'With Chainfire, backups are read slowly on all nodes'),
   tickets: optional('tickets', flag, 'With Chainfire, tickets are created, redeemed and revoked'),
   lostResponseRetryUs: optional(
     'lost-response-retry',

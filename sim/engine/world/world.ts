@@ -59,6 +59,7 @@ const SMALL_LIMITS: Partial<GroupLimits> = {
   ...RAFT_SLICES,
   keepRevisions: KEEP_REVISIONS,
   requestTimeoutMs: 3000,
+  backupIdleMs: 3000,
   snapshotChunkBytes: 512,
   sliceRecords: 2,
   valueCacheBytes: 4096,

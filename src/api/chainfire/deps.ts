@@ -1,6 +1,7 @@
 /** The dependencies that all etcd services share. */
 
 import type { Random } from '../../base/ports.ts'
+import type { SnapshotDeps } from '../backup/snapshot-handler.ts'
 import type { Chainfire } from '../chainfire/router/chainfire.ts'
 import type { Gate } from '../gate/gate.ts'
 import type { TokenComponents } from '../iam/tokens/components.ts'
@@ -11,6 +12,7 @@ import type { Membership } from './membership.ts'
 export interface EtcdServiceDeps {
   readonly chainfire: Chainfire
   readonly membership: Membership
+  readonly backup: SnapshotDeps
   readonly random: Random
   readonly gate: Gate
   readonly limits: ClientLimits

@@ -12,6 +12,7 @@ import {
   MaintenanceDefinition,
   AlarmType as ProtoAlarmType,
 } from '../../rpc/proto/etcdserverpb/maintenance.ts'
+import { snapshotHandler } from '../backup/snapshot-handler.ts'
 import type { EtcdServiceDeps } from './deps.ts'
 import { ETCD_ERRORS, statusOf } from './errors.ts'
 import { ETCD_VERSION, headerOf, memberIdOf, STORAGE_VERSION } from './membership.ts'
@@ -42,6 +43,8 @@ export function maintenanceService(deps: EtcdServiceDeps): readonly Method[] {
   }
 
   return service(MaintenanceDefinition, {
+    snapshot: snapshotHandler(deps.backup),
+
     async status() {
       const status = await chainfire.status()
       const alarms = status.alarms.map(({ type, member }) => {

@@ -98,7 +98,11 @@ export const changeErrorStatus = ({
 }: Extract<ChangeOutcome, { readonly ok: false }>): Status =>
   statusOf(problem, operation === undefined ? '' : `operations[${operation}]`)
 
-export const auditInfoOf = (action: string, target: string, call: Call): AdminAuditInfo => {
+export const auditInfoOf = (
+  action: string,
+  target: string,
+  call: Pick<Call, 'caller' | 'peer'>,
+): AdminAuditInfo => {
   const caller = callerOf(call)
   return {
     atMs: Date.now(),

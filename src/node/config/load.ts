@@ -68,7 +68,9 @@ function throwIfInvalid(violations: readonly Violation[], merged: MergedConfig):
 function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   const data = resolve(directory, config.data)
   const actors = config.actors.map((file) => resolve(directory, file))
-  if (config.tls === undefined) return { ...config, data, actors }
+  const backups = config.backup.directory
+  const backup = { ...config.backup, ...(backups && { directory: resolve(directory, backups) }) }
+  if (config.tls === undefined) return { ...config, data, actors, backup }
   const { cert, key, ca, clientAuth, issuerCert, issuerKey } = config.tls
   const tls = {
     cert: resolve(directory, cert),
@@ -78,7 +80,7 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
     ...(issuerCert !== undefined && { issuerCert: resolve(directory, issuerCert) }),
     ...(issuerKey !== undefined && { issuerKey: resolve(directory, issuerKey) }),
   }
-  return { ...config, data, actors, tls }
+  return { ...config, data, actors, backup, tls }
 }
 
 interface Issue {

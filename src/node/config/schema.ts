@@ -298,6 +298,22 @@ const audit = z
   })
   .describe('Audit log settings, used when access is iam')
 
+const backup = z
+  .strictObject({
+    directory: z
+      .string()
+      .min(1)
+      .optional()
+      .describe('Directory in which this node saves backups of the cluster, relative to this file'),
+    intervalSeconds: integer(1, 31_536_000)
+      .default(3600)
+      .describe('Seconds from the start of one backup to the start of the next'),
+    keep: integer(1, 100_000)
+      .default(24)
+      .describe('Number of backups to keep. Older ones are deleted after a good backup'),
+  })
+  .describe('Scheduled backups, which are off unless directory is set')
+
 const shards = z
   .union([z.literal('auto'), integer(0, 64)], {
     error: 'must be auto, or an integer from 0 to 64',
@@ -341,6 +357,7 @@ export const configSchema = z.strictObject({
   raft: raft.prefault({}),
   limits: limits.prefault({}),
   flare: flare.prefault({}),
+  backup: backup.prefault({}),
   debug: debug.prefault({}),
   unsafe: unsafe.prefault({}),
 })

@@ -153,6 +153,7 @@ class Group implements Actor<GroupProtocol> {
       raft: ignore,
       'incarnation-rejected': ignore,
       'hash-report': ignore,
+      'close-backup': ignore,
       liveness: ignore,
       // The member subscribes and sends its state when it starts.
       resubscribe: ignore,

@@ -24,6 +24,7 @@ import type {
 import { kvOp, revisionKey } from '../rows.ts'
 import { spareKeys, spareStaging, statePrefixes, stateRanges, switchPlan } from '../state-keys.ts'
 import { Applier } from './applier.ts'
+import { Backups } from './backups.ts'
 import { Compactor } from './compactor.ts'
 import { CorruptionCheck } from './corruption-check.ts'
 import { Hasher } from './hasher.ts'
@@ -60,6 +61,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   readonly #responses: Responses
   readonly #reads: Reads
   readonly #history: History
+  readonly #backups: Backups
   readonly #membership: Membership
   readonly #compactor: Compactor
   readonly #retention: Retention
@@ -80,6 +82,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#responses = new Responses(replica, this.#values)
     this.#reads = new Reads(replica, this.#responses)
     this.#history = new History(replica, this.#values)
+    this.#backups = new Backups(replica)
     this.#membership = new Membership(replica)
     this.#compactor = new Compactor(replica)
     this.#retention = new Retention(replica)
@@ -102,6 +105,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       ...this.#reads.handlers,
       ...this.#responses.handlers,
       ...this.#history.handlers,
+      ...this.#backups.handlers,
       ...this.#membership.handlers,
       ...reconfigurationHandlers(replica),
       ...this.#compactor.handlers,
@@ -188,6 +192,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   onTick(): void {
     this.#writes.expire()
     this.#responses.expire(this.#replica.context.nowMs)
+    this.#backups.expire(this.#replica.context.nowMs)
     this.#compactor.expire()
     this.#compactor.schedule()
     if (this.#isCorruptLeader) this.#handOver()
@@ -213,6 +218,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       this.#writes.hasWaiters ||
       this.#responses.size > 0 ||
       this.#compactor.needsTicks ||
+      this.#backups.size > 0 ||
       this.#isCorruptLeader
     )
   }
@@ -248,6 +254,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   prepareInstall(members: SnapshotHeader, proceed: () => void): void {
     this.#responses.abort()
     this.#history.abort()
+    this.#backups.abort()
     this.#values.abort()
     this.#compactor.abort()
     this.#hasher.abort()

@@ -36,6 +36,7 @@ import {
   key,
   keyValue,
   kvFailure,
+  leaseOwner,
   MAX_ALARMS,
   rangeRequest,
   rejectionReason,
@@ -250,6 +251,13 @@ export const kvProtocol = {
 
 export type KvProtocol = typeof kvProtocol
 
+const backupPage = union('type', {
+  leases: struct({ leases: list(struct({ id, ttl: count, owner: leaseOwner }), MAX_PAGE_PAIRS) }),
+  /** In order of mod revision. The cursor closes after the last page. */
+  pairs: struct({ pairs: list(keyValue, MAX_PAGE_PAIRS), more: bool }),
+})
+export type BackupPage = Infer<typeof backupPage>
+
 /** Requests that a member rejects with `no-leader` while it is recovering. */
 export const memberProtocol = {
   /** A follower's writes, for the leader to propose. Never retransmitted. */
@@ -292,6 +300,16 @@ export const memberProtocol = {
     { node: optional(node) },
     { reply: raftOutcome, error: rejectionReason },
   ),
+  /** After a ReadIndex, opens a cursor over the current state. `keys` is approximate. */
+  'open-backup': request(
+    {},
+    { reply: struct({ cursor, revision: count, keys: count }), error: rejectionReason },
+  ),
+  /** Fails with `timeout` if the cursor has been idle for too long, or a snapshot was installed. */
+  'backup-page': request(
+    { cursor },
+    { reply: struct({ page: backupPage, appliedIndex: count }), error: rejectionReason },
+  ),
   /** The first slice of the events from `from` to the end of revision `to`. */
   history: request(
     {
@@ -330,6 +348,7 @@ export const groupProtocol = {
   'incarnation-rejected': message({ peer, incarnation }),
   /** To the leader: the hash of a member's data as of the `hash-check` entry at `index`. */
   'hash-report': message({ peer, index: count, hash: count }),
+  'close-backup': message({ cursor }),
   /** Sends `leadership` to an actor of this shard, now and on every change. */
   'subscribe-leadership': message({ subscriber: actorRef<LeadershipProtocol>() }, notification),
   /** From the lease expirer: resend all leases, and then the leadership. */

@@ -169,7 +169,8 @@ export const CHAINFIRE_RULES = [
     defragment: operate,
     hash: onSystem('chainfire:server:read'),
     hashKV: onSystem('chainfire:server:read'),
-    snapshot: () => [onKeys('read', ALL_KEYS)],
+    // A backup holds the data and the secrets of all services.
+    snapshot: onSystem('cluster:backup:create'),
     moveLeader: operate,
     downgrade: operate,
   }),

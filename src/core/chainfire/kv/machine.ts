@@ -37,6 +37,7 @@ import type {
   EntryPosition,
   Event,
   ImportState,
+  KvBackup,
   KvError,
   KvMeta,
   KvSnapshot,
@@ -318,6 +319,26 @@ export class KvMachine {
       this.#snapshotPins.delete(pin)
     }
     return { meta: this.meta(), leases: leases.records, release }
+  }
+
+  /** Captures the last finished entry's pairs and leases. Unlike `snapshot`, it pins no history. */
+  backup(): KvBackup {
+    const { revision, appliedIndex } = this.#finished
+    const pinned = this.pin(revision)
+    const captured = this.#lessor.capture(appliedIndex)
+    return {
+      revision,
+      leases: captured.records,
+      contains: ({ key, revisionId: { main, sub } }) => {
+        const history = this.#index.get(keyText(key))
+        const slot = history?.liveSlotAt(revision) ?? -1
+        return slot >= 0 && history?.mainAt(slot) === main && history.subAt(slot) === sub
+      },
+      release() {
+        pinned.release()
+        captured.release()
+      },
+    }
   }
 
   lease(id: bigint): LeaseRecord | undefined {

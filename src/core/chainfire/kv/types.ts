@@ -344,6 +344,16 @@ export interface KvSnapshot {
   release(): void
 }
 
+/** The state at one revision, which stays readable until `release` even if it is compacted. */
+export interface KvBackup {
+  readonly revision: number
+  /** As in `KvSnapshot`. */
+  readonly leases: Iterable<LeaseRecord>
+  /** Whether this version is the value of its key at `revision`. */
+  contains(version: StoredVersion): boolean
+  release(): void
+}
+
 /** A stored version of a key. `kv` is undefined for a tombstone. */
 export interface StoredVersion {
   readonly revisionId: RevisionId

@@ -1,0 +1,40 @@
+/** What the backups on all threads of a node know of each other, and of the node's writes. */
+
+const BATCHES = 0
+
+export class NodeActivity {
+  /** The number of write batches, and then the number of running backups on each shard. */
+  readonly #counters: Int32Array
+  readonly #own: number
+
+  /** Create one per thread. It forgets the backups of an earlier thread of the same shard. */
+  constructor(counters: Int32Array, shard: number) {
+    this.#counters = counters
+    this.#own = 1 + shard
+    Atomics.store(counters, this.#own, 0)
+  }
+
+  /** The memory that the threads share. */
+  static counters(workers: number): Int32Array {
+    return new Int32Array(new SharedArrayBuffer((2 + workers) * Int32Array.BYTES_PER_ELEMENT))
+  }
+
+  /** Changes whenever a thread writes to the disk. */
+  get batches(): number {
+    return Atomics.load(this.#counters, BATCHES)
+  }
+
+  get backups(): number {
+    let sum = 0
+    for (let i = 1; i < this.#counters.length; i++) sum += Atomics.load(this.#counters, i)
+    return sum
+  }
+
+  countBatch(): void {
+    Atomics.add(this.#counters, BATCHES, 1)
+  }
+
+  countBackup(change: 1 | -1): void {
+    Atomics.add(this.#counters, this.#own, change)
+  }
+}

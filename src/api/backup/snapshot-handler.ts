@@ -1,0 +1,115 @@
+/** `Maintenance.Snapshot`: streams a backup at the pace of the client. */
+
+import type { Log } from '../../base/ports.ts'
+import type { StreamingCall, StreamingHandler } from '../../rpc/grpc/service.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
+import type { SnapshotResponse } from '../../rpc/proto/etcdserverpb/maintenance.ts'
+import { auditInfoOf } from '../iam/handler-support.ts'
+import type { RecordStore } from '../iam/state/record-store.ts'
+import { unavailable } from './errors.ts'
+import { type BackupDeps, takeBackup } from './source.ts'
+
+export interface SnapshotDeps extends BackupDeps {
+  /** Undefined with `access: open`. */
+  readonly audit: Pick<RecordStore, 'record'> | undefined
+  readonly log: Log
+}
+
+const BACKUP_ACTION = 'cluster:backup:create'
+
+/** Far below the 4 MiB that gRPC clients accept by default. */
+const MAX_BLOB_BYTES = 256 * 1024
+/** A backup holds back compaction, so a client may not keep it waiting for longer. */
+const STALL_MS = 60_000
+
+const NO_REQUEST = new Status(Code.INVALID_ARGUMENT, 'backup: invalid: the call has no request')
+const NOT_AUDITED = unavailable(
+  'the request cannot be audited; the node must reach a majority of the voters',
+)
+const STALLED = new Status(
+  Code.DEADLINE_EXCEEDED,
+  `backup: stalled: the client has not read for ${STALL_MS / 1000} s`,
+)
+
+export const snapshotHandler =
+  (deps: SnapshotDeps): StreamingHandler<unknown, SnapshotResponse> =>
+  (call) => {
+    let stream: SnapshotStream | undefined
+    return {
+      message() {
+        if (stream !== undefined) return
+        stream = new SnapshotStream(deps, call)
+        void stream.run()
+      },
+      halfClosed() {
+        if (stream === undefined) call.finish(NO_REQUEST)
+      },
+      drained: () => stream?.onDrained(),
+      aborted: () => stream?.abort(),
+    }
+  }
+
+class SnapshotStream {
+  onDrained = (): void => {}
+  readonly #deps: SnapshotDeps
+  readonly #call: StreamingCall<SnapshotResponse>
+  #isAborted = false
+
+  constructor(deps: SnapshotDeps, call: StreamingCall<SnapshotResponse>) {
+    this.#deps = deps
+    this.#call = call
+  }
+
+  abort(): void {
+    this.#isAborted = true
+    this.onDrained()
+  }
+
+  async run(): Promise<void> {
+    const { log } = this.#deps
+    const client = this.#call.peer.address
+    try {
+      const bytes = await this.#send()
+      log.info({ client, bytes }, this.#isAborted ? 'backup cancelled' : 'backup sent')
+      this.#call.finish()
+    } catch (error) {
+      const isExpected = error instanceof Status
+      if (isExpected) log.warn({ client, error: error.message }, 'backup failed')
+      else log.error({ client, error: (error as Error).stack }, 'backup failed')
+      this.#call.finish(
+        isExpected ? error : new Status(Code.INTERNAL, `backup: internal: ${error}`),
+      )
+    }
+  }
+
+  /** Returns the number of bytes sent. */
+  async #send(): Promise<number> {
+    const call = this.#call
+    const record = await this.#deps.audit?.record(
+      auditInfoOf(BACKUP_ACTION, 'system/cluster', call),
+    )
+    if (record?.ok === false) throw NOT_AUDITED
+    let sent = 0
+    for await (const { bytes, remainingBytes } of takeBackup(this.#deps)) {
+      for (let from = 0; from < bytes.length && !this.#isAborted; from += MAX_BLOB_BYTES) {
+        const blob = bytes.subarray(from, from + MAX_BLOB_BYTES)
+        const remaining = BigInt(remainingBytes + bytes.length - from - blob.length)
+        sent += blob.length
+        const response = { header: undefined, remainingBytes: remaining, blob, version: '' }
+        if (!call.send(response) && !this.#isAborted) await this.#drained()
+      }
+      if (this.#isAborted) break
+    }
+    return sent
+  }
+
+  #drained(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const timer = setTimeout(() => reject(STALLED), STALL_MS)
+      this.onDrained = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+}

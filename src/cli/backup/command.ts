@@ -1,0 +1,114 @@
+/** `plasma backup` and `plasma backup verify`. */
+
+import { type Command, Option } from 'commander'
+import { createLogUpdate } from 'log-update'
+import type { BackupChunk } from '../../client/backup.ts'
+import { CallFailed } from '../../client/failure.ts'
+import {
+  type BackupSummary,
+  copyBackup,
+  fileError,
+  readBackupFile,
+  saveBackupFile,
+} from '../../node/backup/file.ts'
+import { NodeError } from '../../node/error.ts'
+import { MAX_TIMEOUT_SECONDS, parseDurationMs } from '../flags.ts'
+import { barOf } from '../flaredb/progress.ts'
+import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from '../iam/run.ts'
+import { useLocalNode } from '../local-node.ts'
+import { formatSize } from '../output.ts'
+import { onShutdownSignal } from '../shutdown.ts'
+import { formatSummary } from './summary.ts'
+
+interface BackupFlags extends ClusterFlags {
+  readonly force?: boolean
+  /** In milliseconds. */
+  readonly timeout: number
+}
+
+const DEFAULT_TIMEOUT_MS = 60_000
+const RENDER_INTERVAL_MS = 100
+
+export function addBackupCommands(backup: Command): void {
+  withClusterFlags(backup)
+    .argument('<file>', 'the file to create, or - for the standard output')
+    .option('--force', 'replace the file if it exists')
+    .addOption(
+      new Option('--timeout <seconds>', 'how long the node may send nothing')
+        .argParser((text) => parseDurationMs('--timeout', text, MAX_TIMEOUT_SECONDS))
+        .default(DEFAULT_TIMEOUT_MS, String(DEFAULT_TIMEOUT_MS / 1000)),
+    )
+    .hook('preAction', async (_, command) => {
+      if (!process.stdout.isTTY && command.args[0] !== '-') backup.setOptionValue('json', true)
+      if (command === backup) await useLocalNode(backup)
+    })
+    .action(withIamSession(create))
+  backup
+    .command('verify')
+    .description('Check a backup file without a cluster, and print what it contains')
+    .argument('<file>', 'the backup, or - for the standard input')
+    .option('--json', 'print JSON, which is the default for a pipe')
+    .action(async (file: string) => {
+      const json = backup.opts().json === true || !process.stdout.isTTY
+      console.log(formatSummary(file, await readBackupFile(file), json))
+    })
+}
+
+async function create({ client, out }: IamSession, flags: BackupFlags, file = ''): Promise<void> {
+  if (file === '') throw new NodeError('the name of the file is empty')
+  // Exiting removes the partial file.
+  onShutdownSignal(() => process.exit(130))
+  const source = withProgress(client.backup({ idleMs: flags.timeout }))
+  if (file === '-') console.error(formatSummary(file, await toStdout(source), out.json))
+  else {
+    const summary = await saveBackupFile(file, source, { overwrite: flags.force === true })
+    console.log(formatSummary(file, summary, out.json))
+  }
+}
+
+function toStdout(source: AsyncIterable<Uint8Array>): Promise<BackupSummary> {
+  const { stdout } = process
+  if (stdout.isTTY) throw new NodeError('a backup is binary; redirect the output, or name a file')
+  // Other commands exit with 0 if their reader goes away, but here that leaves half a backup.
+  stdout.removeAllListeners('error').on('error', () => {})
+  return copyBackup(source, (bytes) =>
+    new Promise<void>((resolve, reject) => {
+      stdout.write(bytes, (error) => (error ? reject(error) : resolve()))
+    }).catch((error: unknown) => {
+      throw fileError('cannot write to the standard output', error)
+    }),
+  )
+}
+
+/** Shows a progress bar if stderr is a terminal, and adds the node and the position to a failure. */
+async function* withProgress(chunks: AsyncIterable<BackupChunk>): AsyncGenerator<Uint8Array> {
+  const render = process.stderr.isTTY
+    ? createLogUpdate(process.stderr, { showCursor: true })
+    : undefined
+  const startMs = performance.now()
+  let renderedMs = Number.NEGATIVE_INFINITY
+  let received = 0
+  try {
+    for await (const { bytes, remainingBytes } of chunks) {
+      received += bytes.length
+      const nowMs = performance.now()
+      if (nowMs - renderedMs >= RENDER_INTERVAL_MS) {
+        renderedMs = nowMs
+        const rate = formatSize((1000 * received) / (nowMs - startMs))
+        render?.(
+          ` ${barOf(received / (received + remainingBytes))}  ${formatSize(received)}, ${rate}/s`,
+        )
+      }
+      yield bytes
+    }
+  } catch (error) {
+    if (!(error instanceof CallFailed)) throw error
+    const { endpoint, code, message, outcome } = error
+    const position = received > 0 ? ` after ${formatSize(received)}` : ''
+    const fix = outcome === 'unknown' ? '; check that the node is running, or use another' : ''
+    const text = `the backup from ${endpoint} failed${position}: ${message.trim()}${fix}`
+    throw new CallFailed(endpoint, code, text, outcome)
+  } finally {
+    render?.clear()
+  }
+}

@@ -1,0 +1,69 @@
+/** Downloads a backup of the cluster through `Maintenance.Snapshot`. */
+
+import { type ServiceError, status } from '@grpc/grpc-js'
+import {
+  MaintenanceDefinition,
+  type SnapshotResponse,
+} from '../rpc/proto/etcdserverpb/maintenance.ts'
+import type { Endpoints } from './endpoints.ts'
+import { CallFailed } from './failure.ts'
+
+export interface BackupChunk {
+  readonly bytes: Uint8Array
+  /** The server's estimate of the bytes that follow. It may grow. */
+  readonly remainingBytes: number
+}
+
+export interface BackupOptions {
+  /** How long the server may send nothing. Default: 60 000. */
+  readonly idleMs?: number
+}
+
+/** Tries each endpoint once, until one starts to send. After that, a failure ends the backup. */
+export async function* downloadBackup(
+  endpoints: Endpoints,
+  { idleMs = 60_000 }: BackupOptions,
+): AsyncGenerator<BackupChunk, void, void> {
+  for (let untried = endpoints.names.length - 1; ; untried--) {
+    let hasStarted = false
+    try {
+      for await (const chunk of download(endpoints, idleMs)) {
+        hasStarted = true
+        yield chunk
+      }
+      return
+    } catch (error) {
+      const mayRetry = error instanceof CallFailed && error.outcome !== 'refused'
+      if (hasStarted || !mayRetry || untried === 0) throw error
+      endpoints.rotate()
+    }
+  }
+}
+
+async function* download(endpoints: Endpoints, idleMs: number): AsyncGenerator<BackupChunk> {
+  const { fullName, methods } = MaintenanceDefinition
+  const { endpoint } = endpoints.current()
+  const { stream, failure } = endpoints.stream(fullName, methods.snapshot, {})
+  let isSilent = false
+  const startTimer = () =>
+    setTimeout(() => {
+      isSilent = true
+      stream.cancel()
+    }, idleMs)
+  let timer = startTimer()
+  try {
+    for await (const { blob, remainingBytes } of stream as AsyncIterable<SnapshotResponse>) {
+      clearTimeout(timer)
+      yield { bytes: blob, remainingBytes: Number(remainingBytes) }
+      timer = startTimer()
+    }
+  } catch (error) {
+    if (!isSilent) throw failure(error as ServiceError)
+    const text = `no data for ${idleMs / 1000} s`
+    throw new CallFailed(endpoint, status.DEADLINE_EXCEEDED, text, 'not-done')
+  } finally {
+    clearTimeout(timer)
+    // Cancelling reports an error, which nothing waits for any more.
+    stream.on('error', () => {}).cancel()
+  }
+}

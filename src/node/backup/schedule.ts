@@ -1,0 +1,163 @@
+/**
+ * Scheduled backups into a directory of this node. Nodes do not coordinate: each one that has a
+ * directory takes its own. The file names are the only state, so the schedule survives restarts.
+ */
+
+import { mkdir, readdir, rm, stat, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Log, Meter } from '../../base/ports.ts'
+import { NodeError } from '../error.ts'
+import { fileError, PARTIAL_SUFFIX, saveBackupFile } from './file.ts'
+
+export interface ScheduleOptions {
+  readonly directory: string
+  readonly intervalMs: number
+  /** The number of files to keep, at least 1. */
+  readonly keep: number
+  /** If `directory` is on the disk of `data`, a backup leaves `reservedBytes` free. */
+  readonly data: string
+  readonly reservedBytes: number
+  /** Starts the names of this node's files. Undefined until the node knows its cluster. */
+  prefix(): string | undefined
+  take(): AsyncIterable<{ readonly bytes: Bytes }>
+  /** The system's time in Unix milliseconds. */
+  nowMs(): number
+  readonly log: Log
+  readonly meter: Meter
+}
+
+const AGE = 'plasma_backup_age_seconds'
+const FAILURES = 'plasma_backup_failures_total'
+
+/** The wait after a failure, and after the start, when the cluster may not be ready. */
+const DELAY_MS = 30_000
+
+/** Names cannot contain `_`. With the ID, a restored or new cluster never deletes the old one's files. */
+export const filePrefix = (cluster: string, clusterId: string, node: string): string =>
+  `${cluster}_${clusterId}_${node}_`
+
+const NAME_AFTER_PREFIX = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.backup$/
+
+const fileName = (prefix: string, ms: number): string =>
+  `${prefix}${new Date(ms).toISOString().replace(/[-:]|\.\d+/g, '')}.backup`
+
+/** NaN unless the name is a result of `fileName`. */
+function timeOf(prefix: string, name: string): number {
+  const rest = name.slice(prefix.length)
+  if (!name.startsWith(prefix) || !NAME_AFTER_PREFIX.test(rest)) return Number.NaN
+  return Date.parse(rest.replace(NAME_AFTER_PREFIX, '$1-$2-$3T$4:$5:$6Z'))
+}
+
+export class BackupSchedule {
+  readonly #options: ScheduleOptions
+  /** When the last good backup started. Undefined until the directory has been read. */
+  #lastMs: number | undefined
+  #waitingSinceMs: number
+  #isRunning = false
+  #isStopped = false
+
+  constructor(options: ScheduleOptions) {
+    this.#options = options
+    this.#waitingSinceMs = options.nowMs()
+    options.meter.count(FAILURES, 0)
+  }
+
+  /** Call it every second. Takes a backup if one is due, and never rejects. */
+  async tick(): Promise<void> {
+    const prefix = this.#options.prefix()
+    if (prefix === undefined || this.#isStopped) return
+    this.#reportAge()
+    if (this.#isRunning) return
+    this.#isRunning = true
+    this.#lastMs ??= await this.#findLast(prefix)
+    if (this.#isDue(this.#lastMs)) await this.#run(prefix)
+    this.#isRunning = false
+    this.#reportAge()
+  }
+
+  /** Abandons a running backup. */
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  #reportAge(): void {
+    const { meter, nowMs } = this.#options
+    if (this.#lastMs !== undefined) meter.gauge(AGE, Math.max(0, nowMs() - this.#lastMs) / 1000)
+  }
+
+  /** A time in the future counts as past, so that a clock that was set back delays nothing. */
+  #isDue(lastMs: number): boolean {
+    const { intervalMs } = this.#options
+    const nowMs = this.#options.nowMs()
+    const hasPassed = (sinceMs: number, ms: number) => nowMs < sinceMs || nowMs >= sinceMs + ms
+    return (
+      hasPassed(lastMs, intervalMs) &&
+      hasPassed(this.#waitingSinceMs, Math.min(intervalMs, DELAY_MS))
+    )
+  }
+
+  /** Minus infinity if there is none. The first backup reports a directory that cannot be read. */
+  async #findLast(prefix: string): Promise<number> {
+    const names = await readdir(this.#options.directory).catch(() => [])
+    const nowMs = this.#options.nowMs()
+    const times = names.map((name) => timeOf(prefix, name)).filter((ms) => ms <= nowMs)
+    return times.reduce((a, b) => Math.max(a, b), Number.NEGATIVE_INFINITY)
+  }
+
+  async #run(prefix: string): Promise<void> {
+    const { directory, log, meter, nowMs } = this.#options
+    const startMs = nowMs()
+    const name = fileName(prefix, startMs)
+    const file = join(directory, name)
+    try {
+      await mkdir(directory, { recursive: true, mode: 0o700 })
+      await this.#removePartialFiles(prefix)
+      const { bytes } = await saveBackupFile(file, this.#pieces(), { overwrite: false })
+      this.#lastMs = startMs
+      log.info({ file, bytes, ms: nowMs() - startMs }, 'scheduled backup saved')
+      await this.#removeOldFiles(prefix, name)
+    } catch (error) {
+      if (this.#isStopped) return
+      this.#waitingSinceMs = nowMs()
+      meter.count(FAILURES)
+      const { message } = fileError(`cannot use ${directory}`, error) as Error
+      log.error({ file, error: message }, 'scheduled backup failed')
+    }
+  }
+
+  async *#pieces(): AsyncGenerator<Bytes> {
+    const { directory, data, reservedBytes, take } = this.#options
+    const sharesDisk = (await stat(directory)).dev === (await stat(data)).dev
+    for await (const { bytes } of take()) {
+      if (this.#isStopped) throw new NodeError('the node is stopping')
+      const disk = sharesDisk ? await statfs(directory) : undefined
+      if (disk !== undefined && disk.bavail * disk.bsize < reservedBytes + bytes.length) {
+        throw new NodeError(
+          `${directory} is on the node's disk, where a backup must leave ${reservedBytes} bytes free; free some space, or use another disk`,
+        )
+      }
+      yield bytes
+    }
+  }
+
+  /** A crash leaves them behind. */
+  async #removePartialFiles(prefix: string): Promise<void> {
+    const { directory } = this.#options
+    const ending = new RegExp(`\\.[0-9a-f]+\\${PARTIAL_SUFFIX}$`)
+    for (const name of await readdir(directory)) {
+      const isOwn = ending.test(name) && !Number.isNaN(timeOf(prefix, name.replace(ending, '')))
+      if (isOwn) await rm(join(directory, name), { force: true })
+    }
+  }
+
+  /** `newest` is kept even if a wrong clock has given other files later names. */
+  async #removeOldFiles(prefix: string, newest: string): Promise<void> {
+    const { directory, keep } = this.#options
+    const others = (await readdir(directory)).filter(
+      (name) => name !== newest && !Number.isNaN(timeOf(prefix, name)),
+    )
+    const old = others.sort().slice(0, Math.max(0, others.length - (keep - 1)))
+    for (const name of old) await rm(join(directory, name), { force: true })
+  }
+}

@@ -1,0 +1,163 @@
+/** Saving backups to files, once and on a schedule. */
+
+import assert from 'node:assert/strict'
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { writeBackup } from '../../../src/api/backup/formats/writer.ts'
+import type { Bytes } from '../../../src/base/bytes.ts'
+import { MetricsRegistry } from '../../../src/base/metrics-registry.ts'
+import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
+import { BackupSchedule, type ScheduleOptions } from '../../../src/node/backup/schedule.ts'
+
+const HOUR_MS = 3_600_000
+const HEADER = {
+  clusterId: 'c1',
+  clusterName: 'demo',
+  node: 'n1',
+  plasmaVersion: '0',
+  settings: [],
+}
+
+const backup = () =>
+  writeBackup([
+    { type: 'header', ...HEADER, createdMs: 0 },
+    { type: 'group', name: 'chainfire', revision: 7 },
+    { type: 'group', name: 'system', revision: 1 },
+  ])
+
+/** Calls `change` for each piece. */
+async function* changed(change: (piece: Bytes) => Bytes): AsyncGenerator<Bytes> {
+  for await (const piece of backup()) yield change(piece)
+}
+const withoutHash = () => changed((piece) => (piece.length === 32 ? piece.subarray(32) : piece))
+
+function tempDirectory(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), 'plasma-backup-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  return directory
+}
+
+test('a file is private, and appears only if it is intact', async (t) => {
+  const directory = tempDirectory(t)
+  const path = join(directory, 'a')
+  await assert.rejects(saveBackupFile(path, withoutHash(), { overwrite: false }), /is truncated/)
+  assert.deepEqual(readdirSync(directory), [])
+  const summary = await saveBackupFile(path, backup(), { overwrite: false })
+  assert.deepEqual(await readBackupFile(path), summary)
+  assert.equal(statSync(path).mode & 0o777, 0o600)
+  assert.deepEqual(readdirSync(directory), ['a'])
+  await assert.rejects(readBackupFile(directory), /cannot read .*: it is a directory/)
+})
+
+test('a file is replaced only on request and by a good backup', async (t) => {
+  const directory = tempDirectory(t)
+  const path = join(directory, 'a')
+  const racing = changed((piece) => {
+    writeFileSync(path, 'mine')
+    return piece
+  })
+  await assert.rejects(saveBackupFile(path, racing, { overwrite: false }), /exists.*--force/)
+  await assert.rejects(saveBackupFile(path, withoutHash(), { overwrite: true }))
+  assert.deepEqual([readdirSync(directory), readFileSync(path, 'utf8')], [['a'], 'mine'])
+  await saveBackupFile(path, backup(), { overwrite: true })
+  await readBackupFile(path)
+  symlinkSync(path, `${path}.link`)
+  const toLink = saveBackupFile(`${path}.link`, backup(), { overwrite: true })
+  await assert.rejects(toLink, /not a regular file/)
+})
+
+function scheduleIn(directory: string, overrides: Partial<ScheduleOptions> = {}) {
+  const state = { nowMs: Date.UTC(2030, 0, 1), source: backup }
+  const meter = new MetricsRegistry()
+  const create = () =>
+    new BackupSchedule({
+      directory,
+      intervalMs: HOUR_MS,
+      keep: 2,
+      data: tmpdir(),
+      reservedBytes: 0,
+      prefix: () => 'demo_c1_n1_',
+      async *take() {
+        for await (const bytes of state.source()) yield { bytes }
+      },
+      nowMs: () => state.nowMs,
+      log: NOOP_LOG,
+      meter,
+      ...overrides,
+    })
+  let schedule = create()
+  return {
+    state,
+    restart: () => {
+      schedule = create()
+    },
+    /** Returns the age and the number of failures. */
+    async tickAfter(ms: number) {
+      state.nowMs += ms
+      await schedule.tick()
+      const { gauges, counters } = meter.snapshot()
+      return [gauges[0]?.[1], counters[0]?.[1]]
+    },
+  }
+}
+
+const named = (time: string): string => `demo_c1_n1_20300101T${time}Z.backup`
+
+test('the schedule and its age survive a restart', async (t) => {
+  const directory = join(tempDirectory(t), 'new')
+  const { tickAfter, restart } = scheduleIn(directory)
+  assert.deepEqual(await tickAfter(0), [Number.POSITIVE_INFINITY, 0])
+  assert.deepEqual(await tickAfter(60_000), [0, 0])
+  restart()
+  assert.deepEqual(await tickAfter(HOUR_MS - 1000), [3599, 0])
+  assert.deepEqual(await tickAfter(1000), [0, 0])
+  assert.deepEqual(readdirSync(directory), [named('000100'), named('010100')])
+})
+
+test('retention deletes only its own files, and only after a good backup', async (t) => {
+  const directory = tempDirectory(t)
+  const others = [
+    'demo_c0_n1_20200101T000000Z.backup',
+    'demo_c1_n2_20200101T000000Z.backup',
+    'demo_c1_n2_20200101T000000Z.backup.0a1b.part',
+    `${named('000001')}.gz`,
+    'demo_c1_n1_notes.part',
+  ]
+  const own = [named('000001'), named('000002'), named('000003')]
+  for (const name of [...others, ...own, `${named('000004')}.0a1b.part`])
+    writeFileSync(join(directory, name), '')
+  const { state, tickAfter } = scheduleIn(directory)
+  state.source = withoutHash
+  assert.deepEqual(await tickAfter(2 * HOUR_MS), [7197, 1])
+  assert.deepEqual(readdirSync(directory), [...others, ...own].sort())
+  state.source = backup
+  assert.deepEqual(await tickAfter(29_000), [7226, 1])
+  assert.deepEqual(await tickAfter(1000), [0, 1])
+  assert.deepEqual(readdirSync(directory), [...others, named('000003'), named('020030')].sort())
+})
+
+test('after the clock is set back, backups continue and the new one is kept', async (t) => {
+  const directory = tempDirectory(t)
+  const { tickAfter } = scheduleIn(directory, { keep: 1 })
+  await tickAfter(9 * HOUR_MS)
+  await tickAfter(-8 * HOUR_MS)
+  assert.deepEqual(readdirSync(directory), [named('010000')])
+})
+
+test("a scheduled backup does not fill the node's disk", async (t) => {
+  const directory = tempDirectory(t)
+  const { tickAfter } = scheduleIn(directory, { reservedBytes: Number.MAX_SAFE_INTEGER })
+  assert.deepEqual(await tickAfter(HOUR_MS), [Number.POSITIVE_INFINITY, 1])
+  assert.deepEqual(readdirSync(directory), [])
+})
