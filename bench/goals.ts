@@ -57,6 +57,13 @@ const RULES: readonly Rule[] = [
   { rows: ['put-4k'], floor: 0.8, target: 1.5 },
   { rows: ['kubernetes'], target: 2 },
   { rows: LARGE_REQUESTS, floor: 0.5, target: 1 },
+  { rows: ['backup-save'], target: 1 },
+  {
+    rows: ['backup-puts'],
+    target: 0.7,
+    subject: 'rate, to that without a backup',
+    baseline: ({ system }) => ({ row: 'backup-none', system }),
+  },
   { rows: ['unread-watches'], floor: 0.5 },
   // The peak, not its growth, which depends on how much the previous row left allocated.
   { rows: LARGE_REQUESTS, floor: 0.5, subject: 'peak memory', score: (m) => 1 / m.peakBytes },

@@ -55,6 +55,7 @@ export const ETCD = {
   compact: defineMethod(KVDefinition, KVDefinition.methods.compact),
   grant: defineMethod(LeaseDefinition, LeaseDefinition.methods.leaseGrant),
   revoke: defineMethod(LeaseDefinition, LeaseDefinition.methods.leaseRevoke),
+  snapshot: defineMethod(MaintenanceDefinition, MaintenanceDefinition.methods.snapshot),
   status: defineMethod(MaintenanceDefinition, MaintenanceDefinition.methods.status),
   watch: defineMethod(WatchDefinition, WatchDefinition.methods.watch),
 }

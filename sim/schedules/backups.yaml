@@ -8,7 +8,8 @@ cluster: { nodes: 3, compact-entries: 50 }
 workload: { clients: 4, watchers: 0, keys: 8, operations: 1500, think-time: 40ms, backups: true }
 timeline:
   - at: 3s
-    partition: { isolate: leader, for: 4s }
+    for: 4s
+    partition: { from: leader, to: rest }
   - at: 9s
     crash: { node: leader, restart: 2s }
 expect: { marks: [backup.finished, backup.revision-compacted, raft.snapshot-installed] }
