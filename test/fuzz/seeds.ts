@@ -248,6 +248,7 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   'v3electionpb.Election/Leader': [OF_LEADER],
   'v3electionpb.Election/Observe': [OF_LEADER],
   'v3electionpb.Election/Resign': writes(KEYS, elected),
+  'etcdserverpb.Maintenance/Snapshot': audited({}),
   'etcdserverpb.Cluster/MemberAdd': audited({ request: (_, n) => peerUrls(n) }),
   'etcdserverpb.Cluster/MemberUpdate': audited({
     request: async (target, n) => ({ ID: await newLearner(target, n), ...peerUrls(-n) }),
