@@ -4,6 +4,7 @@ import { groupActor } from '../../actors/chainfire/group/protocol.ts'
 import { MemberRotation } from '../../actors/chainfire/system/group.ts'
 import { groupId, type NodeName } from '../../base/ids.ts'
 import type { Roster } from '../../core/membership/roster.ts'
+import type { Status } from '../../rpc/grpc/status.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
 import { overloaded, unavailable } from './errors.ts'
@@ -44,9 +45,8 @@ export async function* groupRecords(
     for (let next = askForPage(), more = true; more; ) {
       const result = await next
       if (!result.ok) {
-        throw unavailable(
-          `the ${name} group on ${member.node} has restarted, fallen behind or become unreachable; start the backup again`,
-        )
+        const lost = `the ${name} group on ${member.node} has restarted, fallen behind or become unreachable; start the backup again`
+        throw refusalOf(member.node, result) ?? unavailable(lost)
       }
       const { page, appliedIndex } = result.value
       more = page.type === 'leases' || page.more
@@ -74,12 +74,19 @@ async function open({ node, external, roster, timeoutMs }: GroupSectionDeps, nam
     const result = await askAsync(external, member, { kind: 'open-backup' }, attemptMs)
     if (result.ok) return { member, ...result.value }
     if (result.reason === 'timeout') backoff.recordTimeout()
-    const failure =
-      result.reason === 'rejected' && result.error === 'overloaded'
-        ? overloaded(`${member.node} serves too many backups; try again later`)
-        : unavailable(
-            `${node} cannot read the ${name} group; it must reach a majority of the voters`,
-          )
+    const refusal = refusalOf(member.node, result)
+    if (refusal !== undefined && member.node === node) throw refusal
+    const noQuorum = `${node} cannot read the ${name} group; it must reach a majority of the voters`
+    const failure = refusal ?? unavailable(noQuorum)
     await new Promise<void>((retry, fail) => backoff.retry(1, failure, retry, fail))
   }
+}
+
+/** Explains a rejection for which a retry on the same member would not help. */
+function refusalOf(member: NodeName, failure: object): Status | undefined {
+  const reason = 'error' in failure ? failure.error : undefined
+  if (reason === 'overloaded')
+    return overloaded(`${member} serves too many backups; try again later`)
+  if (reason !== 'corrupt') return undefined
+  return unavailable(`a CORRUPT alarm applies to ${member}; use another node`)
 }

@@ -116,6 +116,15 @@ test('a backup that is not read releases its revision, and then fails', async ()
   assert.match(messageOf(await read(backup)), /start the backup again/)
 })
 
+test('a member with a CORRUPT alarm starts no backup and finishes none', async () => {
+  const { write, depsOf, read } = await start(1)
+  const backup = takeBackup(depsOf(N1))
+  await read(backup, 3)
+  await write({ op: 'alarm', action: 'activate', alarm: { type: 'CORRUPT', member: 0n } })
+  assert.match(messageOf(await read(backup)), /a CORRUPT alarm applies to n1/)
+  assert.match(messageOf(await read(takeBackup(depsOf(N1)), 1)), /a CORRUPT alarm applies to n1/)
+})
+
 test('a node takes two backups at a time', async () => {
   const { depsOf, read } = await start(1)
   const deps = depsOf(N1)

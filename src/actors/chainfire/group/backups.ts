@@ -52,6 +52,10 @@ export class Backups {
         caller.rejectNow('timeout')
         return
       }
+      if (this.#replica.isFenced) {
+        caller.rejectNow('corrupt')
+        return
+      }
       cursor.caller = caller
       cursor.deadlineMs = this.#idleDeadlineMs()
       if (cursor.leases === undefined) this.#readPairs(id, cursor)
@@ -75,9 +79,9 @@ export class Backups {
   }
 
   #open(caller: SenderOf<GroupProtocol, 'open-backup'>): void {
-    const { context, host, kv, revisions } = this.#replica
-    if (this.#cursors.size >= MAX_CURSORS) {
-      caller.rejectNow('overloaded')
+    const { context, host, isFenced, kv, revisions } = this.#replica
+    if (isFenced || this.#cursors.size >= MAX_CURSORS) {
+      caller.rejectNow(isFenced ? 'corrupt' : 'overloaded')
       return
     }
     const backup = kv.backup()
