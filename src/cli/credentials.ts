@@ -19,9 +19,9 @@ const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 
 /** The same flags as etcdctl. */
 export interface CredentialFlags {
-  readonly cacert?: string
-  readonly cert?: string
-  readonly key?: string
+  readonly cacert?: string | undefined
+  readonly cert?: string | undefined
+  readonly key?: string | undefined
 }
 
 export const withCredentialFlags = (command: Command): Command =>
@@ -40,16 +40,16 @@ export const withCredentialFlags = (command: Command): Command =>
       new Option('--key <file>', 'identify the client using this TLS key file').env('PLASMA_KEY'),
     )
 
-/** Returns undefined if no TLS flag is set. */
-export function credentialsOf({ cacert, cert, key }: CredentialFlags): ClientTls | undefined {
+/** Returns undefined if no TLS flag is set. In errors, the names of the flags start with `prefix`. */
+export function credentialsOf({ cacert, cert, key }: CredentialFlags, prefix = '--'): ClientTls | undefined {
   if (cacert === undefined && cert === undefined && key === undefined) return undefined
   if ((cert === undefined) !== (key === undefined)) {
-    throw new NodeError('--cert and --key must be used together')
+    throw new NodeError(`${prefix}cert and ${prefix}key must be used together`)
   }
   return {
-    ca: readFlagFile('--cacert', cacert),
-    cert: readFlagFile('--cert', cert),
-    key: readFlagFile('--key', key),
+    ca: readFlagFile(`${prefix}cacert`, cacert),
+    cert: readFlagFile(`${prefix}cert`, cert),
+    key: readFlagFile(`${prefix}key`, key),
   }
 }
 

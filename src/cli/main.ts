@@ -153,6 +153,11 @@ program
 const member = program.command('member').description('List, add and remove the nodes of a cluster')
 if (isInvoked('member')) (await import('./membership/command.ts')).addMemberCommands(member)
 
+const importing = program
+  .command('import')
+  .description('Copy the keys and leases of a live etcd, and follow it until the cutover')
+if (isInvoked('import')) (await import('./import/command.ts')).defineImport(importing)
+
 const actor = program.command('actor').description('Call, list and inspect actors')
 if (isInvoked('actor')) (await import('./actors/command.ts')).addActorCommands(actor)
 

@@ -1,0 +1,117 @@
+/** `plasma import`: copies a live etcd cluster into Plasma. See docs/guides/migration.md. */
+
+import { type Command, Option } from 'commander'
+import type { ConnectOptions } from '../../client/connect.ts'
+import { Endpoints } from '../../client/endpoints.ts'
+import { NodeError } from '../../node/error.ts'
+import { confirm } from '../confirm.ts'
+import { credentialsOf } from '../credentials.ts'
+import { MAX_TIMEOUT_SECONDS, parseCount, parseDurationMs, parseEndpoints } from '../flags.ts'
+import { type ClusterFlags, connectOptionsOf, withClusterFlags } from '../iam/run.ts'
+import { useLocalNode } from '../local-node.ts'
+import { DEFAULT_BUMP_REVISION, MAX_BUMP_REVISION } from '../recover.ts'
+import { userOf } from '../user.ts'
+import { ImportError } from './errors.ts'
+import { Reader } from './reader.ts'
+import { Remote } from './remote.ts'
+import { Report } from './report.ts'
+import { abortImport, runImport } from './run.ts'
+
+interface ImportFlags extends ClusterFlags {
+  readonly fromEtcd?: string
+  readonly etcdCacert?: string
+  readonly etcdCert?: string
+  readonly etcdKey?: string
+  readonly etcdUser?: string
+  readonly etcdPassword?: string
+  readonly once?: boolean
+  readonly cutover?: boolean
+  readonly abort?: boolean
+  readonly keepData?: boolean
+  readonly yes?: boolean
+  readonly bumpRevision: number
+  /** In milliseconds. */
+  readonly quietPeriod: number
+  readonly timeout: number
+}
+
+/** All other calls have their own timeout. */
+const LOGIN_TIMEOUT_MS = 5000
+
+const seconds = (name: string, description: string, byDefault: number): Option =>
+  new Option(`${name} <seconds>`, description)
+    .argParser((text) => parseDurationMs(name, text, MAX_TIMEOUT_SECONDS))
+    .default(1000 * byDefault, String(byDefault))
+
+export function defineImport(command: Command): void {
+  command
+    .option('--from-etcd <list>', "etcd's comma-separated endpoints")
+    .option('--once', 'exit once the copy is verified and up to date')
+    .addOption(
+      new Option('--cutover', 'finish the import once etcd has stopped changing').conflicts('once'),
+    )
+    .addOption(
+      new Option('--abort', 'end the import, and delete what it copied').conflicts([
+        'once',
+        'cutover',
+      ]),
+    )
+    .option('--keep-data', 'with --abort: keep what was copied, for example if etcd is lost')
+    .option('--yes', 'with --abort: do not ask for confirmation')
+    .addOption(seconds('--quiet-period', 'how long etcd must be unchanged for a cutover', 5))
+    .addOption(seconds('--timeout', 'how long to wait for a cluster, and for writes to stop', 60))
+    .option(
+      '--bump-revision <count>',
+      "how far Plasma's revision ends above etcd's",
+      (text) => parseCount('--bump-revision', text, MAX_BUMP_REVISION),
+      DEFAULT_BUMP_REVISION,
+    )
+    .option('--etcd-cacert <file>', "verify etcd's certificates using this CA bundle")
+    .option('--etcd-cert <file>', 'TLS client certificate for etcd')
+    .option('--etcd-key <file>', "that certificate's key")
+    .addOption(
+      new Option('--etcd-user <name[:password]>', 'etcd user that may read all keys').env(
+        'PLASMA_ETCD_USER',
+      ),
+    )
+    .addOption(
+      new Option('--etcd-password <text>', "that user's password").env('PLASMA_ETCD_PASSWORD'),
+    )
+  withClusterFlags(command).hook('preAction', useLocalNode).action(run)
+}
+
+async function run(flags: ImportFlags): Promise<void> {
+  const { fromEtcd, bumpRevision, timeout: timeoutMs } = flags
+  if (!fromEtcd && !flags.abort) throw new NodeError('--from-etcd ENDPOINTS is required')
+  if (flags.keepData && !flags.abort) throw new NodeError('--keep-data requires --abort')
+  const report = new Report(flags.json === true || !process.stdout.isTTY)
+  const opened: Endpoints[] = []
+  const open = (name: Remote['name'], options: ConnectOptions) => {
+    const endpoints = new Endpoints({ ...options, tls: options.tls, timeoutMs: LOGIN_TIMEOUT_MS })
+    opened.push(endpoints)
+    return new Reader(new Remote({ name, endpoints, timeoutMs, warn: (text) => report.warn(text) }))
+  }
+  try {
+    const target = open('Plasma', await connectOptionsOf(flags))
+    if (flags.abort) {
+      const options = { keepData: flags.keepData === true, bumpRevision }
+      await abortImport(target, report, options, flags.yes ? async () => {} : confirm)
+      return
+    }
+    const { etcdCacert: cacert, etcdCert: cert, etcdKey: key } = flags
+    const source = open('etcd', {
+      endpoints: parseEndpoints({ endpoints: fromEtcd ?? '' }),
+      tls: credentialsOf({ cacert, cert, key }, '--etcd-'),
+      user: await userOf({ user: flags.etcdUser, password: flags.etcdPassword }, '--etcd-user'),
+    })
+    const mode = flags.cutover ? 'cutover' : flags.once ? 'once' : 'follow'
+    const quietMs = flags.quietPeriod
+    await runImport(source, target, report, { mode, quietMs, timeoutMs, bumpRevision })
+  } catch (error) {
+    if (!(error instanceof ImportError)) throw error
+    report.error(error.reason, error.message)
+    process.exitCode = error.exitCode
+  } finally {
+    for (const endpoints of opened) endpoints.close()
+  }
+}
