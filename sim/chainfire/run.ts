@@ -24,6 +24,7 @@ import { checkWatches } from './checkers/watch.ts'
 import { BackupReaders } from './workload/backups.ts'
 import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
 import { type History, isIndeterminate, servedCall, type WriteCall } from './workload/history.ts'
+import { ImportWorkload } from './workload/import.ts'
 import { LARGE_RANGE, largeRequests } from './workload/large-requests.ts'
 import { LockWorkload } from './workload/locks.ts'
 import { put } from './workload/requests.ts'
@@ -44,9 +45,10 @@ export class ChainfireSuite implements Suite {
   readonly #watchers: Watcher[] = []
   readonly #connections = new Map<Shard, Connection>()
   /** The workloads that have their own clients and checkers. */
-  readonly #others: readonly (IamWorkload | LockWorkload | TicketWorkload)[]
+  readonly #others: readonly (IamWorkload | ImportWorkload | LockWorkload | TicketWorkload)[]
   readonly #scripts: Script[] = []
   readonly #locks: LockWorkload | undefined
+  readonly #import: ImportWorkload | undefined
   readonly #scripted: ScriptedClients
   readonly #backups: BackupReaders | undefined
 
@@ -63,7 +65,11 @@ export class ChainfireSuite implements Suite {
       ? new LockWorkload(this.#world, this.#history, (node) => this.#connectTo(node))
       : undefined
     this.#backups = workload.backups ? new BackupReaders(this.#world) : undefined
+    this.#import = workload.import
+      ? new ImportWorkload(this.#world, (node) => this.#connectTo(node)?.chainfire)
+      : undefined
     this.#others = [
+      ...(this.#import ? [this.#import] : []),
       ...(this.#locks ? [this.#locks] : []),
       ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
       ...(workload.tickets ? [new TicketWorkload(this.#world)] : []),
@@ -126,14 +132,14 @@ export class ChainfireSuite implements Suite {
     const { observer } = this.#world
     // The run was aborted, so the disks may lack writes that the history contains.
     if (this.#world.hasViolation) return []
-    const timeline = observer.timeline()
+    const timeline = observer.timeline(this.#import?.endRevision)
     const { calls, watches, validations } = this.#history
     const leases = new LeaseModel(calls, observer.leases())
     const compactions = new Compactions(calls, KEEP_REVISIONS)
     return [
       ...checkLinearizable(calls, timeline),
       ...checkWatches(watches, timeline, (revision, atUs) => compactions.atMost(revision, atUs)),
-      ...checkLeases(calls, observer.leases()),
+      ...(this.#import ? [] : checkLeases(calls, observer.leases())),
       ...checkErrors(calls, { timeline, compactions, leases }),
       ...checkLeaseQueries(calls, leases, timeline),
       ...checkValidations(validations),

@@ -6,6 +6,7 @@ import { EVENTUAL_MUTANTS } from './eventual.ts'
 import { FEED_MUTANTS } from './feed.ts'
 import { FLARE_MUTANTS } from './flare.ts'
 import { IAM_MUTANTS } from './iam.ts'
+import { IMPORT_MUTANTS } from './import.ts'
 import { LOCK_MUTANTS } from './locks.ts'
 import { MEMBERSHIP_MUTANTS } from './membership.ts'
 import { MERGE_MUTANTS } from './merge.ts'
@@ -332,6 +333,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
 export const MUTANTS: readonly Mutant[] = [
   ...CHAINFIRE_MUTANTS,
   ...LOCK_MUTANTS,
+  ...IMPORT_MUTANTS,
   ...MEMBERSHIP_MUTANTS,
   ...FLARE_MUTANTS,
   ...MERGE_MUTANTS,

@@ -41,7 +41,10 @@ export const withCredentialFlags = (command: Command): Command =>
     )
 
 /** Returns undefined if no TLS flag is set. In errors, the names of the flags start with `prefix`. */
-export function credentialsOf({ cacert, cert, key }: CredentialFlags, prefix = '--'): ClientTls | undefined {
+export function credentialsOf(
+  { cacert, cert, key }: CredentialFlags,
+  prefix = '--',
+): ClientTls | undefined {
   if (cacert === undefined && cert === undefined && key === undefined) return undefined
   if ((cert === undefined) !== (key === undefined)) {
     throw new NodeError(`${prefix}cert and ${prefix}key must be used together`)

@@ -124,7 +124,8 @@ function checkUnclaimedRevisions(
 ): void {
   const unknown = calls.filter((call) => isIndeterminate(call)) as WriteCall[]
   const used = new Set<WriteCall>()
-  const unclaimed = Array.from({ length: timeline.last - 1 }, (_, i) => i + 2).filter(
+  const { first, last } = timeline
+  const unclaimed = Array.from({ length: last - first }, (_, i) => first + 1 + i).filter(
     (revision) => !owners.has(revision),
   )
   // Several indeterminate writes can explain a deletion, or a put that keeps the value. Only a new

@@ -111,9 +111,9 @@ export class KvObserver {
     }
   }
 
-  /** Returns the history combined from all disks. Throws if a revision is missing. */
-  timeline(): Timeline {
-    const timeline = new Timeline()
+  /** Returns the history combined from all disks. Throws if a revision after `first` is missing. */
+  timeline(first?: number): Timeline {
+    const timeline = new Timeline(first)
     const seen = [...this.#versions.values()].sort(
       ({ version: { revisionId: a } }, { version: { revisionId: b } }) =>
         a.main - b.main || a.sub - b.sub,

@@ -24,14 +24,22 @@ export class Timeline {
   readonly #events = new Map<number, readonly Event[]>()
   /** Virtual time at which each revision first became durable on any disk. */
   readonly #seenUs = new Map<number, number>()
-  #last = FIRST_REVISION
+  /** The revision before the first write of a client. Earlier ones are imported, and have gaps. */
+  readonly first: number
+  #last: number
 
-  /** Throws a `RangeError` unless `revision` directly follows the last one. */
+  constructor(first = FIRST_REVISION) {
+    this.first = first
+    this.#last = first
+  }
+
+  /** Throws a `RangeError` unless `revision` is imported, or directly follows the last one. */
   append(revision: number, events: readonly Event[], atUs = 0): void {
-    if (revision !== this.#last + 1) {
+    const isImported = revision < this.first && this.#last === this.first
+    if (revision !== this.#last + 1 && !isImported) {
       throw new RangeError(`revision ${revision} follows ${this.#last}`)
     }
-    this.#last = revision
+    if (!isImported) this.#last = revision
     this.#events.set(revision, events)
     this.#seenUs.set(revision, atUs)
     for (const event of events) {

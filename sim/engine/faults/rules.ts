@@ -91,6 +91,10 @@ function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
     yield problem('runs only beside Chainfire; remove flare or iam', 'cluster', 'iam')
   if (flare && workload.backups)
     yield problem('runs only beside Chainfire; remove flare or backups', 'workload', 'backups')
+  const hasClients =
+    workload.clients + workload.watchers > 0 || workload.locks || workload.largeKeys
+  if (workload.import && (flare || hasClients))
+    yield problem('runs only on Chainfire, with clients: 0 and watchers: 0', 'workload', 'import')
   if (flare && workload.tickets)
     yield problem('runs only beside Chainfire; remove flare or tickets', 'workload', 'tickets')
   if (flare && workload.locks)

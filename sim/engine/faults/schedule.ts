@@ -144,6 +144,8 @@ export interface WorkloadSpec {
   readonly tickets?: boolean
   /** If true, backups of Chainfire are read alongside its clients. */
   readonly backups?: boolean
+  /** If true, Chainfire imports a random history instead of serving clients. */
+  readonly import?: boolean
   /**
    * If set, FlareDB clients discard half of the responses to session writes and retry within this
    * time.

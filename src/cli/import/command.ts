@@ -9,7 +9,6 @@ import { credentialsOf } from '../credentials.ts'
 import { MAX_TIMEOUT_SECONDS, parseCount, parseDurationMs, parseEndpoints } from '../flags.ts'
 import { type ClusterFlags, connectOptionsOf, withClusterFlags } from '../iam/run.ts'
 import { useLocalNode } from '../local-node.ts'
-import { DEFAULT_BUMP_REVISION, MAX_BUMP_REVISION } from '../recover.ts'
 import { userOf } from '../user.ts'
 import { ImportError } from './errors.ts'
 import { Reader } from './reader.ts'
@@ -35,6 +34,9 @@ interface ImportFlags extends ClusterFlags {
   readonly timeout: number
 }
 
+/** A client that writes to etcd after the cutover must not get revisions that Plasma also issues. */
+const DEFAULT_BUMP_REVISION = 1_000_000_000
+const MAX_BUMP_REVISION = 1_000_000_000_000
 /** All other calls have their own timeout. */
 const LOGIN_TIMEOUT_MS = 5000
 

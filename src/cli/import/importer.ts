@@ -144,7 +144,9 @@ export class Importer {
     if (!(error instanceof Compacted)) throw error
     // Plasma compacts the revision that is being read only if another run has taken over.
     await this.#sides.writer.refresh()
-    this.#sides.report.warn('etcd compacted a revision that was being read; continuing at a later one')
+    this.#sides.report.warn(
+      'etcd compacted a revision that was being read; continuing at a later one',
+    )
   }
 
   /** Copies the difference to the source's current revision, without using its history. */
@@ -270,7 +272,7 @@ export class Importer {
       )
     }
     const leases = await source.leaseIds()
-    const [granted] = leases.difference(this.#sourceLeases)
+    const granted = [...leases].find((id) => !this.#sourceLeases.has(id))
     if (revision !== this.#sourceRevision || granted !== undefined)
       this.#changedMs = performance.now()
     if (revision === this.#sourceRevision && granted !== undefined)

@@ -32,7 +32,8 @@ export class LeaseCopier {
   async sync(ids: ReadonlySet<bigint>): Promise<ReadonlyMap<bigint, number>> {
     const ttls = await this.#copy(ids)
     await this.#writer.flush()
-    for (const id of (await this.#target.leaseIds()).difference(ids)) {
+    for (const id of await this.#target.leaseIds()) {
+      if (ids.has(id)) continue
       this.#copied.delete(id)
       await this.#writer.endLease(id)
     }

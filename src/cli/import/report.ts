@@ -44,7 +44,12 @@ export class Report {
   following({ revision, keys, leases }: ImportStatus, sourceRevision: number): void {
     if (!this.#isDue()) return
     const behind = Math.max(0, sourceRevision - Number(revision))
-    const fields = { revision: Number(revision), behind, keys: Number(keys), leases: Number(leases) }
+    const fields = {
+      revision: Number(revision),
+      behind,
+      keys: Number(keys),
+      leases: Number(leases),
+    }
     this.#show(
       { phase: 'following', ...fields },
       `following: revision ${revision}, ${behind} behind etcd, ${keys} keys, ${leases} leases`,

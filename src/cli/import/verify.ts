@@ -51,7 +51,9 @@ export async function verifyKeys({ source, target, writer, report }: Sides): Pro
   for await (const originals of source.pairs(unverified.sort(byModRevision), revision)) {
     const keys = originals.map(infoOf)
     const copied = await target.read(keys, revision)
-    const changed = originals.find(({ value }, i) => !copied[i] || !equalBytes(value, copied[i].value))
+    const changed = originals.find(
+      ({ value }, i) => !copied[i] || !equalBytes(value, copied[i].value),
+    )
     if (changed !== undefined) throw mismatch(keyText(changed.key), 'has another value')
     writer.markVerified((keys.at(-1) as KeyInfo).modRevision - 1)
     report.add(keys.length)
