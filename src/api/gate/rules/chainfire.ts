@@ -46,10 +46,10 @@ export const ALL_KEYS: Keys = { key: new Uint8Array(1), rangeEnd: new Uint8Array
 const textOf = (bytes: Bytes): string =>
   Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1')
 
-/** In etcd a single zero byte means the first key, or a range without an end. */
+/** In a range, a single zero byte means the first key, or no end. */
 function resourceOf({ key, rangeEnd }: Keys): ResourceRef {
+  if (rangeEnd.length === 0) return { kind: 'key', id: textOf(key) }
   const id = key.length === 1 && key[0] === 0 ? '' : textOf(key)
-  if (rangeEnd.length === 0) return { kind: 'key', id }
   const isOpen = rangeEnd.length === 1 && rangeEnd[0] === 0
   return { kind: 'key', id, end: isOpen ? '' : textOf(rangeEnd) }
 }
