@@ -3,6 +3,7 @@
 import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { ETCDCTL } from '../support/etcd.ts'
 import { plain, RawClient } from './grpc.ts'
+import { callOverJson, streamOverJson } from './json.ts'
 import { normalize, Variables } from './normalize.ts'
 import type { Section } from './script/all.ts'
 import type {
@@ -145,15 +146,25 @@ class ScriptRunner {
     return normalize(child.output)
   }
 
-  async #call(step: CallStep): Promise<string> {
-    const output = await this.#raw.call(step.method, step.request, step.metadata)
-    return normalize(JSON.stringify(output))
+  async #call({ method, request, metadata }: CallStep): Promise<string> {
+    const { json, endpoint } = this.#target
+    const output = json ? await callOverJson(endpoint, method, request, metadata) : undefined
+    return normalize(JSON.stringify(output ?? (await this.#raw.call(method, request, metadata))))
   }
 
   async #stream(step: StreamStep): Promise<string> {
-    const { send, duplex } = this.#raw.stream(step.method)
+    const { json, endpoint } = this.#target
     const output: string[] = []
     const nestedOutput: string[] = []
+    const overJson = json ? streamOverJson(endpoint, step, output) : undefined
+    const { send, close } = overJson ?? this.#streamOverGrpc(step, output)
+    for (const action of step.actions) await this.#runAction(action, send, output, nestedOutput)
+    await close()
+    return normalize([...byWatcher(output), ...nestedOutput].join('\n'))
+  }
+
+  #streamOverGrpc(step: StreamStep, output: string[]) {
+    const { send, duplex } = this.#raw.stream(step.method)
     duplex.on('data', (response: unknown) => output.push(JSON.stringify(plain(response))))
     const ended = new Promise<void>((resolve) => {
       duplex.on('error', (error: Error & { code?: number; details?: string }) => {
@@ -162,10 +173,11 @@ class ScriptRunner {
       })
       duplex.on('end', resolve)
     })
-    for (const action of step.actions) await this.#runAction(action, send, output, nestedOutput)
-    duplex.cancel()
-    await ended
-    return normalize([...byWatcher(output), ...nestedOutput].join('\n'))
+    const close = (): Promise<void> => {
+      duplex.cancel()
+      return ended
+    }
+    return { send, close }
   }
 
   async #runAction(

@@ -76,7 +76,7 @@ async function runOnPlasma(script: Script, { at, shards }: Variant): Promise<Ste
 }
 
 async function runAt(
-  { sections }: Script,
+  { sections, json = false }: Script,
   system: Target['system'],
   endpoints: readonly string[],
   member: number,
@@ -84,7 +84,7 @@ async function runAt(
   const directory = mkdtempSync(join(tmpdir(), 'plasma-compat-'))
   const endpoint = endpoints[member] as string
   try {
-    return await runScript(sections, { system, endpoint, endpoints, directory })
+    return await runScript(sections, { system, endpoint, endpoints, directory, json })
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }

@@ -15,6 +15,8 @@ export interface Target {
   readonly endpoints: readonly string[]
   /** An empty temporary directory. */
   readonly directory: string
+  /** Sends `call` and `stream` steps through the JSON gateway where it can. */
+  readonly json: boolean
 }
 
 /** What a custom step can use. */

@@ -1,7 +1,8 @@
 /**
  * Fuzzes every RPC in `proto` from its descriptor: sends a valid request, then mutations of one or
  * more fields. No response may have a status in `FAILURES`, and no actor or handler may throw. Only
- * an accepted write may change data, and only under its declared prefix.
+ * an accepted write may change data, and only under its declared prefix. etcd's RPCs get a
+ * further sample through the JSON gateway.
  */
 
 import assert from 'node:assert/strict'
@@ -10,6 +11,7 @@ import { type DescMethod, fromBinary } from '@bufbuild/protobuf'
 import { HEAD_KEY } from '../../src/actors/iam/rows.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
 import { Fuzzer, SEED } from './fuzzer.ts'
+import { CORRUPTIONS, callOverJson, checkRejected, jsonPathOf } from './json.ts'
 import { encode, METHODS, sizeOf, type Tree, type Value } from './messages.ts'
 import { type Mutation, mutationsOf } from './mutations.ts'
 import { defaultsOf, SEEDS, type Seed } from './seeds.ts'
@@ -53,13 +55,13 @@ export function fuzzRpcs(access: Access): void {
 async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
   const method = METHODS.get(name) as DescMethod
   let example: Tree | undefined
-  const attempt = (mutations: readonly Mutation[]) =>
-    fuzzer.attempt(mutations.map(({ label }) => label).join(', '), async (target, unique) => {
+  const attempt = (mutations: readonly Mutation[], overJson = false) =>
+    fuzzer.attempt(labelOf(mutations, overJson), async (target, unique) => {
       const valid = { ...defaultsOf(method.input), ...(await seed.request?.(target, unique)) }
       const request = mutations.reduce((tree, { apply }) => apply(tree), valid)
       return async () => {
         if (sizeOf(request) > MAX_REQUEST_BYTES) return undefined
-        const reply = await send(target, method, request, valid)
+        const reply = await send(target, method, request, valid, overJson)
         if (reply.code === Code.UNIMPLEMENTED) return undefined
         if ((seed.onlyWith ?? target.access) !== target.access) {
           assert.equal(reply.code, Code.FAILED_PRECONDITION, reply.text)
@@ -99,19 +101,38 @@ async function fuzz(fuzzer: Fuzzer, name: string, seed: Seed): Promise<void> {
   for (const mutation of [...chosen, ...fuzzer.sample(other, SAMPLE_SIZE)])
     await attempt([mutation])
   for (const first of fuzzer.sample(all, 2, 30)) await attempt([first, ...fuzzer.sample(all, 1, 1)])
+  if (jsonPathOf(method) === undefined) return
+  await attempt([], true)
+  for (const mutation of fuzzer.sample(all, 2)) await attempt([mutation], true)
+  const valid = example
+  for (const [label, corrupt] of fuzzer.sample(Object.entries(CORRUPTIONS), 1)) {
+    await fuzzer.attempt(
+      label,
+      async (target) => () => checkRejected(target, method, valid, corrupt),
+    )
+  }
 }
+
+const labelOf = (mutations: readonly Mutation[], overJson: boolean): string =>
+  [...mutations.map(({ label }) => label), ...(overJson ? ['over JSON'] : [])].join(', ')
 
 async function send(
   target: Target,
   method: DescMethod,
   request: Tree,
   valid: Tree,
+  overJson = false,
 ): Promise<Reply> {
   const { input, methodKind, parent, name } = method
   // A stream may ignore a message. The valid one after it shows that the stream still works.
   const trees = methodKind === 'bidi_streaming' ? [request, valid] : [request]
-  const messages = trees.map((tree) => encode(input, tree))
-  const reply = await target.call(`${parent.typeName}/${name}`, messages, methodKind !== 'unary')
+  const reply = overJson
+    ? await callOverJson(target, method, trees)
+    : await target.call(
+        `${parent.typeName}/${name}`,
+        trees.map((tree) => encode(input, tree)),
+        methodKind !== 'unary',
+      )
   // A mutation can reuse an acknowledged session sequence number, whose outcome is then unknown.
   const isReplay = request.session !== undefined && reply.text.includes('no longer known')
   const isLockError = parent.typeName.startsWith('v3') && LOCK_ERRORS.test(reply.text)

@@ -160,6 +160,10 @@ export class Target {
     return this.#cluster.roster(N1).members.length
   }
 
+  get endpoint(): string {
+    return `127.0.0.1:${this.#server.port}`
+  }
+
   #connect(): void {
     this.#session = connect(`http://127.0.0.1:${this.#server.port}`)
     this.#session.on('error', () => {})

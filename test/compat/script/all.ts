@@ -6,6 +6,7 @@ import { compactionScript } from './compaction.ts'
 import { EDGES } from './edges.ts'
 import { ENDPOINT, HTTP } from './endpoint.ts'
 import { ERRORS } from './errors.ts'
+import { JSON_GATEWAY } from './json.ts'
 import { KV } from './kv.ts'
 import { LEASE } from './lease.ts'
 import { electionScript, LOCK } from './lock.ts'
@@ -29,6 +30,8 @@ export interface Script {
   /** The size of both clusters. Default: 1. */
   readonly members?: 1 | 3
   readonly skip?: string | false
+  /** See `Target.json`. */
+  readonly json?: boolean
   readonly etcdFlags?: readonly string[]
   /** Plasma's settings, as `key=value`. */
   readonly sets?: readonly string[]
@@ -54,6 +57,15 @@ const MAIN: readonly Section[] = [
   { name: 'surface', steps: () => SURFACE },
   { name: 'auth', steps: () => AUTH },
 ]
+
+/** Reads through etcdctl would only repeat the run over gRPC. */
+const withoutCtlReads = ({ name, steps }: Section): Section => ({
+  name,
+  steps: (revision) =>
+    steps(revision).filter(
+      (step) => step.kind !== 'ctl' || !/^(get|watch)$/.test(step.args[0] ?? ''),
+    ),
+})
 
 export const SCRIPTS: readonly Script[] = [
   {
@@ -83,5 +95,10 @@ export const SCRIPTS: readonly Script[] = [
     members: 3,
     etcdFlags: [`--quota-backend-bytes=${QUOTA_BYTES}`],
     sets: [`limits.quotaBytes=${QUOTA_BYTES}`],
+  },
+  {
+    name: 'JSON',
+    sections: [...MAIN.map(withoutCtlReads), { name: 'json', steps: () => JSON_GATEWAY }],
+    json: true,
   },
 ]
