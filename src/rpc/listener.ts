@@ -153,6 +153,9 @@ export class Listener {
       httpHandler(request, response)
       if (slots) pin(slots, request, response)
     })
+    // As in etcd, an idle connection stays open: closing it can race with the client's next
+    // request. The slots limit the number of connections.
+    if (gateway) this.#httpServer.keepAliveTimeout = 0
     // This server never listens itself, but Node tracks connections and enforces request timeouts
     // only after this event.
     this.#httpServer.emit('listening')

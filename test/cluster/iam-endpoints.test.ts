@@ -129,6 +129,10 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
     const headers = { authorization: token }
     const allowed = await postJson(endpoint, '/v3/kv/range', { key: 'YQ==' }, { headers })
     assert.equal(allowed.status, 200, allowed.text)
+    // After a 401, Patroni would demote its primary instead of logging in again.
+    const expired = { headers: { authorization: 'expired' } }
+    assert.equal((await postJson(endpoint, '/v3/lease/keepalive', {}, expired)).status, 200)
+    assert.equal((await postJson(endpoint, '/v3/kv/range', {}, expired)).status, 401)
   })
 
   it('every non-public HTTP route requires authentication and is audited', async () => {

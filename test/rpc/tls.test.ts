@@ -14,7 +14,9 @@ import type { ClientTls } from '../../src/client/endpoints.ts'
 import { textOf } from '../../src/client/values.ts'
 import { TlsAcceptor, type TlsIdentity } from '../../src/rpc/tls.ts'
 import { TestCertificates } from '../support/certificates.ts'
+import { runProgram } from '../support/child.ts'
 import { type RunningServer, startServer } from '../support/client-server.ts'
+import { unlessInstalled } from '../support/etcd.ts'
 
 let certificates: TestCertificates
 let untrusted: TestCertificates
@@ -231,5 +233,22 @@ describe('a client port with client certificates', () => {
     } finally {
       await running.close()
     }
+  })
+
+  const skip = unlessInstalled('/usr/bin/curl')
+  it('passes the certificate of a JSON request from curl to the gate', { skip }, async (t) => {
+    const subjects: unknown[] = []
+    const gate: Gate = { admit: ({ peer }) => void subjects.push(peer.certificate?.subject) }
+    const running = await runSecure('required', { gate })
+    t.after(() => running.close())
+    const { cert, key } = await certificates.client()
+    const ca = ['--cacert', certificates.file('ca.crt', certificates.ca)]
+    const identity = ['--cert', certificates.file('client.pem', `${cert}\n${key}`)]
+    const put = [`https://${running.endpoint}/v3/kv/put`, '-d', '{"key":"YQ=="}']
+    const curl = async (...args: string[]): Promise<string> =>
+      (await runProgram('/usr/bin/curl', ['-sw', ' %{http_code}', ...ca, ...put, ...args])).stdout
+    assert.match(await curl(...identity, '--http2'), /"revision":"2".* 200$/)
+    assert.equal(await curl(), ' 000')
+    assert.deepEqual(subjects, ['CN=client'])
   })
 })

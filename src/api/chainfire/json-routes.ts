@@ -1,6 +1,8 @@
 /** The paths of etcd's JSON gateway. */
 
-import type { MethodName, ServiceDefinition } from '../../rpc/grpc/service.ts'
+import type { ServiceDefinition } from '../../rpc/grpc/service.ts'
+import { Code } from '../../rpc/grpc/status.ts'
+import type { JsonRoute } from '../../rpc/json/call.ts'
 import { AuthDefinition } from '../../rpc/proto/etcdserverpb/auth.ts'
 import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
 import { KVDefinition } from '../../rpc/proto/etcdserverpb/kv.ts'
@@ -12,20 +14,27 @@ import { LockDefinition } from '../../rpc/proto/v3lockpb/v3lock.ts'
 
 export const JSON_PREFIX = /^\/v3(?:beta)?\//
 
+/**
+ * etcd 3.5 checks no token on a keep-alive, so Patroni treats a 401 there as the loss of its leader
+ * lock. After a 200 without a result, it logs in again and moves the lock to a new lease.
+ */
+const optionsOf = (name: string): Pick<JsonRoute, 'inStreamCode'> =>
+  name === LeaseDefinition.methods.leaseKeepAlive.name ? { inStreamCode: Code.UNAUTHENTICATED } : {}
+
 /** Every method needs at least one path. */
 function routes<D extends ServiceDefinition>(
   { fullName, methods }: D,
   paths: { readonly [Name in keyof D['methods']]: string | readonly string[] },
-): [string, MethodName][] {
+): [string, JsonRoute][] {
   return Object.entries(methods).flatMap(([key, { name }]) =>
     [paths[key] as string | string[]]
       .flat()
-      .map((path): [string, MethodName] => [path, { service: fullName, name }]),
+      .map((path): [string, JsonRoute] => [path, { service: fullName, name, ...optionsOf(name) }]),
   )
 }
 
 /** By the path after `JSON_PREFIX`. */
-export const JSON_ROUTES: ReadonlyMap<string, MethodName> = new Map([
+export const JSON_ROUTES: ReadonlyMap<string, JsonRoute> = new Map([
   ...routes(KVDefinition, {
     range: 'kv/range',
     put: 'kv/put',

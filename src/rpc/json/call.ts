@@ -24,6 +24,11 @@ import { ResponseWriter } from './response-writer.ts'
 import { errorBody, errorHeaders, OK_HEADERS, respond } from './responses.ts'
 import type { TurnBudget } from './turn-budget.ts'
 
+export interface JsonRoute extends MethodName {
+  /** A stream that fails with this code has the HTTP status 200, even before its first message. */
+  readonly inStreamCode?: CodeNumber
+}
+
 /** State shared by all calls of a gateway. */
 export interface JsonCallContext {
   /** Starts a gRPC call. */
@@ -42,6 +47,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
   readonly peer: Peer
   readonly #context: JsonCallContext
   readonly #http: TransportStream
+  readonly #route: JsonRoute
   readonly #method: DescMethod
   readonly #splitter: RequestSplitter
   #writer: ResponseWriter | undefined
@@ -59,12 +65,13 @@ export class JsonCall implements StreamReceiver, TransportStream {
   /** The gRPC call has ended or was aborted. Its responses may still be unsent. */
   #done = false
 
-  constructor(context: JsonCallContext, name: MethodName, http: TransportStream) {
-    this.fields = grpcFields(name, http.fields)
+  constructor(context: JsonCallContext, route: JsonRoute, http: TransportStream) {
+    this.fields = grpcFields(route, http.fields)
     this.peer = http.peer
     this.#context = context
     this.#http = http
-    this.#method = describeMethod(name)
+    this.#route = route
+    this.#method = describeMethod(route)
     this.#splitter = new RequestSplitter(context.maxJsonBytes)
   }
 
@@ -106,6 +113,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
     this.#done = true
     const code = Number(trailers['grpc-status']) as CodeNumber
     const message = decodeURIComponent(trailers['grpc-message'] ?? '')
+    if (code === this.#route.inStreamCode) this.#responses().start()
     this.#responses().end(code === Code.OK ? undefined : new Status(code, message))
   }
 

@@ -4,10 +4,9 @@
  */
 
 import { parseTimeout } from '../grpc/deadlines.ts'
-import type { MethodName } from '../grpc/service.ts'
 import { Code, Status } from '../grpc/status.ts'
 import type { HeaderFields, StreamHandler, StreamReceiver, TransportStream } from '../transport.ts'
-import type { JsonCall, JsonCallContext } from './call.ts'
+import type { JsonCall, JsonCallContext, JsonRoute } from './call.ts'
 import { errorBody, errorHeaders, respond } from './responses.ts'
 import { TurnBudget } from './turn-budget.ts'
 
@@ -15,7 +14,7 @@ export interface JsonGatewayOptions {
   /** Matches the start of the gateway's paths. */
   readonly prefix: RegExp
   /** The methods, by the rest of their path. */
-  readonly routes: ReadonlyMap<string, MethodName>
+  readonly routes: ReadonlyMap<string, JsonRoute>
   /** The gRPC server's limit of a request message. */
   readonly maxMessageBytes: number
   /** Starts a gRPC call. */
@@ -60,7 +59,7 @@ export class JsonGateway {
     return this.#loadAndOpen(method, stream)
   }
 
-  #route(fields: HeaderFields): MethodName | Status {
+  #route(fields: HeaderFields): JsonRoute | Status {
     // Browsers add this header to every POST, and a page cannot remove it. Comparing it with Host
     // would not be safe: a page can make its own host name resolve to this node.
     if (fields.origin !== undefined) return FROM_BROWSER
@@ -74,7 +73,7 @@ export class JsonGateway {
   }
 
   /** The JSON mapping takes about 100 ms to load, and most nodes never need it. */
-  #loadAndOpen(method: MethodName, stream: TransportStream): StreamReceiver {
+  #loadAndOpen(method: JsonRoute, stream: TransportStream): StreamReceiver {
     let call: StreamReceiver | undefined
     let ended = false
     let aborted = false

@@ -40,6 +40,12 @@ export class ResponseWriter {
     this.#source = new ResponseText(method.output)
   }
 
+  /** Sends the status 200, unless it was sent. */
+  start(): void {
+    if (!this.#headersSent) this.#http.sendHeaders(OK_HEADERS)
+    this.#headersSent = true
+  }
+
   /** Takes part of a length-prefixed message. Returns false under backpressure: wait for `onDrained`. */
   write(bytes: Bytes): boolean {
     this.#source?.add(bytes)
@@ -100,8 +106,7 @@ export class ResponseWriter {
   }
 
   #flush(): void {
-    if (!this.#headersSent) this.#http.sendHeaders(OK_HEADERS)
-    this.#headersSent = true
+    this.start()
     this.#writable = this.#http.sendData(Buffer.from(this.#chunk))
     this.#chunk = ''
   }
