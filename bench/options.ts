@@ -58,7 +58,8 @@ export function parseOptions(args: readonly string[]): Options | undefined {
   if (unknown !== undefined) throw new Error(`unknown system "${unknown}"`)
   const words = [...positionals, ...(values.rows?.split(',') ?? [])]
   const rows = words.length > 0 ? words.flatMap(matchingRows) : DEFAULT_NAMES
-  const needsEtcd = rows.some((row) => !OPTIONAL_NAMES.includes(row))
+  const plasmaOnly = OPTIONAL_ROWS.filter((row) => row.plasmaOnly).map(({ name }) => name)
+  const needsEtcd = rows.some((row) => !plasmaOnly.includes(row))
   const systems = given.filter((system) => needsEtcd || system !== 'etcd')
   if (systems.length === 0) throw new Error('these rows have no counterpart in etcd')
   return { rows, systems, scale, etcd: values.etcd, sets: values.set, out: values.out }

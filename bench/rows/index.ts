@@ -5,6 +5,7 @@ import { CONTENTION_ROWS } from './contention.ts'
 import { GROWTH_ROWS } from './growth.ts'
 import { IAM_ROW } from './iam.ts'
 import { IDLE_REGION_ROWS } from './idle-regions.ts'
+import { JSON_ROW } from './json.ts'
 import { KUBERNETES_ROW } from './kubernetes.ts'
 import { LARGE_ROWS } from './large.ts'
 import { PUT_ROWS } from './puts.ts'
@@ -20,5 +21,5 @@ export const DEFAULT_ROWS: readonly Row[] = [
   ...GROWTH_ROWS,
 ]
 
-/** These have no counterpart in etcd, and run only if `--rows` names them. */
-export const OPTIONAL_ROWS: readonly Row[] = [IAM_ROW, ...IDLE_REGION_ROWS, ...ACTOR_ROWS]
+/** These run only if `--rows` names them. */
+export const OPTIONAL_ROWS: readonly Row[] = [IAM_ROW, JSON_ROW, ...IDLE_REGION_ROWS, ...ACTOR_ROWS]
