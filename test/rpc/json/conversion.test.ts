@@ -2,13 +2,17 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
 import { fromJson, type JsonObject, toBinary } from '@bufbuild/protobuf'
 import fc from 'fast-check'
 import { Status } from '../../../src/rpc/grpc/status.ts'
 import { messageText, requestFrame } from '../../../src/rpc/json/messages.ts'
 import { MAX_DEPTH, MAX_VALUES, RequestSplitter } from '../../../src/rpc/json/request-splitter.ts'
 import { END_OF_MESSAGE, ResponseText } from '../../../src/rpc/json/response-text.ts'
+import { ResponseWriter } from '../../../src/rpc/json/response-writer.ts'
+import { TurnBudget } from '../../../src/rpc/json/turn-budget.ts'
 import { describeMethod } from '../../../src/rpc/message-json.ts'
+import type { TransportStream } from '../../../src/rpc/transport.ts'
 import { frame } from '../../support/raw-grpc.ts'
 
 const methodOf = (service: string, name: string) =>
@@ -108,4 +112,26 @@ test('a response is converted in small pieces wherever its parts end', () => {
       assert.deepEqual(JSON.parse(`[${text.slice(0, -1)}]`), [expected, expected])
     }),
   )
+})
+
+test('the large responses of a thread take turns, and convert a bounded amount in each', async () => {
+  const method = methodOf('KV', 'Range')
+  const kvs = new Array(1000).fill({ value: 'a'.repeat(1000) })
+  const bytes = frame(toBinary(method.output, fromJson(method.output, { kvs })))
+  const budget = new TurnBudget()
+  let turnBytes = 0
+  let ended = 0
+  const http = {
+    sendHeaders() {},
+    sendData: ({ length }: Uint8Array) => (turnBytes += length) > 0,
+    sendTrailers: () => ended++,
+  } as unknown as TransportStream
+  for (let i = 0; i < 3; i++) {
+    const writer = new ResponseWriter(http, method, budget, () => writer.end(undefined))
+    assert.equal(writer.write(bytes), false)
+  }
+  for (; ended < 3; await setImmediate()) {
+    assert.ok(turnBytes < 512 * 1024, `${turnBytes} bytes in one turn`)
+    turnBytes = 0
+  }
 })
