@@ -57,8 +57,8 @@ class ScriptRunner {
     this.#variables.define('DIR', target.directory)
     // First, so that the receiving member has the same name in the output of every variant.
     this.#variables.define('ENDPOINT', target.endpoint)
-    for (const [i, endpoint] of target.endpoints.entries()) {
-      this.#variables.define(`ENDPOINT${i}`, endpoint)
+    for (const i of [0, 1, 2]) {
+      this.#variables.define(`ENDPOINT${i}`, target.endpoints[i] ?? target.endpoint)
     }
     this.#variables.define('ALL', target.endpoints.join(','))
   }

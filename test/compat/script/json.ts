@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { JSON_ROUTES } from '../../../src/api/chainfire/json-routes.ts'
 import { runProgram } from '../../support/child.ts'
+import { until } from '../../support/cluster.ts'
 import { unlessInstalled } from '../../support/etcd.ts'
-import { type JsonOptions, postJson } from '../../support/json-client.ts'
+import { type JsonOptions, linesOf, openJson, postJson } from '../../support/json-client.ts'
 import { custom, differs, masked, type Step } from '../steps.ts'
 
 /**
@@ -38,6 +39,35 @@ const EVERY_PATH = custom('every path exists', async ({ endpoint }) => {
     statuses.push(`${path} ${(await postJson(endpoint, `/v3/${path}`, 'x')).status}`)
   }
   return statuses.join('\n')
+})
+
+const OBSERVE = custom('observe over JSON', async ({ endpoint, run }) => {
+  const { input, response, close } = openJson(endpoint, '/v3/election/observe')
+  input.end('{"name":"ag=="}')
+  const lines = linesOf(await response)
+  const first = await lines.next()
+  await run(post('/v3/election/campaign', '{"name":"ag==","lease":501,"value":"Mg=="}'))
+  const second = await lines.next()
+  close()
+  return [first, second].map(({ value }) => withoutError(value)).join('\n')
+})
+
+const ABANDONED_LOCK = custom('a lock call whose client disconnects', async ({ endpoint, raw }) => {
+  const untilCount = (count: string) =>
+    until(
+      20_000,
+      () => `the queue does not have ${count} keys`,
+      async () => {
+        const response = await raw.call('KV/Range', { key: 'j/', range_end: 'j0' }, {})
+        return (response as { count?: string }).count === count
+      },
+    )
+  const { input, close } = openJson(endpoint, '/v3/lock/lock')
+  input.end('{"name":"ag==","lease":502}')
+  await untilCount('2')
+  close()
+  await untilCount('1')
+  return 'its key was deleted'
 })
 
 const ETCD3GW = custom('python3-etcd3gw', async ({ endpoint }) => {
@@ -74,6 +104,11 @@ export const JSON_GATEWAY: readonly Step[] = [
   post('/v3/lease/keepalive', '{"ID":9223372036854775807}\n{"ID":4711}'),
   post('/v3/kv/lease/timetolive', '{"ID":4711}'),
   post('/v3/kv/lease/revoke', '{"ID":9223372036854775807}'),
+  ...[501, 502].map((id) => post('/v3/lease/grant', `{"ID":${id},"TTL":600}`)),
+  post('/v3/election/leader', '{"name":"ag=="}'),
+  post('/v3/election/campaign', '{"name":"ag==","lease":501,"value":"MQ=="}'),
+  OBSERVE,
+  ABANDONED_LOCK,
   EVERY_PATH,
   ...(unlessInstalled('/usr/lib/python3/dist-packages/etcd3gw') ? [] : [ETCD3GW]),
   differs(

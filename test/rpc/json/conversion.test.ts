@@ -123,7 +123,10 @@ test('the large responses of a thread take turns, and convert a bounded amount i
   let ended = 0
   const http = {
     sendHeaders() {},
-    sendData: ({ length }: Uint8Array) => (turnBytes += length) > 0,
+    sendData({ length }: Uint8Array) {
+      turnBytes += length
+      return true
+    },
     sendTrailers: () => ended++,
   } as unknown as TransportStream
   for (let i = 0; i < 3; i++) {

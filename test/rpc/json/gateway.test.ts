@@ -21,7 +21,12 @@ import {
   type LeaseKeepAliveResponse,
 } from '../../../src/rpc/proto/etcdserverpb/lease.ts'
 import { WatchDefinition, type WatchResponse } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
-import { TRANSPORT_DEFAULTS, type TransportStream } from '../../../src/rpc/transport.ts'
+import {
+  type StreamReceiver,
+  TRANSPORT_DEFAULTS,
+  type TransportStream,
+} from '../../../src/rpc/transport.ts'
+import { until as poll } from '../../support/cluster.ts'
 import { type JsonOptions, linesOf, openJson, postJson } from '../../support/json-client.ts'
 
 const MIB = 1024 * 1024
@@ -35,9 +40,7 @@ const pairOf = (bytes: number) => ({
   lease: 0n,
 })
 
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await sleep(2)
-}
+const until = (condition: () => boolean) => poll(30_000, () => `not ${condition}`, condition)
 
 /** Range returns `limit` values of `revision` bytes. A keep-alive echoes its ID, or holds the stream at 0. */
 async function start(t: TestContext, version: 1 | 2) {
@@ -46,6 +49,7 @@ async function start(t: TestContext, version: 1 | 2) {
     keepAlives: [] as StreamingCall<LeaseKeepAliveResponse>[],
     watches: [] as StreamingCall<WatchResponse>[],
     messages: 0,
+    bodyBytes: 0,
     aborted: 0,
     drained: 0,
   }
@@ -92,6 +96,19 @@ async function start(t: TestContext, version: 1 | 2) {
     routes: JSON_ROUTES,
     maxMessageBytes: MIB,
     open: (stream) => server.open(stream),
+  })
+  const open = gateway.open.bind(gateway)
+  t.mock.method(gateway, 'open', (stream: TransportStream): StreamReceiver => {
+    const receiver = open(stream)
+    return {
+      data(chunk) {
+        seen.bodyBytes += chunk.length
+        receiver.data(chunk)
+      },
+      end: () => receiver.end(),
+      drained: () => receiver.drained(),
+      aborted: (reason) => receiver.aborted(reason),
+    }
   })
   const listener = await Listener.open({
     host: '127.0.0.1',
@@ -186,12 +203,12 @@ for (const version of [1, 2] as const) {
       const { open, seen } = await start(t, version)
       const { input, response } = open(KEEP_ALIVE)
       const padded = `{"ID":1${' '.repeat(MIB)}}`
-      input.end(`{}${padded.repeat(32)}${'{"ID":1}'.repeat(10_000)}`)
+      input.end(`{}${padded.repeat(4)}${'{"ID":1}'.repeat(10_000)}`)
       await until(() => seen.messages > 0)
       await sleep(200)
-      assert.deepEqual([seen.messages, input.writableFinished], [1, false])
+      assert.deepEqual([seen.messages, seen.bodyBytes < MIB], [1, true])
       seen.keepAlives[0]?.hold(false)
-      assert.equal(await text((await response).body), '{"result":{"ID":"1"}}\n'.repeat(10_032))
+      assert.equal(await text((await response).body), '{"result":{"ID":"1"}}\n'.repeat(10_004))
     })
 
     it('reports backpressure to the handler, and cancels it on disconnect', async (t) => {
