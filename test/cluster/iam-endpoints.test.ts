@@ -5,7 +5,6 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { JSON_ROUTES } from '../../src/api/chainfire/json-routes.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { until } from '../support/cluster.ts'
 import { MONITORING_PAGES, PROTECTED_ROUTES, PUBLIC_PAGES } from '../support/http-routes.ts'
@@ -14,7 +13,7 @@ import {
   type IamCluster,
   startIamCluster,
 } from '../support/iam-cluster.ts'
-import { postJson } from '../support/json-client.ts'
+import { JSON_PATHS, postJson } from '../support/json-client.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
 import { frame, RawGrpc, type RawResponse } from '../support/raw-grpc.ts'
 import { RPCS } from '../support/rpcs.ts'
@@ -117,11 +116,11 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
 
   it('every path of the JSON gateway has the same checks as its gRPC method', async () => {
     const { endpoint } = iamCluster.cluster.node(0)
-    for (const [path, { service, name }] of JSON_ROUTES) {
+    for (const { path, rpc } of JSON_PATHS) {
       for (const credential of [{}, { authorization: 'wrong' }]) {
         const headers = { ...credential, 'grpc-timeout': '1S' }
-        const expected = await call(`${service}/${name}`, headers)
-        const body = JSON.parse((await postJson(endpoint, `/v3/${path}`, {}, { headers })).text)
+        const expected = await call(rpc, headers)
+        const body = JSON.parse((await postJson(endpoint, path, {}, { headers })).text)
         const { code, message } = typeof body.error === 'object' ? body.error : body
         assert.deepEqual([String(code), message], [expected.status, expected.message], path)
       }

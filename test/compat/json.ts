@@ -1,9 +1,7 @@
 /** Sends the script's raw requests through the JSON gateway, and reports them as `RawClient` does. */
 
-import { type DescField, type DescMessage, type DescMethod, ScalarType } from '@bufbuild/protobuf'
-import { JSON_ROUTES } from '../../src/api/chainfire/json-routes.ts'
-import { describeMethod } from '../../src/rpc/message-json.ts'
-import { base64, linesOf, openJson, postJson } from '../support/json-client.ts'
+import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf'
+import { base64, JSON_PATHS, linesOf, openJson, postJson } from '../support/json-client.ts'
 import type { StreamStep } from './steps.ts'
 
 type Convert = (bytes: string | Uint8Array) => string
@@ -27,13 +25,7 @@ function mapBytes(type: DescMessage, json: object, convert: Convert): object {
   )
 }
 
-function routeOf(method: string): { path: string; type: DescMethod } | undefined {
-  for (const [path, route] of JSON_ROUTES) {
-    const isMatch = `${route.service}/${route.name}`.endsWith(`.${method}`)
-    if (isMatch) return { path: `/v3/${path}`, type: describeMethod(route) }
-  }
-  return undefined
-}
+const routeOf = (method: string) => JSON_PATHS.find(({ rpc }) => rpc.endsWith(`.${method}`))
 
 /** Resolves to undefined if the gateway does not serve the method. */
 export async function callOverJson(

@@ -2,9 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { type DescMethod, fromJson, toBinary } from '@bufbuild/protobuf'
-import { JSON_ROUTES } from '../../src/api/chainfire/json-routes.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
-import { linesOf, openJson } from '../support/json-client.ts'
+import { JSON_PATHS, linesOf, openJson } from '../support/json-client.ts'
 import { type Tree, toJson } from './messages.ts'
 import type { Reply, Target } from './target.ts'
 
@@ -26,7 +25,7 @@ export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
 }
 
 export const jsonPathOf = ({ parent, name }: DescMethod): string | undefined =>
-  [...JSON_ROUTES].find(([, to]) => to.service === parent.typeName && to.name === name)?.[0]
+  JSON_PATHS.find(({ rpc }) => rpc === `${parent.typeName}/${name}`)?.path
 
 /** Like `Target.call`: a stream is closed after its first message, and then counts as OK. */
 export function callOverJson(
@@ -36,7 +35,7 @@ export function callOverJson(
   corrupt: Corruption = (valid) => valid,
 ): Promise<Reply> {
   const headers = target.access === 'iam' ? { authorization: target.secret } : {}
-  const exchange = openJson(target.endpoint, `/v3/${jsonPathOf(method)}`, { headers })
+  const exchange = openJson(target.endpoint, jsonPathOf(method) ?? '', { headers })
   const texts = trees.map((tree) => JSON.stringify(toJson(method.input, tree)))
   exchange.input.end(corrupt(texts.join('')))
   const read = async (): Promise<Reply> => {

@@ -1,12 +1,18 @@
 /** The JSON gateway's own behaviour: paths, HTTP statuses, and the forms of input that it accepts. */
 
 import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { JSON_ROUTES } from '../../../src/api/chainfire/json-routes.ts'
 import { runProgram } from '../../support/child.ts'
 import { until } from '../../support/cluster.ts'
 import { unlessInstalled } from '../../support/etcd.ts'
-import { type JsonOptions, linesOf, openJson, postJson } from '../../support/json-client.ts'
+import {
+  JSON_PATHS,
+  type JsonOptions,
+  linesOf,
+  openJson,
+  postJson,
+} from '../../support/json-client.ts'
 import { custom, differs, masked, type Step } from '../steps.ts'
 
 /**
@@ -33,10 +39,10 @@ const invalid = (step: Step): Step => masked(step, /"message":.*/g)
 
 const EVERY_PATH = custom('every path exists', async ({ endpoint }) => {
   const statuses: string[] = []
-  for (const path of JSON_ROUTES.keys()) {
+  for (const { path, type } of JSON_PATHS) {
     // etcd ignores an invalid message of a bidirectional stream.
-    if (/^watch|keepalive/.test(path)) continue
-    statuses.push(`${path} ${(await postJson(endpoint, `/v3/${path}`, 'x')).status}`)
+    if (type.methodKind === 'bidi_streaming') continue
+    statuses.push(`${path} ${(await postJson(endpoint, path, 'x')).status}`)
   }
   return statuses.join('\n')
 })
@@ -68,6 +74,15 @@ const ABANDONED_LOCK = custom('a lock call whose client disconnects', async ({ e
   close()
   await untilCount('1')
   return 'its key was deleted'
+})
+
+const SNAPSHOT = custom('a snapshot over JSON ends with its hash', async ({ endpoint }) => {
+  const { text } = await postJson(endpoint, '/v3/maintenance/snapshot', '')
+  const lines = text.trimEnd().split('\n')
+  const blobs = lines.map((line) => Buffer.from(JSON.parse(line).result.blob, 'base64'))
+  const hash = blobs.pop()
+  assert.deepEqual(createHash('sha256').update(Buffer.concat(blobs)).digest(), hash)
+  return ''
 })
 
 const ETCD3GW = custom('python3-etcd3gw', async ({ endpoint }) => {
@@ -109,6 +124,7 @@ export const JSON_GATEWAY: readonly Step[] = [
   post('/v3/election/campaign', '{"name":"ag==","lease":501,"value":"MQ=="}'),
   OBSERVE,
   ABANDONED_LOCK,
+  SNAPSHOT,
   EVERY_PATH,
   ...(unlessInstalled('/usr/lib/python3/dist-packages/etcd3gw') ? [] : [ETCD3GW]),
   differs(
