@@ -34,7 +34,12 @@ export function callOverJson(
   trees: readonly Tree[],
   corrupt: Corruption = (valid) => valid,
 ): Promise<Reply> {
-  const headers = target.access === 'iam' ? { authorization: target.secret } : {}
+  // Without a leader, Observe correctly sends nothing.
+  const mayBeSilent = method.name === 'Observe'
+  const headers = {
+    ...(target.access === 'iam' && { authorization: target.secret }),
+    ...(mayBeSilent && { 'grpc-timeout': '50m' }),
+  }
   const exchange = openJson(target.endpoint, jsonPathOf(method) ?? '', { headers })
   const texts = trees.map((tree) => JSON.stringify(toJson(method.input, tree)))
   exchange.input.end(corrupt(texts.join('')))
@@ -47,7 +52,8 @@ export function callOverJson(
       return { code: Code.OK, text: '', message }
     }
     const { code, message } = typeof body.error === 'object' ? body.error : body
-    return { code, text: message, message: undefined }
+    const isSilent = mayBeSilent && code === Code.DEADLINE_EXCEEDED
+    return { code: isSilent ? Code.OK : code, text: message, message: undefined }
   }
   return target.wait(read()).finally(exchange.close)
 }
