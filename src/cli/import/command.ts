@@ -3,18 +3,19 @@
 import { type Command, Option } from 'commander'
 import type { ConnectOptions } from '../../client/connect.ts'
 import { Endpoints } from '../../client/endpoints.ts'
+import { ImportError } from '../../client/import/errors.ts'
+import { Reader } from '../../client/import/reader.ts'
+import { Remote } from '../../client/import/remote.ts'
+import { abortImport, runImport } from '../../client/import/run.ts'
 import { NodeError } from '../../node/error.ts'
 import { confirm } from '../confirm.ts'
 import { credentialsOf } from '../credentials.ts'
 import { MAX_TIMEOUT_SECONDS, parseCount, parseDurationMs, parseEndpoints } from '../flags.ts'
 import { type ClusterFlags, connectOptionsOf, withClusterFlags } from '../iam/run.ts'
 import { useLocalNode } from '../local-node.ts'
+import { EXIT } from '../output.ts'
 import { userOf } from '../user.ts'
-import { ImportError } from './errors.ts'
-import { Reader } from './reader.ts'
-import { Remote } from './remote.ts'
-import { Report } from './report.ts'
-import { abortImport, runImport } from './run.ts'
+import { ConsoleReport } from './report.ts'
 
 interface ImportFlags extends ClusterFlags {
   readonly fromEtcd?: string
@@ -39,6 +40,18 @@ const DEFAULT_BUMP_REVISION = 1_000_000_000
 const MAX_BUMP_REVISION = 1_000_000_000_000
 /** All other calls have their own timeout. */
 const LOGIN_TIMEOUT_MS = 5000
+
+const EXIT_CODES: Readonly<Record<ImportError['reason'], number>> = {
+  'not-empty': EXIT.refused,
+  'other-source': EXIT.refused,
+  'not-running': EXIT.refused,
+  superseded: EXIT.refused,
+  rejected: EXIT.refused,
+  mismatch: EXIT.mismatch,
+  'source-busy': EXIT.mismatch,
+  'source-changed': EXIT.mismatch,
+  unavailable: EXIT.unavailable,
+}
 
 const seconds = (name: string, description: string, byDefault: number): Option =>
   new Option(`${name} <seconds>`, description)
@@ -86,7 +99,7 @@ async function run(flags: ImportFlags): Promise<void> {
   const { fromEtcd, bumpRevision, timeout: timeoutMs } = flags
   if (!fromEtcd && !flags.abort) throw new NodeError('--from-etcd ENDPOINTS is required')
   if (flags.keepData && !flags.abort) throw new NodeError('--keep-data requires --abort')
-  const report = new Report(flags.json === true || !process.stdout.isTTY)
+  const report = new ConsoleReport(flags.json === true || !process.stdout.isTTY)
   const opened: Endpoints[] = []
   const open = (name: Remote['name'], options: ConnectOptions) => {
     const endpoints = new Endpoints({ ...options, tls: options.tls, timeoutMs: LOGIN_TIMEOUT_MS })
@@ -112,7 +125,7 @@ async function run(flags: ImportFlags): Promise<void> {
   } catch (error) {
     if (!(error instanceof ImportError)) throw error
     report.error(error.reason, error.message)
-    process.exitCode = error.exitCode
+    process.exitCode = EXIT_CODES[error.reason]
   } finally {
     for (const endpoints of opened) endpoints.close()
   }

@@ -2,16 +2,14 @@
 
 import { createLogUpdate } from 'log-update'
 import colors from 'picocolors'
-import type { ImportStatus } from '../../rpc/proto/plasma/v1/import.ts'
+import type { Phase, Report, Totals } from '../../client/import/report.ts'
 import { barOf } from '../flaredb/progress.ts'
 import { jsonOf } from '../output.ts'
-
-type Phase = 'listing' | 'copying' | 'comparing keys' | 'comparing values' | 'deleting'
 
 const RENDER_INTERVAL_MS = 100
 const JSON_INTERVAL_MS = 1000
 
-export class Report {
+export class ConsoleReport implements Report {
   readonly #json: boolean
   readonly #render = createLogUpdate(process.stdout, { showCursor: true })
   #phase: Phase = 'listing'
@@ -24,7 +22,6 @@ export class Report {
     this.#json = json
   }
 
-  /** Starts to count keys. */
   begin(phase: Phase, total?: number): void {
     this.#phase = phase
     this.#total = total
@@ -41,17 +38,11 @@ export class Report {
     this.#show({ phase, done, total }, `${phase}: ${count} keys`)
   }
 
-  following({ revision, keys, leases }: ImportStatus, sourceRevision: number): void {
+  following({ revision, keys, leases }: Totals, sourceRevision: number): void {
     if (!this.#isDue()) return
-    const behind = Math.max(0, sourceRevision - Number(revision))
-    const fields = {
-      revision: Number(revision),
-      behind,
-      keys: Number(keys),
-      leases: Number(leases),
-    }
+    const behind = Math.max(0, sourceRevision - revision)
     this.#show(
-      { phase: 'following', ...fields },
+      { phase: 'following', revision, behind, keys, leases },
       `following: revision ${revision}, ${behind} behind etcd, ${keys} keys, ${leases} leases`,
     )
   }

@@ -3,8 +3,8 @@
 import { equalBytes, type KeyText, keyText } from '../../base/bytes.ts'
 import { ImportError, START_OVER } from './errors.ts'
 import { byModRevision, infoOf, type KeyInfo, type Reader } from './reader.ts'
-import type { Report } from './report.ts'
-import { formatKey, type Writer } from './writer.ts'
+import { formatKey, type Report } from './report.ts'
+import type { Writer } from './writer.ts'
 
 export interface Sides {
   readonly source: Reader

@@ -1,8 +1,8 @@
 /** One of the two clusters of an import. All calls may be repeated, and are until the timeout. */
 
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Endpoints, UnaryMethod } from '../../client/endpoints.ts'
-import { CallFailed } from '../../client/failure.ts'
+import type { Endpoints, UnaryMethod } from '../endpoints.ts'
+import { CallFailed } from '../failure.ts'
 import { Compacted, ImportError, superseded } from './errors.ts'
 
 export interface RemoteOptions {

@@ -1,30 +1,21 @@
 /** The failures of an import. */
 
-import { EXIT } from '../output.ts'
-
-const EXIT_CODES = {
-  'not-empty': EXIT.refused,
-  'other-source': EXIT.refused,
-  'not-running': EXIT.refused,
-  superseded: EXIT.refused,
-  rejected: EXIT.refused,
-  mismatch: EXIT.mismatch,
-  'source-busy': EXIT.mismatch,
-  'source-changed': EXIT.mismatch,
-  unavailable: EXIT.unavailable,
-}
-
 /** Ends the command. The message says what to do. */
 export class ImportError extends Error {
-  readonly reason: keyof typeof EXIT_CODES
+  readonly reason:
+    | 'not-empty'
+    | 'other-source'
+    | 'not-running'
+    | 'superseded'
+    | 'rejected'
+    | 'mismatch'
+    | 'source-busy'
+    | 'source-changed'
+    | 'unavailable'
 
   constructor(reason: ImportError['reason'], text: string) {
     super(text)
     this.reason = reason
-  }
-
-  get exitCode(): number {
-    return EXIT_CODES[this.reason]
   }
 }
 

@@ -5,8 +5,8 @@ import type { ImportStatus } from '../../rpc/proto/plasma/v1/import.ts'
 import { ImportError } from './errors.ts'
 import { type CutoverOptions, Importer } from './importer.ts'
 import type { Reader } from './reader.ts'
-import type { Report } from './report.ts'
-import { formatKey, statusOf, Writer } from './writer.ts'
+import { formatKey, type Report, totalsOf } from './report.ts'
+import { statusOf, Writer } from './writer.ts'
 
 export interface ImportOptions extends CutoverOptions {
   readonly mode: 'follow' | 'once' | 'cutover'
@@ -18,12 +18,6 @@ const CUTOVER_STEPS = `To cut over:
   2. Run this command with --cutover. It takes over from any other that is running.
   3. Point the clients at Plasma, and stop etcd.
 Until then Plasma rejects writes. You can interrupt the import, and run it again to resume.`
-
-const totalsOf = ({ revision, keys, leases }: ImportStatus) => ({
-  revision: Number(revision),
-  keys: Number(keys),
-  leases: Number(leases),
-})
 
 /** Throws `ImportError`. */
 export async function runImport(

@@ -2,25 +2,20 @@
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
-import { Reader } from '../../src/cli/import/reader.ts'
-import { Remote } from '../../src/cli/import/remote.ts'
-import { Report } from '../../src/cli/import/report.ts'
-import { abortImport, type ImportOptions, runImport } from '../../src/cli/import/run.ts'
-import { statusOf, Writer } from '../../src/cli/import/writer.ts'
 import { connect } from '../../src/client/connect.ts'
 import { Endpoints } from '../../src/client/endpoints.ts'
+import { Reader } from '../../src/client/import/reader.ts'
+import { Remote } from '../../src/client/import/remote.ts'
+import type { Report } from '../../src/client/import/report.ts'
+import { abortImport, type ImportOptions, runImport } from '../../src/client/import/run.ts'
+import { statusOf, Writer } from '../../src/client/import/writer.ts'
 import type { KeyValue } from '../../src/rpc/proto/mvccpb/kv.ts'
 import { MEMBERSHIP, startServer } from '../support/client-server.ts'
 
 const SOURCE_ID = 0xe7cdn
 const ALL = ['\0', { rangeEnd: '\0' }] as const
 
-class SilentReport extends Report {
-  override begin(): void {}
-  override add(): void {}
-  override following(): void {}
-  override event(): void {}
-}
+const report: Report = { begin() {}, add() {}, following() {}, event() {}, warn() {} }
 
 async function startSide(t: TestContext, name: Remote['name'], clusterId: bigint) {
   const server = await startServer({ membership: { ...MEMBERSHIP, clusterId } })
@@ -40,7 +35,6 @@ async function start(t: TestContext) {
   const [source, target] = [await startSide(t, 'etcd', SOURCE_ID), await startSide(t, 'Plasma', 1n)]
   await source.kv.put('a', 'v')
   await source.kv.put('b', 'v')
-  const report = new SilentReport(true)
   const options = { quietMs: 0, timeoutMs: 30_000, bumpRevision: 100 }
   return {
     source,

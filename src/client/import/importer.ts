@@ -8,15 +8,15 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { type KeyText, keyText } from '../../base/bytes.ts'
-import { isTokenError } from '../../client/password-login.ts'
 import type { WatchResponse } from '../../rpc/proto/etcdserverpb/watch.ts'
 import type { KeyValue } from '../../rpc/proto/mvccpb/kv.ts'
+import { isTokenError } from '../password-login.ts'
 import { ChangeStream } from './change-stream.ts'
 import { Compacted, ImportError, START_OVER } from './errors.ts'
 import { LeaseCopier } from './leases.ts'
 import { byModRevision, type KeyInfo } from './reader.ts'
+import { formatKey, totalsOf } from './report.ts'
 import { compareLeases, formatLease, type Sides, verifyKeys } from './verify.ts'
-import { formatKey } from './writer.ts'
 
 export interface CutoverOptions {
   /** The source must not change for this long. */
@@ -258,7 +258,7 @@ export class Importer {
         `Plasma has rejected ${rejectedWrites} writes during the import; clients must use etcd until the cutover`,
       )
     }
-    report.following(writer.status, this.#sourceRevision)
+    report.following(totalsOf(writer.status), this.#sourceRevision)
   }
 
   async #pollSource(): Promise<void> {

@@ -2,7 +2,6 @@
 
 import { randomBytes } from 'node:crypto'
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
-import { MAX_IMPORT_ITEMS } from '../../core/chainfire/kv/import.ts'
 import type { KeyValue } from '../../rpc/proto/mvccpb/kv.ts'
 import {
   ImportDefinition,
@@ -10,10 +9,12 @@ import {
   type ImportRequest,
   type ImportStatus,
 } from '../../rpc/proto/plasma/v1/import.ts'
-import { formatSize, Output } from '../output.ts'
 import { ImportError, superseded } from './errors.ts'
 import type { Remote } from './remote.ts'
+import { formatKey } from './report.ts'
 
+/** The server's limit for each list of a step. */
+const MAX_IMPORT_ITEMS = 512
 /** A larger pair has a step to itself. */
 const STEP_BYTES = 256 * 1024
 
@@ -21,8 +22,6 @@ const send = (plasma: Remote, step: ImportRequest['step']): Promise<ImportStatus
   plasma.call(ImportDefinition, ImportDefinition.methods.step, { step })
 
 export const statusOf = (plasma: Remote): Promise<ImportStatus> => send(plasma, undefined)
-
-export const formatKey = (key: KeyText): string => new Output(false, false).cell(keyBytes(key))
 
 export class Writer {
   readonly #plasma: Remote
@@ -135,10 +134,10 @@ export class Writer {
 function explainSize(error: unknown, [kv]: readonly KeyValue[]): unknown {
   const isTooLarge = error instanceof ImportError && /too large|larger than/.test(error.message)
   if (!isTooLarge || kv === undefined) return error
-  const size = formatSize(kv.key.length + kv.value.length)
+  const size = kv.key.length + kv.value.length
   return new ImportError(
     'rejected',
-    `${formatKey(keyText(kv.key))} has ${size}, which is too large for Plasma; raise ` +
+    `${formatKey(keyText(kv.key))} has ${size} bytes, which is too large for Plasma; raise ` +
       'limits.maxRequestBytes (at most 2 MiB), or shrink or delete the key in etcd, and run the command again',
   )
 }

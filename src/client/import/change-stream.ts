@@ -4,8 +4,8 @@
  */
 
 import type { ClientDuplexStream } from '@grpc/grpc-js'
-import type { Endpoints } from '../../client/endpoints.ts'
 import { WatchDefinition, WatchRequest, WatchResponse } from '../../rpc/proto/etcdserverpb/watch.ts'
+import type { Endpoints } from '../endpoints.ts'
 import { ALL_KEYS } from './reader.ts'
 
 const PATH = `/${WatchDefinition.fullName}/${WatchDefinition.methods.watch.name}`
