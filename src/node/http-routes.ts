@@ -57,12 +57,16 @@ async function collectMetrics(deps: MetricsDeps, totals: MetricsRegistry): Promi
   const { spec, links, chainfire } = deps
   const shards = await shardReports(deps.shards)
   return {
+    cluster: spec.cluster,
     node: spec.tree.node,
+    role: deps.roster()?.members.find(({ name }) => name === spec.tree.node)?.role ?? 'voter',
+    version: spec.version,
     etcdVersion: ETCD_VERSION,
     clusterVersion: CLUSTER_VERSION,
     memberId: memberIdOf(deps.roster(), spec.tree.node),
     members: deps.roster()?.members ?? [],
     chainfire: await chainfire.status(),
+    disk: { freeBytes: deps.disk().freeBytes, minFreeBytes: spec.tree.limits.minFreeBytes },
     shards: shards.map(({ fallen, ...shard }) => ({ ...shard, failedActors: fallen.length })),
     links: links.peers(),
     meters: totals.snapshot(),

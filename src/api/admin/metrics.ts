@@ -9,7 +9,10 @@ import type { GroupStatus } from '../chainfire/router/chainfire.ts'
 
 /** A node's state at the time of a scrape. */
 export interface NodeStats {
+  readonly cluster: string
   readonly node: string
+  readonly role: Member['role']
+  readonly version: string
   readonly etcdVersion: string
   readonly clusterVersion: string
   /** The member ID that etcd clients see. */
@@ -17,6 +20,8 @@ export interface NodeStats {
   /** From this node's copy of the roster. */
   readonly members: readonly Pick<Member, 'role' | 'state'>[]
   readonly chainfire: GroupStatus
+  /** The free space on the data volume, and the level below which writes are rejected. */
+  readonly disk: { readonly freeBytes: number; readonly minFreeBytes: number }
   readonly shards: readonly ShardStats[]
   readonly links: readonly LinkStats[]
   /** The combined readings of all threads. */
@@ -68,6 +73,7 @@ export function metricsSnapshotOf(stats: NodeStats): MetricsSnapshot {
     ],
     gauges: [
       ...meters.gauges,
+      ...nodeGauges(stats),
       ...raftGauges(stats),
       ...memberGauges(stats),
       ...storeGauges(stats),
@@ -91,6 +97,15 @@ function leaderChanges({ meters }: NodeStats): Sample[] {
 function fsyncHistogram({ meters }: NodeStats): MetricsSnapshot['histograms'] {
   const batches = meters.histograms.find(([name]) => name === 'plasma_batch_seconds')
   return batches === undefined ? [] : [['etcd_disk_wal_fsync_duration_seconds', batches[1]]]
+}
+
+function nodeGauges({ cluster, node, role, version, disk }: NodeStats): Sample[] {
+  const labels = `cluster_name="${cluster}",node_name="${node}",role="${role}",version="${version}"`
+  return [
+    [`plasma_node_info{${labels}}`, 1],
+    ['plasma_disk_free_bytes', disk.freeBytes],
+    ['plasma_disk_min_free_bytes', disk.minFreeBytes],
+  ]
 }
 
 function raftGauges({ chainfire, ...node }: NodeStats): Sample[] {
@@ -207,6 +222,9 @@ export const HELP: Readonly<Record<string, string>> = {
   etcd_server_proposals_applied_total: 'The Raft applied index.',
   etcd_server_proposals_pending: 'Raft log entries that are not committed yet.',
   etcd_server_id: 'The member ID of this node, as a hexadecimal label.',
+  plasma_node_info: 'Always 1. The labels describe the node.',
+  plasma_disk_free_bytes: 'Free space on the volume of the data directory.',
+  plasma_disk_min_free_bytes: 'The free space below which the node rejects writes.',
   plasma_members: 'Members of the cluster by role and state, as this node knows them.',
   etcd_server_version: 'The etcd version that this node is compatible with, as a label.',
   etcd_cluster_version: 'The cluster version, as a label.',

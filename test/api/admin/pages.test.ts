@@ -24,7 +24,11 @@ const VERSIONS = { etcdserver: '3.6.5', etcdcluster: '3.6.0', storage: '3.6.0' }
 async function nodeStats(chainfire: Chainfire, meter: MetricsRegistry): Promise<NodeStats> {
   const status: GroupStatus = await chainfire.status()
   return {
+    cluster: 'test',
     node: 'n1',
+    role: 'voter',
+    version: '1.0.0',
+    disk: { freeBytes: 9000, minFreeBytes: 100 },
     etcdVersion: '3.6.5',
     clusterVersion: '3.6.0',
     memberId: 0xabcn,

@@ -1,0 +1,157 @@
+# Alert rules for Plasma. They expect one cluster per job. See docs/guides/monitoring.md.
+#
+# Each expression is joined with plasma_node_info where its metric also exists in etcd or in other
+# programs, so that one Prometheus can scrape both.
+groups:
+  - name: plasma-availability
+    rules:
+      - alert: PlasmaNodeDown
+        expr: up == 0 and on (job) last_over_time(plasma_node_info[1d])
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: Start the node. If its machine is lost, see docs/guides/replacing-a-machine.md.
+
+      - alert: PlasmaNoLeader
+        expr: etcd_server_has_leader == 0 and on (job, instance) plasma_node_info{role!="store"}
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no Chainfire leader"
+          description: The node cannot reach a majority of the voters. Run plasma doctor on it.
+
+      - alert: PlasmaFrequentElections
+        expr: increase(plasma_leader_changes_total[15m]) > 4
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader of {{ $labels.group }} keeps changing, as seen by {{ $labels.instance }}"
+          description: Check for slow disks, blocked threads and packet loss.
+
+      - alert: PlasmaLinkDown
+        expr: etcd_network_active_peers == 0 and on (job, instance) plasma_node_info
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.Local }} has no link to {{ $labels.Remote }}"
+          description: If both nodes run, see docs/guides/troubleshooting.md.
+
+      - alert: PlasmaActorFailed
+        expr: plasma_shard_failed_actors > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "A component of {{ $labels.instance }} is not running"
+          description: The node's /status page and log name it. See docs/guides/recovery.md.
+
+      - alert: PlasmaRequestsFailing
+        expr: |
+          sum by (job, instance) (rate(grpc_server_handled_total{grpc_code=~"Unknown|Internal|DataLoss|Unavailable|DeadlineExceeded"}[5m]))
+            / sum by (job, instance) (rate(grpc_server_handled_total[5m])) > 0.05
+            and on (job, instance) plasma_node_info
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.instance }} fail"
+          description: The dashboard shows the methods and status codes.
+
+      - alert: PlasmaMembershipChangeStuck
+        expr: max by (job, role, state) (plasma_members{state=~"joining|leaving"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "A {{ $labels.role }} has been {{ $labels.state }} for an hour"
+          description: plasma member list shows what it waits for.
+
+  - name: plasma-data
+    rules:
+      - alert: PlasmaAlarmRaised
+        expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms) > 0 and on (job) plasma_node_info
+        labels: { severity: critical }
+        annotations:
+          summary: "Chainfire has the alarm {{ $labels.alarm_type }}, and rejects writes"
+          description: See docs/guides/maintenance.md.
+
+      - alert: PlasmaQuotaNearlyFull
+        expr: |
+          etcd_mvcc_db_total_size_in_use_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
+            and on (job, instance) plasma_node_info
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Chainfire uses {{ $value | humanizePercentage }} of its quota on {{ $labels.instance }}"
+          description: Compact the history, or raise the quota. See docs/guides/maintenance.md.
+
+      - alert: PlasmaDiskFilling
+        expr: predict_linear(plasma_disk_free_bytes[1h], 4 * 3600) < plasma_disk_min_free_bytes
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} will run out of disk space within four hours"
+          description: See docs/guides/environment.md.
+
+      - alert: PlasmaDiskFull
+        expr: plasma_disk_free_bytes < plasma_disk_min_free_bytes
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} rejects writes for lack of disk space"
+          description: Free space on its volume. See docs/guides/environment.md.
+
+      - alert: PlasmaBackupTooOld
+        # Two missed daily backups. Adapt it to your schedule.
+        expr: min by (job) (plasma_backup_age_seconds) > 2 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last good backup is {{ $value | humanizeDuration }} old"
+          description: The nodes' logs give the cause. See docs/guides/backup.md.
+
+      - alert: PlasmaBackupFailed
+        expr: increase(plasma_backup_failures_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A scheduled backup failed on {{ $labels.instance }}"
+          description: The node's log gives the cause. See docs/guides/backup.md.
+
+      - alert: PlasmaGarbageCollectionStalled
+        expr: max by (job) (plasma_placement_safe_point_age_ms) > 2 * 3600 * 1000
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: FlareDB has not collected old versions for two hours
+          description: Look for a region without a leader, with plasma flare regions.
+
+      - alert: PlasmaAuditChainDamaged
+        # The counter is absent until its first event, which increase() would miss.
+        expr: plasma_audit_changes_damaged_total > 0
+        labels: { severity: critical }
+        annotations:
+          summary: The audit log of administrative changes fails verification
+          description: See docs/reference/iam-audit.md.
+
+  - name: plasma-hosts
+    rules:
+      - alert: PlasmaSlowDisk
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(plasma_batch_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "One in 100 writes of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more"
+          description: A slow disk delays clients and can cause elections.
+
+      - alert: PlasmaThreadBlocked
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(plasma_event_loop_lag_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "A thread of {{ $labels.instance }} is often blocked for {{ $value | humanizeDuration }}"
+          description: Check for CPU contention, swapping and slow actor handlers.
+
+      - alert: PlasmaClockOffset
+        expr: abs(plasma_clock_offset_seconds) > 5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from cluster time"
+          description: See docs/guides/clocks.md.

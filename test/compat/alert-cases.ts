@@ -1,0 +1,41 @@
+/** For each alert rule, series that make it fire: one sample per minute, in promtool's notation. */
+
+/** A histogram whose observations are all between 1 and 2 seconds. */
+const slow = (name: string) => ({
+  [`${name}_bucket{le="1"}`]: '0x70',
+  [`${name}_bucket{le="2"}`]: '0+60x70',
+  [`${name}_bucket{le="+Inf"}`]: '0+60x70',
+})
+
+export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  PlasmaNodeDown: { 'plasma_node_info{role="voter"}': '1 stale', 'up{}': '1 0x70' },
+  PlasmaNoLeader: { 'etcd_server_has_leader{}': '0x70' },
+  PlasmaFrequentElections: { 'plasma_leader_changes_total{group="system"}': '0+1x70' },
+  PlasmaLinkDown: { 'etcd_network_active_peers{Remote="n2"}': '0x70' },
+  PlasmaActorFailed: { 'plasma_shard_failed_actors{}': '1x70' },
+  PlasmaRequestsFailing: {
+    'grpc_server_handled_total{grpc_code="OK"}': '0+90x70',
+    'grpc_server_handled_total{grpc_code="Unavailable"}': '0+10x70',
+  },
+  PlasmaMembershipChangeStuck: { 'plasma_members{role="store",state="leaving"}': '1x70' },
+  PlasmaAlarmRaised: { 'etcd_debugging_server_alarms{alarm_type="NOSPACE"}': '1x70' },
+  PlasmaQuotaNearlyFull: {
+    'etcd_mvcc_db_total_size_in_use_in_bytes{}': '90x70',
+    'etcd_server_quota_backend_bytes{}': '100x70',
+  },
+  PlasmaDiskFilling: {
+    'plasma_disk_free_bytes{}': '1000-5x70',
+    'plasma_disk_min_free_bytes{}': '100x70',
+  },
+  PlasmaDiskFull: {
+    'plasma_disk_free_bytes{}': '1000x68 99 99',
+    'plasma_disk_min_free_bytes{}': '100x70',
+  },
+  PlasmaBackupTooOld: { 'plasma_backup_age_seconds{}': '172800+60x70' },
+  PlasmaBackupFailed: { 'plasma_backup_failures_total{}': '0x60 1x10' },
+  PlasmaGarbageCollectionStalled: { 'plasma_placement_safe_point_age_ms{}': '7200000+60000x70' },
+  PlasmaAuditChainDamaged: { 'plasma_audit_changes_damaged_total{}': '1x70' },
+  PlasmaSlowDisk: slow('plasma_batch_seconds'),
+  PlasmaThreadBlocked: slow('plasma_event_loop_lag_seconds'),
+  PlasmaClockOffset: { 'plasma_clock_offset_seconds{}': '-6x70' },
+}
