@@ -70,7 +70,15 @@ groups:
         expr: max by (job, alarm_type, server_id) (etcd_debugging_server_alarms) > 0 and on (job) plasma_node_info
         labels: { severity: critical }
         annotations:
-          summary: "Chainfire has the alarm {{ $labels.alarm_type }}, and rejects writes"
+          summary: "Member {{ $labels.server_id }} has the alarm {{ $labels.alarm_type }}"
+          description: See docs/guides/maintenance.md.
+
+      - alert: PlasmaMembersDiffer
+        # Twice the default of limits.corruptCheckSeconds.
+        expr: increase(plasma_hash_mismatches_total[2h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} found that the members' Chainfire data differs"
           description: See docs/guides/maintenance.md.
 
       - alert: PlasmaQuotaNearlyFull
@@ -99,8 +107,8 @@ groups:
           description: Free space on its volume. See docs/guides/environment.md.
 
       - alert: PlasmaBackupTooOld
-        # Two missed daily backups. Adapt it to your schedule.
-        expr: min by (job) (plasma_backup_age_seconds) > 2 * 86400
+        # Twice the default of backup.intervalSeconds. Adapt it to your schedule.
+        expr: min by (job) (plasma_backup_age_seconds) > 2 * 3600
         for: 10m
         labels: { severity: warning }
         annotations:

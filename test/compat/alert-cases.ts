@@ -19,6 +19,7 @@ export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> 
   },
   PlasmaMembershipChangeStuck: { 'plasma_members{role="store",state="leaving"}': '1x70' },
   PlasmaAlarmRaised: { 'etcd_debugging_server_alarms{alarm_type="NOSPACE"}': '1x70' },
+  PlasmaMembersDiffer: { 'plasma_hash_mismatches_total{}': '0x60 1x10' },
   PlasmaQuotaNearlyFull: {
     'etcd_mvcc_db_total_size_in_use_in_bytes{}': '90x70',
     'etcd_server_quota_backend_bytes{}': '100x70',
@@ -31,7 +32,7 @@ export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> 
     'plasma_disk_free_bytes{}': '1000x68 99 99',
     'plasma_disk_min_free_bytes{}': '100x70',
   },
-  PlasmaBackupTooOld: { 'plasma_backup_age_seconds{}': '172800+60x70' },
+  PlasmaBackupTooOld: { 'plasma_backup_age_seconds{}': '7200+60x70' },
   PlasmaBackupFailed: { 'plasma_backup_failures_total{}': '0x60 1x10' },
   PlasmaGarbageCollectionStalled: { 'plasma_placement_safe_point_age_ms{}': '7200000+60000x70' },
   PlasmaAuditChainDamaged: { 'plasma_audit_changes_damaged_total{}': '1x70' },

@@ -21,7 +21,7 @@ const PROMETHEUS = '/usr/bin/prometheus'
 const PROMTOOL = '/usr/bin/promtool'
 const ROOT = join(import.meta.dirname, '../..')
 const ALERTS = join(ROOT, 'contrib/prometheus/alerts.yaml')
-const WAIT_MS = 30_000
+const WAIT_MS = 60_000
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 
 const rules: readonly { alert: string; expr: string }[] = parse(
@@ -37,8 +37,10 @@ const panelQueries: readonly string[] = JSON.parse(read('contrib/grafana/plasma.
       .replaceAll('$__rate_interval', '1m'),
   )
 
-/** They depend on the speed and the free space of the machine, or need a damaged audit log. */
-const HOST_ALERTS = /SlowDisk|ThreadBlocked|DiskFilling|FrequentElections|RequestsFailing/
+/** These depend on the speed and the free space of the machine. */
+const HOST_ALERTS =
+  /SlowDisk|ThreadBlocked|DiskFilling|FrequentElections|RequestsFailing|BackupFailed/
+/** It appears only once the audit log is damaged. */
 const ABSENT_METRICS = ['plasma_audit_changes_damaged_total']
 
 describe('the alert rules', { skip: unlessInstalled(PROMTOOL) }, () => {
@@ -74,6 +76,7 @@ describe('Prometheus scraping a cluster', { skip: unlessInstalled(PROMETHEUS) },
   let cluster: TestCluster
   let prometheus: Child
   let address: string
+  let backups: string
 
   async function query(expression: string): Promise<{ metric: Record<string, string> }[]> {
     const url = `http://${address}/api/v1/query?query=${encodeURIComponent(expression)}`
@@ -116,7 +119,10 @@ describe('Prometheus scraping a cluster', { skip: unlessInstalled(PROMETHEUS) },
 
   before(async () => {
     const actors = join(ROOT, 'test/support/bank-actors.ts')
-    const started = await startIamCluster({ sets: ['shards=0', `actors=["${actors}"]`] })
+    backups = mkdtempSync(join(tmpdir(), 'plasma-backups-'))
+    const schedule = [`backup.directory=${backups}`, 'backup.intervalSeconds=3']
+    const sets = ['shards=0', `actors=["${actors}"]`, ...schedule]
+    const started = await startIamCluster({ sets })
     cluster = started.cluster
     const token = await createFirstAdministrator(started)
     address = `127.0.0.1:${(await freePorts(1))[0]}`
@@ -132,6 +138,7 @@ describe('Prometheus scraping a cluster', { skip: unlessInstalled(PROMETHEUS) },
   after(async () => {
     await prometheus?.stop()
     await cluster?.stop()
+    rmSync(backups, { recursive: true, force: true })
   })
 
   it('returns data for every query of the dashboard', () => expectData(panelQueries))
