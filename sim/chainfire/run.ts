@@ -11,6 +11,7 @@ import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import { KEEP_REVISIONS } from '../engine/world/slices.ts'
 import { GROUP, type World } from '../engine/world/world.ts'
+import { EtcdAuthWorkload } from '../etcd-auth/workload.ts'
 import { createIamWorkloads, type IamWorkload } from '../iam/workloads.ts'
 import { TicketWorkload } from '../membership/tickets.ts'
 import { checkBackups } from './checkers/backup.ts'
@@ -72,6 +73,7 @@ export class ChainfireSuite implements Suite {
       ...(this.#import ? [this.#import] : []),
       ...(this.#locks ? [this.#locks] : []),
       ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
+      ...(workload.etcdAuth ? [new EtcdAuthWorkload(this.#world)] : []),
       ...(workload.tickets ? [new TicketWorkload(this.#world)] : []),
     ]
   }

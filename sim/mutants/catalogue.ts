@@ -2,6 +2,7 @@
 
 import { BACKUP_MUTANTS } from './backup.ts'
 import { DURABLE_MUTANTS } from './durable.ts'
+import { ETCD_AUTH_MUTANTS } from './etcd-auth.ts'
 import { EVENTUAL_MUTANTS } from './eventual.ts'
 import { FEED_MUTANTS } from './feed.ts'
 import { FLARE_MUTANTS } from './flare.ts'
@@ -341,6 +342,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MODE_MUTANTS,
   ...FEED_MUTANTS,
   ...IAM_MUTANTS,
+  ...ETCD_AUTH_MUTANTS,
   ...DURABLE_MUTANTS,
   ...STALL_MUTANTS,
   ...SLICE_MUTANTS,

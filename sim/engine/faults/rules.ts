@@ -95,6 +95,8 @@ function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
     workload.clients + workload.watchers > 0 || workload.locks || workload.largeKeys
   if (workload.import && (flare || hasClients))
     yield problem('runs only on Chainfire, with clients: 0 and watchers: 0', 'workload', 'import')
+  if (flare && workload.etcdAuth)
+    yield problem('runs only beside Chainfire; remove flare or etcd-auth', 'workload', 'etcd-auth')
   if (flare && workload.tickets)
     yield problem('runs only beside Chainfire; remove flare or tickets', 'workload', 'tickets')
   if (flare && workload.locks)

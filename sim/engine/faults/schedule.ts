@@ -140,6 +140,8 @@ export interface WorkloadSpec {
   readonly reservations?: boolean
   /** If true, further clients compete for a lock and in an election. */
   readonly locks?: boolean
+  /** If true, etcd's users and roles change, and decide access, alongside Chainfire's clients. */
+  readonly etcdAuth?: boolean
   /** If true, tickets are created, redeemed and revoked alongside Chainfire's clients. */
   readonly tickets?: boolean
   /** If true, backups of Chainfire are read alongside its clients. */

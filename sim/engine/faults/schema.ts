@@ -229,6 +229,7 @@ const workload = mapping<WorkloadSpec>({
   locks: optional('locks', flag, 'With Chainfire, clients compete for a lock and in an election'),
   backups: optional('backups', flag, 'With Chainfire, backups are read slowly on all nodes'),
   import: optional('import', flag, 'Chainfire imports a random history instead of serving clients'),
+  etcdAuth: optional('etcd-auth', flag, "With Chainfire, etcd's users and roles change"),
   tickets: optional('tickets', flag, 'With Chainfire, tickets are created, redeemed and revoked'),
   lostResponseRetryUs: optional(
     'lost-response-retry',

@@ -1,0 +1,144 @@
+/**
+ * Checks a history of changes and access decisions against the model. Every commit replaces the
+ * state that it read, so the states that changes have read form the entire stored history, except
+ * perhaps for its last state.
+ */
+
+import type { AuthState } from '../../../src/core/chainfire/auth/state.ts'
+import { type CallId, shownBy, type Violation } from '../../engine/violation.ts'
+import {
+  apply,
+  type Change,
+  decide,
+  enableSteps,
+  type Facts,
+  factsOf,
+  isEnabled,
+  type Login,
+  type Request,
+} from './model.ts'
+
+interface Call extends CallId {
+  returnUs?: number
+  /** `allowed`, or etcd's error. Absent if the call did not return, or was unavailable. */
+  result?: string
+}
+
+export interface ChangeCall extends Call {
+  readonly change: Change | 'enable'
+  /** The state that each attempt to commit has read. */
+  readonly reads: { readonly state: AuthState; readonly atUs: number }[]
+}
+
+export interface AccessCall extends Call {
+  readonly login: Login | undefined
+  readonly request: Request
+}
+
+interface Version {
+  readonly facts: Facts
+  /** The states that calls may have replaced this one with, and the earliest time of each. */
+  readonly successors: { readonly facts: Facts; readonly atUs: number }[]
+}
+
+const MODE_ORDER = { enabling: 0, enabled: 1, disabled: 2 }
+
+/** Grows with every commit. */
+const orderOf = ({ revision, epoch, mode }: AuthState): number =>
+  (revision + epoch) * 3 + MODE_ORDER[mode]
+
+const same = (a: Facts, b: Facts): boolean => a.join('\n') === b.join('\n')
+
+export function checkAuthHistory(
+  changes: readonly ChangeCall[],
+  accesses: readonly AccessCall[],
+): Violation[] {
+  const violations: Violation[] = []
+  const report = (invariant: string, message: string, call?: Call) =>
+    violations.push({ invariant: `etcd-auth.${invariant}`, message, ...shownBy(call) })
+  const byOrder = versionsOf(changes, (call) => report('history', 'the history has forked', call))
+  const orders = [...byOrder.keys()].sort((a, b) => a - b)
+  const versions = orders.map((order) => byOrder.get(order) as Version)
+  for (const [i, { facts }] of versions.entries()) {
+    if (i > 0 && !versions[i - 1]?.successors.some((each) => same(each.facts, facts)))
+      report('history', `no change explains the state ${JSON.stringify(facts)}`)
+  }
+  /** From `atUs` on, no decision may use a version before `index`. */
+  const barriers: { readonly atUs: number; readonly index: number }[] = []
+  for (const call of changes) {
+    const { state } = call.reads.at(-1) ?? {}
+    if (call.result === undefined || state === undefined) continue
+    const before = orders.indexOf(orderOf(state))
+    const after = resultIndexOf(call, versions, before)
+    if (after === undefined)
+      report('change', `${JSON.stringify(call.change)} returned "${call.result}"`, call)
+    else if (state.mode === 'enabled' || changesMode(call))
+      barriers.push({ atUs: call.returnUs as number, index: after })
+  }
+  for (const call of accesses) {
+    if (call.result === undefined) continue
+    const first = Math.max(
+      0,
+      ...barriers.map(({ atUs, index }) => (atUs < call.invokeUs ? index : 0)),
+    )
+    const possible = statesBetween(versions, first, call.returnUs as number)
+    const expected = new Set(possible.map((facts) => decide(facts, call.login, call.request)))
+    if (expected.has(call.result)) continue
+    const what = `${JSON.stringify(call.request)} by ${call.login?.user ?? 'no user'}`
+    report('decision', `${what} got "${call.result}", not "${[...expected].join('" or "')}"`, call)
+  }
+  return violations
+}
+
+const changesMode = ({ change, result }: ChangeCall): boolean =>
+  result === 'allowed' && (change === 'enable' || change.op === 'disable')
+
+function versionsOf(changes: readonly ChangeCall[], onFork: (call: Call) => void) {
+  const initial: AuthState = { mode: 'disabled', epoch: 0, revision: 1, users: [], roles: [] }
+  const versions = new Map<number, Version>([
+    [orderOf(initial), { facts: factsOf(initial), successors: [] }],
+  ])
+  for (const call of changes) {
+    for (const { state, atUs } of call.reads) {
+      const facts = factsOf(state)
+      const version = versions.get(orderOf(state)) ?? { facts, successors: [] }
+      versions.set(orderOf(state), version)
+      if (!same(version.facts, facts)) onFork(call)
+      const results = call.change === 'enable' ? enableSteps(facts) : [apply(facts, call.change)]
+      for (const next of results)
+        if (typeof next !== 'string') version.successors.push({ facts: next, atUs })
+    }
+  }
+  return versions
+}
+
+/** The version in which the call's result holds, or undefined if the model has another result. */
+function resultIndexOf(
+  { change, result }: ChangeCall,
+  versions: readonly Version[],
+  before: number,
+): number | undefined {
+  const { facts } = versions[before] as Version
+  if (change === 'enable' && result !== 'allowed') return 0
+  const expected =
+    change === 'enable' ? [facts, ...enableSteps(facts)].find(isEnabled) : apply(facts, change)
+  if (expected === undefined) return undefined
+  if (typeof expected === 'string') return expected === result ? before : undefined
+  if (result !== 'allowed') return undefined
+  if (same(expected, facts)) return before
+  return same(versions[before + 1]?.facts ?? expected, expected) ? before + 1 : undefined
+}
+
+/** The states from version `first` on that may have been committed by `untilUs`. */
+function statesBetween(versions: readonly Version[], first: number, untilUs: number): Facts[] {
+  const states = first === 0 ? [(versions[0] as Version).facts] : []
+  for (let i = Math.max(0, first - 1); i < versions.length; i++) {
+    const next = versions[i + 1]?.facts
+    const early = (versions[i] as Version).successors.filter(
+      ({ facts, atUs }) => atUs <= untilUs && same(facts, next ?? facts),
+    )
+    if (early.length === 0) break
+    states.push(...early.map(({ facts }) => facts))
+  }
+  return states
+}
