@@ -23,7 +23,7 @@ export class HeaderEncoder {
       [':authority', authority],
       ['content-type', 'application/grpc'],
       ['te', 'trailers'],
-      ...(token === undefined ? [] : [['authorization', `Bearer ${token}`] as const]),
+      ...(token === undefined ? [] : [['token', token] as const]),
     ]
   }
 

@@ -2,6 +2,7 @@
 
 import { ACTOR_ROWS } from './actors.ts'
 import { CONTENTION_ROWS } from './contention.ts'
+import { AUTH_PUT_ROW } from './etcd-auth.ts'
 import { GROWTH_ROWS } from './growth.ts'
 import { IAM_ROW } from './iam.ts'
 import { IDLE_REGION_ROWS } from './idle-regions.ts'
@@ -23,3 +24,9 @@ export const DEFAULT_ROWS: readonly Row[] = [
 
 /** These run only if `--rows` names them. */
 export const OPTIONAL_ROWS: readonly Row[] = [IAM_ROW, JSON_ROW, ...IDLE_REGION_ROWS, ...ACTOR_ROWS]
+export const OPTIONAL_ROWS: readonly Row[] = [
+  AUTH_PUT_ROW,
+  IAM_ROW,
+  ...IDLE_REGION_ROWS,
+  ...ACTOR_ROWS,
+]

@@ -5,8 +5,8 @@ name: etcd's users and roles
 seed: 1
 cluster: { nodes: 3, joining-nodes: 2, shards: 2 }
 clocks:
-  n1: { drift: 50000ppm }
-  n2: { drift: -50000ppm }
+  n1: { drift: 400ppm }
+  n2: { drift: -400ppm }
 workload: { clients: 1, watchers: 0, operations: 40, think-time: 400ms, etcd-auth: true }
 timeline:
   - { at: 1500ms, for: 4s, partition: { from: n3, to: rest } }

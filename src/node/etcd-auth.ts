@@ -14,7 +14,7 @@ import type { Roster } from '../core/membership/roster.ts'
 import { Code, Status } from '../rpc/grpc/status.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
-import { clientAuthOf } from './config/tls-files.ts'
+import { certificatesIn, clientAuthOf } from './config/tls-files.ts'
 import { routerTimeoutMs } from './routers.ts'
 import type { NodeSpec } from './spec.ts'
 
@@ -37,7 +37,7 @@ export function startEtcdAuth(
     secrets: spec.tokens.secrets,
     hasher: new PasswordHasher(spec.hashLock),
     baseGate: hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE,
-    namesUser: notIssuedBy(tls?.issuerCert, log),
+    namesUser: certificateFilter(spec, log),
     clock: host.clock,
     randomBytes: secureRandomBytes,
     meter,
@@ -55,12 +55,20 @@ export function startEtcdAuth(
   return auth
 }
 
-/** Every node, even a removed one, has the key of the node CA, and could certify the name `root`. */
-function notIssuedBy(file: string | undefined, log: Log): (leaf: X509Certificate) => boolean {
+/**
+ * Every node, even a removed one, has the key of the node CA, and could certify the name `root`,
+ * also through a self-issued intermediate. So another trusted CA must have signed the certificate.
+ */
+function certificateFilter(spec: NodeSpec, log: Log): (leaf: X509Certificate) => boolean {
+  const file = spec.inviter.tls?.issuerCert
   if (file === undefined) return () => true
   try {
-    const { publicKey } = new X509Certificate(readFileSync(file))
-    return (leaf) => !leaf.verify(publicKey)
+    const nodeKey = new X509Certificate(readFileSync(file)).publicKey
+    return (leaf) => {
+      const trusted = spec.tls?.identity.ca
+      const keys = trusted ? certificatesIn(trusted).map(({ publicKey }) => publicKey) : []
+      return keys.some((key) => !key.equals(nodeKey) && leaf.verify(key))
+    }
   } catch (error) {
     log.warn({ file, error }, 'tls.issuerCert is unreadable, so no certificate names an etcd user')
     return () => false

@@ -106,7 +106,10 @@ export function setUpThread(
         : undefined
       ready.serve(REPORT, () => shardReport(ready, server))
       ready.serve(DRAIN_METRICS, () => meter.drain())
-      ready.serve(CERTIFICATES, (identity) => server?.renew(identity as TlsIdentity))
+      ready.serve(CERTIFICATES, (identity) => {
+        if (spec.tls !== undefined) spec.tls.identity = identity as TlsIdentity
+        server?.renew(identity as TlsIdentity)
+      })
       const stopMonitor = monitorEventLoopLag(meter, shard)
       return async () => {
         stopMonitor()
