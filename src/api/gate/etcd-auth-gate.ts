@@ -138,13 +138,16 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
 
   #authenticate(table: AccessTable, call: InterceptedCall): User | Status {
     const token = bearerCredentialOf(call.fields)
-    if (token)
-      return this.#deps.tokens.verify(table, token, this.#streams.has(call)) ?? INVALID_TOKEN
+    if (token) {
+      // etcd needs no token to renew a lease, so clients do not log in again if that fails.
+      const mayBeExpired = this.#streams.has(call) || call.method.name === 'LeaseKeepAlive'
+      return this.#deps.tokens.verify(table, token, mayBeExpired) ?? INVALID_TOKEN
+    }
     const name = this.#commonNameOf(call)
     return name === '' ? NO_USER : (table.user(name) ?? DENIED)
   }
 
-  /** Empty unless the certificate has exactly one. As in etcd, it does not apply to the JSON gateway. */
+  /** Empty unless the certificate has exactly one. As in etcd, that of a grpc-gateway proxy names no user. */
   #commonNameOf({ peer: { certificate }, fields }: InterceptedCall): string {
     if (certificate === undefined || 'grpcgateway-accept' in fields) return ''
     let name = this.#commonNames.get(certificate)

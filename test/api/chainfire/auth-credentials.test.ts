@@ -100,7 +100,7 @@ describe('a token', () => {
     assert.equal(tokensOf(['old']).verify(table, forged, false), undefined)
   })
 
-  it('expires when it is not used, except for an open stream', () => {
+  it('expires when it is not used, and is not revived by a call that accepts expired ones', () => {
     const clock = manualClock()
     const tokens = new AuthTokens(['secret'], clock, () => 'c1')
     const token = tokens.issue(table, ada)
@@ -111,5 +111,6 @@ describe('a token', () => {
     clock.nowMs += TOKEN_TTL_MS
     assert.equal(tokens.verify(table, token, false), undefined)
     assert.equal(tokens.verify(table, token, true), ada)
+    assert.equal(tokens.verify(table, token, false), undefined)
   })
 })

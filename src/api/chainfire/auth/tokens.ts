@@ -44,17 +44,18 @@ export class AuthTokens {
     return `${claims}.${this.#macOf(this.#keys[0] as Bytes, claims, table, user)}`
   }
 
-  /** Returns undefined if the token is invalid. An open stream `outlivesExpiry` of its token. */
-  verify(table: AccessTable, token: string, outlivesExpiry: boolean): User | undefined {
+  /** Returns undefined if the token is invalid. With `mayBeExpired`, an expired token stays expired. */
+  verify(table: AccessTable, token: string, mayBeExpired: boolean): User | undefined {
     const nowMs = this.#clock.monotonicMs()
     const recent = this.#recent.get(token)
     const known = recent ?? this.#older.get(token)
-    const isAlive = outlivesExpiry || (known !== undefined && nowMs - known.usedMs < TOKEN_TTL_MS)
-    if (isAlive && recent !== undefined && table.user(recent.user.name) === recent.user) {
+    const isAlive = known === undefined ? this.#isNew(token) : nowMs - known.usedMs < TOKEN_TTL_MS
+    if (!isAlive) return mayBeExpired ? this.#verifyMac(table, token) : undefined
+    if (recent !== undefined && table.user(recent.user.name) === recent.user) {
       recent.usedMs = nowMs
       return recent.user
     }
-    const user = this.#verifyMac(table, token, isAlive)
+    const user = this.#verifyMac(table, token)
     if (user === undefined) return undefined
     if (this.#recent.size >= MAX_CACHED_TOKENS)
       [this.#older, this.#recent] = [this.#recent, new Map()]
@@ -62,11 +63,13 @@ export class AuthTokens {
     return user
   }
 
-  #verifyMac(table: AccessTable, token: string, isAlive: boolean): User | undefined {
+  #isNew(token: string): boolean {
+    return Math.abs(this.#clock.wallMs() - Number(FORMAT.exec(token)?.[2])) < TOKEN_TTL_MS
+  }
+
+  #verifyMac(table: AccessTable, token: string): User | undefined {
     const [, name, issuedMs, mac] = FORMAT.exec(token) ?? []
     if (name === undefined || mac === undefined) return undefined
-    if (!isAlive && Math.abs(this.#clock.wallMs() - Number(issuedMs)) >= TOKEN_TTL_MS)
-      return undefined
     // The HMAC is also computed for an unknown user, so that the time does not reveal names.
     const user = table.user(Buffer.from(name, 'base64url').toString())
     const matches = (key: Bytes): boolean =>
