@@ -19,7 +19,7 @@ import {
 import { AuthDefinition } from '../rpc/proto/etcdserverpb/auth.ts'
 import { type Encoder, encodeMessage } from '../rpc/protobuf.ts'
 import { CallFailed, failureOf } from './failure.ts'
-import { isTokenError, PasswordLogin, type UserCredentials } from './password-login.ts'
+import { PasswordLogin, type UserCredentials } from './password-login.ts'
 
 /** A method of a generated service definition. */
 export interface UnaryMethod<Request, Response> {
@@ -126,6 +126,7 @@ const CHANNEL_OPTIONS = {
 export class Endpoints {
   readonly #options: EndpointsOptions
   readonly #clients: readonly Connection[]
+  readonly #login: PasswordLogin | undefined
   #current = 0
   #isClosed = false
 
@@ -135,6 +136,7 @@ export class Endpoints {
     const { token, user } = options
     const { fullName, methods } = AuthDefinition
     const login = user && new PasswordLogin(() => this.read(fullName, methods.authenticate, user))
+    this.#login = login
     const interceptor = login?.interceptor ?? (token && bearerInterceptor(token))
     const settings = interceptor
       ? { ...CHANNEL_OPTIONS, interceptors: [interceptor] }
@@ -163,6 +165,17 @@ export class Endpoints {
 
   rotate(): void {
     this.#current = (this.#current + 1) % this.#clients.length
+  }
+
+  /** Call it before a request. Its result is true, at most once, if another login may fix a failure. */
+  loginCheck(): (failure: CallFailed) => boolean {
+    const before = this.#login?.rejections
+    let hasRetried = false
+    return ({ outcome }) => {
+      if (hasRetried || outcome !== 'refused' || this.#login?.rejections === before) return false
+      hasRetried = true
+      return true
+    }
   }
 
   /** Opens a server stream on the current endpoint. */
@@ -253,7 +266,7 @@ export class Endpoints {
     const deadline = Date.now() + (options.timeoutMs ?? this.#options.timeoutMs)
     let readyConnection =
       endpoint === undefined ? this.#readyConnection(route?.preferred) : undefined
-    let mayLogInAgain = this.#options.user !== undefined
+    const needsNewLogin = this.loginCheck()
     for (let maybeApplied = false; ; readyConnection = undefined) {
       const connection = readyConnection ?? this.#selectConnection(endpoint)
       try {
@@ -263,10 +276,7 @@ export class Endpoints {
         return { response: await unary(connection, call, until), maybeApplied, failure: undefined }
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
-        if (mayLogInAgain && isTokenError(error.message)) {
-          mayLogInAgain = false
-          continue
-        }
+        if (needsNewLogin(error)) continue
         if (readyConnection !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
         const retries = options.retry !== false && this.#shouldRetry(error, repeatable, deadline)
         if (!retries) return { maybeApplied, failure: error }

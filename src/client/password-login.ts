@@ -12,18 +12,19 @@ export interface UserCredentials {
 
 const AUTHENTICATE_PATH = `/${AuthDefinition.fullName}/${AuthDefinition.methods.authenticate.name}`
 const NOT_ENABLED = 'etcdserver: authentication is not enabled'
-const TOKEN_ERRORS: ReadonlySet<string> = new Set([
-  'etcdserver: invalid auth token',
-  'etcdserver: user name is empty',
-  'etcdserver: revision of auth store is old',
-])
+const TOKEN_ERROR =
+  /etcdserver: (?:invalid auth token|user name is empty|revision of auth store is old)$/
+const DENIED = /etcdserver: permission denied$/
 /** Well below etcd's default lifetime of a token, because a stream is not retried with a new one. */
 const RENEW_AFTER_MS = 60_000
 
-/** Whether a request was rejected for its token, so that it may succeed after another login. */
-export const isTokenError = (message: string): boolean => TOKEN_ERRORS.has(message)
+/** Without a token, a server that has enabled authentication since takes the certificate for the user. */
+const needsLogin = (token: string, error: string): boolean =>
+  TOKEN_ERROR.test(error) || (token === '' && DENIED.test(error))
 
 export class PasswordLogin {
+  /** Counts rejected tokens. A request that was refused while this grew may succeed if repeated. */
+  rejections = 0
   readonly #authenticate: () => Promise<{ readonly token: string }>
   /** Resolves to an empty token while authentication is not enabled. */
   #token: Promise<string> | undefined
@@ -42,9 +43,19 @@ export class PasswordLogin {
         const current = this.#currentToken()
         const send = (token: string): void => {
           if (token !== '') metadata.set('token', token)
+          const check = (error: string): void => {
+            if (!needsLogin(token, error)) return
+            this.rejections++
+            this.#discard(current)
+          }
           start(metadata, {
+            // A watch is rejected with a message.
+            onReceiveMessage: (message: { readonly cancelReason?: string } | null, forward) => {
+              if (message?.cancelReason) check(message.cancelReason)
+              forward(message)
+            },
             onReceiveStatus: (result, forward) => {
-              if (isTokenError(result.details)) this.#discard(current)
+              check(result.details)
               forward(result)
             },
           })

@@ -2,19 +2,18 @@
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import { Authority } from '../../src/cli/certificates.ts'
 import { type ConnectOptions, connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { Endpoints } from '../../src/client/endpoints.ts'
-import { AuthDefinition } from '../../src/rpc/proto/etcdserverpb/auth.ts'
 import { runProgram } from '../support/child.ts'
 import { CERTIFICATES, clientTls, TestCluster } from '../support/cluster.ts'
+import { collect } from '../support/collect.ts'
+import { callAuth, issueFromNodeCa } from '../support/etcd-users.ts'
 import { PLASMA } from '../support/program.ts'
 
 const ROOT = { name: 'root', password: 'first password' }
-const { fullName, methods } = AuthDefinition
 
 describe("etcd's users", { timeout: 240_000 }, () => {
   let cluster: TestCluster
@@ -34,10 +33,8 @@ describe("etcd's users", { timeout: 240_000 }, () => {
     return client
   }
 
-  const call = (method: keyof typeof methods, request: object) =>
-    admin.write(fullName, methods[method] as never, request)
   const addUser = ({ name, password }: typeof ROOT) =>
-    call('userAdd', { name, password, hashedPassword: '' })
+    callAuth(admin, 'userAdd', { name, password, hashedPassword: '' })
 
   before(async () => {
     cluster = await TestCluster.start({ nodes: 1, tls: true, sets: ['shards=2'] })
@@ -48,7 +45,7 @@ describe("etcd's users", { timeout: 240_000 }, () => {
       timeoutMs: 30_000,
     })
     await addUser(ROOT)
-    await call('userGrantRole', { user: 'root', role: 'root' })
+    await callAuth(admin, 'userGrantRole', { user: 'root', role: 'root' })
   })
   after(async () => {
     for (const client of [admin, ...clients]) client?.close()
@@ -60,26 +57,26 @@ describe("etcd's users", { timeout: 240_000 }, () => {
     const { revision } = await root.kv.put('a', '1')
     const watch = connectAs({}).watch('a', { startRevision: revision })
     await watch.next()
-    const ended = assert.rejects(Array.fromAsync(watch), /permission denied/)
-    await call('authEnable', {})
+    const rootWatch = connectAs({ user: ROOT }).watch('b')
+    await rootWatch.next()
+    const resumed = rootWatch.next()
+    const ended = assert.rejects(collect(watch), /permission denied/)
+    await callAuth(admin, 'authEnable', {})
     await ended
     await root.kv.put('a', '2')
+    assert.equal((await resumed).value?.created, true)
+    await rootWatch.return()
   })
 
   it('a common name is a user, unless the node CA has certified it', async () => {
     const name = /^CN=(.*)$/m.exec(new X509Certificate(ownTls().cert).subject)?.[1] ?? ''
     await addUser({ name, password: 'unused' })
-    await call('userGrantRole', { user: name, role: 'root' })
+    await callAuth(admin, 'userGrantRole', { user: name, role: 'root' })
     await connectAs({}).kv.get('a')
-    await call('userDelete', { name })
+    await callAuth(admin, 'userDelete', { name })
     await assert.rejects(connectAs({}).kv.get('a'), /permission denied/)
 
-    const [cert, key] = ['crt', 'key'].map((type) =>
-      readFileSync(fileOf(`node_ca.${type}`), 'utf8'),
-    )
-    const nodeCa = await Authority.load({ cert: cert!, key: key! })
-    const forged = await nodeCa.issue({ name: 'root', hosts: [], days: 1 })
-    const tls = { ca: ownTls().ca, key: forged.key, cert: `${forged.cert}\n${cert}` }
+    const tls = { ca: ownTls().ca, ...(await issueFromNodeCa(fileOf(''), 'root')) }
     await assert.rejects(connectAs({ tls }).kv.get('a'), /user name is empty/)
   })
 

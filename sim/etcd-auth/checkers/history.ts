@@ -5,7 +5,8 @@
  */
 
 import type { AuthState } from '../../../src/core/chainfire/auth/state.ts'
-import { type CallId, shownBy, type Violation } from '../../engine/violation.ts'
+import { shownBy, type Violation } from '../../engine/report.ts'
+import type { CallId } from '../../engine/violation.ts'
 import {
   apply,
   type Change,

@@ -49,6 +49,7 @@ export async function* watch(
   options: WatchOptions,
 ): AsyncGenerator<WatchBatch, void, void> {
   let next = options.startRevision ?? 0
+  let needsNewLogin = endpoints.loginCheck()
   while (!options.signal?.aborted) {
     const { endpoint, client } = endpoints.current()
     const stream: Stream = client.makeBidiStreamRequest(
@@ -62,6 +63,7 @@ export async function* watch(
       stream.write(createRequest(key, next, options))
       for await (const response of stream as AsyncIterable<WatchResponse>) {
         failIfEnded(endpoint, response)
+        if (response.created) needsNewLogin = endpoints.loginCheck()
         const batch = batchOf(response)
         // The first response fixes the resume point, so that a reconnect misses no events.
         if (batch.events.length > 0 || next === 0) next = batch.revision + 1
@@ -69,7 +71,8 @@ export async function* watch(
       }
     } catch (error) {
       if (options.signal?.aborted) return
-      if (!canResume(error)) throw asFailure(endpoint, error)
+      const failure = asFailure(endpoint, error)
+      if (!canResume(error) && !needsNewLogin(failure)) throw failure
     } finally {
       options.signal?.removeEventListener('abort', cancel)
       stream.cancel()
@@ -108,6 +111,8 @@ function failIfEnded(endpoint: string, response: WatchResponse): void {
 
 /** A rejected watch carries its gRPC status in the cancel reason, as in etcd. */
 const REJECTIONS: Readonly<Record<string, status>> = {
+  InvalidArgument: status.INVALID_ARGUMENT,
+  Unauthenticated: status.UNAUTHENTICATED,
   PermissionDenied: status.PERMISSION_DENIED,
   ResourceExhausted: status.RESOURCE_EXHAUSTED,
 }
@@ -132,5 +137,5 @@ const canResume = (error: unknown): boolean =>
   !(error instanceof CallFailed) &&
   [status.UNAVAILABLE, status.INTERNAL].includes((error as ServiceError).code)
 
-const asFailure = (endpoint: string, error: unknown): unknown =>
+const asFailure = (endpoint: string, error: unknown): CallFailed =>
   error instanceof CallFailed ? error : failureOf(endpoint, error as ServiceError)

@@ -1,0 +1,20 @@
+/** Helpers for tests of etcd's users on real nodes. */
+
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { Authority } from '../../src/cli/certificates.ts'
+import type { Endpoints } from '../../src/client/endpoints.ts'
+import { AuthDefinition } from '../../src/rpc/proto/etcdserverpb/auth.ts'
+
+const { fullName, methods } = AuthDefinition
+
+export const callAuth = (endpoints: Endpoints, method: keyof typeof methods, request: object) =>
+  endpoints.write(fullName, methods[method] as never, request)
+
+/** A client certificate with its chain, as any node could issue it. `directory` is from `plasma init --tls`. */
+export async function issueFromNodeCa(directory: string, name: string) {
+  const read = (type: string): string => readFileSync(join(directory, `node_ca.${type}`), 'utf8')
+  const nodeCa = await Authority.load({ cert: read('crt'), key: read('key') })
+  const { cert, key } = await nodeCa.issue({ name, hosts: [], days: 1 })
+  return { key, cert: `${cert}\n${read('crt')}` }
+}
