@@ -36,9 +36,9 @@ export class PasswordLogin {
 
   /** Adds the token to every request and stream, and discards it when the server rejects it. */
   readonly interceptor: Interceptor = (options, next) => {
-    if (options.method_definition.path === AUTHENTICATE_PATH)
-      return new InterceptingCall(next(options))
-    return new InterceptingCall(next(options), {
+    const call = next(options)
+    if (options.method_definition.path === AUTHENTICATE_PATH) return new InterceptingCall(call)
+    return new InterceptingCall(call, {
       start: (metadata, listener, start) => {
         const current = this.#currentToken()
         const send = (token: string): void => {
@@ -64,6 +64,8 @@ export class PasswordLogin {
           this.#discard(current)
           const code = error instanceof CallFailed ? error.code : status.UNAUTHENTICATED
           listener.onReceiveStatus({ code, details: (error as Error).message, metadata })
+          // Otherwise its deadline would keep the process alive.
+          call.cancelWithStatus(code, 'the login failed')
         })
       },
     })
