@@ -23,10 +23,10 @@ export const DEFAULT_ROWS: readonly Row[] = [
 ]
 
 /** These run only if `--rows` names them. */
-export const OPTIONAL_ROWS: readonly Row[] = [IAM_ROW, JSON_ROW, ...IDLE_REGION_ROWS, ...ACTOR_ROWS]
 export const OPTIONAL_ROWS: readonly Row[] = [
   AUTH_PUT_ROW,
   IAM_ROW,
+  JSON_ROW,
   ...IDLE_REGION_ROWS,
   ...ACTOR_ROWS,
 ]

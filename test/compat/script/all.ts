@@ -67,6 +67,9 @@ const withoutCtlReads = ({ name, steps }: Section): Section => ({
     ),
 })
 
+/** With the default cost, a login can time out on a busy machine. */
+const FAST_BCRYPT = '--bcrypt-cost=4'
+
 export const SCRIPTS: readonly Script[] = [
   {
     name: 'main',
@@ -76,6 +79,7 @@ export const SCRIPTS: readonly Script[] = [
       { name: 'http', steps: () => HTTP },
     ],
     members: 3,
+    etcdFlags: [FAST_BCRYPT],
     variants: [
       { at: 'leader', shards: 0 },
       { at: 'follower', shards: 2 },
@@ -99,6 +103,7 @@ export const SCRIPTS: readonly Script[] = [
   {
     name: 'JSON',
     sections: [...MAIN.map(withoutCtlReads), { name: 'json', steps: () => JSON_GATEWAY }],
+    etcdFlags: [FAST_BCRYPT],
     json: true,
   },
 ]
