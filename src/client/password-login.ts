@@ -18,9 +18,11 @@ const DENIED = /etcdserver: permission denied$/
 /** Well below etcd's default lifetime of a token, because a stream is not retried with a new one. */
 const RENEW_AFTER_MS = 60_000
 
+export const isTokenError = (message: string): boolean => TOKEN_ERROR.test(message)
+
 /** Without a token, a server that has enabled authentication since takes the certificate for the user. */
 const needsLogin = (token: string, error: string): boolean =>
-  TOKEN_ERROR.test(error) || (token === '' && DENIED.test(error))
+  isTokenError(error) || (token === '' && DENIED.test(error))
 
 export class PasswordLogin {
   /** Counts rejected tokens. A request that was refused while this grew may succeed if repeated. */
