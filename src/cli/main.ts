@@ -10,6 +10,7 @@ import { withCredentialFlags } from './credentials.ts'
 import { collect, withTokenFlag } from './flags.ts'
 import { initCluster } from './init.ts'
 import { addRecoverCommand } from './recover.ts'
+import { addRestoreCommand } from './restore.ts'
 import { addSkipEntryCommand } from './skip-entry.ts'
 
 // Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
@@ -140,6 +141,7 @@ const backup = program
   .description('Save a backup of Chainfire, FlareDB and IAM, or verify one')
 if (isInvoked('backup')) (await import('./backup/command.ts')).addBackupCommands(backup)
 
+addRestoreCommand(program)
 addRecoverCommand(program)
 addSkipEntryCommand(program)
 

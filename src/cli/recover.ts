@@ -1,32 +1,24 @@
 /** `plasma recover`: creates a new cluster after the loss of a majority. See docs/guides/quorum-loss.md. */
 
-import { type Command, InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { Assessment } from '../node/new-cluster/force.ts'
 import { confirm } from './confirm.ts'
-import { collect } from './flags.ts'
+import {
+  type NewClusterFlags,
+  newClusterOptions,
+  withNewClusterFlags,
+} from './new-cluster-flags.ts'
 import { field, Output } from './output.ts'
 
-/** More than a week of 1,000 writes per second. */
-const DEFAULT_BUMP_REVISION = 1_000_000_000
-const MAX_BUMP_REVISION = 1_000_000_000_000
-/** The oracle's window of 3 s, and some clock skew. */
-const DEFAULT_BUMP_SECONDS = 10
-const MAX_BUMP_SECONDS = 86_400
-
-interface Flags {
+interface Flags extends NewClusterFlags {
   readonly config: string
-  readonly set?: readonly string[]
   readonly yes?: boolean
   readonly dryRun?: boolean
-  readonly json?: boolean
-  readonly reason?: string
-  readonly bumpRevision: number
-  readonly bumpSeconds: number
 }
 
 export function addRecoverCommand(program: Command): void {
-  program
+  const command = program
     .command('recover')
     .description(
       'Create a new cluster from a stopped node after the loss of a majority (see docs/guides/quorum-loss.md)',
@@ -35,38 +27,16 @@ export function addRecoverCommand(program: Command): void {
     .requiredOption('-c, --config <file>', "the stopped node's config file")
     .option('--dry-run', 'show what this node holds, but change nothing')
     .option('--yes', 'do not ask for confirmation')
-    .option('--reason <text>', 'recorded in the audit log')
-    .option(
-      '--bump-revision <count>',
-      'more than the writes that this node can have missed',
-      upTo(MAX_BUMP_REVISION),
-      DEFAULT_BUMP_REVISION,
-    )
-    .option(
-      '--bump-seconds <seconds>',
-      "more than the old cluster's time can have been ahead of this machine's clock",
-      upTo(MAX_BUMP_SECONDS),
-      DEFAULT_BUMP_SECONDS,
-    )
-    .option('--json', 'print JSON instead of tables (default in a pipe)')
-    .option('--set <key=value>', 'override a config key (repeatable)', collect)
-    .action(recover)
+  withNewClusterFlags(command).action(recover)
 }
-
-const upTo =
-  (max: number) =>
-  (text: string): number => {
-    if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text)
-    throw new InvalidArgumentError(`Expected an integer from 1 to ${max}.`)
-  }
 
 async function recover(flags: Flags): Promise<void> {
   const { loadConfig } = await import('../node/config/load.ts')
   const { forceNewCluster } = await import('../node/new-cluster/force.ts')
-  const { config: file, set = [], reason = '', bumpRevision, bumpSeconds } = flags
+  const { config: file, set = [], bumpRevision } = flags
   const config = loadConfig({ file, environment: process.env, sets: set })
   const out = new Output(flags.json === true || !process.stdout.isTTY, false)
-  const options = { reason, bumpRevision, bumpMs: bumpSeconds * 1000 }
+  const options = newClusterOptions(flags)
   out.print('Reading the data directory, and checking whether the other nodes answer...\n')
   const clusterId = await forceNewCluster(config, options, async (assessment) => {
     const warnings = warningsOf(assessment, bumpRevision)

@@ -11,7 +11,7 @@ import type {
   Setting,
 } from '../core/membership/identity.ts'
 import { MAX_MEMBERS } from '../core/membership/roster.ts'
-import { memberKey, roster } from '../core/membership/schemas.ts'
+import { incarnation, memberKey, roster } from '../core/membership/schemas.ts'
 
 /** A profile, and the settings that should be equal on all nodes but may differ during a rolling change. */
 export interface Greeting {
@@ -27,6 +27,7 @@ const greeting = struct<Greeting>({
   profile: struct<NodeProfile>({
     ...start,
     address: shortText,
+    incarnation,
     config: struct<ClusterConfig>({ members: list(shortText, 64), settings }),
     roster: optional(roster),
     running: bool,

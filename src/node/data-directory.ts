@@ -47,8 +47,17 @@ export interface Identity {
   readonly incarnation: string
   /** Created by `--rejoin`, so the node joins its groups as a new member. */
   readonly rejoined: boolean
+  /** Set if `plasma restore` created the directory. */
+  readonly restore?: RestoreState
   /** Absent until the node has bootstrapped or joined a cluster. */
   readonly cluster?: StoredCluster
+}
+
+interface RestoreState {
+  /** The ID of the cluster that this node bootstraps. */
+  readonly clusterId: string
+  /** Until then the node does not start, and another restore may replace the directory. */
+  readonly isFinished: boolean
 }
 
 export interface StoredCluster extends ClusterConfig, RosterCache {
@@ -116,6 +125,38 @@ export function replaceDataDirectory(directory: DataDirectory): void {
       renameSync(join(path, name), join(old, name))
     }
     writeDirectory(directory)
+  })
+}
+
+/** Throws `NodeError` unless the directory is empty, absent or left by an interrupted restore. */
+export function checkRestorable(path: string): void {
+  withDirectoryErrors(path, () => {
+    const identity = statSync(join(path, 'FORMAT'), { throwIfNoEntry: false }) && readIdentity(path)
+    if (identity ? identity.restore?.isFinished === false : !hasData(path)) return
+    if (identity?.restore !== undefined && identity.cluster === undefined) {
+      throw new NodeError(
+        `${path} already holds a restored backup; start the node, or delete the directory to restore again`,
+      )
+    }
+    const owner = identity?.cluster && `belongs to cluster ${identity.cluster.roster.clusterId}`
+    throw new NodeError(
+      `${path} ${owner ?? 'is not empty'}, and a restore never overwrites a data directory; move it away, or change data: in the config`,
+    )
+  })
+}
+
+/** Locks the directory, and gives it a new identity and an empty store. Throws `NodeError`. */
+export function beginRestore(options: DirectoryOptions, clusterId: string): Identity {
+  const { path, node } = options
+  return withDirectoryErrors(path, () => {
+    checkRestorable(path)
+    lockDirectory(path, node)
+    const directory = newDirectory(options, false)
+    const identity = { ...directory.identity, restore: { clusterId, isFinished: false } }
+    // Written first as well, so that an interruption leaves nothing that starts as an empty node.
+    writeFormat(path, identity)
+    rmSync(join(path, 'store'), { recursive: true, force: true })
+    return writeDirectory({ ...directory, identity }).identity
   })
 }
 
@@ -202,6 +243,9 @@ function writeDirectory(directory: DataDirectory): DataDirectory {
 
 function readDirectory({ path, clusterName, node }: DirectoryOptions): DataDirectory {
   const identity = readIdentity(path)
+  if (identity.restore?.isFinished === false) {
+    throw new NodeError(`the restore of ${path} is not finished; run plasma restore again`)
+  }
   if (identity.node !== node) {
     throw new NodeError(
       `${path} belongs to node ${identity.node}, not to ${node}; give each node its own data directory`,
@@ -267,10 +311,11 @@ function readFormat(path: string): Format | undefined {
   return identity
 }
 
-function isComplete({ node, publicKey, incarnation, cluster }: Identity): boolean {
+function isComplete({ node, publicKey, incarnation, cluster, restore }: Identity): boolean {
   const isStringList = (value: unknown): boolean =>
     Array.isArray(value) && value.length > 0 && value.every((item) => typeof item === 'string')
   if (!isStringList([node, publicKey, incarnation])) return false
+  if (restore !== undefined && !/^[0-9a-f]{16}$/.test(restore?.clusterId)) return false
   if (cluster === undefined) return true
   const { name, members, settings } = { ...cluster }
   return [[name], members, ...(Array.isArray(settings) ? settings : [[]])].every(isStringList)

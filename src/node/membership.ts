@@ -104,7 +104,7 @@ export class NodeMembership {
     if (rejoin) checkRejoin(config, address)
     const expected = { path: data, clusterName: config.cluster.name, node }
     this.directory = rejoin ? prepareRejoin(expected) : openDataDirectory(expected)
-    const { cluster: stored, publicKey } = this.directory.identity
+    const { cluster: stored, publicKey, incarnation, restore } = this.directory.identity
     const self = { name: node, key: publicKey, start: this.#start, address }
     const removal = stored && removalOf(cacheAtStart(stored, self).roster, self)
     if (removal !== undefined) throw new NodeError(removal)
@@ -116,6 +116,13 @@ export class NodeMembership {
       )
     }
     const members = stored?.members ?? configuredMembers
+    // The first member would take this node for an empty one, and bootstrap an empty cluster.
+    if (restore !== undefined && members[0] !== node) {
+      throw new NodeError(
+        `${data} holds a restored backup, so ${node} must be the name in cluster.nodes that sorts first; ` +
+          `remove ${members[0]} from the list, or delete the directory and restore for ${members[0]}`,
+      )
+    }
     this.config = { ...config, cluster: { ...config.cluster, nodes: [...members] } }
     this.#clusterConfig = { members, settings: clusterSettings(config) }
     this.#rejoin = rejoin
@@ -123,14 +130,16 @@ export class NodeMembership {
     if (stored !== undefined) this.#reconcile(stored, configuredMembers, options)
     this.admission = new PeerAdmission({
       self,
+      incarnation,
       isBootstrapNode: links.bootstrap.includes(address),
       config: this.#clusterConfig,
       configuredMembers,
       cache: stored,
       rejoin,
+      restored: restore !== undefined,
       starts: new Set([...(rejoin ? [] : readStarts(data)), this.#start]),
       lastStarts: rejoin ? [] : withDirectoryErrors(data, () => readPeerStarts(data)),
-      proposedId: randomBytes(8).toString('hex'),
+      proposedId: restore?.clusterId ?? randomBytes(8).toString('hex'),
       saveCache: (cache) => this.#onAdopted(cache),
       saveLastStarts: (starts) =>
         tryUpdateFile('PEER-STARTS', log, () => writePeerStarts(data, starts)),

@@ -165,7 +165,7 @@ function auditOptions({ audit }: NodeConfig, keySeed: string): AuditOptions {
   return { ...AUDIT_DEFAULTS, keepBytes: audit.keepBytes, signingSeed }
 }
 
-function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
+export function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
   if (!flare.enabled) return undefined
   const labels = flare.labels.map((label) => {
     const [name = '', value = ''] = label.split('=')
@@ -183,7 +183,10 @@ function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
 }
 
 /** A store hosts none of these groups. A node without a roster is an initial member, and so a voter. */
-function hostedGroups({ node, debug }: NodeConfig, roster: Roster | undefined): readonly GroupId[] {
+export function hostedGroups(
+  { node, debug }: NodeConfig,
+  roster: Roster | undefined,
+): readonly GroupId[] {
   if (roster !== undefined && !replicasOf(roster).includes(nodeName(node))) return []
   const extra = Array.from({ length: debug.groups }, (_, i) => groupId(`g${i + 1}`))
   return [CHAINFIRE, SYSTEM, ...extra]

@@ -99,8 +99,10 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     exit: (reason) => logAndExit(log, reason, EXIT_MISCONFIGURED),
   })
   const links = await nodeLinks.open()
-  // The old store stays in place until the cluster has responded.
-  if (options.rejoin) await nodeLinks.joined
+  // The old store stays in place until the cluster has responded. A restored node is the only voter
+  // of its groups, so it would serve before the cluster is bootstrapped.
+  const isRestored = directory.identity.restore !== undefined
+  if (options.rejoin || (isRestored && !membership.admission.isSoleMember)) await nodeLinks.joined
   // A sole member waits for no peer, so this is its last chance to detect that it is in the wrong
   // cluster.
   if (membership.admission.isSoleMember) await links.probed

@@ -54,7 +54,11 @@ export async function withStoppedNode<T>(
   }
 }
 
-async function withStore<T>(config: NodeConfig, use: (store: Store) => Promise<T>): Promise<T> {
+/** Opens the store of a locked data directory. Throws `StoreOpenError` and `CorruptRecord`. */
+export async function withStore<T>(
+  config: NodeConfig,
+  use: (store: Store) => Promise<T>,
+): Promise<T> {
   const directory = join(config.data, 'store')
   const damage = config.unsafe.noSync ? undefined : findLogDamage(directory)
   if (damage?.acknowledged) {

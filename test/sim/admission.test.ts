@@ -23,6 +23,7 @@ const peer = (...linked: NodeProcess[]): NodeProfile => ({
   running: true,
   established: false,
   isBootstrapNode: true,
+  incarnation: '',
   linked,
   lastStarts: [],
 })

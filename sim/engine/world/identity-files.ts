@@ -87,11 +87,13 @@ export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerA
   const self = { name, key: files.key, start, address }
   const admission = new CheckedAdmission(new AdmissionChecker({ self, config, files, report }), {
     self,
+    incarnation: files.incarnation,
     isBootstrapNode: address === name,
     config,
     configuredMembers: config.members,
     cache: files.roster && { roster: files.roster, provisional: files.provisional },
     rejoin,
+    restored: false,
     starts: new Set(files.starts),
     lastStarts: files.lastStarts,
     proposedId: Buffer.from(sha256(keyBytes(start))).toString('hex', 0, 8),

@@ -13,7 +13,7 @@ import { memberId, memberKey, memberName, role } from '../../core/membership/sch
 import type { RecordStore, StoredRows } from '../iam/state/record-store.ts'
 import { MAX_TICKET_KEYS } from './ticket.ts'
 
-const KEY = 'invites'
+export const INVITES_KEY = 'invites'
 /** The minimum time between two reads for unauthenticated callers. */
 const SHARED_READ_INTERVAL_MS = 200
 
@@ -70,7 +70,7 @@ export class InviteStore {
   async list(clusterId: string): Promise<Outcome<readonly Invite[]>> {
     this.#nextRead ??= this.#mayRead.then(() => {
       this.#nextRead = undefined
-      const read = this.#store.read([KEY])
+      const read = this.#store.read([INVITES_KEY])
       this.#mayRead = read.then(() => this.#pause(SHARED_READ_INTERVAL_MS))
       return read
     })
@@ -84,7 +84,7 @@ export class InviteStore {
     audit: InviteAudit,
     plan: (invites: readonly Invite[]) => Outcome<InviteChange<T>>,
   ): Promise<Outcome<T>> {
-    const committed = await this.#store.change([KEY], (found) => {
+    const committed = await this.#store.change([INVITES_KEY], (found) => {
       const planned = plan(invitesIn(found, clusterId))
       if (!planned.ok) return planned
       const { value, write } = planned.value
@@ -92,7 +92,7 @@ export class InviteStore {
       const { invites, changed } = write
       const { role, member, expiresMs, claim } = changed
       const summary = JSON.stringify({ role, member, expiresMs, ...claim })
-      const rows = [{ key: KEY, value: record.encode({ clusterId, invites }), summary }]
+      const rows = [{ key: INVITES_KEY, value: record.encode({ clusterId, invites }), summary }]
       const auditInfo = { ...audit, target: `invite/${inviteId(changed)}`, reason: '' }
       return success({ rows, value, auditInfo })
     })
@@ -102,7 +102,7 @@ export class InviteStore {
 
 /** A recovered cluster has a new ID, and does not honor the tickets of the old one. */
 function invitesIn(found: StoredRows, clusterId: string): readonly Invite[] {
-  const row = found.get(KEY)
+  const row = found.get(INVITES_KEY)
   const stored = row && record.decode(row.value)
   return stored?.clusterId === clusterId ? stored.invites : []
 }

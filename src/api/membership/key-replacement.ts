@@ -20,7 +20,7 @@ import type { RecordStore } from '../iam/state/record-store.ts'
 import type { Keyring } from '../iam/tokens/keyring.ts'
 
 /** The last removal that the keys were replaced for, and a roster that recorded it. */
-const KEY = 'keys-replaced'
+export const KEYS_REPLACED_KEY = 'keys-replaced'
 const record = recordCodec(struct({ clusterId: text(16), version: count, key: memberKey }))
 
 export interface KeyReplacementDeps {
@@ -41,15 +41,15 @@ export async function replaceKeysAfterRemoval(
   const last = removed.findLast(({ key }) => key !== '')
   if (last === undefined) return true
   const ring = await keyring.replacement(nowMs)
-  const result = await store.change([KEY, BOOTSTRAP_KEY], (found) => {
-    const row = found.get(KEY)
+  const result = await store.change([KEYS_REPLACED_KEY, BOOTSTRAP_KEY], (found) => {
+    const row = found.get(KEYS_REPLACED_KEY)
     const done = row && record.decode(row.value)
     if (done?.clusterId === clusterId && (done.key === last.key || done.version >= version)) {
       return success({ rows: [], value: undefined })
     }
     const rows: RowWrite[] = [
       encodeTokenChange({ kind: 'keyring', id: KEYRING_ID, record: ring }),
-      { key: KEY, value: record.encode({ clusterId, version, key: last.key }) },
+      { key: KEYS_REPLACED_KEY, value: record.encode({ clusterId, version, key: last.key }) },
     ]
     const credential = found.get(BOOTSTRAP_KEY)
     const holder = credential && bootstrapRecord.decode(credential.value).holder

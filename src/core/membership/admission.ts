@@ -20,6 +20,7 @@ import {
   type NodeProfile,
   type NodeStart,
 } from './identity.ts'
+import { withJoiningMembers } from './new-cluster.ts'
 import { initialRoster, MAX_MEMBERS, nodesOf, type Roster, votersOf } from './roster.ts'
 import {
   cacheAtStart,
@@ -53,6 +54,7 @@ export type Decision =
 
 export interface AdmissionOptions {
   readonly self: NodeProcess
+  readonly incarnation: string
   /** See `NodeProfile.isBootstrapNode`. */
   readonly isBootstrapNode: boolean
   /** From the data directory if it belongs to a cluster, otherwise from the config file. */
@@ -63,6 +65,8 @@ export interface AdmissionOptions {
   readonly cache: RosterCache | undefined
   /** The data directory replaces one that was lost. */
   readonly rejoin: boolean
+  /** `plasma restore` created the data directory, so it must bootstrap a cluster and not join one. */
+  readonly restored: boolean
   /** Every start that ran on this data directory, the current one included. */
   readonly starts: ReadonlySet<string>
   readonly lastStarts: readonly NodeStart[]
@@ -154,6 +158,7 @@ export class PeerAdmission {
   profile(nowMs: number): NodeProfile {
     return {
       ...this.#options.self,
+      incarnation: this.#options.incarnation,
       config: this.#options.config,
       roster: this.confirmedRoster,
       running: this.#running,
@@ -272,7 +277,8 @@ export class PeerAdmission {
       return this.#isOutdated(peer) ? stop(outdatedCopy(peer.name, self.name)) : undefined
     }
     const hasGrown = nodesOf(ours).length > 1
-    if (hasGrown || peer.config.members.join() !== config.members.join()) return undefined
+    if (hasGrown || this.#options.restored) return undefined
+    if (peer.config.members.join() !== config.members.join()) return undefined
     return stop(
       `${self.name} created cluster ${ours.clusterId} in an empty data directory, but ${peer.name} belongs to ` +
         `cluster ${theirs.clusterId}, which also began with ${self.name}`,
@@ -304,6 +310,12 @@ export class PeerAdmission {
     const { config, self } = this.#options
     const roster = this.roster
     if (peer.name === self.name) return this.#checkSameName(peer, nowMs)
+    if (this.#options.restored && roster === undefined && peer.roster !== undefined) {
+      return exit(
+        `${self.name} holds a restored backup, but ${peer.name} belongs to cluster ${peer.roster.clusterId}; ` +
+          `stop all nodes of that cluster, and give the other nodes of cluster.nodes empty data directories`,
+      )
+    }
     if (
       roster === undefined &&
       peer.roster?.secretAdmits === false &&
@@ -486,14 +498,15 @@ export class PeerAdmission {
     return ACCEPT
   }
 
-  #bootstrap(others: readonly NodeProcess[]): void {
-    const { proposedId, self } = this.#options
+  #bootstrap(others: readonly NodeProfile[]): void {
+    const { proposedId, self, restored } = this.#options
     const members = [self, ...others].map(({ name, key, address }) => ({
       name,
       key,
       peerUrls: address === '' ? [] : [`udp://${address}`],
     }))
-    this.#adopt({ roster: initialRoster(proposedId, members) })
+    const roster = initialRoster(proposedId, members)
+    this.#adopt({ roster: restored ? withJoiningMembers(roster, others) : roster })
   }
 
   #adopt(cache: RosterCache): void {

@@ -32,6 +32,8 @@ export interface NodeProcess extends NodeStart {
 
 /** Exchanged by two nodes before they are linked. */
 export interface NodeProfile extends NodeProcess {
+  /** Identifies its data directory in the Raft groups. */
+  readonly incarnation: string
   readonly config: ClusterConfig
   /** Its confirmed roster. Undefined until the node has bootstrapped or joined a cluster. */
   readonly roster: Roster | undefined

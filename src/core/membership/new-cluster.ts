@@ -1,6 +1,13 @@
-/** The membership of a cluster that is created from one survivor of another. */
+/** The membership of a cluster that is created from one survivor of another, or from a backup. */
 
-import { initialRoster, MAX_REMOVED, memberNamed, type Roster, votersOf } from './roster.ts'
+import {
+  initialRoster,
+  MAX_REMOVED,
+  type Member,
+  memberNamed,
+  type Roster,
+  votersOf,
+} from './roster.ts'
 
 /**
  * The survivor is the only voter. All other nodes count as removed: they know the secret, and their
@@ -16,6 +23,18 @@ export function survivorRoster(old: Roster, clusterId: string, name: string, key
     removed: [...old.removed, ...others].slice(-MAX_REMOVED),
     secretAdmits: false,
   }
+}
+
+/** Only the restored node has data, so the other initial members join its groups like invited nodes. */
+export function withJoiningMembers(
+  initial: Roster,
+  others: readonly { readonly name: string; readonly incarnation: string }[],
+): Roster {
+  const members = initial.members.map((member): Member => {
+    const other = others.find(({ name }) => name === member.name)
+    return other ? { ...member, incarnation: other.incarnation, state: 'joining' } : member
+  })
+  return { ...initial, members }
 }
 
 /** Whether the old cluster would have a quorum if the survivor and the `running` nodes were up. */

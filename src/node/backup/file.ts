@@ -21,11 +21,17 @@ const SYNC_BYTES = 32 * 1024 * 1024
 export async function readBackupFile(
   path: string,
   onRecord?: Parameters<typeof readBackup>[1],
+  onRead?: (bytes: number) => void,
 ): Promise<BackupSummary> {
   const name = path === '-' ? 'the standard input' : path
   async function* chunks(): AsyncGenerator<Bytes> {
     try {
-      yield* path === '-' ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES })
+      const stream =
+        path === '-' ? process.stdin : createReadStream(path, { highWaterMark: READ_BYTES })
+      for await (const chunk of stream) {
+        onRead?.(chunk.length)
+        yield chunk
+      }
     } catch (error) {
       throw fileError(`cannot read ${name}`, error)
     }

@@ -101,7 +101,7 @@ function processVerdict({ process }: Facts): Verdict {
   return warning(
     'no-status',
     `the node runs as process ${process.pid}, but its links are unknown: ${process.reason ?? 'its HTTP port does not answer'}`,
-    'read its log; it may still be starting, be waiting to rejoin, or run with another config',
+    'read its log; it may still be starting, be waiting to rejoin or for the other nodes of a restore, or run with another config',
   )
 }
 

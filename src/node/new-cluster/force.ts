@@ -47,10 +47,8 @@ export async function forceNewCluster(
   options: ForceOptions,
   confirm: (assessment: Assessment) => Promise<boolean>,
 ): Promise<string | undefined> {
-  if (options.reason.length > MAX_REASON_LENGTH) {
-    throw new NodeError(`--reason is too long; give at most ${MAX_REASON_LENGTH} characters`)
-  }
-  const fix = 'recover from another survivor, or restore a backup'
+  checkReason(options.reason)
+  const fix = 'recover from another survivor, or restore a backup (docs/guides/backup.md)'
   return await withStoppedNode(config, fix, async (store, { path, identity }) => {
     const { cluster, incarnation, publicKey } = identity
     if (cluster === undefined) {
@@ -104,6 +102,12 @@ export async function forceNewCluster(
     setRecovering(path, false)
     return roster.clusterId
   })
+}
+
+/** Throws `NodeError` if it does not fit in an audit record. */
+export function checkReason(reason: string): void {
+  if (reason.length <= MAX_REASON_LENGTH) return
+  throw new NodeError(`--reason is too long; give at most ${MAX_REASON_LENGTH} characters`)
 }
 
 /** Probes the addresses that the config and the data directory name. */

@@ -59,6 +59,17 @@ export interface GroupFacts {
   readonly leases: number
 }
 
+/** Makes `node` the only voter of a group, with an empty log after the applied entry `last`. */
+export function soleVoterOps(group: GroupId, node: NodeName, last: EntryPosition): StoreOp[] {
+  const keys = new GroupKeys(group)
+  const members = [{ peer: SOLE_PEER, node, incarnation: UNKNOWN_INCARNATION }]
+  return [
+    new Directory(group, { self: SOLE_PEER, members, pins: [] }).saveOp(),
+    baseOp(keys, { ...last, configuration: votersOnly([SOLE_PEER]) }),
+    hardStateOp(keys, { term: last.term, vote: undefined, commit: last.index }),
+  ]
+}
+
 export class StoppedGroup {
   readonly #store: Store
   readonly #group: GroupId
@@ -124,13 +135,10 @@ export class StoppedGroup {
       if (lease.remaining > 0)
         this.#writes.push({ row: 'lease', lease: { ...lease, remaining: 0 } })
     }
-    const members = [{ peer: SOLE_PEER, node, incarnation: UNKNOWN_INCARNATION }]
     return [
       ...this.#ops,
       ...kvOps(this.#stateKeys, this.#revisions, this.#writes),
-      new Directory(this.#group, { self: SOLE_PEER, members, pins: [] }).saveOp(),
-      baseOp(this.#keys, { ...last, configuration: votersOnly([SOLE_PEER]) }),
-      hardStateOp(this.#keys, { term: last.term, vote: undefined, commit: last.index }),
+      ...soleVoterOps(this.#group, node, last),
     ]
   }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { ESTABLISHED_MS } from '../../../src/core/membership/admission.ts'
+import type { Roster } from '../../../src/core/membership/roster.ts'
 import {
   bootstrapCluster,
   handshake,
@@ -275,4 +276,43 @@ it('links only equal cluster IDs and settings, and never stops an established no
       }
     }),
   )
+})
+
+describe('a restored node', () => {
+  it('bootstraps as the only voter once all members are up, and the others join it', () => {
+    const [n1, n2, n3] = [new Process('n1', { restored: true }), start('n2'), start('n3')]
+    handshakeAll([n2, n3])
+    handshakeAll([n1, n2], 10_000)
+    assert.ok([n1, n2, n3].every(({ disk }) => disk.roster === undefined))
+    handshakeAll([n1, n2, n3], 20_000)
+    n1.admission.run()
+    handshakeAll([n1, n2, n3], 30_000)
+    assert.deepEqual(linksOf(n3), ['n1', 'n2'])
+    assert.deepEqual(
+      n3.disk.roster?.members.map(({ name, state, incarnation }) => [name, state, incarnation]),
+      [
+        ['n1', 'active', ''],
+        ['n2', 'joining', `disk-${n2.disk.key}`],
+        ['n3', 'joining', `disk-${n3.disk.key}`],
+      ],
+    )
+  })
+
+  it('exits if it meets a survivor of the old cluster, and joins nothing', () => {
+    const [old, survivor] = bootstrapCluster()
+    stop(old, [survivor])
+    const n1 = new Process('n1', { restored: true })
+    handshakeAll([n1, survivor], 10_000)
+    assert.match(n1.exit ?? '', /n1 holds a restored backup, but n2 belongs to cluster id-/)
+    assert.equal(n1.disk.roster, undefined)
+  })
+
+  it('is not stopped by a survivor once it serves alone', () => {
+    const members = ['n1']
+    const old = start('n1', { members })
+    const disk = { key: 'survivor', roster: old.disk.roster as Roster, starts: [], lastStarts: [] }
+    const n1 = start('n1', { members, restored: true })
+    assert.equal(handshake(n1, start('n2', { members, disk })), false)
+    assert.equal(n1.exit, undefined)
+  })
 })

@@ -23,6 +23,7 @@ interface Setup {
   readonly access?: string
   readonly address?: string
   readonly rejoin?: boolean
+  readonly restored?: boolean
 }
 
 let counter = 0
@@ -42,11 +43,13 @@ export class Process {
     this.disk = disk
     this.admission = new PeerAdmission({
       self: { name, key: disk.key, start, address },
+      incarnation: `disk-${disk.key}`,
       isBootstrapNode: address === name,
       config: { members, settings: [['access', access]] },
       configuredMembers: setup.configured ?? members,
       cache: disk.roster && { roster: disk.roster, provisional: disk.provisional },
       rejoin,
+      restored: setup.restored ?? false,
       starts: new Set(disk.starts),
       lastStarts: disk.lastStarts,
       proposedId: `id-${start}`,

@@ -42,7 +42,7 @@ function answer(
   change: Partial<NodeProfile> = {},
   rest: Partial<RemoteDetails> = {},
 ) {
-  const flags = { running: true, established: true, isBootstrapNode: true }
+  const flags = { running: true, established: true, isBootstrapNode: true, incarnation: '' }
   const lists = { linked: [], lastStarts: [] }
   const profile = {
     ...processOf(name),

@@ -3,7 +3,8 @@
  *
  * An initial member asks the other initial members whether they have seen its peer id. If one has,
  * the member has lost its disk and must not use that id again. Any other node, and an initial
- * member started with `--rejoin`, waits for the membership actor to announce a new peer id for it.
+ * member started with `--rejoin` or beside a restored node, waits for the membership actor to
+ * announce a new peer id for it.
  */
 
 import { type NodeName, type PeerId, peerId } from '../../../base/ids.ts'
@@ -32,16 +33,23 @@ export function bootstrap(
   }))
   const otherMembers = options.initialMembers.filter((node) => node !== options.node)
   const initialMember = members.find(({ node }) => node === options.node)
-  const roster = nodeDeps.roster()
   // A later member may have the name of an initial one.
-  const hasJoined = roster && memberNamed(roster, options.node)?.incarnation === options.incarnation
-  if (initialMember === undefined || options.rejoin || hasJoined) {
-    findPeer(context, options, nodeDeps, (identity) => onDone(identity, []))
+  const hasJoined = (): boolean | undefined => {
+    const roster = nodeDeps.roster()
+    return roster && memberNamed(roster, options.node)?.incarnation === options.incarnation
+  }
+  const join = () => findPeer(context, options, nodeDeps, (identity) => onDone(identity, []))
+  if (initialMember === undefined || options.rejoin || hasJoined()) {
+    join()
     return
   }
   const voters = members.map(({ peer }) => peer)
   const identity = { self: initialMember.peer, members, pins: [] }
-  confirmUnknown(context, initialMember.peer, otherMembers, () => onDone(identity, voters))
+  confirmUnknown(context, initialMember.peer, otherMembers, {
+    hasJoined,
+    onJoined: join,
+    onConfirmed: () => onDone(identity, voters),
+  })
 }
 
 /** Asks the roster's voters and learners in turn. A silent one does not delay the next. */
@@ -73,6 +81,13 @@ function findPeer(
   ask()
 }
 
+interface Confirmation {
+  /** Whether the roster lists this node as one that joins. Undefined until this thread has a roster. */
+  hasJoined(): boolean | undefined
+  onJoined(): void
+  onConfirmed(): void
+}
+
 /**
  * Any earlier vote or acknowledgement of this peer counted only in a quorum, so every quorum that
  * contains it must contain a member that has never seen it. A bare majority is not enough, because
@@ -82,7 +97,7 @@ function confirmUnknown(
   context: Context,
   peer: PeerId,
   otherMembers: readonly NodeName[],
-  onConfirmed: () => void,
+  { hasJoined, onJoined, onConfirmed }: Confirmation,
 ): void {
   const groupSize = otherMembers.length + 1
   const majority = Math.floor(groupSize / 2) + 1
@@ -91,6 +106,7 @@ function confirmUnknown(
   const isConfirmed = (): boolean => otherMembers.length - unconfirmed.size >= requiredReplies
   const timer = context.createTimer(probe)
   let probes = 0
+  let isDone = false
 
   function probe(): void {
     if (++probes % PROBES_PER_WARNING === 0) {
@@ -102,18 +118,25 @@ function confirmUnknown(
     for (const node of unconfirmed) {
       const member = groupActor.ref(node, context.self.key)
       context.ask(member, { kind: 'knows-peer', peer }, ASK_OPTIONS, (result) => {
-        if (result.ok && !isConfirmed()) onReply(node, result.value)
+        if (result.ok && !isDone) onReply(node, result.value)
       })
     }
     timer.start(PROBE_INTERVAL_MS)
   }
 
   function onReply(node: NodeName, known: boolean): void {
-    if (known) stopAfterDiskLoss(context, node)
-    unconfirmed.delete(node)
-    if (!isConfirmed()) return
+    // The first roster arrives with the first link, but a worker may receive it after this reply.
+    const isJoining = hasJoined()
+    if (isJoining === undefined) return
+    if (!isJoining) {
+      if (known) stopAfterDiskLoss(context, node)
+      unconfirmed.delete(node)
+      if (!isConfirmed()) return
+    }
+    isDone = true
     timer.cancel()
-    onConfirmed()
+    if (isJoining) onJoined()
+    else onConfirmed()
   }
 
   if (isConfirmed()) onConfirmed()

@@ -1,0 +1,90 @@
+/** Turns the records of a backup into the rows of a new node's store. */
+
+import { SYSTEM } from '../../actors/chainfire/system/group.ts'
+import { WINDOW_KEY } from '../../actors/flaredb/system-records.ts'
+import { HEAD_KEY, type RowWrite } from '../../actors/iam/rows.ts'
+import type { NodeActorOptions } from '../../actors/options.ts'
+import type { BackupSummary } from '../../api/backup/formats/reader.ts'
+import type { BackupRecord } from '../../api/backup/formats/records.ts'
+import { must } from '../../base/assert.ts'
+import { type Bytes, keyBytes, keyText, ownBytes } from '../../base/bytes.ts'
+import { type GroupId, groupId } from '../../base/ids.ts'
+import type { KeyValue } from '../../core/chainfire/kv/types.ts'
+import { FIRST_REVISION } from '../../core/chainfire/mvcc/key-index.ts'
+import type { StoreOp } from '../../storage/store.ts'
+import type { NewCluster } from '../new-cluster/plan.ts'
+import { FlareRestore } from './flare.ts'
+import { RestoredGroup } from './group.ts'
+import { auditRows, isDropped, type RestoreAudit } from './system-records.ts'
+
+type RestoredNode = Pick<NodeActorOptions, 'node' | 'incarnation' | 'groups' | 'flare'>
+type Completion = RestoreAudit & Pick<NewCluster, 'bumpRevision' | 'bumpMs'>
+
+/** The operations may be committed in any batches. The store is usable once all are. */
+export class RestoredContents {
+  readonly #node: RestoredNode
+  readonly #groups: ReadonlyMap<GroupId, RestoredGroup>
+  readonly #flare: FlareRestore
+  /** The dropped records that their replacements are derived from. */
+  readonly #previous = new Map<string, Bytes>()
+  #current: GroupId | undefined
+
+  constructor(node: RestoredNode) {
+    this.#node = node
+    this.#groups = new Map(node.groups.map((group) => [group, new RestoredGroup(group)]))
+    this.#flare = new FlareRestore(node)
+  }
+
+  /** Takes the records in the order of the file. Throws `NodeError`. */
+  add(record: BackupRecord): StoreOp[] {
+    switch (record.type) {
+      case 'header':
+        return []
+      case 'group':
+        this.#current = groupId(record.name)
+        return []
+      case 'leases':
+        return this.#group(this.#current).addLeases(record.leases)
+      case 'pairs': {
+        const isSystem = this.#current === SYSTEM
+        const pairs = isSystem ? this.#keptRecords(record.pairs) : record.pairs
+        return this.#group(this.#current).addPairs(pairs)
+      }
+      default:
+        return this.#flare.add(record)
+    }
+  }
+
+  finish(backup: BackupSummary, completion: Completion): StoreOp[] {
+    const { nowMs, bumpMs, bumpRevision } = completion
+    const revisionOf = (group: GroupId): number =>
+      backup.manifest.groups.find(({ name }) => name === group)?.revision ?? FIRST_REVISION
+    const flare = this.#flare.finish({ nowMs, bumpMs, window: this.#previous.get(WINDOW_KEY) })
+    const rows = [...flare.rows, ...auditRows(this.#previous.get(HEAD_KEY), backup, completion)]
+    return [
+      ...flare.ops,
+      ...this.#group(SYSTEM).addPairs(pairsOf(rows, revisionOf(SYSTEM) + 1)),
+      ...[...this.#groups].flatMap(([id, group]) =>
+        group.finish(this.#node.node, revisionOf(id) + bumpRevision),
+      ),
+    ]
+  }
+
+  #group(id: GroupId | undefined): RestoredGroup {
+    return must(id && this.#groups.get(id), 'a voter hosts the groups of a backup')
+  }
+
+  #keptRecords(pairs: readonly KeyValue[]): KeyValue[] {
+    return pairs.filter((pair) => {
+      const key = keyText(pair.key)
+      if (key === HEAD_KEY || key === WINDOW_KEY) this.#previous.set(key, ownBytes(pair.value))
+      return !isDropped(key)
+    })
+  }
+}
+
+/** The keys of `rows` do not exist, so there is nothing to delete. */
+function pairsOf(rows: readonly RowWrite[], revision: number): KeyValue[] {
+  const created = { createRevision: revision, modRevision: revision, version: 1, lease: 0n }
+  return rows.flatMap(({ key, value }) => (value ? { key: keyBytes(key), value, ...created } : []))
+}

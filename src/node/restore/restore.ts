@@ -1,0 +1,114 @@
+/** Creates the data directory of a new cluster's first node from a backup. See docs/guides/backup.md. */
+
+import { randomBytes } from 'node:crypto'
+import { promisify } from 'node:util'
+import type { BackupSummary } from '../../api/backup/formats/reader.ts'
+import type { BackupHeader, BackupRecord } from '../../api/backup/formats/records.ts'
+import { nodeName } from '../../base/ids.ts'
+import { differingSettings, sortedMembers } from '../../core/membership/identity.ts'
+import { StoreOpenError } from '../../storage/level/level-store.ts'
+import type { StoreOp } from '../../storage/store.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import {
+  beginRestore,
+  checkJoinable,
+  checkRestorable,
+  releaseDataDirectory,
+  writeFormat,
+} from '../data-directory.ts'
+import { NodeError } from '../error.ts'
+import { clusterSettings } from '../membership.ts'
+import { checkReason, type ForceOptions } from '../new-cluster/force.ts'
+import { createPrivateFiles } from '../permissions.ts'
+import { flareOptions, hostedGroups } from '../spec.ts'
+import { withStore } from '../stopped-node.ts'
+import { RestoredContents } from './contents.ts'
+
+/** Reads and verifies the entire backup. Throws `NodeError`, and passes on the errors of `onRecord`. */
+export type BackupPass = (
+  pass: 'verify' | 'write',
+  onRecord: (record: BackupRecord) => void | Promise<void>,
+) => Promise<BackupSummary>
+
+export interface Restored {
+  readonly config: NodeConfig
+  readonly clusterId: string
+  readonly backup: BackupSummary
+}
+
+/**
+ * `configs` are those of the new cluster's nodes on this machine. Nothing is written until the backup
+ * has been verified. Throws `NodeError`.
+ */
+export async function restoreBackup(
+  configs: readonly [NodeConfig, ...NodeConfig[]],
+  read: BackupPass,
+  options: ForceOptions,
+): Promise<Restored> {
+  checkReason(options.reason)
+  const config = firstNodeOf(configs)
+  const { data: path, cluster } = config
+  checkRestorable(path)
+  for (const other of configs) if (other !== config) checkJoinable(other.data)
+  const verified = await read('verify', (record) => {
+    if (record.type === 'header') checkSettings(config, record)
+  })
+
+  const clusterId = randomBytes(8).toString('hex')
+  const node = nodeName(config.node)
+  createPrivateFiles()
+  const identity = beginRestore({ path, clusterName: cluster.name, node }, clusterId)
+  try {
+    const contents = new RestoredContents({
+      node,
+      incarnation: identity.incarnation,
+      groups: hostedGroups(config, undefined),
+      flare: flareOptions(config),
+    })
+    await withStore(config, async (store) => {
+      const commit = (ops: readonly StoreOp[]) => promisify(store.commit.bind(store))(ops)
+      const backup = await read('write', (record) => commit(contents.add(record)))
+      if (backup.sha256 !== verified.sha256) {
+        throw new NodeError('the backup changed during the restore; run plasma restore again')
+      }
+      await commit(contents.finish(backup, { ...options, clusterId, nowMs: Date.now() }))
+    }).catch((error: Error) => {
+      if (!isStoreError(error)) throw error
+      throw new NodeError(`${path} cannot be written (${error.message}); fix that, and try again`)
+    })
+    writeFormat(path, { ...identity, restore: { clusterId, isFinished: true } })
+  } finally {
+    releaseDataDirectory(path)
+  }
+  return { config, clusterId, backup: verified }
+}
+
+const isStoreError = (error: Error): boolean => error instanceof StoreOpenError || 'code' in error
+
+/**
+ * Only the first of `cluster.nodes` bootstraps a cluster. If it has the backup, the others cannot form
+ * an empty cluster without it, and no second node can be restored.
+ */
+function firstNodeOf(configs: readonly [NodeConfig, ...NodeConfig[]]): NodeConfig {
+  const firstOf = ({ cluster }: NodeConfig) => sortedMembers(cluster.nodes)[0]
+  const config = configs.find((each) => each.node === firstOf(each))
+  if (config !== undefined) return config
+  const first = firstOf(configs[0])
+  throw new NodeError(
+    first === undefined
+      ? `the config of ${configs[0].node} has no cluster.nodes; write those of a new cluster with plasma init`
+      : `only ${first} is restored, because it sorts first in cluster.nodes; run this command with the config of ${first}, and start ${configs[0].node} with an empty data directory`,
+  )
+}
+
+/** The issuer may differ, because no token outlives a restore. */
+function checkSettings(config: NodeConfig, { settings }: BackupHeader): void {
+  const differences = differingSettings(clusterSettings(config), settings)
+  const difference = differences.find(({ key }) => key !== 'iam.issuer')
+  if (difference === undefined) return
+  const { key, ours, theirs } = difference
+  throw new NodeError(
+    `${key} is ${ours} in the config, but ${theirs} in the backup; set it to ${theirs} on all nodes. ` +
+      'After the first start, you can change it with --update-settings',
+  )
+}
