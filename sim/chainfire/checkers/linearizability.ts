@@ -188,7 +188,7 @@ function checkRealTime(
       const revision = revisionOf(before)
       if (highest === undefined || revision > highest.revision) highest = { revision, call: before }
     }
-    if (call.type === 'range' && call.request.serializable) continue
+    if (isSerializable(call)) continue
     if (call.type !== 'write' && call.type !== 'range') continue
     const written = writes.get(call)
     const callRevision =
@@ -205,6 +205,14 @@ function checkRealTime(
     }
   }
   checkNoFuture(completed, owners, violations)
+}
+
+/** As in etcd, that includes a transaction that only compares. */
+function isSerializable(call: Call): boolean {
+  if (call.type === 'range') return call.request.serializable
+  if (call.type !== 'write' || call.command.op !== 'txn') return false
+  const { success, failure } = call.command.request
+  return [...success, ...failure].every((each) => each.op === 'range' && each.request.serializable)
 }
 
 function checkNoFuture(
