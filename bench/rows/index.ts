@@ -1,6 +1,7 @@
 /** All rows, in running order. */
 
 import { ACTOR_ROWS } from './actors.ts'
+import { BACKUP_ROWS } from './backup.ts'
 import { CONTENTION_ROWS } from './contention.ts'
 import { AUTH_PUT_ROW } from './etcd-auth.ts'
 import { GROWTH_ROWS } from './growth.ts'
@@ -29,4 +30,5 @@ export const OPTIONAL_ROWS: readonly Row[] = [
   JSON_ROW,
   ...IDLE_REGION_ROWS,
   ...ACTOR_ROWS,
+  ...BACKUP_ROWS,
 ]
