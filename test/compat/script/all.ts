@@ -12,6 +12,7 @@ import { LEASE } from './lease.ts'
 import { electionScript, LOCK } from './lock.ts'
 import { MAINTENANCE, QUOTA_BYTES } from './maintenance.ts'
 import { MEMBER } from './member.ts'
+import { SNAPSHOT } from './snapshot.ts'
 import { SURFACE } from './surface.ts'
 import { TOOLS } from './tools.ts'
 import { TXN } from './txn.ts'
@@ -90,6 +91,7 @@ export const SCRIPTS: readonly Script[] = [
     sections: [
       { name: 'member', steps: () => MEMBER },
       { name: 'edges', steps: () => EDGES },
+      { name: 'snapshot', steps: () => SNAPSHOT },
       { name: 'tools', steps: () => TOOLS },
     ],
   },
