@@ -207,12 +207,12 @@ function checkRealTime(
   checkNoFuture(completed, owners, violations)
 }
 
-/** As in etcd, that includes a transaction that only compares. */
 function isSerializable(call: Call): boolean {
   if (call.type === 'range') return call.request.serializable
   if (call.type !== 'write' || call.command.op !== 'txn') return false
   const { success, failure } = call.command.request
-  return [...success, ...failure].every((each) => each.op === 'range' && each.request.serializable)
+  const ops = [...success, ...failure]
+  return ops.length > 0 && ops.every((each) => each.op === 'range' && each.request.serializable)
 }
 
 function checkNoFuture(

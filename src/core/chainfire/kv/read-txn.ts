@@ -10,8 +10,12 @@ export function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(isRange) && request.failure.every(isRange)
 }
 
-/** Whether a transaction is read-only and may be served from local, possibly stale, state. */
+/**
+ * Whether a transaction is read-only and may be served from local, possibly stale, state. One that only
+ * compares has not asked for that, although etcd serves it so.
+ */
 export function isSerializable(request: TxnRequest): boolean {
   const isLocal = (op: RequestOp): boolean => op.op === 'range' && op.request.serializable
-  return request.success.every(isLocal) && request.failure.every(isLocal)
+  const ops = [...request.success, ...request.failure]
+  return ops.length > 0 && ops.every(isLocal)
 }

@@ -36,6 +36,7 @@ test('X11 a transaction is read-only if both branches contain only ranges', () =
   const local = opRange('a', '', { serializable: true })
   assert.equal(isSerializable(txn([], [local], [local])), true)
   assert.equal(isSerializable(txn([], [local], [read])), false)
+  assert.equal(isSerializable(txn([compareOf('a', 'mod', 'equal', 0)])), false)
 })
 
 test('X11 a read-only transaction returns the same result as through the log, and changes nothing', () => {
