@@ -11,10 +11,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
+import { runProgram } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
-import { startEtcd, unlessEtcd } from '../support/etcd.ts'
+import { ETCDCTL, startEtcd, unlessEtcd } from '../support/etcd.ts'
 import { RawClient } from './grpc.ts'
-import { runScript, type StepOutput } from './play.ts'
+import { ETCDCTL_COMMANDS, runScript, type StepOutput } from './play.ts'
 import { SCRIPTS, type Script, type Variant } from './script/all.ts'
 import { describeStep, type Target } from './steps.ts'
 
@@ -27,6 +28,21 @@ describe('Plasma responds like etcd', { skip: unlessEtcd(), concurrency: 2 }, ()
     if (sections.length > 0)
       it(script.name, { skip: script.skip ?? false }, () => check({ ...script, sections }))
   }
+})
+
+const skipCoverage = SELECTED !== undefined || unlessEtcd()
+
+it('the scripts have run every command of etcdctl', { skip: skipCoverage }, async () => {
+  const { stdout } = await runProgram(ETCDCTL, ['--help'])
+  const [, list = ''] = stdout.split(/^COMMANDS:|^OPTIONS:/m)
+  const commands = [...list.matchAll(/^\t([^\t]+)\t/gm)].map(([, command]) => command)
+  assert.ok(commands.includes('lease grant'), stdout)
+  const hasRun = (command?: string) =>
+    [...ETCDCTL_COMMANDS].some((run) => `${run} `.startsWith(`${command} `))
+  assert.deepEqual(
+    commands.filter((command) => !hasRun(command)),
+    [],
+  )
 })
 
 async function check(script: Script): Promise<void> {

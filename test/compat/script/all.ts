@@ -1,5 +1,6 @@
 /** The scripts of the differential test. Each runs on its own new clusters. */
 
+import { unlessInstalled } from '../../support/etcd.ts'
 import type { Step } from '../steps.ts'
 import { AUTH } from './auth.ts'
 import { compactionScript } from './compaction.ts'
@@ -12,6 +13,8 @@ import { LEASE } from './lease.ts'
 import { electionScript, LOCK } from './lock.ts'
 import { MAINTENANCE, QUOTA_BYTES } from './maintenance.ts'
 import { MEMBER } from './member.ts'
+import { NPM_CLIENT } from './npm-etcd3.ts'
+import { PYTHON_CLIENT, PYTHON_ETCD3 } from './python-etcd3.ts'
 import { SNAPSHOT } from './snapshot.ts'
 import { SURFACE } from './surface.ts'
 import { TOOLS } from './tools.ts'
@@ -107,5 +110,13 @@ export const SCRIPTS: readonly Script[] = [
     sections: [...MAIN.map(withoutCtlReads), { name: 'json', steps: () => JSON_GATEWAY }],
     etcdFlags: [FAST_BCRYPT],
     json: true,
+  },
+  {
+    name: 'clients',
+    skip: unlessInstalled(PYTHON_ETCD3),
+    sections: [
+      { name: 'npm-etcd3', steps: () => NPM_CLIENT },
+      { name: 'python-etcd3', steps: () => PYTHON_CLIENT },
+    ],
   },
 ]
