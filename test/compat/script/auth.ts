@@ -5,7 +5,7 @@ import { call, ctl, custom, differs, masked, type Step } from '../steps.ts'
 const auth = (method: string, request: object = {}): Step => call(`Auth/${method}`, request)
 const permit = (name: string, permType: string, key: string, range_end = ''): Step =>
   auth('RoleGrantPermission', { name, perm: { permType, key, range_end } })
-const asRoot = (command: string, input = ''): Step => ctl(`--user root:r ${command}`, input)
+const asRoot = (command: string, input = ''): Step => ctl(`--user=root:r ${command}`, input)
 
 /** The latest token of each user, by cluster. */
 const tokens = new Map<string, string>()
