@@ -1,5 +1,6 @@
 /** The simulator's suites. Each generates a schedule from a seed. */
 
+import { generateMaintenanceSchedule } from './chainfire/generate-maintenance.ts'
 import { ChainfireSuite } from './chainfire/run.ts'
 import { generateDurableSchedule } from './durable/generate.ts'
 import { DurableSuite } from './durable/run.ts'
@@ -28,6 +29,7 @@ export const SUITES = [
   'iam',
   'tenants',
   'actors',
+  'maintenance',
 ] as const
 export type Suite = (typeof SUITES)[number]
 
@@ -47,6 +49,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   iam: generateIamSchedule,
   tenants: generateTenantsSchedule,
   actors: generateDurableSchedule,
+  maintenance: generateMaintenanceSchedule,
 }
 
 export const scheduleForSeed = (

@@ -19,15 +19,18 @@ import { Compactions, checkErrors } from './checkers/errors.ts'
 import { checkLeases, LeaseModel } from './checkers/lease.ts'
 import { checkLeaseQueries } from './checkers/lease-queries.ts'
 import { checkLinearizable } from './checkers/linearizability.ts'
+import { AlarmModel } from './checkers/maintenance.ts'
 import { RecoveryChecker } from './checkers/recovery.ts'
 import { checkValidations } from './checkers/validation.ts'
 import { checkWatches } from './checkers/watch.ts'
+import { SilentCorruption } from './silent-corruption.ts'
 import { BackupReaders } from './workload/backups.ts'
 import { Client, type Connection, generateMix, type WorkloadContext } from './workload/client.ts'
 import { type History, isIndeterminate, servedCall, type WriteCall } from './workload/history.ts'
 import { ImportWorkload } from './workload/import.ts'
 import { LARGE_RANGE, largeRequests } from './workload/large-requests.ts'
 import { LockWorkload } from './workload/locks.ts'
+import { Operator } from './workload/operator.ts'
 import { put } from './workload/requests.ts'
 import { ScriptedClients } from './workload/scripted.ts'
 import { Watcher } from './workload/watcher.ts'
@@ -46,10 +49,17 @@ export class ChainfireSuite implements Suite {
   readonly #watchers: Watcher[] = []
   readonly #connections = new Map<Shard, Connection>()
   /** The workloads that have their own clients and checkers. */
-  readonly #others: readonly (IamWorkload | ImportWorkload | LockWorkload | TicketWorkload)[]
+  readonly #others: readonly (
+    | IamWorkload
+    | ImportWorkload
+    | LockWorkload
+    | Operator
+    | TicketWorkload
+  )[]
   readonly #scripts: Script[] = []
   readonly #locks: LockWorkload | undefined
   readonly #import: ImportWorkload | undefined
+  readonly #operator: Operator | undefined
   readonly #scripted: ScriptedClients
   readonly #backups: BackupReaders | undefined
 
@@ -69,8 +79,12 @@ export class ChainfireSuite implements Suite {
     this.#import = workload.import
       ? new ImportWorkload(this.#world, (node) => this.#connectTo(node)?.chainfire)
       : undefined
+    this.#operator = workload.maintenance
+      ? new Operator(this.#world, this.#history, (node) => this.#connectTo(node))
+      : undefined
     this.#others = [
       ...(this.#import ? [this.#import] : []),
+      ...(this.#operator ? [this.#operator] : []),
       ...(this.#locks ? [this.#locks] : []),
       ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
       ...(workload.etcdAuth ? [new EtcdAuthWorkload(this.#world)] : []),
@@ -128,6 +142,9 @@ export class ChainfireSuite implements Suite {
       (node, value) => this.#probeWrite(node, value),
       () => [...this.#sim.unmetMembership(), ...this.#others.flatMap((each) => each.unmet())],
     )
+    if (this.#operator === undefined) return
+    for (const watcher of this.#watchers) watcher.stop()
+    yield new SilentCorruption(this.#world, this.#operator)
   }
 
   checkHistory(): Violation[] {
@@ -138,11 +155,13 @@ export class ChainfireSuite implements Suite {
     const { calls, watches, validations } = this.#history
     const leases = new LeaseModel(calls, observer.leases())
     const compactions = new Compactions(calls, KEEP_REVISIONS)
+    const hasQuota = this.#schedule.workload.quotaBytes !== undefined
+    const alarms = new AlarmModel(this.#operator?.history.changes, hasQuota)
     return [
       ...checkLinearizable(calls, timeline),
       ...checkWatches(watches, timeline, (revision, atUs) => compactions.atMost(revision, atUs)),
       ...(this.#import ? [] : checkLeases(calls, observer.leases())),
-      ...checkErrors(calls, { timeline, compactions, leases }),
+      ...checkErrors(calls, { timeline, compactions, leases, alarms }),
       ...checkLeaseQueries(calls, leases, timeline),
       ...checkValidations(validations),
       ...checkBackups(this.#backups?.backups ?? [], { calls, timeline, leases }),

@@ -106,6 +106,7 @@ export function requiredMarks(suite: string | undefined): readonly string[] {
   // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
   // marks.
   if (suite === 'iam' || suite === 'tenants') return ['raft.leader-transferred']
+  if (suite === 'maintenance') return ['kv.hashes-agreed', 'disk.alteration-detected']
   if (suite === 'requests') return ['region.split', 'region.merged']
   return suite === 'flare' ? FLARE_MARKS : CHAINFIRE_MARKS
 }

@@ -24,6 +24,7 @@ export const ALL_MARKS = [
   ...TEMPORARY_REFUSALS.map((code) => `member.refused.${code}` as const),
   ...MISTAKES.map((mistake) => `identity.exit.${mistake}` as const),
   'backup.finished',
+  'disk.alteration-detected',
   'disk.damage-detected',
   'member.deceived',
   'member.disk-replaced',

@@ -9,6 +9,7 @@ import { FLARE_MUTANTS } from './flare.ts'
 import { IAM_MUTANTS } from './iam.ts'
 import { IMPORT_MUTANTS } from './import.ts'
 import { LOCK_MUTANTS } from './locks.ts'
+import { MAINTENANCE_MUTANTS } from './maintenance.ts'
 import { MEMBERSHIP_MUTANTS } from './membership.ts'
 import { MERGE_MUTANTS } from './merge.ts'
 import { MODE_MUTANTS } from './mode.ts'
@@ -335,6 +336,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...CHAINFIRE_MUTANTS,
   ...LOCK_MUTANTS,
   ...IMPORT_MUTANTS,
+  ...MAINTENANCE_MUTANTS,
   ...MEMBERSHIP_MUTANTS,
   ...FLARE_MUTANTS,
   ...MERGE_MUTANTS,

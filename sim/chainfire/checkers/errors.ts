@@ -9,6 +9,7 @@ import type { Violation } from '../../engine/report.ts'
 import { type Call, headerOf, type RangeCall, type WriteCall } from '../workload/history.ts'
 import type { LeaseModel } from './lease.ts'
 import { describeCall } from './linearizability.ts'
+import type { AlarmModel } from './maintenance.ts'
 import { chosenOps, execute } from './model.ts'
 
 /** A reason for failure that holds for certain, possibly, or not at all. */
@@ -52,6 +53,7 @@ interface Models {
   readonly timeline: Timeline
   readonly compactions: Compactions
   readonly leases: LeaseModel
+  readonly alarms: AlarmModel
 }
 
 export function checkErrors(calls: readonly Call[], models: Models): Violation[] {
@@ -84,6 +86,11 @@ function problemOf(call: WriteCall | RangeCall, models: Models): string | undefi
 }
 
 function reasonsAt(base: number, call: WriteCall | RangeCall, models: Models): Reason[] {
+  const isFull = call.type === 'write' && models.alarms.rejects(call.command, call)
+  return [['no-space', isFull], ...ownReasonsAt(base, call, models)]
+}
+
+function ownReasonsAt(base: number, call: WriteCall | RangeCall, models: Models): Reason[] {
   const { timeline, compactions, leases } = models
   const isLinearizable = call.type === 'write' || !call.request.serializable
   const compactedAbove = (revision: number): Reason[1] =>

@@ -2,7 +2,7 @@
 
 import { keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
-import { type Call, headerOf } from '../workload/history.ts'
+import { type Call, headerOf, isSerializable } from '../workload/history.ts'
 import type { LeaseModel } from './lease.ts'
 import { describeCall } from './linearizability.ts'
 
@@ -72,7 +72,7 @@ function* wrongKeys(call: Call, calls: readonly Call[], timeline: Timeline): Gen
   let to = timeline.last
   for (const other of calls) {
     const revision = other.type === 'write' ? headerOf(other)?.revision : undefined
-    if (revision === undefined) continue
+    if (revision === undefined || isSerializable(other)) continue
     if ((other.returnUs ?? call.invokeUs) < call.invokeUs) from = Math.max(from, revision)
     if (other.invokeUs > (call.returnUs ?? 0)) to = Math.min(to, revision)
   }

@@ -21,6 +21,7 @@ import {
   type Call,
   headerOf,
   isIndeterminate,
+  isSerializable,
   type RangeCall,
   type WriteCall,
 } from '../workload/history.ts'

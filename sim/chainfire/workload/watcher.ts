@@ -34,6 +34,7 @@ export class Watcher {
   /** The watch ID of the last response, if that was a fragment. */
   #fragmenting: number | undefined
   #startRevision: number
+  #isStopped = false
 
   /** Without `range`, it watches one of the workload's keys, or all keys from there on. */
   constructor(
@@ -53,6 +54,12 @@ export class Watcher {
   start(): void {
     this.#schedule(this.#random.below(400_000), () => this.#open())
     this.#schedule(this.#random.below(3_000_000), () => this.#perturb())
+  }
+
+  /** Closes the stream, and opens no other. */
+  stop(): void {
+    this.#isStopped = true
+    this.#reconnect()
   }
 
   connectionLost(node: string, shard: number | undefined): void {
@@ -75,6 +82,7 @@ export class Watcher {
   }
 
   #open(): void {
+    if (this.#isStopped) return
     const connection = this.#context.connect(this.#random)
     if (connection === undefined) {
       this.#schedule(REOPEN_US, () => this.#open())

@@ -51,6 +51,8 @@ export class KvObserver {
   readonly violations: Violation[] = []
   /** Called for each version when the first disk stores it. */
   onVersion: (version: StoredVersion, disk: string) => void = () => {}
+  /** The ID of the member whose data a fault has altered. No other may get the CORRUPT alarm. */
+  corruptMember: bigint | undefined
   /** The two key prefixes of the state. The log is under the first. */
   readonly #prefixes: readonly [GroupKeys, GroupKeys]
   readonly #prefixBytes: readonly Bytes[]
@@ -210,7 +212,11 @@ export class KvObserver {
     }
   }
 
-  #onMeta(disk: string, { appliedIndex, hash }: KvMeta, atUs: number): void {
+  #onMeta(disk: string, { alarms, appliedIndex, hash }: KvMeta, atUs: number): void {
+    for (const { type, member } of alarms) {
+      if (type !== 'CORRUPT' || member === this.corruptMember) continue
+      this.#report('corruption', `member ${member.toString(16)} is intact, but has an alarm`, atUs)
+    }
     this.#lastApplied = Math.max(this.#lastApplied, appliedIndex)
     const seen = this.#hashes.get(appliedIndex)
     if (seen === undefined) {

@@ -97,6 +97,14 @@ function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
     yield problem('runs only on Chainfire, with clients: 0 and watchers: 0', 'workload', 'import')
   if (flare && workload.etcdAuth)
     yield problem('runs only beside Chainfire; remove flare or etcd-auth', 'workload', 'etcd-auth')
+  if (flare && workload.maintenance)
+    yield problem(
+      'runs only beside Chainfire; remove flare or maintenance',
+      'workload',
+      'maintenance',
+    )
+  if (workload.quotaBytes !== undefined && !workload.maintenance)
+    yield problem('needs maintenance', 'workload', 'quota')
   if (flare && workload.tickets)
     yield problem('runs only beside Chainfire; remove flare or tickets', 'workload', 'tickets')
   if (flare && workload.locks)

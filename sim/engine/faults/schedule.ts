@@ -142,6 +142,10 @@ export interface WorkloadSpec {
   readonly locks?: boolean
   /** If true, etcd's users and roles change, and decide access, alongside Chainfire's clients. */
   readonly etcdAuth?: boolean
+  /** If true, an operator uses the Maintenance API, and one member's data is altered at the end. */
+  readonly maintenance?: boolean
+  /** Chainfire's quota. It needs `maintenance`, whose operator frees space. */
+  readonly quotaBytes?: number
   /** If true, tickets are created, redeemed and revoked alongside Chainfire's clients. */
   readonly tickets?: boolean
   /** If true, backups of Chainfire are read alongside its clients. */

@@ -230,6 +230,12 @@ const workload = mapping<WorkloadSpec>({
   backups: optional('backups', flag, 'With Chainfire, backups are read slowly on all nodes'),
   import: optional('import', flag, 'Chainfire imports a random history instead of serving clients'),
   etcdAuth: optional('etcd-auth', flag, "With Chainfire, etcd's users and roles change"),
+  maintenance: optional(
+    'maintenance',
+    flag,
+    'With Chainfire, an operator uses alarms, hashes and defragmentation',
+  ),
+  quotaBytes: optional('quota', SIZE.between(4096, 2 ** 30), "With maintenance, Chainfire's quota"),
   tickets: optional('tickets', flag, 'With Chainfire, tickets are created, redeemed and revoked'),
   lostResponseRetryUs: optional(
     'lost-response-retry',

@@ -48,6 +48,8 @@ export const GROUPS = [GROUP, SYSTEM]
 /** Checkers learn of applied state when it is durable, so they are sharpest with a short delay. */
 const LAZY_MS = [0, 0, 10, 500]
 
+const CORRUPT_CHECK_MS = 1000
+
 const SMALL_SEGMENTS: SegmentLimits = {
   segment: { rows: 24, bytes: 4096 },
   segments: 3,
@@ -343,10 +345,20 @@ export class World {
   }
 
   #program({ name, files, isStore }: SimNode, deps: NodeActorDeps): ShardProgram {
-    const { cluster } = this.#schedule
+    const { cluster, workload } = this.#schedule
     const { compactEntries, keepEntries } = cluster
     const slices = KV_SLICES[this.#schedule.seed % KV_SLICES.length]
-    const limits = { ...GROUP_LIMITS, ...SMALL_LIMITS, ...slices, compactEntries, keepEntries }
+    const limits = {
+      ...GROUP_LIMITS,
+      ...SMALL_LIMITS,
+      ...slices,
+      compactEntries,
+      keepEntries,
+      ...(workload.maintenance && {
+        corruptCheckMs: CORRUPT_CHECK_MS,
+        quotaBytes: workload.quotaBytes ?? 0,
+      }),
+    }
     const options = {
       node: name,
       initialMembers: this.initialMembers,

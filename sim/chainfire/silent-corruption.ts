@@ -1,0 +1,103 @@
+/**
+ * The last phase of a run with the operator. It alters a version on one member's disk and gives it a
+ * valid checksum, so that only the comparison of hashes can notice. That member, and no other, must
+ * then get the CORRUPT alarm, refuse reads and stop leading.
+ *
+ * It runs after the workload, because the member serves wrong data until the alarm is raised.
+ */
+
+import { readRevisions } from '../../src/actors/chainfire/rows.ts'
+import { currentStateKeys } from '../../src/actors/chainfire/state-keys.ts'
+import { must } from '../../src/base/assert.ts'
+import { sealInPlace } from '../../src/storage/record.ts'
+import type { Violation } from '../engine/report.ts'
+import type { Phase } from '../engine/suite.ts'
+import type { SimNode } from '../engine/world/node.ts'
+import { GROUP, type World } from '../engine/world/world.ts'
+import type { Operator } from './workload/operator.ts'
+import { rangeOf } from './workload/requests.ts'
+
+const TIMEOUT_US = 120_000_000
+const POLL_US = 500_000
+/** A version ends with its key, the length of its value, and its value. */
+const VALUE_LENGTH_BYTES = 4
+
+export class SilentCorruption implements Phase {
+  readonly deadlineUs: number
+  readonly #world: World
+  readonly #operator: Operator
+  #problem: string | undefined = 'no member could be defragmented'
+
+  constructor(world: World, operator: Operator) {
+    this.#world = world
+    this.#operator = operator
+    this.deadlineUs = world.scheduler.nowUs + TIMEOUT_US
+    this.#run()
+  }
+
+  get done(): boolean {
+    return this.#problem === undefined
+  }
+
+  violations(): Violation[] {
+    const message = this.#problem
+    const atUs = this.#world.scheduler.nowUs
+    return message === undefined ? [] : [{ invariant: 'corruption', message, atUs }]
+  }
+
+  async #run(): Promise<void> {
+    const world = this.#world
+    const operator = this.#operator
+    await operator.end()
+    const voters = world.rosters.latest?.members.filter(({ role }) => role === 'voter') ?? []
+    if (voters.length < 3) {
+      this.#problem = undefined
+      return
+    }
+    const victim = world.randomness.stream('silent-corruption', '').pick(world.replicas)
+    // Its rows are then complete and durable, and no compaction rewrites them.
+    while (
+      !(await operator.call(victim, (chainfire) => chainfire.alarms()))?.ok ||
+      !(await operator.call(victim, (chainfire) => chainfire.defragment()))?.ok
+    ) {
+      await operator.sleep(POLL_US)
+    }
+    const member = must(
+      world.rosters.latest?.members.find(({ name }) => name === victim.name),
+      'the victim is a member',
+    )
+    world.observer.corruptMember = BigInt(`0x${member.id}`)
+    alterLastVersion(victim)
+    while (this.#problem !== undefined) {
+      await operator.sleep(POLL_US)
+      this.#problem = await this.#findProblem(victim)
+    }
+    world.mark('disk.alteration-detected', victim.name)
+  }
+
+  async #findProblem(victim: SimNode): Promise<string | undefined> {
+    for (const node of this.#world.replicas) {
+      const read = await this.#operator.call(node, (chainfire) => chainfire.range(rangeOf('k')))
+      const isRefused = read && 'unavailable' in read && read.unavailable === 'corrupt'
+      if (node === victim && !isRefused) return `the altered data of ${node.name} was not detected`
+      if (node !== victim && !read?.ok) return `${node.name} is intact, but does not serve reads`
+    }
+    return this.#world.leader() === victim ? `${victim.name} is corrupt, but leads` : undefined
+  }
+}
+
+function alterLastVersion(node: SimNode): void {
+  const { rows } = node.setup.disk
+  const keys = currentStateKeys(GROUP, (key) => rows.get(key))
+  const page = rows.page({ ...keys.section('R'), reverse: true }, { rows: 1, bytes: 1 })
+  const [key, record] = must(page.rows[0], 'the last revision is never compacted')
+  const hasValue = readRevisions(keys, key, record).at(-1)?.kv?.value.length
+  const offset = record.length - 1 - (hasValue ? 0 : VALUE_LENGTH_BYTES)
+  rows.set(
+    key,
+    sealInPlace(
+      key,
+      Uint8Array.from(record, (byte, i) => (i === offset ? byte ^ 1 : byte)),
+    ),
+  )
+}
