@@ -2,22 +2,24 @@
 
 import { edit, type Mutant } from './mutant.ts'
 
+const SCHEDULE = 'sim/mutants/schedules/busy-operator.yaml'
+
 export const MAINTENANCE_MUTANTS: readonly Mutant[] = [
   {
     name: 'nospace-ignored-in-txn',
-    suite: 'maintenance',
+    schedule: SCHEDULE,
     breaks: 'NOSPACE rejects a transaction with a put',
     edits: [edit('core/chainfire/kv/alarms.ts', 'command.request.success.some(canGrow) || ', '')],
   },
   {
     name: 'compacted-versions-hashed',
-    suite: 'maintenance',
+    schedule: SCHEDULE,
     breaks: 'the hash does not depend on the progress of physical compaction',
     edits: [edit('core/chainfire/kv/data-hash.ts', ' || this.#isCompacted(version)', '')],
   },
   {
     name: 'values-not-hashed',
-    suite: 'maintenance',
+    schedule: SCHEDULE,
     breaks: 'a member whose data differs is detected',
     edits: [edit('core/chainfire/kv/data-hash.ts', 'else hashPair(this.#hash, kv)', '')],
   },

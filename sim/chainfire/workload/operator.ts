@@ -87,9 +87,8 @@ export class Operator {
   async #run(): Promise<void> {
     const actions = [
       () => this.#raiseAlarm(),
-      () => this.#compareHashes(),
-      () => this.#compareHashes(),
-      () => this.call(this.#anyNode(), (chainfire) => chainfire.defragment()),
+      () => this.#compareHashes(this.#recentRevision()),
+      () => this.#compact(this.#recentRevision()),
       () => this.#moveLeader(),
     ]
     while (this.#state !== 'done') {
@@ -108,9 +107,20 @@ export class Operator {
     await this.sleep(this.#random.below(600_000))
   }
 
-  async #compareHashes(): Promise<void> {
-    const { observer, replicas, scheduler } = this.#world
-    const revision = Math.max(1, observer.lastRevision - this.#random.below(3))
+  #recentRevision(): number {
+    return Math.max(1, this.#world.observer.lastRevision - this.#random.below(3))
+  }
+
+  /** Hashes before and after the physical compaction. */
+  async #compact(revision: number): Promise<void> {
+    await this.#write({ op: 'compact', revision })
+    await this.#compareHashes(revision)
+    await this.call(this.#anyNode(), (chainfire) => chainfire.defragment())
+    await this.#compareHashes(revision)
+  }
+
+  async #compareHashes(revision: number): Promise<void> {
+    const { replicas, scheduler } = this.#world
     const hashOn = async (node: SimNode) => {
       const outcome = await this.call(node, (chainfire) => chainfire.hash(revision))
       if (!outcome?.ok) return
