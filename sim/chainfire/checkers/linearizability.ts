@@ -208,14 +208,6 @@ function checkRealTime(
   checkNoFuture(completed, owners, violations)
 }
 
-function isSerializable(call: Call): boolean {
-  if (call.type === 'range') return call.request.serializable
-  if (call.type !== 'write' || call.command.op !== 'txn') return false
-  const { success, failure } = call.command.request
-  const ops = [...success, ...failure]
-  return ops.length > 0 && ops.every((each) => each.op === 'range' && each.request.serializable)
-}
-
 function checkNoFuture(
   completed: readonly Call[],
   owners: ReadonlyMap<number, WriteCall>,
