@@ -110,12 +110,13 @@ export function headerOf(call: Call): Header | undefined {
   return outcome !== undefined && 'header' in outcome ? outcome.header : undefined
 }
 
-/** As in etcd, a transaction is serializable if all its operations are, even if it has none. */
+/** A transaction is serializable if it has operations, and all of them are. */
 export function isSerializable(call: Call): boolean {
   if (call.type === 'range') return call.request.serializable
   if (call.type !== 'write' || call.command.op !== 'txn') return false
   const { success, failure } = call.command.request
-  return [...success, ...failure].every(({ op, request }) => op === 'range' && request.serializable)
+  const ops = [...success, ...failure]
+  return ops.length > 0 && ops.every(({ op, request }) => op === 'range' && request.serializable)
 }
 
 /** Whether the call is a write with an indeterminate outcome. */
