@@ -19,11 +19,13 @@ import {
  */
 const MAX_DISCARDED_BYTES = 32 * 1024 * 1024
 const DRAIN_POLL_MS = 10
+/** Node keeps reading requests while they wait, so a connection with more is closed. */
+export const MAX_PIPELINED_REQUESTS = 128
 
 interface Connection {
   readonly peer: Peer
-  /** More than one if the client pipelines its requests. */
-  readonly streams: Set<Http1Stream>
+  /** Only the first one runs, because pipelined requests must take effect in order. */
+  readonly streams: Http1Stream[]
 }
 
 export class Http1Streams {
@@ -31,23 +33,29 @@ export class Http1Streams {
 
   serve(request: IncomingMessage, response: ServerResponse, open: StreamHandler): void {
     const { peer, streams } = this.#connectionOf(request.socket)
-    const stream = new Http1Stream(request, response, peer)
-    streams.add(stream)
-    response.on('finish', () => streams.delete(stream))
-    stream.listen(open(stream))
+    if (streams.length >= MAX_PIPELINED_REQUESTS) {
+      request.socket.destroy()
+      return
+    }
+    const stream = new Http1Stream(request, response, peer, open)
+    response.on('finish', () => {
+      streams.shift()
+      streams[0]?.start()
+    })
+    if (streams.push(stream) === 1) stream.start()
   }
 
   /** Resolves when no response is in progress, or after `graceMs`. */
   async drain(graceMs: number): Promise<void> {
     const deadlineMs = performance.now() + graceMs
-    const isBusy = () => [...this.#connections.values()].some(({ streams }) => streams.size > 0)
+    const isBusy = () => [...this.#connections.values()].some(({ streams }) => streams.length > 0)
     while (isBusy() && performance.now() < deadlineMs) await sleep(DRAIN_POLL_MS)
   }
 
   #connectionOf(socket: Socket): Connection {
     const known = this.#connections.get(socket)
     if (known !== undefined) return known
-    const connection: Connection = { peer: new SocketPeer(socket), streams: new Set() }
+    const connection: Connection = { peer: new SocketPeer(socket), streams: [] }
     this.#connections.set(socket, connection)
     // A response that waits behind another one has no `close` event of its own.
     socket.once('close', () => {
@@ -64,12 +72,13 @@ class Http1Stream implements TransportStream {
   readonly peer: Peer
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
+  readonly #open: StreamHandler
   #receiver: StreamReceiver | undefined
   /** The response was ended, or the stream was aborted. */
   #ended = false
   #discardedBytes = 0
 
-  constructor(request: IncomingMessage, response: ServerResponse, peer: Peer) {
+  constructor(request: IncomingMessage, response: ServerResponse, peer: Peer, open: StreamHandler) {
     const fields: Record<string, string> = {
       ':method': request.method ?? '',
       ':path': request.url ?? '',
@@ -79,9 +88,12 @@ class Http1Stream implements TransportStream {
     this.peer = peer
     this.#request = request
     this.#response = response
+    this.#open = open
   }
 
-  listen(receiver: StreamReceiver): void {
+  start(): void {
+    if (this.#request.socket.destroyed) return
+    const receiver = this.#open(this)
     this.#receiver = receiver
     this.#request.on('data', (chunk: Buffer) => {
       if (this.#ended) this.#discard(chunk)

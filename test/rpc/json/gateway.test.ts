@@ -13,6 +13,7 @@ import { GrpcServer } from '../../../src/rpc/grpc/server.ts'
 import { type Call, type StreamingCall, service } from '../../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
+import { MAX_PIPELINED_REQUESTS } from '../../../src/rpc/http1-streams.ts'
 import { JsonGateway } from '../../../src/rpc/json/gateway.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
 import { KVDefinition } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
@@ -260,18 +261,34 @@ for (const version of [1, 2] as const) {
 describe('the JSON gateway and HTTP/1.1 connections', { timeout: 120_000 }, () => {
   const WATCH = 'POST /v3/watch HTTP/1.1\r\nhost: a\r\ncontent-length: 2\r\n\r\n{}'
 
-  it('sends a large stream message as one chunk, and cancels pipelined calls', async (t) => {
+  it('sends a large stream message as one chunk', async (t) => {
     const { listener, seen } = await start(t, 1)
     const socket = connect(listener.port, '127.0.0.1').setEncoding('latin1')
     let received = ''
-    socket.on('data', (chunk) => (received += chunk)).write(WATCH + WATCH)
-    await until(() => seen.watches.length === 2)
+    socket.on('data', (chunk) => (received += chunk)).write(WATCH)
+    await until(() => seen.watches.length === 1)
     seen.watches[0]?.send(eventOf(MIB))
     await until(() => received.endsWith('}\n\r\n'))
     const [, size = '', chunk = ''] = /\r\n\r\n(\w+)\r\n(.*\n)\r\n$/.exec(received) ?? []
     assert.equal(Number.parseInt(size, 16), chunk.length)
     socket.destroy()
-    await until(() => seen.aborted === 2)
+  })
+
+  it('runs pipelined requests one at a time, and limits their number', async (t) => {
+    const { listener, seen, post } = await start(t, 1)
+    const socket = connect(listener.port, '127.0.0.1').on('error', () => {})
+    const closed = new Promise((resolve) => socket.on('close', resolve))
+    socket.resume().write(WATCH.repeat(MAX_PIPELINED_REQUESTS))
+    for (const count of [1, 2]) {
+      seen.watches.at(-1)?.finish()
+      await until(() => seen.watches.length >= count)
+      await post('/v3/kv/range', {})
+      assert.equal(seen.watches.length, count)
+    }
+    socket.write(WATCH + WATCH)
+    await closed
+    await until(() => seen.aborted === 1)
+    assert.equal(seen.watches.length, 2)
   })
 
   it('protects only connections with an admitted message from eviction', async (t) => {
