@@ -177,7 +177,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
     const { budget } = this.#context
     while (this.#request === undefined) {
       if (this.#done || this.#paused) return false
-      if (this.#grpc !== undefined && !budget.allows(this.#read)) return false
+      if (!budget.allows(this.#read)) return false
       const json = this.#splitter.next()
       if (json === undefined) break
       if (json instanceof Status) this.#reject(json)
@@ -187,13 +187,11 @@ export class JsonCall implements StreamReceiver, TransportStream {
   }
 
   #onMessage(json: Buffer): void {
+    this.#context.budget.spend(json.length)
     const frame = requestFrame(this.#method.input, json)
     if (frame instanceof Status) this.#reject(frame)
     else if (this.#method.methodKind !== 'bidi_streaming') this.#request = frame
-    else {
-      this.#context.budget.spend(json.length)
-      this.#call().data(frame)
-    }
+    else this.#call().data(frame)
   }
 
   #halfClose(): void {

@@ -6,6 +6,7 @@ import {
   fromBinary,
   fromJson,
   type JsonValue,
+  ScalarType,
   toBinary,
   toJsonString,
 } from '@bufbuild/protobuf'
@@ -15,13 +16,17 @@ import { Code, Status } from '../grpc/status.ts'
 
 const READ = { ignoreUnknownFields: true }
 const WRITE = { useProtoFieldName: true }
+/** Converting millions of digits to a bigint would block the thread for seconds. */
+const MAX_INTEGER_CHARACTERS = 4096
 
 /** Returns a length-prefixed message, or INVALID_ARGUMENT. */
 export function requestFrame(type: DescMessage, json: Buffer): Bytes | Status {
   if (!isUtf8(json)) return new Status(Code.INVALID_ARGUMENT, 'the request is not valid UTF-8')
   let message: Bytes
   try {
-    message = toBinary(type, fromJson(type, parse(json.toString()), READ))
+    const value = parse(json.toString())
+    if (json.length > MAX_INTEGER_CHARACTERS) checkIntegerLengths(type, value)
+    message = toBinary(type, fromJson(type, value, READ))
   } catch (error) {
     return new Status(Code.INVALID_ARGUMENT, error instanceof Error ? error.message : String(error))
   }
@@ -43,4 +48,18 @@ function parse(text: string): JsonValue {
 
 function keepDigits(_name: string, value: unknown, context?: { source?: string }): unknown {
   return Number.isInteger(value) && !Number.isSafeInteger(value) ? context?.source : value
+}
+
+function checkIntegerLengths(type: DescMessage, json: JsonValue): void {
+  if (typeof json !== 'object' || json === null || Array.isArray(json)) return
+  for (const [key, member] of Object.entries(json)) {
+    const field = type.fields.find(({ name, jsonName }) => key === name || key === jsonName)
+    const isInteger = field?.scalar === ScalarType.INT64 || field?.scalar === ScalarType.UINT64
+    for (const value of Array.isArray(member) ? member : [member]) {
+      if (field?.message) checkIntegerLengths(field.message, value)
+      else if (isInteger && typeof value === 'string' && value.length > MAX_INTEGER_CHARACTERS) {
+        throw new Error(`${type.typeName}.${key} is too long for a 64-bit integer`)
+      }
+    }
+  }
 }

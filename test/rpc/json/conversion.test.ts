@@ -6,6 +6,7 @@ import { setImmediate } from 'node:timers/promises'
 import { fromJson, type JsonObject, toBinary } from '@bufbuild/protobuf'
 import fc from 'fast-check'
 import { Status } from '../../../src/rpc/grpc/status.ts'
+import { JsonCall } from '../../../src/rpc/json/call.ts'
 import { messageText, requestFrame } from '../../../src/rpc/json/messages.ts'
 import { MAX_DEPTH, MAX_VALUES, RequestSplitter } from '../../../src/rpc/json/request-splitter.ts'
 import { END_OF_MESSAGE, ResponseText } from '../../../src/rpc/json/response-text.ts'
@@ -68,6 +69,15 @@ test('a 64-bit integer keeps its digits, also as a JSON number', () => {
     const bytes = requestFrame(input, Buffer.from(`{"ID":${id}}`)) as Uint8Array
     assert.equal(messageText(input, bytes.subarray(5)), `{"ID":"${id}"}`)
   }
+})
+
+test('a very long integer is rejected before it is converted, but not a value of digits', () => {
+  const { input } = methodOf('KV', 'Txn')
+  const digits = '9'.repeat(100_000)
+  const convert = (put: object) =>
+    requestFrame(input, Buffer.from(JSON.stringify({ success: [{ requestPut: put }] })))
+  assert.match((convert({ lease: digits }) as Status).message, /PutRequest.lease is too long/)
+  assert.ok(convert({ value: digits, other: digits }) instanceof Uint8Array)
 })
 
 test('a response is converted in small pieces wherever its parts end', () => {
@@ -136,5 +146,22 @@ test('the large responses of a thread take turns, and convert a bounded amount i
   for (; ended < 3; await setImmediate()) {
     assert.ok(turnBytes < 512 * 1024, `${turnBytes} bytes in one turn`)
     turnBytes = 0
+  }
+})
+
+test('the unary requests of a thread take turns too', async () => {
+  const body = Buffer.from(JSON.stringify({ value: 'a'.repeat(100_000) }))
+  const http = { fields: {}, pause() {}, resume() {} } as unknown as TransportStream
+  let ended = 0
+  const open = () => ({ data() {}, end: () => void ended++, drained() {}, aborted() {} })
+  const context = { open, maxJsonBytes: 1e6, budget: new TurnBudget() }
+  for (let i = 0; i < 10; i++) {
+    const call = new JsonCall(context, { service: 'etcdserverpb.KV', name: 'Put' }, http)
+    call.data(body)
+    call.end()
+  }
+  for (const expected of [3, 6, 9, 10]) {
+    assert.equal(ended, expected)
+    await setImmediate()
   }
 })
