@@ -1,6 +1,7 @@
 /** The gate of etcd's users on three nodes: what it protects, and what it costs while it is disabled. */
 
 import assert from 'node:assert/strict'
+import type { X509Certificate } from 'node:crypto'
 import { describe, it } from 'node:test'
 import type { EtcdAuth } from '../../../src/api/chainfire/auth/components.ts'
 import { DENIED, NO_USER } from '../../../src/api/chainfire/auth/errors.ts'
@@ -68,6 +69,18 @@ describe("while etcd's authentication is disabled", () => {
 })
 
 describe("while etcd's authentication is enabled", () => {
+  it("the callers of a grpc-gateway proxy do not get its certificate's user", async () => {
+    const { cluster, auth } = await setUp()
+    assert.equal(await cluster.resolve(auth.store.enable(anyone)), undefined)
+    const certificate = { toLegacyObject: () => ({ subject: { CN: 'root' } }) } as X509Certificate
+    const admit = (fields: Record<string, string>) => {
+      const call = { ...callOf(RANGE), fields, peer: { address: '', certificate } }
+      return cluster.resolve(Promise.resolve(auth.gate.admit(call, KEY)))
+    }
+    assert.equal(await admit({}), undefined)
+    assert.equal(await admit({ 'grpcgateway-accept': '*/*' }), NO_USER)
+  })
+
   it('a node that restarts without a quorum admits nothing', async () => {
     const { cluster, auth, admit } = await setUp()
     assert.equal(await cluster.resolve(auth.store.enable(anyone)), undefined)
