@@ -71,8 +71,8 @@ interface Entry extends Winner {
 }
 
 /**
- * A call that waits survives leader changes and compactions. If its signal aborts, it removes its key
- * before it resolves.
+ * A call that waits survives leader changes and compactions. If its signal aborts before it has won,
+ * it removes its key before it resolves.
  */
 export class Queues {
   readonly #deps: QueueDeps
