@@ -163,6 +163,8 @@ describe('a backup under load', { timeout: 300_000 }, () => {
       await cluster.stop()
     })
     const flags = ['-c', cluster.directory, '--set', 'access=iam', '--reason', 'a fire']
+    // Beyond 32 bits, as with a backup that is a day old.
+    flags.push('--bump-revision', String(2 ** 33))
     const { clusterId } = JSON.parse(await plasma(['restore', file, ...flags]))
     assert.notEqual(clusterId, old.clusterId)
     for (let i = nodes - 1; i >= 0; i--) await cluster.startNode(i)

@@ -115,18 +115,49 @@ test('nothing is written for a damaged file, other settings or another node', as
   }
 })
 
-test('a data directory is never overwritten, even if it appears during the verification', async (t) => {
+test('a data directory is never overwritten', async (t) => {
   const config = configs(t)('n1', 'cluster.nodes=[n1]')
-  const read = passesOver(await fileOf())
   const format = () => readFileSync(join(config.data, 'FORMAT'), 'utf8')
-  let before = ''
-  const racing: BackupPass = (...args) => {
-    open(config).run()
-    before = format()
-    return read(...args)
-  }
-  await assert.rejects(restoreBackup([config], racing, OPTIONS), /belongs to cluster .* never over/)
+  open(config).run()
+  const before = format()
+  const restoring = restoreBackup([config], passesOver(await fileOf()), OPTIONS)
+  await assert.rejects(restoring, /belongs to cluster .* never over/)
   assert.equal(format(), before)
+})
+
+test('the node cannot start empty after a restore is killed during the verification', async (t) => {
+  const config = configs(t)('n1')
+  const file = await fileOf()
+  void restoreBackup([config], () => new Promise(() => {}), OPTIONS)
+  assert.throws(() => open(config), /the restore of .* is not finished/)
+  const damaged = restoreBackup([config], passesOver(file.subarray(0, -1)), OPTIONS)
+  await assert.rejects(damaged, /is truncated/)
+  assert.throws(() => open(config), /the restore of .* is not finished/)
+  await restoreBackup([config], passesOver(file), OPTIONS)
+  open(config)
+})
+
+test('a later restore of the same file continues above the revisions of the first', async (t) => {
+  const file = await fileOf()
+  const revisionAt = async (nowMs: number): Promise<number> => {
+    t.mock.method(Date, 'now', () => nowMs)
+    const config = configs(t)('n1')
+    await restoreBackup([config], passesOver(file), OPTIONS)
+    const { facts } = await withStoppedNode(config, '', (store) =>
+      StoppedGroup.open(store, CHAINFIRE),
+    )
+    return facts.revision
+  }
+  const bumped = REVISION + OPTIONS.bumpRevision
+  assert.equal(await revisionAt(0), bumped, 'a clock that is behind the backup')
+  assert.equal(await revisionAt(60_001), bumped + 60 * 100_000)
+  assert.ok((await revisionAt(8e15)) < 2 ** 49, 'a clock that is far ahead')
+})
+
+test('a malformed system record is reported by its key', async (t) => {
+  const records = recordsOf().with(-1, { type: 'pairs', pairs: [pairOf('iam/head', 9)] })
+  const restoring = restoreBackup([configs(t)('n1')], passesOver(await fileOf(records)), OPTIONS)
+  await assert.rejects(restoring, /the record iam.head in the backup is malformed/)
 })
 
 test('an interrupted restore cannot start, and is replaced by the next', async (t) => {

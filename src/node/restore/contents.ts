@@ -1,8 +1,8 @@
 /** Turns the records of a backup into the rows of a new node's store. */
 
 import { SYSTEM } from '../../actors/chainfire/system/group.ts'
-import { WINDOW_KEY } from '../../actors/flaredb/system-records.ts'
-import { HEAD_KEY, type RowWrite } from '../../actors/iam/rows.ts'
+import { WINDOW_KEY, windowRecord } from '../../actors/flaredb/system-records.ts'
+import { decodeHead, HEAD_KEY, type RowWrite } from '../../actors/iam/rows.ts'
 import type { NodeActorOptions } from '../../actors/options.ts'
 import type { BackupSummary } from '../../api/backup/formats/reader.ts'
 import type { BackupRecord } from '../../api/backup/formats/records.ts'
@@ -12,6 +12,7 @@ import { type GroupId, groupId } from '../../base/ids.ts'
 import type { KeyValue } from '../../core/chainfire/kv/types.ts'
 import { FIRST_REVISION } from '../../core/chainfire/mvcc/key-index.ts'
 import type { StoreOp } from '../../storage/store.ts'
+import { NodeError } from '../error.ts'
 import type { NewCluster } from '../new-cluster/plan.ts'
 import { FlareRestore } from './flare.ts'
 import { RestoredGroup } from './group.ts'
@@ -20,12 +21,26 @@ import { auditRows, isDropped, type RestoreAudit } from './system-records.ts'
 type RestoredNode = Pick<NodeActorOptions, 'node' | 'incarnation' | 'groups' | 'flare'>
 type Completion = RestoreAudit & Pick<NewCluster, 'bumpRevision' | 'bumpMs'>
 
+/**
+ * Revisions also rise with the age of the backup, faster than a cluster can write. A second restore
+ * therefore continues above the cluster of the first.
+ */
+const REVISIONS_PER_MS = 100
+/** 100 years. A wrong clock must not use up the safe integers. */
+const MAX_AGE_MS = 100 * 365 * 86_400_000
+
+/** The dropped records that their replacements are derived from, with their decoders. */
+const REPLACED_RECORDS = new Map<string, (value: Bytes) => unknown>([
+  [HEAD_KEY, decodeHead],
+  [WINDOW_KEY, windowRecord.decode],
+])
+
 /** The operations may be committed in any batches. The store is usable once all are. */
 export class RestoredContents {
   readonly #node: RestoredNode
   readonly #groups: ReadonlyMap<GroupId, RestoredGroup>
   readonly #flare: FlareRestore
-  /** The dropped records that their replacements are derived from. */
+  /** The values of `REPLACED_RECORDS`. */
   readonly #previous = new Map<string, Bytes>()
   #current: GroupId | undefined
 
@@ -57,6 +72,8 @@ export class RestoredContents {
 
   finish(backup: BackupSummary, completion: Completion): StoreOp[] {
     const { nowMs, bumpMs, bumpRevision } = completion
+    const ageMs = Math.min(Math.max(0, nowMs - backup.header.createdMs), MAX_AGE_MS)
+    const bump = bumpRevision + ageMs * REVISIONS_PER_MS
     const revisionOf = (group: GroupId): number =>
       backup.manifest.groups.find(({ name }) => name === group)?.revision ?? FIRST_REVISION
     const flare = this.#flare.finish({ nowMs, bumpMs, window: this.#previous.get(WINDOW_KEY) })
@@ -65,7 +82,7 @@ export class RestoredContents {
       ...flare.ops,
       ...this.#group(SYSTEM).addPairs(pairsOf(rows, revisionOf(SYSTEM) + 1)),
       ...[...this.#groups].flatMap(([id, group]) =>
-        group.finish(this.#node.node, revisionOf(id) + bumpRevision),
+        group.finish(this.#node.node, revisionOf(id) + bump),
       ),
     ]
   }
@@ -77,9 +94,18 @@ export class RestoredContents {
   #keptRecords(pairs: readonly KeyValue[]): KeyValue[] {
     return pairs.filter((pair) => {
       const key = keyText(pair.key)
-      if (key === HEAD_KEY || key === WINDOW_KEY) this.#previous.set(key, ownBytes(pair.value))
+      if (REPLACED_RECORDS.has(key)) this.#remember(key, pair.value)
       return !isDropped(key)
     })
+  }
+
+  #remember(key: string, value: Bytes): void {
+    try {
+      REPLACED_RECORDS.get(key)?.(value)
+    } catch {
+      throw new NodeError(`the record ${key} in the backup is malformed; use another backup`)
+    }
+    this.#previous.set(key, ownBytes(value))
   }
 }
 

@@ -137,6 +137,30 @@ test('the writer rejects records that are out of order or too large', async () =
   await assert.rejects(encode(RECORDS.slice(0, 5)), /after all groups/)
 })
 
+test('values that no cluster has are rejected, although all checksums match', async () => {
+  const pairs = (change: object): BackupRecord => ({
+    type: 'pairs',
+    pairs: [{ ...pair('c', 9), ...change }],
+  })
+  const cases: [number, BackupRecord, RegExp][] = [
+    [1, { type: 'group', name: 'chainfire', revision: 2 ** 53 - 1 }, /revision must be from 1/],
+    [2, { type: 'leases', leases: [{ id: 0n, ttl: 60, owner: '' }] }, /ID of a lease/],
+    [4, pairs({ version: 0 }), /a key and a version/],
+    [4, pairs({ key: keyBytes('') }), /a key and a version/],
+    [4, pairs({ createRevision: 0 }), /create revisions/],
+    [4, pairs({ createRevision: 10 }), /create revisions/],
+    [6, { type: 'flare', timestamp: -1n }, /timestamp must be positive/],
+    [9, { ...namespace, id: 1, name: 'cache', mode: 'strong' }, /unique/],
+    [9, { ...namespace, id: 2, name: 'bank', mode: 'strong' }, /unique/],
+    [9, { ...namespace, id: 2 ** 32, name: 'cache', mode: 'strong' }, /ID of a namespace/],
+    [10, { type: 'rows', rows: [{ ...row('a'), version: -1n }] }, /version of a row/],
+  ]
+  for (const [index, record, message] of cases) {
+    const frames = RECORDS.with(index, record).map(encodeFrame)
+    await rejects(Buffer.concat([FILE.subarray(0, 16), ...frames]), message)
+  }
+})
+
 test('the error for a foreign file says what it is', async () => {
   const bolt = Buffer.alloc(4096)
   bolt.writeUInt32LE(0xed0cdaed, 16)

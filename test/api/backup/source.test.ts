@@ -7,9 +7,9 @@ import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { readBackup } from '../../../src/api/backup/formats/reader.ts'
 import { snapshotHandler } from '../../../src/api/backup/snapshot-handler.ts'
 import { type BackupDeps, type BackupPiece, takeBackup } from '../../../src/api/backup/source.ts'
-import { type Bytes, keyText } from '../../../src/base/bytes.ts'
+import { type Bytes, keyBytes, keyText } from '../../../src/base/bytes.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
-import type { Command } from '../../../src/core/chainfire/kv/types.ts'
+import type { Command, ImportStep } from '../../../src/core/chainfire/kv/types.ts'
 import { failure, success } from '../../../src/core/iam/outcome.ts'
 import type { StreamingCall } from '../../../src/rpc/grpc/service.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
@@ -123,6 +123,29 @@ test('a member with a CORRUPT alarm starts no backup and finishes none', async (
   await write({ op: 'alarm', action: 'activate', alarm: { type: 'CORRUPT', member: 0n } })
   assert.match(messageOf(await read(backup)), /a CORRUPT alarm applies to n1/)
   assert.match(messageOf(await read(takeBackup(depsOf(N1)), 1)), /a CORRUPT alarm applies to n1/)
+})
+
+test('a backup during an import has whole revisions, and keeps its own', async () => {
+  const { write, depsOf, read } = await start(1)
+  for (const id of LEASES) await write({ op: 'lease-revoke', id, term: 0, grantIndex: 0 })
+  await write(remove('k', 'l'))
+  const send = (step: ImportStep) => write({ op: 'import', step })
+  const copy = (sequence: number, revision: number, ...changes: [string, number][]) =>
+    send({
+      ...{ type: 'copy', run: 1n, sequence, revision, verifiedRevision: 0, endedLeases: [] },
+      leases: [{ id: BigInt(sequence), ttl: 60 }],
+      changes: changes.map(([key, modRevision]) => ({
+        ...{ key: keyBytes(key), value: keyBytes(String(modRevision)) },
+        ...{ createRevision: 2, modRevision, version: modRevision, lease: 1n },
+      })),
+    })
+  await send({ type: 'start', source: 1n, run: 1n, previousRun: 0n })
+  await copy(1, 200, ['a', 100], ['b', 200], ['a', 201])
+  const backup = takeBackup(depsOf(N1))
+  const first = await read(backup, 2)
+  assert.equal(await copy(2, 300, ['c', 201], ['b', 300]), 300)
+  const { items } = await contentsOf(first, await read(backup))
+  assert.deepEqual(items, ['a=100', 'b=200', 'lease 1'])
 })
 
 test('a node takes two backups at a time', async () => {

@@ -27,7 +27,7 @@ export const BACKUP_GROUPS = ['chainfire', 'system'] as const
 export type BackupGroup = (typeof BACKUP_GROUPS)[number]
 
 /** Of a list in one record. */
-const MAX_ITEMS = 1 << 16
+export const MAX_ITEMS = 1 << 16
 
 const name = text(256)
 const field = bytes(2 * 1024 * 1024)
