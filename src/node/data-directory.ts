@@ -11,10 +11,8 @@ import { createHash } from 'node:crypto'
 import {
   existsSync,
   mkdirSync,
-  readdirSync,
   readFileSync,
   renameSync,
-  rmdirSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -131,7 +129,7 @@ export function replaceDataDirectory(directory: DataDirectory): void {
 }
 
 /** Throws `NodeError` unless the directory is empty, absent or left by an interrupted restore. */
-function checkRestorable(path: string): void {
+export function checkRestorable(path: string): void {
   withDirectoryErrors(path, () => {
     const identity = statSync(join(path, 'FORMAT'), { throwIfNoEntry: false }) && readIdentity(path)
     if (identity ? identity.restore?.isFinished === false : !hasData(path)) return
@@ -147,43 +145,19 @@ function checkRestorable(path: string): void {
   })
 }
 
-export interface RestoreReservation {
-  /** Removes what the reservation has created. Not after `begin`. */
-  cancel(): void
-  /** Gives the directory a new key and an empty store. */
-  begin(): Identity
-}
-
-/**
- * Locks the directory and marks it as an unfinished restore, so that it cannot start as an empty node,
- * even if this process is killed. It and the methods of its result throw `NodeError`.
- */
-export function reserveForRestore(
-  options: DirectoryOptions,
-  clusterId: string,
-): RestoreReservation {
+/** Locks the directory, and gives it a new identity and an empty store. Throws `NodeError`. */
+export function beginRestore(options: DirectoryOptions, clusterId: string): Identity {
   const { path, node } = options
-  const inDirectory = <T>(operation: () => T): T => withDirectoryErrors(path, operation)
-  checkRestorable(path)
-  const format = join(path, 'FORMAT')
-  const [existed, wasMarked] = [existsSync(path), existsSync(format)]
-  const directory = newDirectory(options, false)
-  const identity = { ...directory.identity, restore: { clusterId, isFinished: false } }
-  inDirectory(() => lockDirectory(path, node))
-  writeFormat(path, identity)
-  return {
-    cancel: () =>
-      inDirectory(() => {
-        if (!wasMarked) rmSync(format)
-        releaseDataDirectory(path)
-        if (!existed && readdirSync(path).length === 0) rmdirSync(path)
-      }),
-    begin: () =>
-      inDirectory(() => {
-        rmSync(join(path, 'store'), { recursive: true, force: true })
-        return writeDirectory({ ...directory, identity }).identity
-      }),
-  }
+  return withDirectoryErrors(path, () => {
+    checkRestorable(path)
+    lockDirectory(path, node)
+    const directory = newDirectory(options, false)
+    const identity = { ...directory.identity, restore: { clusterId, isFinished: false } }
+    // Written first as well, so that an interruption leaves nothing that starts as an empty node.
+    writeFormat(path, identity)
+    rmSync(join(path, 'store'), { recursive: true, force: true })
+    return writeDirectory({ ...directory, identity }).identity
+  })
 }
 
 export interface JoinedDirectoryOptions {
@@ -270,9 +244,7 @@ function writeDirectory(directory: DataDirectory): DataDirectory {
 function readDirectory({ path, clusterName, node }: DirectoryOptions): DataDirectory {
   const identity = readIdentity(path)
   if (identity.restore?.isFinished === false) {
-    throw new NodeError(
-      `the restore of ${path} is not finished; run plasma restore again, or delete the directory to start without the backup`,
-    )
+    throw new NodeError(`the restore of ${path} is not finished; run plasma restore again`)
   }
   if (identity.node !== node) {
     throw new NodeError(

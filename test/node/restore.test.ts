@@ -115,26 +115,18 @@ test('nothing is written for a damaged file, other settings or another node', as
   }
 })
 
-test('a data directory is never overwritten', async (t) => {
+test('a data directory is never overwritten, even if it appears during the verification', async (t) => {
   const config = configs(t)('n1', 'cluster.nodes=[n1]')
+  const read = passesOver(await fileOf())
   const format = () => readFileSync(join(config.data, 'FORMAT'), 'utf8')
-  open(config).run()
-  const before = format()
-  const restoring = restoreBackup([config], passesOver(await fileOf()), OPTIONS)
-  await assert.rejects(restoring, /belongs to cluster .* never over/)
+  let before = ''
+  const racing: BackupPass = (...args) => {
+    open(config).run()
+    before = format()
+    return read(...args)
+  }
+  await assert.rejects(restoreBackup([config], racing, OPTIONS), /belongs to cluster .* never over/)
   assert.equal(format(), before)
-})
-
-test('the node cannot start empty after a restore is killed during the verification', async (t) => {
-  const config = configs(t)('n1')
-  const file = await fileOf()
-  void restoreBackup([config], () => new Promise(() => {}), OPTIONS)
-  assert.throws(() => open(config), /the restore of .* is not finished/)
-  const damaged = restoreBackup([config], passesOver(file.subarray(0, -1)), OPTIONS)
-  await assert.rejects(damaged, /is truncated/)
-  assert.throws(() => open(config), /the restore of .* is not finished/)
-  await restoreBackup([config], passesOver(file), OPTIONS)
-  open(config)
 })
 
 test('a later restore of the same file continues above the revisions of the first', async (t) => {

@@ -10,9 +10,10 @@ import { StoreOpenError } from '../../storage/level/level-store.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import {
+  beginRestore,
   checkJoinable,
+  checkRestorable,
   releaseDataDirectory,
-  reserveForRestore,
   writeFormat,
 } from '../data-directory.ts'
 import { NodeError } from '../error.ts'
@@ -36,7 +37,7 @@ export interface Restored {
 }
 
 /**
- * `configs` are those of the new cluster's nodes on this machine. No data is written until the backup
+ * `configs` are those of the new cluster's nodes on this machine. Nothing is written until the backup
  * has been verified. Throws `NodeError`.
  */
 export async function restoreBackup(
@@ -47,23 +48,17 @@ export async function restoreBackup(
   checkReason(options.reason)
   const config = firstNodeOf(configs)
   const { data: path, cluster } = config
+  checkRestorable(path)
+  for (const other of configs) if (other !== config) checkJoinable(other.data)
+  const verified = await read('verify', (record) => {
+    if (record.type === 'header') checkSettings(config, record)
+  })
+
   const clusterId = randomBytes(8).toString('hex')
   const node = nodeName(config.node)
   createPrivateFiles()
-  const reservation = reserveForRestore({ path, clusterName: cluster.name, node }, clusterId)
-  let verified: BackupSummary
+  const identity = beginRestore({ path, clusterName: cluster.name, node }, clusterId)
   try {
-    for (const other of configs) if (other !== config) checkJoinable(other.data)
-    verified = await read('verify', (record) => {
-      if (record.type === 'header') checkSettings(config, record)
-    })
-  } catch (error) {
-    reservation.cancel()
-    throw error
-  }
-
-  try {
-    const identity = reservation.begin()
     const contents = new RestoredContents({
       node,
       incarnation: identity.incarnation,
