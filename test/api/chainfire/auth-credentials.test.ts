@@ -54,6 +54,18 @@ describe('a login', () => {
     assert.equal(await logIn('ada', 'right'), undefined)
   })
 
+  it('counts while its hash is computed, and no longer once it has succeeded', async () => {
+    const { hasher, logIn } = setUp()
+    await Promise.all(Array.from({ length: 50 }, (_, i) => logIn('ada', `guess ${i}`)))
+    assert.equal(hasher.hashes, 10)
+    await Promise.all(Array.from({ length: 200 }, (_, i) => logIn(`user ${i}`, 'guess')))
+    assert.equal(hasher.hashes, 100)
+    for (let i = 0; i < 200; i++)
+      assert.equal(await logIn(`ada ${i}`, 'right', '10.0.0.2'), undefined)
+    for (let i = 0; i < 9; i++) await logIn('ada 0', `guess ${i}`, '10.0.0.2')
+    assert.equal(await logIn('ada 0', 'right', '10.0.0.2'), undefined)
+  })
+
   it('that succeeded before needs no hash, even from an address at its limit', async () => {
     const { hasher, logIn } = setUp()
     await Promise.all([logIn('ada', 'right'), logIn('ada', 'right')])

@@ -64,38 +64,33 @@ export class Passwords {
     const accounts = stored === undefined ? this.#unknownUsers : this.#users
     const nowMs = this.#clock.monotonicMs()
     if (accounts.isExhausted(account, ACCOUNT_LIMIT, nowMs)) return ETCD_ERRORS.tooManyRequests
-    const verified = this.#verification(network, login, stored)
-    if (verified !== undefined && (await verified)) return undefined
-    // An attempt that was not hashed counts too, because it was compared with the fingerprints.
-    accounts.add(account, ACCOUNT_LIMIT, this.#clock.monotonicMs())
+    const salt = stored?.salt ?? this.#secret
+    const fingerprint = this.#fingerprintOf(login, salt)
+    // A password that was right before needs no hash, so a flood of attempts does not delay it.
+    const known = this.#verified.get(fingerprint)
+    if (known !== undefined) return (await known) ? undefined : ETCD_ERRORS.authFailed
+    // An attempt counts until it has succeeded, or concurrent guesses would exceed the limits. It
+    // also counts if it is not hashed, because it was compared with the fingerprints.
+    accounts.add(account, ACCOUNT_LIMIT, nowMs)
+    if (this.#networks.isExhausted(network, ADDRESS_LIMIT, nowMs))
+      return ETCD_ERRORS.tooManyRequests
+    const verified = this.#hasher
+      .hash(network, login.password, salt)
+      ?.then((hash) => stored !== undefined && timingSafeEqual(hash, stored.hash))
     if (verified === undefined) return ETCD_ERRORS.tooManyRequests
-    this.#networks.add(network, ADDRESS_LIMIT, this.#clock.monotonicMs())
-    return ETCD_ERRORS.authFailed
+    this.#networks.add(network, ADDRESS_LIMIT, nowMs)
+    this.#remember(fingerprint, verified)
+    if (!(await verified)) return ETCD_ERRORS.authFailed
+    accounts.refund(account, ACCOUNT_LIMIT)
+    this.#networks.refund(network, ADDRESS_LIMIT)
+    return undefined
   }
 
-  /**
-   * A password that was right before needs no hash, so a flood of attempts does not delay it. Returns
-   * undefined if a hash is needed but not allowed.
-   */
-  #verification(
-    network: string,
-    { name, password }: Login,
-    stored: PasswordHash | undefined,
-  ): Promise<boolean> | undefined {
-    const salt = stored?.salt ?? this.#secret
-    const fingerprint = createHmac('sha256', this.#secret)
+  #fingerprintOf({ name, password }: Login, salt: Bytes): string {
+    return createHmac('sha256', this.#secret)
       .update(salt)
       .update(JSON.stringify([name, password]))
       .digest('base64')
-    const known = this.#verified.get(fingerprint)
-    if (known !== undefined) return known
-    if (this.#networks.isExhausted(network, ADDRESS_LIMIT, this.#clock.monotonicMs()))
-      return undefined
-    const verified = this.#hasher
-      .hash(network, password, salt)
-      ?.then((hash) => stored !== undefined && timingSafeEqual(hash, stored.hash))
-    if (verified !== undefined) this.#remember(fingerprint, verified)
-    return verified
   }
 
   #remember(fingerprint: string, verified: Promise<boolean>): void {
