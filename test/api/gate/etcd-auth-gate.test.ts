@@ -66,6 +66,16 @@ describe("while etcd's authentication is disabled", () => {
     assert.match(rejection?.message ?? '', /member n3 did not confirm/)
     assert.partialDeepStrictEqual(await cluster.resolve(auth.store.read()), { mode: 'disabled' })
   })
+
+  it('enabling fails while a node that the system group has removed is still leaving', async () => {
+    const { cluster } = await setUp()
+    const roster = cluster.roster(N1)!
+    const leaving = { ...roster.members[0]!, name: nodeName('n4'), state: 'leaving' } as const
+    const members = [...roster.members, leaving]
+    const { store } = etcdAuthOf(cluster, N1, { roster: () => ({ ...roster, members }) })
+    const rejection = await cluster.resolve(store.enable(anyone))
+    assert.match(rejection?.message ?? '', /member n4 did not confirm/)
+  })
 })
 
 describe("while etcd's authentication is enabled", () => {

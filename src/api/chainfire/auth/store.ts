@@ -9,6 +9,7 @@ import type { NodeName } from '../../../base/ids.ts'
 import { type AuthChange, applyAuthChange } from '../../../core/chainfire/auth/changes.ts'
 import type { AuthState } from '../../../core/chainfire/auth/state.ts'
 import { success } from '../../../core/iam/outcome.ts'
+import type { Roster } from '../../../core/membership/roster.ts'
 import type { Rejection } from '../../../rpc/grpc/interceptor.ts'
 import { Status } from '../../../rpc/grpc/status.ts'
 import { askAsync, type ExternalCaller } from '../../../runtime/index.ts'
@@ -42,12 +43,14 @@ export class AuthStore {
   readonly #external: ExternalCaller
   readonly #records: RecordStore
   readonly #members: MemberRotation
+  readonly #roster: () => Roster | undefined
   #commits = 0
 
   constructor(external: ExternalCaller, options: RecordStoreOptions) {
     this.#external = external
     this.#records = new RecordStore(external, options)
     this.#members = new MemberRotation(options.node, options.roster)
+    this.#roster = options.roster
   }
 
   /** A linearizable read. */
@@ -103,11 +106,16 @@ export class AuthStore {
     return { ...outcome.value.value, revision: outcome.value.revision }
   }
 
-  /** Waits until every member of the system group has `revision` on disk. */
+  /**
+   * Waits until every member of the system group has `revision` on disk. That includes a leaving node
+   * that the group has already removed, because it may still serve Chainfire and trust its replica.
+   */
   async #awaitMembers(revision: number): Promise<Rejection> {
     const deadlineMs = this.#external.nowMs() + MEMBERS_TIMEOUT_MS
+    const listed = this.#roster()?.members ?? []
+    const leaving = listed.filter(({ state, role }) => state === 'leaving' && role !== 'store')
     // The loop also visits the members that it adds.
-    const nodes = new Set([this.#members.current])
+    const nodes = new Set([this.#members.current, ...leaving.map(({ name }) => name)])
     for (const node of nodes) {
       const members = await this.#awaitMember(node, revision, deadlineMs)
       if (members === undefined) {
