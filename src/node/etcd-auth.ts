@@ -58,16 +58,16 @@ export function startEtcdAuth(
 /**
  * Every node, even a removed one, has the key of the node CA, and could certify the name `root`,
  * also through a self-issued intermediate. So another trusted CA must have signed the certificate.
+ * That also applies without `tls.issuerCert`, because `tls.ca` may still vouch for a node CA.
  */
 function certificateFilter(spec: NodeSpec, log: Log): (leaf: X509Certificate) => boolean {
   const file = spec.inviter.tls?.issuerCert
-  if (file === undefined) return () => true
   try {
-    const nodeKey = new X509Certificate(readFileSync(file)).publicKey
+    const nodeCa = file === undefined ? undefined : new X509Certificate(readFileSync(file))
     return (leaf) => {
       const trusted = spec.tls?.identity.ca
       const keys = trusted ? certificatesIn(trusted).map(({ publicKey }) => publicKey) : []
-      return keys.some((key) => !key.equals(nodeKey) && leaf.verify(key))
+      return keys.some((key) => !nodeCa?.publicKey.equals(key) && leaf.verify(key))
     }
   } catch (error) {
     log.warn({ file, error }, 'tls.issuerCert is unreadable, so no certificate names an etcd user')

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { type ConnectOptions, connect, type PlasmaClient } from '../../src/client/connect.ts'
@@ -85,6 +85,9 @@ describe("etcd's users", { timeout: 240_000 }, () => {
     const earlier = cluster.child(0)
     await earlier.stop()
     writeFileSync(file, 'second password\n')
+    // For the next test.
+    const config = readFileSync(cluster.node(0).file, 'utf8')
+    writeFileSync(cluster.node(0).file, config.replace(/,?\s*issuer(Cert|Key): [^\s,]+/g, ''))
     const node = await cluster.startNode(0)
     await node.waitForLine(/root password was reset/, 60_000)
     assert.equal(existsSync(file), false)
@@ -106,5 +109,11 @@ describe("etcd's users", { timeout: 240_000 }, () => {
     const { code, stderr } = await listInvites('--user', 'root:second password')
     assert.equal(code, 0, stderr)
     assert.doesNotMatch(earlier.output + node.output, /(first|second) password/)
+  })
+
+  it('the node CA names no user on a node without tls.issuerCert either', async () => {
+    assert.doesNotMatch(readFileSync(cluster.node(0).file, 'utf8'), /issuer/)
+    const tls = { ca: ownTls().ca, ...(await issueFromNodeCa(fileOf(''), 'root')) }
+    await assert.rejects(connectAs({ tls }).kv.get('a'), /user name is empty/)
   })
 })
