@@ -236,7 +236,7 @@ function announce({ data }: NodeConfig, spec: NodeSpec, { address }: SwarmLinks,
   if (spec.access === 'open')
     log.warn(
       {},
-      'authentication is disabled; any client that can reach a port may read and write everything',
+      "access is open; any client that can reach a port may read and write everything, except what etcd's users protect",
     )
   log.info(ready, 'ready')
 }

@@ -27,10 +27,7 @@ describe('three nodes', () => {
   }
 
   it('warns at startup that access is open', () => {
-    assert.match(
-      cluster.child(0).output,
-      /authentication is disabled; any client that can reach a port/,
-    )
+    assert.match(cluster.child(0).output, /access is open; any client that can reach a port/)
   })
 
   it('a put through any node is visible on every node', async () => {
