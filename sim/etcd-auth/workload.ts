@@ -174,6 +174,7 @@ export class EtcdAuthWorkload {
         hasher: { hash: () => undefined },
         baseGate: OPEN_GATE,
         namesUser: () => false,
+        isRemote: () => false,
         // Tokens do not expire, whatever happens to the date.
         clock: { monotonicMs: () => clock.monotonicMs(), wallMs: () => 0 },
         randomBytes: (length) => new Uint8Array(length),

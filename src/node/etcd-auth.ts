@@ -14,10 +14,13 @@ import type { Roster } from '../core/membership/roster.ts'
 import { Code, Status } from '../rpc/grpc/status.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
+import { isLoopback } from './config/addresses.ts'
 import { certificatesIn, clientAuthOf } from './config/tls-files.ts'
 import { routerTimeoutMs } from './routers.ts'
 import type { NodeSpec } from './spec.ts'
 
+/** The forms in which a socket reports a loopback peer. Parsing would cost more than a read. */
+const LOOPBACK = /^(?:(?:::ffff:)?127\.|::1$)/
 const ROOT_PASSWORD_FILE = 'root-password'
 /** The retry interval while the cluster is unavailable. */
 const RETRY_MS = 1_000
@@ -38,6 +41,9 @@ export function startEtcdAuth(
     hasher: new PasswordHasher(spec.hashLock),
     baseGate: hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE,
     namesUser: certificateFilter(spec, log),
+    isRemote: isLoopback(spec.clientAddress)
+      ? () => false
+      : ({ address }) => !LOOPBACK.test(address),
     clock: host.clock,
     randomBytes: secureRandomBytes,
     meter,

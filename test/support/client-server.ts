@@ -114,6 +114,7 @@ export const etcdAuthOf = (
     hasher: { hash: async (_source, password) => hash('sha256', password, 'buffer') },
     baseGate: OPEN_GATE,
     namesUser: () => true,
+    isRemote: () => false,
     clock: SYSTEM_CLOCK,
     randomBytes: secureRandomBytes,
     meter: NOOP_METER,

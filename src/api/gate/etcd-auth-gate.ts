@@ -1,6 +1,8 @@
 /**
  * The gate for `access: open`. While etcd's authentication is enabled, it decides the permissions of
  * `RULES` by etcd's users and roles. Otherwise it allows everything.
+ *
+ * Callers on other machines get only what etcd's users protect, and only while they do.
  */
 
 import type { X509Certificate } from 'node:crypto'
@@ -8,7 +10,8 @@ import { AccessTable, isRoot, type KeyAccess } from '../../core/chainfire/auth/a
 import type { AuthState, KeyRange, User } from '../../core/chainfire/auth/state.ts'
 import type { ResourceRef } from '../../core/iam/types.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
-import { Status } from '../../rpc/grpc/status.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
+import type { Peer } from '../../rpc/transport.ts'
 import type { AuthCache } from '../chainfire/auth/cache.ts'
 import { DENIED, INVALID_TOKEN, NO_USER } from '../chainfire/auth/errors.ts'
 import type { AuthTokens } from '../chainfire/auth/tokens.ts'
@@ -21,7 +24,9 @@ import { MANAGE_AUTH } from './rules/chainfire.ts'
 import { ANONYMOUS, type RequiredAccess, type Rule } from './rules/rule.ts'
 
 /** The services to which etcd's users do not apply. Every other one is protected. */
-const OTHER_SERVICES = /^(?:flaredb\.|iam\.|grpc\.|plasma\.v1\.Actors\/)/
+const OTHER_SERVICES = /^(?:flaredb\.|iam\.|plasma\.v1\.Actors(?:\/|$))/
+/** Health checks and reflection. */
+const GRPC_SERVICES = /^grpc\./
 /** They reveal no keys, and clients such as Patroni call them before they log in. */
 const PUBLIC_METHODS: ReadonlySet<string> = new Set([
   'etcdserverpb.Cluster/MemberList',
@@ -29,12 +34,22 @@ const PUBLIC_METHODS: ReadonlySet<string> = new Set([
   'plasma.v1.Membership/ListMembers',
 ])
 
+const LOCAL_SERVICE = new Status(
+  Code.PERMISSION_DENIED,
+  'with "access: open", this service accepts only loopback connections; connect to 127.0.0.1, or use "access: iam"',
+)
+const NOT_ENABLED = new Status(
+  Code.PERMISSION_DENIED,
+  'other machines are served only while authentication is enabled; run "etcdctl auth enable" on a node, through 127.0.0.1',
+)
+
 const ROOT_ONLY: readonly RequiredAccess[] = [MANAGE_AUTH]
 
 /** By `service/method`: the rules, with etcd's exceptions. A method without a rule needs root. */
 const ETCD_RULES = new Map(RULES)
 for (const name of RULES.keys()) {
-  if (OTHER_SERVICES.test(name) || PUBLIC_METHODS.has(name)) ETCD_RULES.set(name, ANONYMOUS)
+  const isPublic = GRPC_SERVICES.test(name) || PUBLIC_METHODS.has(name)
+  if (isPublic || OTHER_SERVICES.test(name)) ETCD_RULES.set(name, ANONYMOUS)
 }
 ETCD_RULES.delete('etcdserverpb.Auth/AuthStatus')
 const requireRoot: Rule<unknown> = () => ROOT_ONLY
@@ -51,6 +66,7 @@ export interface EtcdAuthGateDeps {
   readonly tokens: AuthTokens
   readonly baseGate: Gate
   readonly namesUser: (certificate: X509Certificate) => boolean
+  readonly isRemote: (peer: Peer) => boolean
 }
 
 export class EtcdAuthGate implements Gate, KeyAuthorizer {
@@ -91,11 +107,14 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
 
   #admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
     const rule = this.#ruleOf(call.method)
-    if (rule === ANONYMOUS) return undefined
+    const isRemote = this.#deps.isRemote(call.peer)
+    if (rule === ANONYMOUS)
+      return isRemote && OTHER_SERVICES.test(call.method.service) ? LOCAL_SERVICE : undefined
     const table = this.#deps.cache.current()
     if (table instanceof Promise)
       return table.then((confirmed) => this.#admitBy(confirmed, call, rule(request)))
-    return table.isEnabled || isStream(call) ? this.#admitBy(table, call, rule(request)) : undefined
+    const needsDecision = table.isEnabled || isRemote || isStream(call)
+    return needsDecision ? this.#admitBy(table, call, rule(request)) : undefined
   }
 
   #ruleOf(method: InterceptedCall['method']): Rule<unknown> | typeof ANONYMOUS {
@@ -130,7 +149,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
     required: readonly RequiredAccess[],
   ): Rejection {
     if (table === undefined) return ETCD_ERRORS.noLeader
-    if (!table.isEnabled) return undefined
+    if (!table.isEnabled) return this.#deps.isRemote(call.peer) ? NOT_ENABLED : undefined
     const user = this.#authenticate(table, call)
     if (user instanceof Status) return user
     return isRoot(user) || required.every((each) => permits(table, user, each)) ? undefined : DENIED

@@ -45,10 +45,12 @@ const RULES: readonly Rule[] = [
   ({ links }) => checkLinkAddresses('bootstrap', links.bootstrap),
   ({ links }) => checkLinkAddresses('dht', Array.isArray(links.dht) ? links.dht : []),
   ({ access, client, http }) => {
-    const exposed = [client, http].find(({ host }) => !isLoopback(host))
+    const listeners = client.remoteEtcdUsers ? [http] : [client, http]
+    const exposed = listeners.find(({ host }) => !isLoopback(host))
     if (access !== 'open' || exposed === undefined) return undefined
     const message = `cannot be open while listening on ${exposed.host}, which other machines can reach`
-    return { path: ['access'], message, fix: 'set it to iam, or listen on 127.0.0.1' }
+    const forEtcd = exposed === client ? "; for etcd's users, set client.remoteEtcdUsers" : ''
+    return { path: ['access'], message, fix: `set it to iam, or listen on 127.0.0.1${forEtcd}` }
   },
   ({ client, http, links, debug }) => {
     // The debug endpoints are unauthenticated.

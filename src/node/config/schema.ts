@@ -335,7 +335,15 @@ export const configSchema = z.strictObject({
   cluster,
   node: name.describe('Name of this node'),
   data: z.string().min(1).describe('Data directory, relative to this file'),
-  client: listener.describe('Listener for etcd and other gRPC clients. Port 0 picks a free port'),
+  client: listener
+    .extend({
+      remoteEtcdUsers: flag()
+        .default(false)
+        .describe(
+          "With access: open, serve etcd's API to other machines while etcd's authentication is enabled",
+        ),
+    })
+    .describe('Listener for etcd and other gRPC clients. Port 0 picks a free port'),
   http: listener
     .extend({
       tls: flag().default(true).describe('Use TLS on this port if the client port does'),

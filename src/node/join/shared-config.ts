@@ -4,7 +4,7 @@ import type { Setting } from '../../core/membership/identity.ts'
 import { configSchema, leafPaths, type NodeConfig } from '../config/schema.ts'
 
 const SHARED =
-  /^(cluster\.(name|secret)|access|http\.tls|tls\.clientAuth|links\.(compress|dht)|(iam|audit|raft|limits|flare|unsafe)\..*)$/
+  /^(cluster\.(name|secret)|access|client\.remoteEtcdUsers|http\.tls|tls\.clientAuth|links\.(compress|dht)|(iam|audit|raft|limits|flare|unsafe)\..*)$/
 /** Describes one machine. */
 const LOCAL = 'flare.labels'
 

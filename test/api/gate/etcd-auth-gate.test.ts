@@ -129,6 +129,35 @@ describe("while etcd's authentication is enabled", () => {
   })
 })
 
+it("another machine gets only what etcd's users protect, and only while they do", async () => {
+  const { cluster, auth: local, admit } = await setUp()
+  const remote = etcdAuthOf(cluster, N1, { isRemote: () => true })
+  const admitted = async (token?: string): Promise<string[]> => {
+    const paths: string[] = []
+    for (const path of METHODS.keys()) {
+      const request = RULES.has(path) ? await emptyRequestOf(path).catch(() => ({})) : {}
+      if ((await admit(remote, path, request, token)) === undefined) paths.push(path)
+    }
+    return paths
+  }
+  const harmless =
+    /^grpc\.|Auth\/Authenticate$|\/(MemberList|ListMembers|CheckRemoval)$|Maintenance\/Status$/
+  const all = [...METHODS.keys()]
+  assert.deepEqual(
+    await admitted(),
+    all.filter((path) => harmless.test(path)),
+  )
+
+  await cluster.resolve(local.store.enable(anyone))
+  await admit(remote, RANGE, KEY)
+  const table = remote.cache.latest
+  const root = remote.tokens.issue(table, table.user('root')!)
+  assert.deepEqual(
+    await admitted(root),
+    all.filter((path) => !/^(flaredb|iam)\.|\.Actors\//.test(path)),
+  )
+})
+
 async function emptyRequestOf(path: string): Promise<unknown> {
   const { parent, localName, input } = METHODS.get(path)!
   const generated = await import(`../../../src/rpc/proto/${parent.file.name}.ts`)

@@ -175,11 +175,14 @@ describe('an invalid config is reported with line and fix', () => {
     [
       'open access on a public client port',
       VALID.replace('port: 2379', 'host: 0.0.0.0, port: 2379'),
-      'n1.yaml:13: access: cannot be open while listening on 0.0.0.0, which other machines can reach; set it to iam, or listen on 127.0.0.1',
+      "n1.yaml:13: access: cannot be open while listening on 0.0.0.0, which other machines can reach; set it to iam, or listen on 127.0.0.1; for etcd's users, set client.remoteEtcdUsers",
     ],
     [
       'open access on a public HTTP port',
-      VALID.replace('http: { host: 127.0.0.1', 'http: { host: 0.0.0.0'),
+      VALID.replace('http: { host: 127.0.0.1', 'http: { host: 0.0.0.0').replace(
+        'port: 2379',
+        'remoteEtcdUsers: true, port: 2379',
+      ),
       'n1.yaml:13: access: cannot be open while listening on 0.0.0.0, which other machines can reach; set it to iam, or listen on 127.0.0.1',
     ],
     [

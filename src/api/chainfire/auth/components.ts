@@ -2,6 +2,7 @@
 
 import type { X509Certificate } from 'node:crypto'
 import type { Clock, Meter, RandomBytes } from '../../../base/ports.ts'
+import type { Peer } from '../../../rpc/transport.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { EtcdAuthGate } from '../../gate/etcd-auth-gate.ts'
 import type { Gate } from '../../gate/gate.ts'
@@ -20,6 +21,8 @@ export interface EtcdAuthOptions extends RecordStoreOptions {
   readonly baseGate: Gate
   /** Whether the common name of a verified client certificate may name a user. */
   readonly namesUser: (certificate: X509Certificate) => boolean
+  /** Whether a caller may be on another machine. */
+  readonly isRemote: (peer: Peer) => boolean
   readonly clock: Clock
   readonly randomBytes: RandomBytes
   readonly meter: Meter
