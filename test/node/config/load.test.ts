@@ -59,12 +59,17 @@ describe('a valid config', () => {
     const config = load(VALID)
     assert.equal(config.cluster.secret, 'a secret of the test')
     assert.equal(config.data, join(directory, 'data/n1'))
-    assert.deepEqual(config.client, { host: '127.0.0.1', port: 2379 })
+    assert.deepEqual(config.client, { host: '127.0.0.1', port: 2379, remoteEtcdUsers: false })
     assert.deepEqual([config.raft.tickMs, config.unsafe.noSync], [100, false])
   })
   it('has the same default limits as the Raft groups and the API', () => {
     const { limits: all, raft } = load(VALID)
-    const { handlerTimeoutMs: _, ...limits } = all
+    const { handlerTimeoutMs: _, keepSeconds, corruptCheckSeconds, ...rest } = all
+    const limits = {
+      ...rest,
+      keepMs: keepSeconds * 1000,
+      corruptCheckMs: corruptCheckSeconds * 1000,
+    }
     const defaults: Readonly<Record<string, number>> = { ...ETCD_LIMITS, ...GROUP_LIMITS }
     for (const [name, value] of Object.entries(limits)) assert.equal(value, defaults[name], name)
     assert.deepEqual(
