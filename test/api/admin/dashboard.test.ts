@@ -270,6 +270,7 @@ function reportAt(revision: number, alarms: GroupStatus['alarms'] = []): Cluster
     quotaBytes: 0,
     alarms,
     isFenced: false,
+    isImporting: false,
   } as const
   const node = nodeName('n1')
   const members = [{ ...VOTER, name: node, groups: [group] }]

@@ -160,6 +160,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
         return { type, member, node: roster && memberWithId(roster, member)?.name }
       }),
       isFenced: this.#replica.isFenced,
+      isImporting: kv.isImporting,
     }
   }
 

@@ -108,6 +108,8 @@ const groupStatus = struct({
   alarms: list(struct({ type: alarmType, member: text(17), node: optional(text(64)) }), MAX_ALARMS),
   /** A CORRUPT alarm makes this member refuse its clients' reads and writes. */
   isFenced: bool,
+  /** An import from etcd is in progress, so other writes are rejected. */
+  isImporting: bool,
 })
 
 /** One member's view of its group. */
@@ -133,6 +135,7 @@ export const RECOVERING_STATUS: GroupStatus = {
   quotaBytes: 0,
   alarms: [],
   isFenced: false,
+  isImporting: false,
 }
 
 const announcement = { peer, node, incarnation }

@@ -32,7 +32,9 @@ export class Quota {
   beforeProposal(data: Bytes): void {
     const replica = this.#replica
     const { host, kv, self } = replica
-    const factor = kv.finishedCompactRevision < kv.compactRevision ? COMPACTING_FACTOR : 1
+    // Every step of an import starts a compaction, which frees next to nothing.
+    const isFreeing = kv.finishedCompactRevision < kv.compactRevision && !kv.isImporting
+    const factor = isFreeing ? COMPACTING_FACTOR : 1
     if (this.bytes === 0 || replica.usedBytes + data.length <= factor * this.bytes) return
     const isPending = this.#proposed.term === host.term && this.#proposed.index > kv.appliedIndex
     if (isPending || hasAlarm(kv.alarms, 'NOSPACE') || !needsSpace(commandOf(data))) return

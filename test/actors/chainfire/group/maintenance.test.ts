@@ -118,6 +118,33 @@ test('space that a compaction is about to free does not raise NOSPACE', async ()
   assert.equal(await write(first, put('key', value)), 'ok')
 })
 
+test('an import stops at the quota, although each of its steps starts a compaction', async () => {
+  const { cluster, leader, write } = await start({ quotaBytes: 10_000 }, 1)
+  await write(leader, {
+    op: 'import',
+    step: { type: 'start', source: 1n, run: 1n, previousRun: 0n },
+  })
+  const results: string[] = []
+  cluster.group(leader).kv.pin(1)
+  for (let sequence = 1; sequence <= 4; sequence++) {
+    const revision = sequence + 1
+    const pair = { key: bytes(`k${sequence}`), value: new Uint8Array(3000), version: 1, lease: 0n }
+    const changes = [{ ...pair, createRevision: revision, modRevision: revision }]
+    const lists = { changes, leases: [], endedLeases: [] }
+    const step = {
+      type: 'copy',
+      run: 1n,
+      sequence,
+      revision,
+      verifiedRevision: 0,
+      ...lists,
+    } as const
+    results.push(await write(leader, { op: 'import', step }))
+  }
+  assert.deepEqual(results, ['ok', 'ok', 'ok', 'no-space'])
+  assert.equal((await cluster.status(leader)).isImporting, true)
+})
+
 test('alarms survive restarts and snapshots, and their number is bounded', async () => {
   const { cluster, leader, first, write, alarms } = await start({
     compactEntries: 10,
