@@ -78,8 +78,13 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
   const failures = statuses
     .filter(({ failure }) => failure !== undefined)
     .map(({ name, failure }) => colors.red(` ${name}: ${failure}`))
+  const isImporting = statuses.some(({ report }) => report && chainfireOf(report)?.isImporting)
+  if (isImporting) warnings.push(colors.yellow(IMPORTING))
   return [table.toString(), ...alarmLines(statuses), ...warnings, ...failures].join('\n')
 }
+
+const IMPORTING =
+  ' Chainfire rejects writes until "plasma import" ends with --cutover or --abort; see docs/guides/migration.md'
 
 const ALARM_EFFECTS = {
   NOSPACE: 'Chainfire has reached limits.quotaBytes and rejects puts',
