@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { IamGate } from '../../../src/api/gate/iam-gate.ts'
+import { ALL_KEYS, onKeys } from '../../../src/api/gate/rules/chainfire.ts'
 import type { RecordListener } from '../../../src/api/iam/state/change-poller.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
 import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in-roles.ts'
@@ -47,6 +48,20 @@ it('the rate limit applies per principal, and 0 disables it', () => {
   assert.equal(limited.admit(callAs('bob'), RANGE), undefined)
   const unlimited = gateWith(0)
   for (let i = 0; i < 100; i++) assert.equal(unlimited.admit(callAs('ada'), RANGE), undefined)
+})
+
+it('the key of one zero byte is a key like any other, unless a range starts there', () => {
+  const gate = new IamGate({
+    policy: { snapshot, locate, poller: { listen() {} } },
+    authenticator: trustingAuthenticator,
+    audit: { recordAllowed: () => true, recordDenied() {} },
+    meter: NOOP_METER,
+    callsPerSecond: 0,
+  })
+  const single = { ...RANGE, key: ALL_KEYS.key }
+  assert.equal(gate.admit(callAs('ada'), single), undefined)
+  assert.deepEqual(onKeys('read', single).resource, { kind: 'key', id: '\0' })
+  assert.deepEqual(onKeys('read', ALL_KEYS).resource, { kind: 'key', id: '', end: '' })
 })
 
 it('an open stream is audited once when admitted and once when it loses its permission', async () => {
