@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { Endpoints } from '../../src/client/endpoints.ts'
+import { CallFailed } from '../../src/client/failure.ts'
 import { Reader } from '../../src/client/import/reader.ts'
 import { Remote } from '../../src/client/import/remote.ts'
 import type { Report } from '../../src/client/import/report.ts'
@@ -15,7 +16,7 @@ import { MEMBERSHIP, startServer } from '../support/client-server.ts'
 const SOURCE_ID = 0xe7cdn
 const ALL = ['\0', { rangeEnd: '\0' }] as const
 
-const report: Report = { begin() {}, add() {}, following() {}, event() {}, warn() {} }
+const SILENT: Report = { begin() {}, add() {}, following() {}, event() {}, warn() {} }
 
 async function startSide(t: TestContext, name: Remote['name'], clusterId: bigint) {
   const server = await startServer({ membership: { ...MEMBERSHIP, clusterId } })
@@ -27,7 +28,12 @@ async function startSide(t: TestContext, name: Remote['name'], clusterId: bigint
     return server.close()
   })
   const remote = new Remote({ name, endpoints, timeoutMs: 30_000, warn() {} })
-  return { kv: client.kv, lease: client.lease, reader: new Reader(remote) }
+  return {
+    kv: client.kv,
+    lease: client.lease,
+    reader: new Reader(remote),
+    chainfire: server.chainfire,
+  }
 }
 
 /** The source has `a` at revision 2, and `b` at revision 3. */
@@ -36,7 +42,10 @@ async function start(t: TestContext) {
   await source.kv.put('a', 'v')
   await source.kv.put('b', 'v')
   const options = { quietMs: 0, timeoutMs: 30_000, bumpRevision: 100 }
+  const warnings: string[] = []
+  const report: Report = { ...SILENT, warn: (text) => void warnings.push(text) }
   return {
+    warnings,
     source,
     target,
     run: (mode: ImportOptions['mode']) =>
@@ -103,6 +112,28 @@ it('accepts an emptied target only if its revision is below those of all keys', 
   await source.kv.put('b', 'w')
   await run('once')
   assert.equal((await target.kv.get(...ALL)).count, 2)
+})
+
+it('says how to go on at the quota, and warns if the alarm outlasts the import', async (t) => {
+  const { target, run, warnings } = await start(t)
+  const change = (action: 'activate' | 'deactivate') =>
+    target.chainfire.write({ op: 'alarm', action, alarm: { type: 'NOSPACE', member: 1n } })
+  await change('activate')
+  await assert.rejects(run('once'), { message: /space exceeded.*raise limits.quotaBytes/ })
+  await change('deactivate')
+  await run('once')
+  await change('activate')
+  await run('cutover')
+  assert.match(warnings.join(), /NOSPACE alarm/)
+  assert.equal((await target.kv.get(...ALL)).count, 2)
+})
+
+it('does not blame the addresses if a cluster answers that it is unavailable', async () => {
+  const noLeader = new CallFailed('a:1', 14, 'etcdserver: no leader', 'not-done')
+  const stub = { names: ['a:1'], current() {}, rotate() {}, read: () => Promise.reject(noLeader) }
+  const endpoints = stub as unknown as Endpoints
+  const remote = new Remote({ name: 'Plasma', endpoints, timeoutMs: 0, warn() {} })
+  await assert.rejects(statusOf(remote), { message: /no leader; run the command again/ })
 })
 
 for (const keepData of [false, true]) {

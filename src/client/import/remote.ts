@@ -19,6 +19,8 @@ const ATTEMPT_MS = 10_000
 const FIRST_CONTACT_MS = 5000
 const RETRY_MS = 200
 const WARN_AFTER_MS = 3000
+/** Such an error, like "no leader", shows that the addresses and certificates are right. */
+const SERVER_ERROR = /^(etcdserver|iam): /
 
 export class Remote {
   readonly name: RemoteOptions['name']
@@ -52,6 +54,7 @@ export class Remote {
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
         if (error.outcome === 'refused') throw this.#rejection(method.name, error)
+        if (SERVER_ERROR.test(error.message)) this.#hasAnswered = true
         if (attempts >= endpoints.names.length) this.#onOutage(error, performance.now() - startMs)
         if (error.codeName === 'DEADLINE_EXCEEDED') timeoutMs *= 2
         if (connection === endpoints.current()) endpoints.rotate()
@@ -78,16 +81,28 @@ export class Remote {
   }
 
   #rejection(method: string, error: CallFailed): Error {
-    const { message, codeName } = error
+    const { message } = error
     if (message.endsWith('required revision has been compacted')) return new Compacted()
     if (message.startsWith('import: superseded')) return superseded()
+    const fix = this.#fixOf(error)
+    const text = `${this.name} rejected ${method}: ${message}${fix ? `; ${fix}` : ''}`
+    return new ImportError('rejected', text)
+  }
+
+  #fixOf({ message, codeName }: CallFailed): string | undefined {
+    if (message.endsWith('database space exceeded')) {
+      return (
+        'if "etcdctl alarm list" shows NOSPACE, raise limits.quotaBytes on all nodes, restart them ' +
+        'and run "etcdctl alarm disarm", or else free disk space; then run the command again to resume'
+      )
+    }
+    if (codeName === 'DATA_LOSS')
+      return 'leave out the members that "etcdctl alarm list" names, and run the command again'
     const isDenied =
       ['PERMISSION_DENIED', 'UNAUTHENTICATED'].includes(codeName) || /user name/.test(message)
-    const fix =
-      this.name === 'etcd'
-        ? '; pass a user that may read all keys with --etcd-user'
-        : "; pass an administrator's --token, or --user root"
-    const text = `${this.name} rejected ${method}: ${message}${isDenied ? fix : ''}`
-    return new ImportError('rejected', text)
+    if (!isDenied) return undefined
+    return this.name === 'etcd'
+      ? 'pass a user that may read all keys with --etcd-user'
+      : "pass an administrator's --token, or --user root"
   }
 }

@@ -1,6 +1,11 @@
 /** The modes of `plasma import`, from the checks before an import to its end. */
 
 import { AuthDefinition } from '../../rpc/proto/etcdserverpb/auth.ts'
+import {
+  AlarmRequest_AlarmAction,
+  AlarmType,
+  MaintenanceDefinition,
+} from '../../rpc/proto/etcdserverpb/maintenance.ts'
 import type { ImportStatus } from '../../rpc/proto/plasma/v1/import.ts'
 import { ImportError } from './errors.ts'
 import { type CutoverOptions, Importer } from './importer.ts'
@@ -52,6 +57,7 @@ export async function runImport(
   )
   const importer = new Importer({ source, target, writer, report })
   if (options.mode === 'cutover') {
+    await warnAboutQuota(target, report)
     await importer.prepareCutover(options)
     await writer.end(options.bumpRevision, false)
     await checkAfterCutover(importer, report)
@@ -101,6 +107,15 @@ async function warnAboutUsers({ remote }: Reader, report: Report): Promise<void>
     report.warn("etcd's users, passwords and roles are not copied; set up access in Plasma")
 }
 
+/** An import that has nothing more to add can end while the alarm is active. */
+async function warnAboutQuota({ remote }: Reader, report: Report): Promise<void> {
+  const list = { action: AlarmRequest_AlarmAction.GET, memberID: 0n, alarm: AlarmType.NOSPACE }
+  const method = MaintenanceDefinition.methods.alarm
+  const { alarms } = await remote.call(MaintenanceDefinition, method, list)
+  if (alarms.length > 0)
+    report.warn('Plasma has a NOSPACE alarm, and rejects puts until you run "etcdctl alarm disarm"')
+}
+
 /** The import has finished by now, whatever this finds. */
 async function checkAfterCutover(importer: Importer, report: Report): Promise<void> {
   const hasChanged = await importer.hasSourceChanged().catch((error: unknown) => {
@@ -142,9 +157,10 @@ export async function abortImport(
   )
   const writer = await Writer.start(target.remote, status.source, status)
   if (!options.keepData) await deleteAll(target, writer, report)
+  await warnAboutQuota(target, report)
   await writer.end(options.bumpRevision, true)
   const totals = totalsOf(writer.status)
-  const text = `the import was aborted; Plasma has ${totals.keys} keys, and accepts writes`
+  const text = `the import was aborted; Plasma has ${totals.keys} keys`
   report.event('aborted', totals, text)
 }
 
