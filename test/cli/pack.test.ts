@@ -45,6 +45,7 @@ describe('the packed package', () => {
       'LICENSE',
       'README.md',
       'bin',
+      'contrib',
       'dist',
       'docs',
       'examples',
