@@ -2,6 +2,7 @@
 
 import hashlib
 import io
+import os
 import sys
 
 import etcd3
@@ -83,4 +84,6 @@ with etcd3.client(host, int(port), **dict(zip(["user", "password"], login))) as 
     connection.call_credentials = connection.watcher._credentials = None
     for check in [keys, watch, lease] + ([denied] if login else [lock, maintenance]):
         check(connection)
-        print(check.__name__, "ok")
+        print(check.__name__, "ok", flush=True)
+    # Closing makes the client's watch thread print an error, which can abort the exiting interpreter.
+    os._exit(0)
