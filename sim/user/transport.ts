@@ -8,7 +8,7 @@ import type {
   LocalCallRequest,
   TransportOutcome,
 } from '../../src/client/actors/transport.ts'
-import type { ActorCall, ActorId, CallResult } from '../../src/core/durable/types.ts'
+import type { ActorCall, ActorId, CallResult, ListOptions } from '../../src/core/durable/types.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
@@ -91,9 +91,9 @@ export class SimulatedTransport implements ActorTransport {
     return this.#request(timeoutMs, (target, ms, done) => routerOf(target, ms).inspect(actor, done))
   }
 
-  list(kind: string, after: string | undefined, timeoutMs: number): Result<'list'> {
+  list(kind: string, options: ListOptions, timeoutMs: number): Result<'list'> {
     return this.#request(timeoutMs, (target, ms, done) =>
-      routerOf(target, ms).list(kind, after, done),
+      routerOf(target, ms).list(kind, options, done),
     )
   }
 

@@ -7,7 +7,7 @@
 
 export { z } from 'zod'
 export type { Infer, Schema } from '../base/schema.ts'
-export type { ActorId } from '../core/durable/types.ts'
+export type { ActorIam, ActorId } from '../core/durable/types.ts'
 // Not from the runtime's index, which would load a native addon.
 export {
   type Actor,

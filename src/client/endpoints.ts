@@ -38,7 +38,16 @@ export interface RouteHint {
   onUnreachable(): void
 }
 
+export interface CredentialOptions {
+  /**
+   * An access token or API key for this call alone. It replaces the client's token, login or
+   * certificate. If it is empty or invalid, the call fails with `UNAUTHENTICATED`.
+   */
+  readonly token: string
+}
+
 export interface CallOptions {
+  readonly credential?: CredentialOptions | undefined
   /** The timeout for the request, including retries. */
   readonly timeoutMs?: number
   /** The timeout per attempt of an idempotent request, after which it fails over. Default: none. */
@@ -312,12 +321,13 @@ export class Endpoints {
 const pathOf = (service: string, { name }: { readonly name: string }): string =>
   `/${service}/${name}`
 
-/** Adds the bearer token to every request and stream. */
+/** Adds the bearer token to every request and stream that has none. */
 const bearerInterceptor =
   (token: TokenSource): Interceptor =>
   (options, next) =>
     new InterceptingCall(next(options), {
       start(metadata, listener, start) {
+        if (metadata.get('authorization').length > 0) return start(metadata, listener)
         const send = (current: string): void => {
           metadata.set('authorization', `Bearer ${current}`)
           start(metadata, listener)
@@ -374,13 +384,23 @@ function encodeRequest<Request>(
   }
 }
 
+/** Longer metadata could make the server close the connection, which other calls share. */
+const TOKEN = /^[!-~]{1,8192}$/
+
+function bearerOf({ endpoint }: Connection, { token }: CredentialOptions): string {
+  if (typeof token === 'string' && TOKEN.test(token)) return `Bearer ${token}`
+  const text = 'the token of this call is empty or malformed'
+  throw new CallFailed(endpoint, status.UNAUTHENTICATED, text, 'refused')
+}
+
 function unary<Request, Response>(
   connection: Connection,
   { path, method, request, options }: Call<Request, Response>,
   deadline: number,
 ): Promise<Response> {
-  const { route } = options
+  const { route, credential } = options
   const metadata = new Metadata()
+  if (credential !== undefined) metadata.set('authorization', bearerOf(connection, credential))
   for (const [name, value] of Object.entries(route?.fields ?? {})) metadata.set(name, value)
   return new Promise((resolve, reject) => {
     const call = connection.client.makeUnaryRequest(

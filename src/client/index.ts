@@ -1,8 +1,9 @@
 /** `plasma/client`: calls the actors of a cluster. */
 
+export type { ListOptions } from '../core/durable/types.ts'
 export type { Actors, LoadedKind } from './actors/actors.ts'
 export type { ActorClient, CallOptions, InspectedActor } from './actors/client.ts'
 export { ActorError, type ActorFailureCode } from './actors/error.ts'
 export { type ConnectOptions, connect, PlasmaClient } from './connect.ts'
-export type { ClientTls, TokenSource } from './endpoints.ts'
+export type { ClientTls, CredentialOptions, TokenSource } from './endpoints.ts'
 export type { UserCredentials } from './password-login.ts'

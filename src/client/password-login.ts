@@ -42,6 +42,8 @@ export class PasswordLogin {
     if (options.method_definition.path === AUTHENTICATE_PATH) return new InterceptingCall(call)
     return new InterceptingCall(call, {
       start: (metadata, listener, start) => {
+        // The call has a credential of its own.
+        if (metadata.get('authorization').length > 0) return start(metadata, listener)
         const current = this.#currentToken()
         const send = (token: string): void => {
           if (token !== '') metadata.set('token', token)

@@ -44,7 +44,7 @@ function scripted(...script: (Step | Promise<Step>)[]) {
     callLocal: () => assert.fail('not used'),
     inspect: async () =>
       ok({ state: '{"count":7}', stateVersion: 1, timers: [], outbox: [], failures: [] }),
-    list: async (_, after) =>
+    list: async (_, { after }) =>
       ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
     nowMs: () => nowMs,
     async sleep(ms) {

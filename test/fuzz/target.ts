@@ -306,7 +306,7 @@ export class Target {
     const read = <T>(start: (done: (outcome: ActorOutcome<T>) => void) => void): Promise<T> =>
       this.#unwrap(new Promise(start))
     const kind = 'account'
-    const { keys } = await read<ActorPage>((done) => router.list(kind, undefined, done))
+    const { keys } = await read<ActorPage>((done) => router.list(kind, {}, done))
     const entries = keys.map(async (key) => {
       const actor = await read<ActorSnapshot | undefined>((done) =>
         router.inspect({ kind, key }, done),

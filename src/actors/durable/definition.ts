@@ -2,7 +2,7 @@
 
 import type { z } from 'zod'
 import { checkDefinition } from '../../core/durable/check-definition.ts'
-import type { ActorId } from '../../core/durable/types.ts'
+import type { ActorIam, ActorId } from '../../core/durable/types.ts'
 
 /** What a handler may use besides its state. Its effects are committed together with the state. */
 export interface DurableContext<Timer extends string = string> {
@@ -83,6 +83,8 @@ export interface DurableActorOptions<Schema extends z.ZodType, Timer extends str
     ) => void
   }
   readonly handlers: Handlers & AnyHandlers<z.output<Schema>, NoInfer<Timer>>
+  /** Makes each actor a resource of an IAM project, with an action per handler. */
+  readonly iam?: ActorIam<NoInfer<keyof Handlers & string>>
 }
 
 /** The result of `defineDurableActor`. */
@@ -96,6 +98,7 @@ export interface DurableActor<State = unknown, Handlers extends AnyHandlers = An
     Record<string, (state: never, id: string, context: DurableContext) => void>
   >
   readonly handlers: Handlers
+  readonly iam?: ActorIam
 }
 
 /**

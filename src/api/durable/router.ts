@@ -13,7 +13,7 @@ import {
   afterActor,
   checkActorKey,
   checkKind,
-  kindRange,
+  listRange,
   parseRow,
 } from '../../core/durable/keys.ts'
 import { checkSize, MAX_INPUT_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
@@ -26,6 +26,7 @@ import type {
   ActorPage,
   ActorSnapshot,
   CallResult,
+  ListOptions,
 } from '../../core/durable/types.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
@@ -131,13 +132,20 @@ export class DurableRouter {
     )
   }
 
-  /** Lists the keys above `after` in the order of their UTF-8 bytes. Only the last page can be empty. */
-  list(kind: string, after: string | undefined, done: Done<ActorPage>): void {
-    const error = after === undefined ? checkKind(kind) : checkActor({ kind, key: after })
+  /** Lists keys in the order of their UTF-8 bytes. Only the last page can be empty. */
+  list(kind: string, { prefix = '', after }: ListOptions, done: Done<ActorPage>): void {
+    const error =
+      checkKind(kind) ??
+      (prefix === '' ? undefined : checkActorKey(prefix)) ??
+      (after === undefined ? undefined : checkActorKey(after))
     this.#begin(error, done, (backoff) => {
-      const range = kindRange(kind)
+      const range = listRange(kind, prefix, after)
       const options = { limit: LIST_PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
-      const scan = (from: string): void =>
+      const scan = (from: string): void => {
+        if (from >= range.to) {
+          done({ ok: true, value: { keys: [], more: false } })
+          return
+        }
         this.#reader(backoff).scan(
           { from: keyBytes(from), to: keyBytes(range.to), ...options },
           andThen(failWith(done), ({ rows, next }) => {
@@ -155,7 +163,8 @@ export class DurableRouter {
             scan(rest === undefined ? owner : afterActor(owner))
           }),
         )
-      scan(after === undefined ? range.from : afterActor(actorRow({ kind, key: after })))
+      }
+      scan(range.from)
     })
   }
 

@@ -149,10 +149,10 @@ export function actorService(deps: ActorServiceDeps, meter: Meter): readonly Met
       }))
     },
 
-    async list({ kind, after }, call) {
+    async list({ kind, ...options }, call) {
       const router = routerFor(call, kind)
       if (router instanceof Status) return router
-      return respond(router.list.bind(router, kind, after), (page) => page)
+      return respond(router.list.bind(router, kind, options), (page) => page)
     },
 
     listKinds: async () => ({ kinds: deps.kinds }),

@@ -35,6 +35,7 @@ export function addActorCommands(actor: Command): void {
     .command('list')
     .description('List the loaded kinds and their handlers, or the keys of a durable kind')
     .argument('[kind]')
+    .option('--prefix <text>', 'list only keys that start with this, such as ORG/PROJECT/')
     .option('--after <key>', 'list only greater keys')
     .option('--limit <keys>', `maximum number of keys (default: ${TERMINAL_LIMIT}; all as JSON)`)
     .action(withSession(list))
@@ -64,7 +65,7 @@ async function list(session: Session, kind?: string) {
   const limit = options.limit === undefined ? byDefault : parseCount('--limit', options.limit)
   const rows: string[][] = []
   let count = 0
-  for await (const key of actors.list(kind, options.after)) {
+  for await (const key of actors.list(kind, options)) {
     if (++count > limit) break
     if (out.json) out.line({ kind, key })
     else rows.push([out.format(Buffer.from(key))])
@@ -72,15 +73,15 @@ async function list(session: Session, kind?: string) {
   if (rows.length > 0) out.table([['key', 'left']], rows)
   if (count === 0) {
     await checkLoaded(session, kind)
-    out.print(`no actors of kind ${kind}`)
+    out.print(`no actors of kind ${kind}${options.prefix ? ' with this prefix' : ''}`)
   }
   if (count > limit) printNotice('more actors available; raise --limit or use --after')
   return EXIT.ok
 }
 
 async function listKinds({ actors, out, options }: Session) {
-  if (options.after !== undefined || options.limit !== undefined) {
-    throw new NodeError('--after and --limit need a kind')
+  if ((options.prefix ?? options.after ?? options.limit) !== undefined) {
+    throw new NodeError('--prefix, --after and --limit need a kind')
   }
   const kinds = await actors.kinds()
   if (out.json) for (const kind of kinds) out.line(kind)

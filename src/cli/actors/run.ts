@@ -18,6 +18,7 @@ interface Options extends ConnectionFlags {
   readonly json?: boolean
   readonly node?: string
   readonly callId?: string
+  readonly prefix?: string
   readonly after?: string
   readonly limit?: string
 }

@@ -5,7 +5,7 @@
 
 import type { Calls, DurableActor, StateOf } from '../../actors/durable/definition.ts'
 import type { LocalActor, LocalCalls } from '../../actors/user/definition.ts'
-import type { ActorCall, ActorSnapshot, CallResult } from '../../core/durable/types.ts'
+import type { ActorCall, ActorSnapshot, CallResult, ListOptions } from '../../core/durable/types.ts'
 import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { ActorError } from './error.ts'
 import { decodeResult, encodeInput } from './json.ts'
@@ -111,11 +111,15 @@ export class ActorClient {
   }
 
   /** Yields the keys of a kind's actors in order. Each page is a separate read. */
-  async *list(of: DurableActor | string, after?: string): AsyncGenerator<string, void, void> {
-    for (let last = after, more = true; more; ) {
-      const page = await this.#read((ms) => this.#transport.list(kindOf(of), last, ms))
+  async *list(
+    of: DurableActor | string,
+    options: ListOptions = {},
+  ): AsyncGenerator<string, void, void> {
+    const prefix = checkKey(options.prefix ?? '')
+    for (let { after } = options, more = true; more; ) {
+      const page = await this.#read((ms) => this.#transport.list(kindOf(of), { prefix, after }, ms))
       yield* page.keys
-      last = page.keys.at(-1) ?? last
+      after = page.keys.at(-1) ?? after
       more = page.more
     }
   }

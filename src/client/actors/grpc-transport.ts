@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { resultOf, snapshotOf } from '../../api/durable/formats/results.ts'
 import { SESSION_BYTES } from '../../api/durable/formats/session.ts'
-import type { ActorCall, ActorId } from '../../core/durable/types.ts'
+import type { ActorCall, ActorId, ListOptions } from '../../core/durable/types.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
 import { ActorsDefinition, type CallLocalActorRequest } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Endpoints, UnaryMethod } from '../endpoints.ts'
@@ -41,8 +41,8 @@ export class GrpcActorTransport implements ActorTransport {
     return this.#attempt(methods.inspect, id, timeoutMs, ({ actor }) => actor && snapshotOf(actor))
   }
 
-  list(kind: string, after: string | undefined, timeoutMs: number) {
-    return this.#attempt(methods.list, { kind, after }, timeoutMs, (page) => page)
+  list(kind: string, { prefix = '', after }: ListOptions, timeoutMs: number) {
+    return this.#attempt(methods.list, { kind, prefix, after }, timeoutMs, (page) => page)
   }
 
   listKinds(timeoutMs: number) {

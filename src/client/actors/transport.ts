@@ -7,6 +7,7 @@ import type {
   ActorPage,
   ActorSnapshot,
   CallResult,
+  ListOptions,
 } from '../../core/durable/types.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
 
@@ -35,12 +36,8 @@ export interface ActorTransport {
   callLocal(call: LocalCallRequest, timeoutMs: number): Promise<TransportOutcome<CallResult>>
   /** The value is undefined if the actor has never committed anything. */
   inspect(actor: ActorId, timeoutMs: number): Promise<TransportOutcome<ActorSnapshot | undefined>>
-  /** Lists the keys above `after`, in order. */
-  list(
-    kind: string,
-    after: string | undefined,
-    timeoutMs: number,
-  ): Promise<TransportOutcome<ActorPage>>
+  /** Lists one page of keys, in order. */
+  list(kind: string, options: ListOptions, timeoutMs: number): Promise<TransportOutcome<ActorPage>>
   nowMs(): number
   sleep(ms: number): Promise<void>
 }

@@ -30,7 +30,7 @@ import {
   type WhoCanResponse,
   type Record as WireRecord,
 } from '../../rpc/proto/iam/v1/iam.ts'
-import type { Endpoints, UnaryMethod } from '../endpoints.ts'
+import type { CredentialOptions, Endpoints, UnaryMethod } from '../endpoints.ts'
 
 const PAGE_SIZE = 1_000
 
@@ -69,8 +69,8 @@ export class Iam {
     return new Iam(this.#endpoints, reason)
   }
 
-  authorize(request: AuthorizeRequest): Promise<AuthorizeResponse> {
-    return this.#read(AUTHZ.fullName, AUTHZ.methods.authorize, request)
+  authorize(request: AuthorizeRequest, credential?: CredentialOptions): Promise<AuthorizeResponse> {
+    return this.#endpoints.read(AUTHZ.fullName, AUTHZ.methods.authorize, request, { credential })
   }
 
   async batchAuthorize(

@@ -12,7 +12,7 @@ import {
   type IssueTokenResponse,
   type WhoAmIResponse,
 } from '../../rpc/proto/iam/v1/token.ts'
-import type { Endpoints } from '../endpoints.ts'
+import type { CredentialOptions, Endpoints } from '../endpoints.ts'
 
 export type { Credential, Issuer, IssueTokenRequest, IssueTokenResponse, WhoAmIResponse }
 
@@ -35,8 +35,8 @@ export class Tokens {
     await this.#endpoints.read(TOKEN.fullName, TOKEN.methods.revokeToken, { token })
   }
 
-  whoAmI(): Promise<WhoAmIResponse> {
-    return this.#endpoints.read(TOKEN.fullName, TOKEN.methods.whoAmI, {})
+  whoAmI(credential?: CredentialOptions): Promise<WhoAmIResponse> {
+    return this.#endpoints.read(TOKEN.fullName, TOKEN.methods.whoAmI, {}, { credential })
   }
 
   async createCredential(request: CreateCredentialRequest): Promise<CreateCredentialResponse> {

@@ -12,8 +12,8 @@ interface StateSchema {
   }
 }
 
-const OPTIONS = ['kind', 'state', 'version', 'migrations', 'timers', 'handlers'] as const
-type Options = Readonly<Record<(typeof OPTIONS)[number], unknown>>
+const OPTIONS = ['kind', 'state', 'version', 'migrations', 'timers', 'handlers', 'iam'] as const
+type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
 
 const NAME = /^[A-Za-z][\w-]*$/
 /** JavaScript calls these methods of a client's actor object by itself. */

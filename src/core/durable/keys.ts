@@ -60,8 +60,13 @@ export const actorRow = ({ kind, key }: ActorId): KeyText => `${kind}/${toUtf8(k
 /** The lowest key above all rows of an actor. */
 export const afterActor = (actor: KeyText): KeyText => `${actor}\x01`
 
-/** The range of the rows of one kind. */
-export const kindRange = (kind: string) => ({ from: `${kind}/`, to: `${kind}0` })
+/** The rows of the actors whose keys start with `prefix` and are above `after`. `from` may exceed `to`. */
+export function listRange(kind: string, prefix: string, after?: string) {
+  const first = actorRow({ kind, key: prefix })
+  const last = after === undefined ? '' : actorRow({ kind, key: after })
+  // UTF-8 has no byte 0xff.
+  return { from: last < first ? first : afterActor(last), to: `${first}\xff` }
+}
 
 export const cursorRow = (receiver: KeyText, sender: ActorId): KeyText =>
   `${receiver}\0c${actorRow(sender)}`

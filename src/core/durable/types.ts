@@ -66,6 +66,24 @@ export interface ActorSnapshot {
   }[]
 }
 
+/** Selects among the keys of a kind. */
+export interface ListOptions {
+  /** Only keys that start with this. */
+  readonly prefix?: string | undefined
+  /** Only keys above this one. */
+  readonly after?: string | undefined
+}
+
+/** How IAM guards a kind of actor whose keys are `ORG/PROJECT/NAME`. */
+export interface ActorIam<HandlerName extends string = string> {
+  /** An actor is the resource `RESOURCE/NAME` in its project. Default: the kind. */
+  readonly resource?: string
+  /** The action that `inspect` and `list` require, such as `compute:vm:get`. */
+  readonly read: string
+  /** The action that a call of each handler requires. The other handlers accept only messages. */
+  readonly actions: { readonly [Name in HandlerName]?: string }
+}
+
 export interface ActorPage {
   readonly keys: readonly string[]
   readonly more: boolean

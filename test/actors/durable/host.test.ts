@@ -329,7 +329,7 @@ test('regions split between actors, and a listing spans them', async () => {
   const listed: string[] = []
   for (let more = true; more; ) {
     const page = unwrap<ActorPage>(
-      await world.request((router, done) => router.list('log', listed.at(-1), done)),
+      await world.request((router, done) => router.list('log', { after: listed.at(-1) }, done)),
     )
     listed.push(...page.keys)
     more = page.more

@@ -108,7 +108,11 @@ export interface AuthorizeRequest {
   /** `service:resource:verb`. */
   readonly action: string;
   readonly resource: ResourceRef | undefined;
-  readonly context: AuthzContext | undefined;
+  readonly context:
+    | AuthzContext
+    | undefined;
+  /** A token scope that further limits the decision, as WhoAmI returns it. Empty for no limit. */
+  readonly scope?: string | undefined;
   readonly consistency: Consistency | undefined;
 }
 
@@ -1027,7 +1031,14 @@ export const Consistency: MessageFns<Consistency> = {
 };
 
 function createBaseAuthorizeRequest(): AuthorizeRequest {
-  return { principal: undefined, action: "", resource: undefined, context: undefined, consistency: undefined };
+  return {
+    principal: undefined,
+    action: "",
+    resource: undefined,
+    context: undefined,
+    scope: undefined,
+    consistency: undefined,
+  };
 }
 
 export const AuthorizeRequest: MessageFns<AuthorizeRequest> = {
@@ -1043,6 +1054,9 @@ export const AuthorizeRequest: MessageFns<AuthorizeRequest> = {
     }
     if (message.context !== undefined) {
       AuthzContext.encode(message.context, writer.uint32(34).fork()).join();
+    }
+    if (message.scope !== undefined) {
+      writer.uint32(42).string(message.scope);
     }
     if (message.consistency !== undefined) {
       Consistency.encode(message.consistency, writer.uint32(82).fork()).join();
@@ -1093,6 +1107,14 @@ export const AuthorizeRequest: MessageFns<AuthorizeRequest> = {
             }
 
             message.context = AuthzContext.decode(reader, reader.uint32());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.scope = reader.string();
             continue;
           }
           case 10: {

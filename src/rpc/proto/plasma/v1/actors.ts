@@ -93,7 +93,11 @@ export interface ActorFailure {
 export interface ListActorsRequest {
   readonly kind: string;
   /** Lists only greater keys. For the next page, pass the last key. */
-  readonly after?: string | undefined;
+  readonly after?:
+    | string
+    | undefined;
+  /** Lists only keys that start with this. */
+  readonly prefix: string;
 }
 
 export interface ListActorsResponse {
@@ -927,7 +931,7 @@ export const ActorFailure: MessageFns<ActorFailure> = {
 };
 
 function createBaseListActorsRequest(): ListActorsRequest {
-  return { kind: "", after: undefined };
+  return { kind: "", after: undefined, prefix: "" };
 }
 
 export const ListActorsRequest: MessageFns<ListActorsRequest> = {
@@ -937,6 +941,9 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     }
     if (message.after !== undefined) {
       writer.uint32(18).string(message.after);
+    }
+    if (message.prefix !== "") {
+      writer.uint32(26).string(message.prefix);
     }
     return writer;
   },
@@ -968,6 +975,14 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
             }
 
             message.after = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.prefix = reader.string();
             continue;
           }
         }
