@@ -59,7 +59,16 @@ const LAYERS = {
     'src/rpc',
     'src/api',
   ],
-  'src/cli': ['src/base', 'src/core/iam', 'src/client', 'src/node', 'sim/main.ts', 'bench/main.ts'],
+  'src/cli': [
+    'src/base',
+    'src/core/iam',
+    'src/client',
+    'src/node',
+    'sim/main.ts',
+    'bench/main.ts',
+    'apps/*/command.ts',
+    'apps/*/smoke.ts',
+  ],
   'src/cli/sim': [
     'src/base',
     'src/client',
@@ -123,6 +132,7 @@ const PACKAGES = {
     'sim/engine/faults',
     'src/actors/index.ts',
     'src/actors/durable',
+    'src/cli/config-file.ts',
     'bench/actors.ts',
   ],
   asn1js: ['src/cli'],
@@ -142,7 +152,7 @@ const WITHOUT_NODE = ['src/base', 'src/core', 'src/actors']
 const CRYPTO = 'src/base/crypto.ts'
 
 /** These use Plasma as its users do: through the client libraries and the command line. */
-const CLIENT_ONLY = ['test/cli', 'test/cluster', 'test/compat', 'examples', 'apps']
+const CLIENT_ONLY = ['test/cli', 'test/cluster', 'test/compat', 'examples']
 
 /** A checker that ran production logic would share its bugs, so it imports only types from there. */
 const CHECKERS = [
@@ -212,6 +222,16 @@ export default {
     }),
     forbid('no-node-modules', select(WITHOUT_NODE, [CRYPTO]), { dependencyTypes: ['core'] }),
     forbid('client-only', select(CLIENT_ONLY), select(['src'], ['src/client'])),
+    // An import by the package's name is not `local`.
+    forbid('apps-use-package-exports', select(['apps']), {
+      pathNot: pattern(['apps']),
+      dependencyTypes: ['local'],
+    }),
+    forbid(
+      'independent-apps',
+      { path: '^apps/([^/]+)/' },
+      { path: '^apps/', pathNot: '^apps/$1/' },
+    ),
   ],
   options: {
     // dependency-cruiser cannot use TypeScript 7.0 as its parser.

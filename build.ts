@@ -8,9 +8,10 @@
 
 import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, posix } from 'node:path'
 import { type BuildOptions, build, type Metafile, type Plugin } from 'esbuild'
 import manifest from './package.json' with { type: 'json' }
+import { APPS } from './src/node/config/apps.ts'
 
 /** Not bundled: they have native addons, or load their own files by path. */
 const UNBUNDLED = [
@@ -33,11 +34,12 @@ const PROGRAM = [
   'bench/runner.ts',
   'bench/actors.ts',
   'bench/echo.ts',
+  ...APPS.map((app) => `apps/${app}/actors.ts`),
 ]
-/** The sources of the package's exports. */
-const LIBRARIES = Object.values(manifest.exports).flatMap((target) =>
-  typeof target === 'string' ? [] : target['plasma-source'],
-)
+/** The sources of the package's exports. The applications' actors are built with the program. */
+const LIBRARIES = Object.values(manifest.exports)
+  .flatMap((target) => (typeof target === 'string' ? [] : target['plasma-source']))
+  .filter((source) => !PROGRAM.includes(posix.normalize(source)))
 /** Browser code, which is read by path. */
 const PAGES = ['src/api/admin/dashboard', 'sim/engine/html/page']
 
@@ -72,6 +74,8 @@ export async function buildProgram(directory: string): Promise<void> {
   const { metafile } = await build({
     ...COMMON,
     entryPoints: PROGRAM,
+    // The applications import this package by its name. `module` is esbuild's default.
+    conditions: ['plasma-source', 'module'],
     external: UNBUNDLED,
     plugins: [PLAIN_HTTP],
     // Bundled CommonJS packages need `require` for Node's built-in modules.

@@ -217,7 +217,8 @@ function runFile(
     files: [file],
     cwd: ROOT,
     signal: timeout,
-    execArgv: PRELOADS,
+    // The applications import this package by its name.
+    execArgv: ['--conditions=plasma-source', ...PRELOADS],
     env: { ...process.env, ...env },
   })
   let hasFailed = false

@@ -6,7 +6,7 @@
 import { createHash, createPrivateKey, randomBytes, webcrypto, X509Certificate } from 'node:crypto'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
-import { BitString, Integer, OctetString, Utf8String } from 'asn1js'
+import { Set as Asn1Set, BitString, Integer, OctetString, Sequence, Utf8String } from 'asn1js'
 import {
   AttributeTypeAndValue,
   AuthorityKeyIdentifier,
@@ -32,6 +32,8 @@ export interface CertificateWithKey {
 export interface CertificateRequest {
   /** The subject's common name. */
   readonly name: string
+  /** The subject's organizations, which Kubernetes reads as groups. */
+  readonly organizations?: readonly string[]
   /** Host names and IP addresses of a server. Empty for a client certificate. */
   readonly hosts: readonly string[]
   /** The SPIFFE ID, such as `spiffe://demo/service-account/ci`. */
@@ -49,6 +51,7 @@ const BACKDATE_MS = 3_600_000
 const ECDSA = { name: 'ECDSA', namedCurve: 'P-256' }
 const OID = {
   commonName: '2.5.4.3',
+  organization: '2.5.4.10',
   subjectKey: '2.5.29.14',
   keyUsage: '2.5.29.15',
   alternativeNames: '2.5.29.17',
@@ -63,6 +66,7 @@ const OID = {
 const SIGN = { bits: 0x80, unused: 7 }
 const SIGN_CERTIFICATES = { bits: 0x06, unused: 1 }
 
+/** A certificate authority with a P-256 key. It keeps no state other than `issued`. */
 export class Authority {
   readonly issued: CertificateWithKey
   readonly #certificate: Certificate
@@ -153,22 +157,32 @@ const newKeys = (): Promise<KeyPair> =>
 
 /** A certificate without issuer, extensions and signature. */
 async function unsignedCertificate(
-  { name, days }: CertificateRequest,
+  { name, organizations = [], days }: CertificateRequest,
   publicKey: Key,
 ): Promise<Certificate> {
   const certificate = new Certificate()
   certificate.version = 2
   certificate.serialNumber = new Integer({ valueHex: toPositiveInteger(randomBytes(16)) })
-  certificate.subject = new RelativeDistinguishedNames({
-    typesAndValues: [
-      new AttributeTypeAndValue({ type: OID.commonName, value: new Utf8String({ value: name }) }),
-    ],
-  })
+  certificate.subject = distinguishedName([
+    ...organizations.map((each) => [OID.organization, each] as const),
+    [OID.commonName, name],
+  ])
   const nowMs = Date.now()
   certificate.notBefore.value = new Date(nowMs - BACKDATE_MS)
   certificate.notAfter.value = new Date(nowMs + days * DAY_MS)
   await certificate.subjectPublicKeyInfo.importKey(publicKey)
   return certificate
+}
+
+/** PKI.js would put all attributes into one unsorted set, which is not valid DER. */
+function distinguishedName(
+  attributes: readonly (readonly [type: string, value: string])[],
+): RelativeDistinguishedNames {
+  const sets = attributes.map(([type, value]) => {
+    const attribute = new AttributeTypeAndValue({ type, value: new Utf8String({ value }) })
+    return new Asn1Set({ value: [attribute.toSchema()] })
+  })
+  return RelativeDistinguishedNames.fromBER(new Sequence({ value: sets }).toBER())
 }
 
 /** Sets the leading bits so that the ASN.1 integer is positive and minimally encoded. */

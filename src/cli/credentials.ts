@@ -76,7 +76,7 @@ export function credentialsOfNode({ tls }: NodeConfig): Credentials | undefined 
   }
 }
 
-function readFlagFile(flag: string, file: string | undefined): string | undefined {
+export function readFlagFile(flag: string, file: string | undefined): string | undefined {
   if (file === undefined) return undefined
   try {
     return readFileSync(file, 'utf8')

@@ -12,6 +12,7 @@ import {
   localAddress,
   parseAdvertised,
 } from '../node/config/addresses.ts'
+import { APPS, appActors } from '../node/config/apps.ts'
 import { checkConfig } from '../node/config/load.ts'
 import { ConfigError } from '../node/config/problem.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
@@ -34,6 +35,8 @@ export interface InitOptions {
   readonly tls?: boolean
   /** Where to write the CA's key. Default: it is discarded. */
   readonly caKey?: string
+  /** Comma-separated applications whose actors the nodes load. */
+  readonly apps?: string
   /** Actor files, relative to the config files. */
   readonly actors?: readonly string[]
 }
@@ -61,8 +64,7 @@ export async function initCluster(directory: string, options: InitOptions): Prom
   const cluster = newCluster(options)
   const configs = cluster.names.map((name, i) => ({
     path: join(directory, `${name}.yaml`),
-    text:
-      configText(i, cluster) + (options.actors ? `actors: [${options.actors.join(', ')}]\n` : ''),
+    text: configText(i, cluster) + actorsText(options),
     secret: true,
   }))
   validateConfig(configs[0]?.text as string)
@@ -151,6 +153,23 @@ access: ${access}
 shards: auto
 ${tls ? tlsText(names[i] as string) : ''}`
 }
+
+function actorsText({ actors = [], apps: names }: InitOptions): string {
+  const apps = (names ? names.split(',') : []).map((name) => {
+    const app = APPS.find((each) => each === name.trim())
+    if (app !== undefined) return app
+    throw new NodeError(`unknown application ${name} in --apps; expected one of ${APPS.join(', ')}`)
+  })
+  const entries = new Set([...apps.map(appActors), ...actors])
+  if (entries.size === 0) return ''
+  return `actors: [${[...entries].join(', ')}]\n${apps.includes('k8shost') ? COMPACTION : ''}`
+}
+
+/** The interval is the default of kube-apiserver, whose own compaction would affect every tenant. */
+const COMPACTION = `# Hosted control planes do not compact Chainfire's history, so the nodes do.
+limits:
+  keepSeconds: 300
+`
 
 const tlsText = (name: string): string => `tls:
   cert: ./${CERTIFICATES}/${name}.crt

@@ -5,9 +5,10 @@ import colors from 'picocolors'
 import type { CreatedInvite, Invite, NewInvite } from '../client/membership/invites.ts'
 import { NodeError } from '../node/error.ts'
 import { collect } from './flags.ts'
-import { type ClusterFlags, withClusterFlags, withIamSession } from './iam/run.ts'
+import { withIamSession } from './iam/run.ts'
 import { useLocalNode } from './local-node.ts'
 import type { Output } from './output.ts'
+import { type ClusterFlags, withClusterFlags } from './session.ts'
 import type { Column } from './tables.ts'
 
 interface InviteFlags extends ClusterFlags {

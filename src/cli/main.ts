@@ -1,12 +1,14 @@
 /** The CLI entry point: registers the commands, and maps errors to a message and an exit code. */
 
-import { Argument, Command, CommanderError, Option } from 'commander'
+import { Argument, Command, Option } from 'commander'
+import { APPS } from '../node/config/apps.ts'
 import { versionOfPackage } from '../node/config/own-files.ts'
-import { ConfigError } from '../node/config/problem.ts'
+import { preferSources } from '../node/config/prefer-sources.ts'
 import { configJsonSchema } from '../node/config/schema.ts'
 import { NodeError } from '../node/error.ts'
 import type { Shell } from './completion.ts'
 import { withCredentialFlags } from './credentials.ts'
+import { reportError } from './error.ts'
 import { collect, withTokenFlag } from './flags.ts'
 import { initCluster } from './init.ts'
 import { addRecoverCommand } from './recover.ts'
@@ -54,6 +56,7 @@ program
       .choices(['iam', 'open'])
       .default('iam'),
   )
+  .option('--apps <names>', `comma-separated applications to load: ${APPS.join(', ')}`)
   .option('--tls', 'generate a CA, node certificates and a client certificate')
   .option(
     '--ca-key <file>',
@@ -172,6 +175,15 @@ if (isInvoked('flare')) (await import('./flaredb/command.ts')).addFlareCommands(
 const iam = program.command('iam').description('Manage identities, policies and the audit log')
 if (isInvoked('iam')) (await import('./iam/command.ts')).addIamCommands(iam)
 
+// The applications import this package by its name.
+if (['vm', 'k8s', 'smoke'].some(isInvoked)) preferSources()
+
+const vm = program.command('vm').description('Manage virtual machines, or run the agent of a host')
+if (isInvoked('vm')) (await import('../../apps/vmc/command.ts')).addVmCommands(vm)
+
+const k8s = program.command('k8s').description('Manage Kubernetes control planes, or host them')
+if (isInvoked('k8s')) (await import('../../apps/k8shost/command.ts')).addK8sCommands(k8s)
+
 const smoke = program
   .command('smoke')
   .description('Run smoke tests on a temporary or an existing cluster')
@@ -216,15 +228,4 @@ try {
 } catch (error) {
   // Exit now, because worker threads that already started would keep the process alive.
   process.exit(reportError(error))
-}
-
-/** Prints user errors as a message, and anything else, which is a bug, with its stack trace. */
-function reportError(error: unknown): number {
-  if (error instanceof CommanderError) return error.exitCode
-  if (error instanceof ConfigError || error instanceof NodeError) {
-    console.error(error.message.replace(/^/gm, 'plasma: '))
-    return 1
-  }
-  console.error(error)
-  return 70
 }

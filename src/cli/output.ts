@@ -5,11 +5,12 @@ import type { Text } from '../client/flaredb/index.ts'
 import { NodeError } from '../node/error.ts'
 import { type Column, plainTable } from './tables.ts'
 
+/** Prints results as tables, or as JSON with one object per line. */
 export class Output {
   readonly json: boolean
   readonly #hex: boolean
 
-  constructor(json: boolean, hex: boolean) {
+  constructor(json: boolean, hex = false) {
     this.json = json
     this.#hex = hex
   }
@@ -107,7 +108,7 @@ const MAX_CELL_CHARS = 64
 const CONTROL = /[\p{Cc}\p{Cf}]/gu
 
 /** Escapes control characters, which a terminal would interpret. */
-function escapeBytes(bytes: Uint8Array): string {
+export function escapeBytes(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes)
   if (text === undefined) return `0x${Buffer.from(bytes).toString('hex')}`
   return text.replace(CONTROL, (char) => JSON.stringify(char).slice(1, -1))
@@ -127,7 +128,7 @@ export function formatSize(bytes: number | bigint): string {
   return `${size.toFixed(1)} TiB`
 }
 
-/** See docs/reference/cli.md. */
+/** Exit codes. See docs/reference/cli.md. */
 export const EXIT = {
   ok: 0,
   refused: 1,

@@ -24,6 +24,17 @@ export function onShutdownSignal(shutdown: (force: boolean) => void, onSighup?: 
   process.on('SIGHUP', onSighup ?? onSignal)
 }
 
+/**
+ * Aborts on SIGINT, SIGTERM or SIGHUP, after which the caller must let the process end. A second signal
+ * ends it at once, with code 130.
+ */
+export function shutdownSignal(): AbortSignal {
+  const controller = new AbortController()
+  onShutdownSignal((force) => (force ? process.exit(130) : controller.abort()))
+  onParentExit(() => controller.abort())
+  return controller.signal
+}
+
 /** The environment variable that holds the pipe's file descriptor. */
 export const PARENT_FD = 'PLASMA_PARENT_FD'
 

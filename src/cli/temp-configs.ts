@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto'
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { App } from '../node/config/apps.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
 import { NodeError } from '../node/error.ts'
 import { initCluster } from './init.ts'
@@ -21,10 +22,17 @@ interface TempOptions {
   /** The number of further nodes that get ports, but no config file. */
   readonly spare?: number
   readonly access: NodeConfig['access']
+  readonly apps?: readonly App[]
 }
 
 /** The ports are free at the time of the call. The caller removes the directory. Throws `NodeError`. */
-export async function createTempConfigs({ name, nodes, spare = 0, access }: TempOptions): Promise<{
+export async function createTempConfigs({
+  name,
+  nodes,
+  spare = 0,
+  access,
+  apps = [],
+}: TempOptions): Promise<{
   readonly directory: string
   readonly ports: readonly NodePorts[]
 }> {
@@ -38,6 +46,7 @@ export async function createTempConfigs({ name, nodes, spare = 0, access }: Temp
       nodes: names,
       name,
       access,
+      apps: apps.join(),
       host: TEMP_HOST,
       port: String(first),
     })

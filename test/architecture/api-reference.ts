@@ -14,7 +14,12 @@ import manifest from '../../package.json' with { type: 'json' }
 
 const ROOT = join(import.meta.dirname, '../..')
 /** The documented exports, each with the page that explains it. */
-const PAGES = { actors: 'actors.md', sim: 'simulator.md', client: 'actors.md' } as const
+const PAGES = {
+  actors: 'actors.md',
+  sim: 'simulator.md',
+  client: 'actors.md',
+  cli: 'cli.md',
+} as const
 
 interface Declaration {
   readonly name: string

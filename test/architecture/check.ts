@@ -10,7 +10,7 @@ export interface CheckResult {
 }
 
 const ROOT = join(import.meta.dirname, '../..')
-const SOURCE_DIRECTORIES = ['src', 'sim', 'bench', 'test', 'examples', 'proto']
+const SOURCE_DIRECTORIES = ['src', 'apps', 'sim', 'bench', 'test', 'examples', 'proto']
 /** The nested projects compile `src/core` without Node's types, and the web pages with the DOM's. */
 const PROJECTS = ['tsconfig.json', ...globSync('{src,sim}/**/tsconfig.json', { cwd: ROOT }).sort()]
 

@@ -6,8 +6,9 @@ import { NodeError } from '../../node/error.ts'
 import { parseCount, withConnectionFlags } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, type Output, printNotice } from '../output.ts'
+import { printActorError } from '../session.ts'
 import { readInput } from './input.ts'
-import { printError, type Session, withSession } from './run.ts'
+import { type Session, withActors } from './run.ts'
 
 /** A terminal gets a table, which is built in memory. */
 const TERMINAL_LIMIT = 100
@@ -30,7 +31,7 @@ export function addActorCommands(actor: Command): void {
         'node',
       ),
     )
-    .action(withSession(call))
+    .action(withActors(call))
   actor
     .command('list')
     .description('List the loaded kinds and their handlers, or the keys of a durable kind')
@@ -38,13 +39,13 @@ export function addActorCommands(actor: Command): void {
     .option('--prefix <text>', 'list only keys that start with this, such as ORG/PROJECT/')
     .option('--after <key>', 'list only greater keys')
     .option('--limit <keys>', `maximum number of keys (default: ${TERMINAL_LIMIT}; all as JSON)`)
-    .action(withSession(list))
+    .action(withActors(list))
   actor
     .command('inspect')
     .description("Show a durable actor's state, timers, unsent messages and latest failures")
     .argument('<kind>')
     .argument('<key>')
-    .action(withSession(inspect))
+    .action(withActors(inspect))
 }
 
 async function call(session: Session, kind: string, key: string, handler: string, text?: string) {
@@ -102,7 +103,10 @@ async function inspect(session: Session, kind: string, key: string) {
   const actor = await session.actors.inspect(kind, key)
   if (actor === undefined) {
     await checkLoaded(session, kind)
-    printError(session, new ActorError('not-found', `${kind}/${key} has no stored state`))
+    printActorError(
+      session.options,
+      new ActorError('not-found', `${kind}/${key} has no stored state`),
+    )
     return EXIT.notFound
   }
   if (session.out.json) session.out.line({ kind, key, ...actor })

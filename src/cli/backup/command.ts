@@ -14,9 +14,10 @@ import {
 import { NodeError } from '../../node/error.ts'
 import { MAX_TIMEOUT_SECONDS, parseDurationMs } from '../flags.ts'
 import { barOf } from '../flaredb/progress.ts'
-import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from '../iam/run.ts'
+import { withIamSession } from '../iam/run.ts'
 import { useLocalNode } from '../local-node.ts'
 import { formatSize } from '../output.ts'
+import { type ClusterFlags, type Session, withClusterFlags } from '../session.ts'
 import { onShutdownSignal } from '../shutdown.ts'
 import { formatSummary } from './summary.ts'
 
@@ -54,7 +55,7 @@ export function addBackupCommands(backup: Command): void {
     })
 }
 
-async function create({ client, out }: IamSession, flags: BackupFlags, file = ''): Promise<void> {
+async function create({ client, out }: Session, flags: BackupFlags, file = ''): Promise<void> {
   if (file === '') throw new NodeError('the name of the file is empty')
   // Exiting removes the partial file.
   onShutdownSignal(() => process.exit(130))

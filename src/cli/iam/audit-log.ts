@@ -7,7 +7,7 @@ import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/ia
 import { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'
 import { EXIT, printNotice } from '../output.ts'
-import type { ClusterFlags } from './run.ts'
+import type { ClusterFlags } from '../session.ts'
 
 export interface AuditFlags extends ClusterFlags {
   readonly node?: string

@@ -5,8 +5,9 @@ import colors from 'picocolors'
 import { NodeError } from '../../node/error.ts'
 import { type DiskAuditResult, verifyAudits } from '../../node/verify-audit.ts'
 import { EXIT, jsonOf, Output } from '../output.ts'
+import { type Session, withClusterFlags } from '../session.ts'
 import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './audit-log.ts'
-import { type IamSession, withClusterFlags, withIamSession } from './run.ts'
+import { withIamSession } from './run.ts'
 
 interface ListFlags extends AuditFlags {
   readonly limit?: string
@@ -45,7 +46,7 @@ const COLUMNS = [
   ['source', 'left'],
 ] as const
 
-async function list({ client, out }: IamSession, flags: ListFlags): Promise<void> {
+async function list({ client, out }: Session, flags: ListFlags): Promise<void> {
   const limit = Number(flags.limit)
   if (!Number.isInteger(limit) || limit < 1)
     throw new NodeError(`--limit ${flags.limit} is not a positive integer`)
@@ -56,7 +57,7 @@ async function list({ client, out }: IamSession, flags: ListFlags): Promise<void
   else out.table(COLUMNS, found.map(rowOf))
 }
 
-async function exportAll({ client }: IamSession, flags: AuditFlags): Promise<void> {
+async function exportAll({ client }: Session, flags: AuditFlags): Promise<void> {
   for await (const each of readAuditLog(client, flags)) {
     if (process.stdout.write(`${jsonOf(lineOf(each))}\n`)) continue
     await new Promise((resolve) => process.stdout.once('drain', resolve))

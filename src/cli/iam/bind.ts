@@ -5,14 +5,9 @@ import type { Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'
+import { type Session, withClusterFlags } from '../session.ts'
 import { resourceOf } from './query-flags.ts'
-import {
-  type ChangeFlags,
-  type IamSession,
-  withChangeFlags,
-  withClusterFlags,
-  withIamSession,
-} from './run.ts'
+import { type ChangeFlags, withChangeFlags, withIamSession } from './run.ts'
 
 interface BindFlags extends ChangeFlags {
   readonly at?: string
@@ -34,7 +29,7 @@ export function addBindCommand(iam: Command): void {
 }
 
 async function bind(
-  { client, out }: IamSession,
+  { client, out }: Session,
   { at, on, deny, until, id = '', reason }: BindFlags,
   principal = '',
   role = '',

@@ -8,7 +8,8 @@ import { loadConfig } from '../../node/config/load.ts'
 import { requestRecovery } from '../../node/recovery.ts'
 import { collect } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
-import { withClusterFlags, withIamSession } from './run.ts'
+import { withClusterFlags } from '../session.ts'
+import { withIamSession } from './run.ts'
 
 export function addBootstrapCommand(iam: Command): void {
   const command = iam

@@ -7,6 +7,7 @@ import type { WhoCan } from '../../core/iam/reverse.ts'
 import type { PrincipalRef, Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { Output } from '../output.ts'
+import { withClusterFlags } from '../session.ts'
 import { addAuditCommands } from './audit.ts'
 import { type Authorizer, clusterAuthorizer, fileAuthorizer } from './authorizer.ts'
 import { addBindCommand } from './bind.ts'
@@ -17,7 +18,7 @@ import { addLoginCommands } from './login.ts'
 import { addApplyCommand, addSimulateCommand } from './policy-changes.ts'
 import { contextOf, type QueryFlags, resourceOf, withQueryFlags } from './query-flags.ts'
 import { addRecordCommands } from './records.ts'
-import { withClusterFlags, withIamSession } from './run.ts'
+import { withIamSession } from './run.ts'
 
 /** The exit code for a denied request. See docs/reference/cli.md. */
 const NOT_ALLOWED = 7

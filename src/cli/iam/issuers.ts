@@ -3,7 +3,8 @@
 import type { Command } from 'commander'
 import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
-import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './run.ts'
+import { type ClusterFlags, type Session, withClusterFlags } from '../session.ts'
+import { withIamSession } from './run.ts'
 
 interface PutFlags extends ClusterFlags {
   readonly client: string
@@ -35,7 +36,7 @@ export function addIssuerCommands(iam: Command): void {
 }
 
 async function put(
-  { client }: IamSession,
+  { client }: Session,
   { client: audience, claim, require = [], origin = [] }: PutFlags,
   id = '',
   issuer = '',
@@ -57,7 +58,7 @@ async function put(
   })
 }
 
-async function list({ client, out }: IamSession): Promise<void> {
+async function list({ client, out }: Session): Promise<void> {
   const issuers = await client.tokens.issuers()
   const columns = [
     ['id', 'left'],
@@ -68,6 +69,6 @@ async function list({ client, out }: IamSession): Promise<void> {
   out.show(issuers, columns, rows)
 }
 
-async function remove({ client }: IamSession, _: ClusterFlags, id = ''): Promise<void> {
+async function remove({ client }: Session, _: ClusterFlags, id = ''): Promise<void> {
   await client.tokens.deleteIssuer(id)
 }

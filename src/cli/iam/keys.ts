@@ -6,7 +6,8 @@ import colors from 'picocolors'
 import { newKeyFile, publicKeyOf } from '../../client/iam/key-file.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseNumber } from '../flags.ts'
-import { type ClusterFlags, type IamSession, withClusterFlags, withIamSession } from './run.ts'
+import { type ClusterFlags, type Session, withClusterFlags } from '../session.ts'
+import { withIamSession } from './run.ts'
 
 interface CreateFlags extends ClusterFlags {
   readonly label?: string
@@ -39,7 +40,7 @@ export function addKeyCommands(iam: Command): void {
 const MAX_DAYS = 100_000
 
 async function create(
-  { client, out }: IamSession,
+  { client, out }: Session,
   { label = '', scope = '', days, pair }: CreateFlags,
   principal = '',
 ): Promise<void> {
@@ -76,7 +77,7 @@ const COLUMNS = [
   ['expires', 'left'],
 ] as const
 
-async function list({ client, out }: IamSession, _: ClusterFlags, principal = ''): Promise<void> {
+async function list({ client, out }: Session, _: ClusterFlags, principal = ''): Promise<void> {
   const credentials = await client.tokens.credentials(principal)
   const rows = credentials.map(({ id, kind, label, scope, expiresMs }) => {
     return [id, kind, label, scope, formatExpiry(Number(expiresMs))]
@@ -90,12 +91,12 @@ function formatExpiry(expiresMs: number): string {
   return expiresMs > Date.now() ? date : colors.red(`${date} (expired)`)
 }
 
-async function revoke({ client }: IamSession, _: ClusterFlags, principal = ''): Promise<void> {
+async function revoke({ client }: Session, _: ClusterFlags, principal = ''): Promise<void> {
   await client.tokens.revokeAll(principal)
 }
 
 async function remove(
-  { client }: IamSession,
+  { client }: Session,
   _: ClusterFlags,
   principal = '',
   id = '',

@@ -7,16 +7,11 @@ import { signAssertion } from '../../client/iam/key-file.ts'
 import type { IssueTokenRequest } from '../../client/iam/tokens.ts'
 import { NodeError } from '../../node/error.ts'
 import { Output } from '../output.ts'
+import { type ClusterFlags, reportFailures, type Session, withClusterFlags } from '../session.ts'
 import { tokenOf } from '../token.ts'
 import { loadLogin, saveLogin } from './login-file.ts'
 import { connectAnonymously, readKeyFile, storeTokens } from './renewal.ts'
-import {
-  type ClusterFlags,
-  type IamSession,
-  reportFailures,
-  withClusterFlags,
-  withIamSession,
-} from './run.ts'
+import { withIamSession } from './run.ts'
 
 interface LoginFlags extends ClusterFlags {
   readonly keyFile?: string
@@ -70,7 +65,7 @@ export function addLoginCommands(iam: Command): void {
 async function login(flags: LoginFlags): Promise<void> {
   const out = new Output(flags.json === true, false)
   const anonymous = connectAnonymously(flags)
-  await reportFailures(out, async () => {
+  await reportFailures(flags, async () => {
     const proof = await proofOf(flags)
     const issued = await anonymous.tokens.issue({ proof, scope: flags.scope ?? '' })
     const { expiresMs } = storeTokens(flags.endpoints, issued, flags.keyFile ?? '')
@@ -118,14 +113,14 @@ async function logout(flags: ClusterFlags): Promise<void> {
   const login = loadLogin(flags.endpoints)
   if (login === undefined) return
   const anonymous = connectAnonymously(flags)
-  await reportFailures(new Output(flags.json === true, false), async () => {
+  await reportFailures(flags, async () => {
     await anonymous.tokens.revoke(login.refreshToken || login.accessToken)
     saveLogin(flags.endpoints, undefined)
   })
   anonymous.close()
 }
 
-async function whoAmI({ client, out }: IamSession): Promise<void> {
+async function whoAmI({ client, out }: Session): Promise<void> {
   const identity = await client.tokens.whoAmI()
   const { principal, method, scope, expiresMs } = identity
   if (out.json) {
@@ -137,7 +132,7 @@ async function whoAmI({ client, out }: IamSession): Promise<void> {
 }
 
 async function printToken(flags: ClusterFlags): Promise<void> {
-  await reportFailures(new Output(flags.json === true, false), async () => {
+  await reportFailures(flags, async () => {
     const token = await tokenOf(flags)
     if (token === undefined) throw new NodeError('not logged in; run `plasma iam login`')
     console.log(token)

@@ -13,14 +13,9 @@ import type { AuthorizationRequest } from '../../core/iam/types.ts'
 import { loadPolicy, parsePrincipal } from '../../node/config/policy-file.ts'
 import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
+import { type Session, withClusterFlags } from '../session.ts'
 import { type AuditFlags, readAuditLog, withAuditFlags } from './audit-log.ts'
-import {
-  type ChangeFlags,
-  type IamSession,
-  withChangeFlags,
-  withClusterFlags,
-  withIamSession,
-} from './run.ts'
+import { type ChangeFlags, withChangeFlags, withIamSession } from './run.ts'
 
 interface SimulateFlags extends AuditFlags {
   readonly rm?: readonly string[]
@@ -45,7 +40,7 @@ export function addSimulateCommand(iam: Command): void {
 }
 
 async function simulate(
-  { client, out }: IamSession,
+  { client, out }: Session,
   flags: SimulateFlags,
   file?: string,
 ): Promise<void> {
@@ -147,7 +142,7 @@ export function addApplyCommand(iam: Command): void {
   withChangeFlags(withClusterFlags(command)).action(withIamSession(apply))
 }
 
-async function apply({ client, out }: IamSession, { reason }: ChangeFlags, file = '') {
+async function apply({ client, out }: Session, { reason }: ChangeFlags, file = '') {
   const changes: Change[] = []
   for (const record of recordsOf(loadPolicy(file))) changes.push(await changeTo(record))
   await client.iam.withReason(reason).write(changes)

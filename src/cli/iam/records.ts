@@ -12,14 +12,9 @@ import type {
 } from '../../core/iam/policy/records.ts'
 import type { Permission } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
+import { type Session, withClusterFlags } from '../session.ts'
 import { BUILDERS, buildRecord, isBuildable, type RecordFlags } from './record-builders.ts'
-import {
-  type ChangeFlags,
-  type IamSession,
-  withChangeFlags,
-  withClusterFlags,
-  withIamSession,
-} from './run.ts'
+import { type ChangeFlags, withChangeFlags, withIamSession } from './run.ts'
 
 interface ListFlags extends ChangeFlags {
   readonly within?: string
@@ -136,7 +131,7 @@ function addEnableCommands(kind: 'user' | 'service-account', change: Add): void 
 
 /** Read-modify-write. Fails if the record changed concurrently. */
 async function rewrite(
-  { client, out }: IamSession,
+  { client, out }: Session,
   { reason }: ChangeFlags,
   kind: RecordKind,
   id: string,
@@ -149,7 +144,7 @@ async function rewrite(
 }
 
 async function list(
-  { client, out }: IamSession,
+  { client, out }: Session,
   { within = '' }: ListFlags,
   kind: RecordKind,
 ): Promise<void> {
@@ -169,7 +164,7 @@ async function list(
 
 const toJson = ({ record, revision }: StoredRecord): object => ({ ...record.record, revision })
 
-async function show({ client, out }: IamSession, kind: RecordKind, id: string): Promise<void> {
+async function show({ client, out }: Session, kind: RecordKind, id: string): Promise<void> {
   const stored = toJson(await client.iam.record(kind, id))
   out.result(stored, JSON.stringify(stored, null, 2))
 }

@@ -6,16 +6,11 @@ import { connect } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import type { MemberChange, NewMember } from '../../client/membership/members.ts'
 import { parseDurationMs } from '../flags.ts'
-import {
-  type ClusterFlags,
-  connectOptionsOf,
-  type IamSession,
-  withClusterFlags,
-  withIamSession,
-} from '../iam/run.ts'
+import { withIamSession } from '../iam/run.ts'
 import { printTicket } from '../invite.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, printNotice } from '../output.ts'
+import { type ClusterFlags, connectOptionsOf, type Session, withClusterFlags } from '../session.ts'
 import { membersTable, nameOf } from './format.ts'
 import { waitForChange } from './wait.ts'
 
@@ -81,13 +76,13 @@ const changeCommand = (parent: Command, name: string): Command =>
         .default(DEFAULT_TIMEOUT_MS, String(DEFAULT_TIMEOUT_MS / 1000)),
     )
 
-async function list({ client, out }: IamSession): Promise<void> {
+async function list({ client, out }: Session): Promise<void> {
   const response = await client.members.list()
   if (response.stale) warn('no leader confirmed this list, so it may be out of date')
   out.result(response, membersTable(response.members))
 }
 
-async function reserve(session: IamSession, flags: ChangeFlags, place: NewMember): Promise<void> {
+async function reserve(session: Session, flags: ChangeFlags, place: NewMember): Promise<void> {
   const { client, out } = session
   // A script has to pass the ticket on before the node can join.
   const waits = flags.wait ?? process.stdout.isTTY
@@ -110,12 +105,12 @@ async function reserve(session: IamSession, flags: ChangeFlags, place: NewMember
     out.print(`${nameOf(member)} is a ${member.role}`)
 }
 
-async function promote(session: IamSession, flags: ChangeFlags, name: string): Promise<void> {
+async function promote(session: Session, flags: ChangeFlags, name: string): Promise<void> {
   const change = await session.client.members.promote(name)
   await finish(session, flags, change, [], { done: 'is a voter', begun: 'is being promoted' })
 }
 
-async function remove(session: IamSession, flags: ChangeFlags, name: string): Promise<void> {
+async function remove(session: Session, flags: ChangeFlags, name: string): Promise<void> {
   const fallbacks = flags.wait === false ? [] : await clientUrlsOf(session)
   const { member, ...rest } = await session.client.members.remove(name)
   const change = { ...rest, member: { ...member, state: 'leaving' } }
@@ -126,7 +121,7 @@ async function remove(session: IamSession, flags: ChangeFlags, name: string): Pr
 }
 
 async function finish(
-  session: IamSession,
+  session: Session,
   flags: ChangeFlags,
   change: MemberChange,
   fallbacks: readonly string[],
@@ -143,7 +138,7 @@ async function finish(
 }
 
 /** Read before a removal, which may stop the only endpoint that was given. */
-function clientUrlsOf({ client }: IamSession): Promise<readonly string[]> {
+function clientUrlsOf({ client }: Session): Promise<readonly string[]> {
   return client.members.list().then(
     ({ members }) => members.flatMap(({ clientUrls }) => clientUrls),
     (error: unknown) => {

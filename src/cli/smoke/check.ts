@@ -2,6 +2,7 @@
 
 import type { PlasmaClient } from '../../client/connect.ts'
 import type { FlareClient } from '../../client/flaredb/index.ts'
+import type { App } from '../../node/config/apps.ts'
 import type { Credentials } from '../credentials.ts'
 
 export const SERVICES = ['chainfire', 'flaredb', 'iam'] as const
@@ -19,20 +20,31 @@ export interface SmokeContext {
   readonly name: string
   /** Connects to the same cluster with another token. */
   connectAs(token: string): PlasmaClient
+  /** Registers a cleanup, which runs after the checks of this service or on a signal. The last one runs first. */
+  defer(cleanup: () => void | Promise<void>): void
 }
 
 export interface Check {
   /** `cluster` checks always run. */
-  readonly service: Service | 'cluster'
+  readonly service: Service | App | 'cluster'
   readonly name: string
   /** Returns a short description of the result, or throws if the check fails. */
   run(context: SmokeContext): Promise<string>
+}
+
+/** An application's part of `plasma smoke`. It runs only on the temporary cluster. */
+export interface AppSmoke {
+  /** Says which program is not installed, in which case the application is skipped. */
+  missing(): string | undefined
+  /** They run in order. Each returns a short description of its result, or throws. */
+  readonly checks: readonly { readonly name: string; run(context: SmokeContext): Promise<string> }[]
 }
 
 export class CheckFailed extends Error {
   override readonly name = 'CheckFailed'
 }
 
+/** Fails a smoke check with `message` unless `condition` holds. */
 export function ensure(condition: boolean, message: string): asserts condition {
   if (!condition) throw new CheckFailed(message)
 }

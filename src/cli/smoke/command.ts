@@ -5,13 +5,21 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { connect } from '../../client/connect.ts'
 import { connect as connectFlare } from '../../client/flaredb/index.ts'
+import { APPS, type App } from '../../node/config/apps.ts'
 import { NodeError } from '../../node/error.ts'
 import { credentialsOf, withCredentialFlags } from '../credentials.ts'
 import { type ConnectionFlags, parseEndpoints, withTokenFlag } from '../flags.ts'
 import { Output } from '../output.ts'
 import { tokenOf } from '../token.ts'
 import { CHAINFIRE_CHECKS } from './chainfire-checks.ts'
-import { type Check, CheckFailed, SERVICES, type Service, type SmokeContext } from './check.ts'
+import {
+  type AppSmoke,
+  type Check,
+  CheckFailed,
+  SERVICES,
+  type Service,
+  type SmokeContext,
+} from './check.ts'
 import { CLUSTER_CHECKS, killChecks } from './cluster-checks.ts'
 import { FLAREDB_CHECKS } from './flaredb-checks.ts'
 import { IAM_CHECKS, tenantRemovals } from './iam-checks.ts'
@@ -32,6 +40,13 @@ interface Result {
 }
 
 const CHECKS = { chainfire: CHAINFIRE_CHECKS, flaredb: FLAREDB_CHECKS, iam: IAM_CHECKS }
+/** Loaded on demand, because they import this package by its name. */
+const APP_SMOKES: Record<App, () => Promise<AppSmoke>> = {
+  vmc: () => import('../../../apps/vmc/smoke.ts'),
+  k8shost: () => import('../../../apps/k8shost/smoke.ts'),
+}
+const NEEDS_TEMP_CLUSTER = 'runs only on a temporary cluster; omit --endpoints'
+const NAMES = [...SERVICES, ...APPS]
 const CALL_TIMEOUT_MS = 10_000
 
 export function defineSmoke(command: Command): void {
@@ -40,7 +55,7 @@ export function defineSmoke(command: Command): void {
       '-e, --endpoints <list>',
       'comma-separated endpoints of an existing cluster (no node is killed)',
     )
-    .option('--only <services>', `comma-separated services to check: ${SERVICES.join(', ')}`)
+    .option('--only <services>', `comma-separated services to check: ${NAMES.join(', ')}`)
     .option('--json', 'print JSON (the default when piped)')
   withCredentialFlags(withTokenFlag(command)).action(async (flags: SmokeFlags) => {
     process.exitCode = await runSmoke(flags)
@@ -49,26 +64,34 @@ export function defineSmoke(command: Command): void {
 
 /** Returns the exit code: 0 if every check passed. */
 async function runSmoke(flags: SmokeFlags): Promise<number> {
-  const services = servicesIn(flags.only)
+  const names = namesIn(flags.only)
+  const services = SERVICES.filter((service) => names.includes(service))
+  const apps = new Map<App, AppSmoke>()
+  const skipped: { service: App; reason: string }[] = []
+  for (const app of APPS.filter((each) => names.includes(each))) {
+    const smoke = await APP_SMOKES[app]()
+    const reason = flags.endpoints === undefined ? smoke.missing() : NEEDS_TEMP_CLUSTER
+    if (reason === undefined) apps.set(app, smoke)
+    else skipped.push({ service: app, reason })
+  }
   const out = new Output(flags.json === true || !process.stdout.isTTY, false)
   const startMs = performance.now()
   const results =
     flags.endpoints === undefined
-      ? await runOnTempCluster(services)
+      ? await runOnTempCluster(services, apps)
       : await runOnExistingCluster({ ...flags, endpoints: flags.endpoints }, services)
   const seconds = Math.round((performance.now() - startMs) / 1000)
   const failed = results.filter(({ passed }) => !passed).length
-  out.show(
-    { passed: failed === 0, seconds, checks: results },
-    COLUMNS,
-    results.map(({ service, check, passed, detail, ms }) => [
+  out.show({ passed: failed === 0, seconds, checks: results, skipped }, COLUMNS, [
+    ...results.map(({ service, check, passed, detail, ms }) => [
       passed ? colors.green('ok') : colors.red('failed'),
       service,
       check,
       `${(ms / 1000).toFixed(1)} s`,
       detail,
     ]),
-  )
+    ...skipped.map(({ service, reason }) => [colors.yellow('skipped'), service, '', '', reason]),
+  ])
   const sum = `${results.length - failed} of ${results.length} passed in ${seconds} s`
   out.print(failed === 0 ? colors.green(sum) : colors.red(sum))
   return failed === 0 ? 0 : 1
@@ -82,17 +105,25 @@ const COLUMNS = [
   ['detail', 'left'],
 ] as const
 
-function servicesIn(only = SERVICES.join()): readonly Service[] {
+function namesIn(only = NAMES.join()): readonly string[] {
   return only.split(',').map((text) => {
-    const service = SERVICES.find((each) => each === text.trim())
-    if (service !== undefined) return service
-    throw new NodeError(`unknown service ${text} in --only; expected one of ${SERVICES.join(', ')}`)
+    const name = NAMES.find((each) => each === text.trim())
+    if (name !== undefined) return name
+    throw new NodeError(`unknown service ${text} in --only; expected one of ${NAMES.join(', ')}`)
   })
 }
 
-async function runOnTempCluster(services: readonly Service[]): Promise<readonly Result[]> {
-  const cluster = await TempCluster.create()
-  const end = (): void => void cluster.stop().then(() => process.exit(130))
+async function runOnTempCluster(
+  services: readonly Service[],
+  apps: ReadonlyMap<App, AppSmoke>,
+): Promise<readonly Result[]> {
+  const cluster = await TempCluster.create([...apps.keys()])
+  const cleanups = new Cleanups()
+  const end = (): void =>
+    void cleanups
+      .run()
+      .then(() => cluster.stop())
+      .then(() => process.exit(130))
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, end)
   try {
     let token = ''
@@ -102,9 +133,13 @@ async function runOnTempCluster(services: readonly Service[]): Promise<readonly 
       return 'bootstrap credential written'
     })
     if (!started.passed) return [started]
-    const checks = [...checksOf(services), ...killChecks(cluster, services)]
+    const groups = [
+      checksOf(services),
+      ...[...apps].map(([service, { checks }]) => checks.map((check) => ({ ...check, service }))),
+      killChecks(cluster, services),
+    ]
     const flags = { endpoints: cluster.endpoints.join() }
-    return [started, ...(await withContext(flags, token, (context) => runChecks(checks, context)))]
+    return [started, ...(await runChecks(groups, flags, token, cleanups))]
   } finally {
     await cluster.stop()
   }
@@ -120,7 +155,7 @@ async function runOnExistingCluster(
     name: 'test data is removed',
     run: (context) => removeAll(context, services),
   }
-  return withContext(flags, token, (context) => runChecks([...checksOf(services), clean], context))
+  return runChecks([[...checksOf(services), clean]], flags, token, new Cleanups())
 }
 
 const checksOf = (services: readonly Service[]): readonly Check[] => [
@@ -128,15 +163,50 @@ const checksOf = (services: readonly Service[]): readonly Check[] => [
   ...services.flatMap((service) => CHECKS[service]),
 ]
 
-async function runChecks(
-  checks: readonly Check[],
-  context: SmokeContext,
-): Promise<readonly Result[]> {
-  const results: Result[] = []
-  for (const { service, name, run } of checks) {
-    results.push(await resultOf(service, name, () => run(context)))
+/** The cleanups that checks have deferred. */
+class Cleanups {
+  readonly #steps: (() => void | Promise<void>)[] = []
+  #done = Promise.resolve<string[]>([])
+
+  readonly defer: SmokeContext['defer'] = (step) => void this.#steps.push(step)
+
+  /** Waits for an earlier call, runs every step even if some fail, and returns the failures. */
+  run(): Promise<string[]> {
+    this.#done = this.#done.then(async () => {
+      const failures: string[] = []
+      while (this.#steps.length > 0) {
+        try {
+          await this.#steps.pop()?.()
+        } catch (error) {
+          failures.push(messageOf(error))
+        }
+      }
+      return failures
+    })
+    return this.#done
   }
-  return results
+}
+
+/** Cleans up after each group. */
+function runChecks(
+  groups: readonly (readonly Check[])[],
+  flags: ConnectionFlags,
+  token: string | undefined,
+  cleanups: Cleanups,
+): Promise<readonly Result[]> {
+  return withContext(flags, token, cleanups, async (context) => {
+    const results: Result[] = []
+    for (const checks of groups) {
+      for (const { service, name, run } of checks) {
+        results.push(await resultOf(service, name, () => run(context)))
+      }
+      const service = checks.at(-1)?.service ?? 'cluster'
+      for (const detail of await cleanups.run()) {
+        results.push({ service, check: 'clean up', passed: false, detail, ms: 0 })
+      }
+    }
+    return results
+  })
 }
 
 async function resultOf(
@@ -158,6 +228,7 @@ const messageOf = (error: unknown): string =>
 async function withContext<T>(
   flags: ConnectionFlags,
   token: string | undefined,
+  { defer }: Cleanups,
   use: (context: SmokeContext) => Promise<T>,
 ): Promise<T> {
   const endpoints = parseEndpoints(flags)
@@ -178,6 +249,7 @@ async function withContext<T>(
       flare: track(connectFlare({ endpoints, tls, token, timeoutMs: CALL_TIMEOUT_MS })),
       name: `smoke-${randomBytes(4).toString('hex')}`,
       connectAs,
+      defer,
     })
   } finally {
     for (const client of clients) client.close()

@@ -2,6 +2,7 @@
 
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import type { App } from '../../node/config/apps.ts'
 import { type ConfiguredNode, loadNodeConfigs } from '../node-configs.ts'
 import { createTempConfigs } from '../temp-configs.ts'
 import { type NodeProcess, startNode } from '../up.ts'
@@ -21,8 +22,8 @@ export class TempCluster {
   }
 
   /** Writes config files with currently free ports. Does not start the nodes. */
-  static async create(): Promise<TempCluster> {
-    const { directory } = await createTempConfigs({ name: 'smoke', nodes: 3, access: 'iam' })
+  static async create(apps: readonly App[]): Promise<TempCluster> {
+    const { directory } = await createTempConfigs({ name: 'smoke', nodes: 3, access: 'iam', apps })
     return new TempCluster(directory)
   }
 

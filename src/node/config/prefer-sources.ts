@@ -5,7 +5,7 @@ import { RUNS_FROM_SOURCE } from './own-files.ts'
 
 let isRegistered = false
 
-/** Makes users' imports of `plasma/…` on this thread resolve to the sources, if the program runs from them. */
+/** Makes users' and applications' imports of `plasma/…` on this thread resolve to the sources, if the program runs from them. */
 export function preferSources(): void {
   if (!RUNS_FROM_SOURCE || isRegistered) return
   isRegistered = true

@@ -358,7 +358,7 @@ export const configSchema = z.strictObject({
     .array(z.string().min(1), { error: 'must be a list of files, like [./bank.ts]' })
     .default([])
     .describe(
-      'TypeScript or JavaScript files that export actor definitions, relative to this file',
+      'TypeScript or JavaScript files that export actor definitions, relative to this file, or plasma/apps/vmc and plasma/apps/k8shost',
     ),
   shards,
   log: log.prefault({}),
@@ -400,11 +400,4 @@ function leavesOf(schema: unknown, path: readonly string[]): string[][] {
   const properties = (schema as JsonObjectSchema).properties
   if (properties === undefined) return [[...path]]
   return Object.entries(properties).flatMap(([key, inner]) => leavesOf(inner, [...path, key]))
-}
-
-/** The valid keys under a path. Empty for a leaf. */
-export function keysBelow(path: readonly PropertyKey[]): string[] {
-  const depth = path.length
-  const below = leafPaths().filter((leaf) => path.every((step, i) => leaf[i] === step))
-  return [...new Set(below.flatMap((leaf) => leaf[depth] ?? []))]
 }

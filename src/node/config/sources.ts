@@ -27,15 +27,23 @@ export interface MergedConfig {
   locate(path: readonly PropertyKey[]): string
 }
 
-export function mergeSources(sources: ConfigSources): MergedConfig {
-  const { file, text, environment } = sources
+/** Parses YAML and expands its variables. `fix` is the hint for syntax errors. Throws `ConfigError`. */
+export function readExpanded(
+  { file, text, environment }: Omit<ConfigSources, 'sets'>,
+  fix?: string,
+): MergedConfig {
   const problems: ConfigProblem[] = []
-  const document = readDocument(file, text, {
-    fix: 'compare with examples/three-nodes/n1.yaml',
+  const { values, locate } = readDocument(file, text, {
+    ...(fix !== undefined && { fix }),
     replace: (value, location) => substituteVariables(value, location, environment, problems),
   })
   if (problems.length > 0) throw new ConfigError(problems)
-  const values = document.values ?? {}
+  return { values: values ?? {}, locate }
+}
+
+export function mergeSources(sources: ConfigSources): MergedConfig {
+  const document = readExpanded(sources, 'compare with examples/three-nodes/n1.yaml')
+  const { values } = document
   const overridden = new Map<string, string>()
   if (isTree(values)) {
     for (const { path, text, location } of overrides(sources)) {

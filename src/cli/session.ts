@@ -1,0 +1,101 @@
+/** Runs a command with a client: connection flags, authentication, error reporting and exit codes. */
+
+import type { Command } from 'commander'
+import { ActorError, type ActorFailureCode } from '../client/actors/error.ts'
+import { type ConnectOptions, connect, type PlasmaClient } from '../client/connect.ts'
+import { CallFailed } from '../client/failure.ts'
+import { credentialsOf } from './credentials.ts'
+import {
+  type ConnectionFlags,
+  parseEndpoints,
+  withConnectionFlags,
+  withUserFlags,
+} from './flags.ts'
+import { EXIT, escapeBytes, jsonOf, Output } from './output.ts'
+import { renewedTokenOf } from './token.ts'
+import { userOf } from './user.ts'
+
+export interface ClusterFlags extends ConnectionFlags {
+  readonly json?: boolean
+}
+
+export interface Session<Flags extends ClusterFlags = ClusterFlags> {
+  readonly client: PlasmaClient
+  /** In JSON mode with `--json`, and if standard output is not a terminal. */
+  readonly out: Output
+  readonly flags: Flags
+}
+
+/** Adds `--endpoints`, `--json`, and the flags for tokens, users and TLS. Subcommands inherit them. */
+export function withClusterFlags(command: Command): Command {
+  return withUserFlags(withConnectionFlags(command)).option('--json', 'print JSON')
+}
+
+/** The endpoints and credentials that the flags of `withClusterFlags` or the saved login select. */
+export async function connectOptionsOf(flags: ConnectionFlags): Promise<ConnectOptions> {
+  const user = await userOf(flags)
+  const token = user === undefined ? await renewedTokenOf(flags) : undefined
+  return { endpoints: parseEndpoints(flags), tls: credentialsOf(flags), token, user }
+}
+
+/**
+ * Wraps a command as a commander action with a client, which it closes afterwards. `CallFailed` and
+ * `ActorError` are printed without a stack trace, and set the exit code.
+ */
+export const withSession =
+  <Flags extends ClusterFlags>(
+    run: (session: Session<Flags>, flags: Flags, ...args: string[]) => Promise<void>,
+    optionsOf: (flags: Flags) => Promise<ConnectOptions> = connectOptionsOf,
+  ) =>
+  async (...args: unknown[]): Promise<void> => {
+    const flags = (args.at(-1) as Command).optsWithGlobals<Flags>()
+    const out = new Output(flags.json === true || !process.stdout.isTTY, false)
+    await reportFailures(flags, async () => {
+      const client = connect(await optionsOf(flags))
+      try {
+        await run({ client, out, flags }, flags, ...(args.slice(0, -2) as string[]))
+      } finally {
+        client.close()
+      }
+    })
+  }
+
+/** Other codes are rejections. */
+const EXIT_CODES: Partial<Record<ActorFailureCode, number>> = {
+  threw: EXIT.mismatch,
+  undetermined: EXIT.undetermined,
+  unavailable: EXIT.unavailable,
+  overloaded: EXIT.unavailable,
+}
+
+export const exitCodeOf = ({ code }: ActorError): number => EXIT_CODES[code] ?? EXIT.refused
+
+/** Reports a failed request with a message and an exit code. */
+export async function reportFailures(flags: ClusterFlags, run: () => Promise<void>): Promise<void> {
+  try {
+    await run()
+  } catch (error) {
+    if (error instanceof ActorError) {
+      printActorError(flags, error)
+      process.exitCode = exitCodeOf(error)
+    } else if (error instanceof CallFailed) {
+      const { message: text, codeName } = error
+      const reason = codeName.toLowerCase()
+      console.error(flags.json ? jsonOf({ error: { reason, text } }) : `plasma: ${text}`)
+      process.exitCode = error.outcome === 'refused' ? EXIT.refused : EXIT.unavailable
+    } else throw error
+  }
+}
+
+/** Errors are text even in a pipe, since people read them, unless `--json` is given. */
+export function printActorError(
+  { json }: ClusterFlags,
+  { code, message, thrown, callId }: ActorError,
+): void {
+  if (json) {
+    console.error(jsonOf({ error: { reason: code, text: message, name: thrown?.name, callId } }))
+    return
+  }
+  const text = thrown ? `the handler threw ${thrown.name}: ${message}` : message
+  for (const line of text.split('\n')) console.error(`plasma: ${escapeBytes(Buffer.from(line))}`)
+}
