@@ -1,0 +1,38 @@
+/** Messages for tenants: one short line without the host's paths. */
+
+import type { QemuOptions } from './options.ts'
+
+const MAX_LENGTH = 200
+
+/** An error whose message was written for tenants. */
+export class TenantError extends Error {}
+
+export function codeOf(error: unknown): unknown {
+  return (error as { code?: unknown } | undefined)?.code
+}
+
+/** Returns `what` and the last line of `output`, which a program or Node.js has written. */
+export function summarize(what: string, output: string, options: QemuOptions): string {
+  if (/No space left on device|quota exceeded|ENOSPC|EDQUOT/.test(output)) {
+    return `${what}: the host's file system is full`
+  }
+  const { dataDirectory, imageDirectory, sharedDirectory, qemu, qemuImg } = options
+  // These may contain spaces, quotes and newlines, which the patterns below would stop at.
+  const paths = [dataDirectory, imageDirectory, sharedDirectory ?? '/', qemu, qemuImg]
+    .flatMap((path) => [path, JSON.stringify(path).slice(1, -1)])
+    .sort((a, b) => b.length - a.length)
+  const lines = paths.reduce((text, path) => text.replaceAll(path, '/'), output).trim()
+  const line = lines
+    .slice(lines.lastIndexOf('\n') + 1)
+    .replace(/'\/[^']*'|(?<!\w)\/[^\s'"\]:]*/g, '<path>')
+    .replace(/^(qemu[\w-]*|<path>): (-\w+ .*?: )?/, '')
+    .replace(/[^ -~]/g, '?')
+  return (line === '' ? what : `${what}: ${line}`).slice(0, MAX_LENGTH)
+}
+
+/** Logs `error` in full, and returns what a tenant may see of it. */
+export function tenantError(what: string, error: unknown, options: QemuOptions): TenantError {
+  options.log.warn({ what, err: error }, 'a hypervisor operation failed')
+  if (error instanceof TenantError) return error
+  return new TenantError(summarize(what, error instanceof Error ? error.message : '', options))
+}

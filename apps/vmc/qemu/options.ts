@@ -1,0 +1,20 @@
+/** The operator's settings for QEMU. All paths are absolute. */
+
+export interface Log {
+  info(fields: object, message: string): void
+  warn(fields: object, message: string): void
+}
+
+export interface QemuOptions {
+  /** Holds local disks and one directory per run. Only one agent may use it at a time. */
+  readonly dataDirectory: string
+  readonly imageDirectory: string
+  /** Storage that all hosts mount. The operator creates the file `plasma-shared` in it. */
+  readonly sharedDirectory: string | undefined
+  readonly qemu: string
+  readonly qemuImg: string
+  readonly accelerator: 'kvm' | 'tcg'
+  /** The bridge that guests join. This needs `CAP_NET_ADMIN` and the `ip` program. */
+  readonly bridge: string | undefined
+  readonly log: Log
+}
