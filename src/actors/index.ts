@@ -42,6 +42,8 @@ export {
   type DurableActor,
   type DurableActorOptions,
   type DurableContext,
+  type DurableDeclaration,
+  declareDurableActor,
   defineDurableActor,
   type Handler,
   handler,

@@ -19,6 +19,8 @@ export interface DurableContext<Timer extends string = string> {
    * once, after the earlier messages from this actor to that one.
    */
   send<A extends DurableActor>(actor: A, key: string): Messages<A>
+  /** The same, to a kind from `declareDurableActor`. */
+  send<I extends Inputs>(actor: DurableDeclaration<I>, key: string): DeclaredMessages<I>
   /**
    * Runs the timer `name` once, at least `afterMs` from now. It replaces a pending timer with the same
    * name and `id`.
@@ -117,22 +119,43 @@ export function defineDurableActor<
   return { ...definition, durable: true } as never
 }
 
+type Inputs = Readonly<Record<string, z.ZodType>>
+
+/** The result of `declareDurableActor`. */
+export interface DurableDeclaration<I extends Inputs = Inputs> {
+  readonly kind: string
+  readonly inputs: I
+}
+
+/**
+ * Names a kind and the inputs of its messages, so that actors which send to each other need no import
+ * cycle. The receiver uses the same schemas: `handler(declaration.inputs.deposit, …)`.
+ */
+export function declareDurableActor<I extends Inputs>(
+  kind: string,
+  inputs: I,
+): DurableDeclaration<I> {
+  return { kind, inputs }
+}
+
 /** The input may be omitted if the schema accepts `undefined`. */
-type Arguments<H extends AnyHandlers[string]> =
-  undefined extends z.input<H['input']>
-    ? [input?: z.input<H['input']>]
-    : [input: z.input<H['input']>]
+type Arguments<Input extends z.ZodType> =
+  undefined extends z.input<Input> ? [input?: z.input<Input>] : [input: z.input<Input>]
+
+type DeclaredMessages<I extends Inputs> = {
+  readonly [Name in keyof I]: (...input: Arguments<I[Name]>) => void
+}
 
 export type StateOf<A extends DurableActor> = z.output<A['state']>
 
 /** An actor's handlers as one-way messages. */
 export type Messages<A extends DurableActor> = {
-  readonly [Name in keyof A['handlers']]: (...input: Arguments<A['handlers'][Name]>) => void
+  readonly [Name in keyof A['handlers']]: (...input: Arguments<A['handlers'][Name]['input']>) => void
 }
 
 /** An actor's handlers as calls. */
 export type Calls<A extends DurableActor> = {
   readonly [Name in keyof A['handlers']]: (
-    ...input: Arguments<A['handlers'][Name]>
+    ...input: Arguments<A['handlers'][Name]['input']>
   ) => Promise<ReturnType<A['handlers'][Name]>>
 }

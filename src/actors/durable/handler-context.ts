@@ -14,7 +14,7 @@ import {
 import { newSend } from '../../core/durable/outbox.ts'
 import type { PendingTimer, Send } from '../../core/durable/record.ts'
 import type { ActorId } from '../../core/durable/types.ts'
-import type { DurableActor, DurableContext, Messages } from './definition.ts'
+import type { DurableActor, DurableContext, DurableDeclaration } from './definition.ts'
 import { boundedJson, parseInput } from './values.ts'
 
 export interface HandlerServices {
@@ -66,15 +66,13 @@ export class HandlerContext implements DurableContext {
     return (this.#services.random(2 ** 26) * 2 ** 27 + this.#services.random(2 ** 27)) / 2 ** 53
   }
 
-  readonly send = <A extends DurableActor>(actor: A, key: string): Messages<A> => {
-    if (actor?.durable !== true) {
-      throw new TypeError('send needs the result of defineDurableActor, as in send(account, "bob")')
-    }
+  readonly send = (actor: DurableActor | DurableDeclaration, key: string): never => {
+    const inputs = inputsOf(actor)
     const error = checkActorKey(key)
     if (error !== undefined) throw new TypeError(`cannot send to ${actor.kind}: ${error}`)
     const to = { kind: actor.kind, key }
     const messages: Record<string, (input: unknown) => void> = {}
-    for (const [name, { input: schema }] of Object.entries(actor.handlers)) {
+    for (const [name, schema] of inputs) {
       messages[name] = (input) => {
         const text = boundedJson(input, 'input', MAX_INPUT_BYTES)
         const parsed = parseInput(`${to.kind}.${name}`, schema, text)
@@ -82,7 +80,7 @@ export class HandlerContext implements DurableContext {
         this.#add(newSend(to, name, text))
       }
     }
-    return messages as Messages<A>
+    return messages as never
   }
 
   readonly setTimer = (name: string, afterMs: number, id = ''): void => {
@@ -134,4 +132,13 @@ export class HandlerContext implements DurableContext {
   #checkOpen(): void {
     if (this.#closed) throw new TypeError('a context cannot be used after its handler has returned')
   }
+}
+
+/** Returns the name and the schema of each message. */
+function inputsOf(actor: Partial<DurableActor & DurableDeclaration> | undefined) {
+  if (actor?.inputs !== undefined) return Object.entries(actor.inputs)
+  if (actor?.durable === true && actor.handlers !== undefined) {
+    return Object.entries(actor.handlers).map(([name, { input }]) => [name, input] as const)
+  }
+  throw new TypeError('send needs the result of defineDurableActor, as in send(account, "bob")')
 }

@@ -1,0 +1,197 @@
+/**
+ * A host: the runs that are assigned to it, and the agent that may report on them.
+ *
+ * A run ends for one of three reasons, each of which proves that its process is gone for good: the current
+ * agent says so, no agent was ever told of it, or the host was fenced. A lease that expires proves nothing.
+ */
+
+import { type DurableContext, defineDurableActor, handler, z } from 'plasma/actors'
+import {
+  type Assignment,
+  assignment,
+  consoleInput,
+  count,
+  type Ended,
+  errorText,
+  id,
+  type StopMode,
+  senderKey,
+  stopMode,
+  vmMessages,
+} from './protocol.ts'
+
+const MAX_ASSIGNMENTS_PER_REPLY = 16
+const MAX_INPUT_CHUNKS = 16
+
+const run = z.object({
+  vm: z.string(),
+  assignment,
+  /** Whether an agent may have learned of it. */
+  delivered: z.boolean(),
+  started: z.boolean(),
+  stop: stopMode.nullable(),
+})
+type Run = z.output<typeof run>
+
+const consoleData = z.object({ runId: id, data: z.base64() })
+
+const state = z.object({
+  /** Identifies the machine that owns this name. */
+  machine: id.nullable().default(null),
+  /** Raised by each `attach`, so that a late report of an earlier agent is rejected. */
+  session: count.default(0),
+  /** Raised when there is news for the agent, which polls it without a write. */
+  version: count.default(0),
+  up: z.boolean().default(false),
+  runs: z.array(run).default([]),
+  input: z.array(consoleData).default([]),
+  lastOutputBatch: count.default(0),
+})
+type State = z.output<typeof state>
+type Context = DurableContext<never>
+
+const report = z.object({
+  session: count,
+  /** The runs that the agent has, including those in the next two fields. */
+  known: z.array(id),
+  started: z.array(id),
+  ended: z.array(z.object({ runId: id, error: errorText.nullable(), hasDisk: z.boolean() })),
+  /** A batch is repeated until it is acknowledged. */
+  output: z.object({ batch: count, chunks: z.array(consoleData) }),
+})
+export type Report = z.output<typeof report>
+
+export interface Orders {
+  readonly version: number
+  /** All runs of the host. Any other process must be killed. */
+  readonly runs: readonly { readonly runId: string; readonly stop: StopMode | null }[]
+  /** Runs that the agent does not know yet. If there are more, `version` changes. */
+  readonly assignments: readonly Assignment[]
+  readonly input: State['input']
+}
+
+export const host = defineDurableActor({
+  kind: 'vm-host',
+  state,
+  handlers: {
+    /** Begins an agent's session. Returns null if another machine owns the name. */
+    attach: handler(z.object({ machine: id }), (state, { machine }) => {
+      if ((state.machine ??= machine) !== machine) return null
+      state.lastOutputBatch = 0
+      state.version++
+      return ++state.session
+    }),
+
+    /** Applies an agent's report. Returns null if its session has ended. */
+    sync: handler(report, (state, report, context): Orders | null => {
+      if (report.session !== state.session) return null
+      applyReport(state, report, context)
+      return takeOrders(state, report.known)
+    }),
+
+    /**
+     * The first step of fencing a host that is down: no agent will start these runs again. Returns their
+     * IDs, or null if the host is up. A VM with a local disk cannot move, so it is included only with `all`.
+     */
+    beginFence: handler(z.object({ all: z.boolean() }), (state, { all }) => {
+      if (state.up) return null
+      const runs = state.runs.filter(({ assignment }) => all || assignment.disk.kind !== 'local')
+      for (const run of runs) run.stop = 'force'
+      state.version++
+      return runs.map(({ assignment }) => assignment.runId)
+    }),
+
+    /** The second step. The caller vouches that the host was off at some time after the first. */
+    confirmFence: handler(z.object({ runIds: z.array(id) }), (state, { runIds }, context) => {
+      for (const run of runsWith(state, runIds)) interrupt(state, run, context)
+    }),
+
+    /** Frees the name for another machine. Returns false if the host is up or has runs. */
+    detach: handler(z.void(), (state) => {
+      if (state.up || state.runs.length > 0) return false
+      state.machine = null
+      state.session++
+      return true
+    }),
+
+    setUp: handler(z.boolean(), (state, up, context) => {
+      senderKey(context, 'vm-scheduler')
+      state.up = up
+      for (const run of state.runs) {
+        if (!up && !run.delivered) interrupt(state, run, context)
+        else context.send(vmMessages, run.vm).hostChanged({ up })
+      }
+    }),
+
+    assign: handler(assignment, (state, assignment, context) => {
+      const vm = senderKey(context, 'vm')
+      const run = { vm, assignment, delivered: false, started: false, stop: null }
+      state.runs.push(run)
+      state.version++
+      if (!state.up) interrupt(state, run, context)
+    }),
+
+    stop: handler(z.object({ runId: id, mode: stopMode }), (state, { runId, mode }, context) => {
+      senderKey(context, 'vm')
+      for (const run of runsWith(state, [runId])) {
+        if (!run.delivered) interrupt(state, run, context)
+        else if (run.stop !== 'force') run.stop = mode
+        state.version++
+      }
+    }),
+
+    input: handler(z.object({ runId: id, data: consoleInput }), (state, chunk, context) => {
+      senderKey(context, 'vm')
+      // The limit is per run, so that one tenant cannot crowd out the input of another.
+      const queued = state.input.filter(({ runId }) => runId === chunk.runId)
+      if (queued.length >= MAX_INPUT_CHUNKS || state.input.length >= 2 * MAX_INPUT_CHUNKS) return
+      state.input.push(chunk)
+      state.version++
+    }),
+  },
+})
+
+const runsWith = (state: State, runIds: readonly string[]): Run[] =>
+  state.runs.filter(({ assignment }) => runIds.includes(assignment.runId))
+
+function applyReport(state: State, { started, ended, output }: Report, context: Context): void {
+  for (const run of runsWith(state, started)) {
+    if (!run.started) context.send(vmMessages, run.vm).started()
+    run.started = true
+  }
+  if (output.batch > state.lastOutputBatch) {
+    state.lastOutputBatch = output.batch
+    for (const { runId, data } of output.chunks) {
+      for (const run of runsWith(state, [runId])) context.send(vmMessages, run.vm).output(data)
+    }
+  }
+  for (const { runId, error, hasDisk } of ended) {
+    for (const run of runsWith(state, [runId])) {
+      const outcome = run.stop !== null ? 'interrupted' : error === null ? 'completed' : 'failed'
+      end(state, run, { outcome, error, hasDisk }, context)
+    }
+  }
+}
+
+function takeOrders(state: State, known: readonly string[]): Orders {
+  const unknown = state.runs.filter(({ assignment }) => !known.includes(assignment.runId))
+  const delivered = unknown.slice(0, MAX_ASSIGNMENTS_PER_REPLY)
+  for (const run of delivered) run.delivered = true
+  const orders = {
+    version: state.version,
+    runs: state.runs.map(({ assignment, stop }) => ({ runId: assignment.runId, stop })),
+    assignments: delivered.map(({ assignment }) => assignment),
+    input: state.input.splice(0, MAX_INPUT_CHUNKS),
+  }
+  if (delivered.length < unknown.length || state.input.length > 0) state.version++
+  return orders
+}
+
+function interrupt(state: State, run: Run, context: Context): void {
+  end(state, run, { outcome: 'interrupted', error: null, hasDisk: run.started }, context)
+}
+
+function end(state: State, run: Run, ended: Ended, context: Context): void {
+  state.runs = state.runs.filter((other) => other !== run)
+  context.send(vmMessages, run.vm).ended(ended)
+}

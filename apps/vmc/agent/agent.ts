@@ -1,0 +1,151 @@
+/**
+ * Makes the guests on this host match the runs of its actor.
+ *
+ * It starts a guest only on an order that it has received in its own lifetime, and it remembers an ended run
+ * until the actor has forgotten it. Without the cluster it changes nothing, and its guests keep running.
+ */
+
+import { host, type Orders, type Report } from '../actors/host.ts'
+import { type Environment, repeat } from './environment.ts'
+import { LocalRun } from './local-run.ts'
+import { monitorHosts } from './monitor.ts'
+
+const IDLE_POLL_MS = 1000
+/** While a run changes, and for `INTERACTIVE_MS` after console input. */
+const BUSY_POLL_MS = 150
+const INTERACTIVE_MS = 10_000
+
+/** These keep a report within the size limit of a call. */
+const OUTPUT_BYTES = 16 * 1024
+const OUTPUT_BYTES_PER_GUEST = 8 * 1024
+const MAX_ENDED = 8
+
+export class NameTaken extends Error {}
+
+/** Runs until the signal aborts. Rejects with `NameTaken` if another machine owns the host's name. */
+export async function runAgent(environment: Environment): Promise<void> {
+  await new Agent(environment).run()
+}
+
+class Agent {
+  readonly #environment: Environment
+  readonly #runs = new Map<string, LocalRun>()
+  /** The runs whose start the actor has acknowledged. */
+  readonly #reported = new WeakSet<LocalRun>()
+  #session: number | undefined
+  #orders: Orders | undefined
+  #output: Report['output'] = { batch: 1, chunks: [] }
+  #inputMs = Number.NEGATIVE_INFINITY
+
+  constructor(environment: Environment) {
+    this.#environment = environment
+  }
+
+  async run(): Promise<void> {
+    const { hypervisor, name } = this.#environment
+    for (const [runId, guest] of await hypervisor.adopt()) {
+      this.#runs.set(runId, LocalRun.adopt(this.#environment, runId, guest))
+    }
+    const rejected = new AbortController()
+    const signal = AbortSignal.any([this.#environment.signal, rejected.signal])
+    const environment = { ...this.#environment, signal }
+    let monitoring: Promise<void> | undefined
+    await repeat(environment, 'sync', async () => {
+      if (this.#session === undefined && !(await this.#attach())) rejected.abort()
+      if (signal.aborted) return 0
+      // Not before, or this agent would make another machine's name look alive.
+      monitoring ??= monitorHosts(environment)
+      return this.#step()
+    })
+    await monitoring
+    if (rejected.signal.aborted) throw new NameTaken(name)
+  }
+
+  async #attach(): Promise<boolean> {
+    const { actors, name, machine, log } = this.#environment
+    this.#session = (await actors.actor(host, name).attach({ machine })) ?? undefined
+    if (this.#session !== undefined) log.info({ host: name, guests: this.#runs.size }, 'attached')
+    return this.#session !== undefined
+  }
+
+  /** Returns the delay until the next step. */
+  async #step(): Promise<number> {
+    const { actors, name, nowMs, signal } = this.#environment
+    const report = this.#report()
+    if (await this.#needsSync(report)) {
+      const orders = await actors.actor(host, name).sync(report)
+      if (orders === null) this.#session = this.#orders = undefined
+      else if (!signal.aborted) this.#accept(report, orders)
+    }
+    this.#stopRuns()
+    const isChanging = [...this.#runs.values()].some((run) => run.isChanging || run.result)
+    return isChanging || nowMs() - this.#inputMs < INTERACTIVE_MS ? BUSY_POLL_MS : IDLE_POLL_MS
+  }
+
+  /** A call writes the actor's whole state, so an idle agent only reads it. */
+  async #needsSync({ started, ended, output }: Report): Promise<boolean> {
+    if (this.#orders === undefined || started.length + ended.length + output.chunks.length > 0) {
+      return true
+    }
+    const { actors, name } = this.#environment
+    return (await actors.inspect(host, name))?.state.version !== this.#orders.version
+  }
+
+  #report(): Report {
+    const runs = [...this.#runs]
+    if (this.#output.chunks.length === 0) this.#collectOutput()
+    const started = runs.filter(([, run]) => run.guest !== undefined && !this.#reported.has(run))
+    const ended = runs.flatMap(([runId, { result }]) => (result ? { runId, ...result } : []))
+    return {
+      session: this.#session as number,
+      known: runs.map(([runId]) => runId),
+      started: started.map(([runId]) => runId),
+      ended: ended.slice(0, MAX_ENDED),
+      output: this.#output,
+    }
+  }
+
+  /** Each guest first gets an equal share, so that one cannot crowd out the others. */
+  #collectOutput(): void {
+    const guests = [...this.#runs].flatMap(([runId, { guest }]) => (guest ? { runId, guest } : []))
+    const share = Math.min(OUTPUT_BYTES_PER_GUEST, Math.floor(OUTPUT_BYTES / guests.length))
+    const shares = guests.map(({ guest }) => guest.readConsole(share))
+    let left = shares.reduce((sum, bytes) => sum - bytes.length, OUTPUT_BYTES)
+    for (const [index, { runId, guest }] of guests.entries()) {
+      const more = guest.readConsole(Math.min(left, OUTPUT_BYTES_PER_GUEST - share))
+      left -= more.length
+      const data = Buffer.concat([shares[index] as Uint8Array, more]).toString('base64')
+      if (data !== '') this.#output.chunks.push({ runId, data })
+    }
+  }
+
+  #accept(report: Report, orders: Orders): void {
+    this.#orders = orders
+    this.#output = { batch: report.output.batch + 1, chunks: [] }
+    for (const [runId, run] of this.#runs) {
+      if (report.started.includes(runId)) this.#reported.add(run)
+      if (run.result !== undefined && this.#stopOf(runId) === undefined) this.#runs.delete(runId)
+    }
+    for (const assignment of orders.assignments) {
+      const stopped = this.#stopOf(assignment.runId) !== null
+      this.#runs.set(assignment.runId, LocalRun.begin(this.#environment, assignment, stopped))
+    }
+    for (const { runId, data } of orders.input) {
+      this.#inputMs = this.#environment.nowMs()
+      this.#runs.get(runId)?.guest?.writeConsole(Buffer.from(data, 'base64'))
+    }
+  }
+
+  /** Returns null if the run should continue, and undefined if the actor does not have it. */
+  #stopOf(runId: string) {
+    return this.#orders?.runs.find((run) => run.runId === runId)?.stop
+  }
+
+  #stopRuns(): void {
+    if (this.#orders === undefined) return
+    for (const [runId, run] of this.#runs) {
+      const stop = this.#stopOf(runId)
+      if (stop !== null) run.stop(stop ?? 'force')
+    }
+  }
+}
