@@ -1,6 +1,37 @@
+/** `plasma vm`. */
+
 import type { Command } from 'commander'
-import { withClusterFlags } from 'plasma/cli'
+import { openLog, shutdownSignal, useLocalNode, withClusterFlags } from 'plasma/cli'
+import { runAgentFrom } from './agent/main.ts'
+import { addConsoleCommand } from './commands/console.ts'
+import { addHostCommands } from './commands/hosts.ts'
+import { withVmSession } from './commands/session.ts'
+import { addLifecycleCommands } from './commands/vms.ts'
+import { setUpAgent } from './setup.ts'
 
 export function addVmCommands(command: Command): void {
-  withClusterFlags(command)
+  withClusterFlags(command).hook('preAction', async (_, action) => {
+    if (action.name() !== 'agent') await useLocalNode(command)
+  })
+  addLifecycleCommands(command)
+  addConsoleCommand(command)
+  addHostCommands(command)
+
+  command
+    .command('setup')
+    .description("Write an agent's config and API key, and a sample image")
+    .argument('<directory>', "the agent's directory")
+    .action(
+      withVmSession(async ({ client, out, flags }, directory) => {
+        const files = await setUpAgent(client, flags, directory)
+        const next = `start the agent: plasma vm agent -c ${files[0]}`
+        out.result({ files }, [...files.map((file) => `wrote ${file}`), next].join('\n'))
+      }),
+    )
+
+  command
+    .command('agent')
+    .description("Run this host's VMs")
+    .requiredOption('-c, --config <file>', 'config file')
+    .action(({ config }) => runAgentFrom(config, openLog('vmc-agent'), shutdownSignal()))
 }

@@ -8,12 +8,14 @@ export {
   connectOptionsOfSection,
   loadConfigFile,
 } from './config-file.ts'
+export { confirm } from './confirm.ts'
 export { CommandError, reportError } from './error.ts'
 export { findProgram } from './find-program.ts'
 export { parseCount, parseDurationMs, parseSize } from './flags.ts'
 export { useLocalNode } from './local-node.ts'
 export { openLog } from './log.ts'
 export { EXIT, formatSize, Output } from './output.ts'
+export { type ServiceSetup, setUpService } from './service-setup.ts'
 export {
   type ClusterFlags,
   connectOptionsOf,

@@ -105,7 +105,12 @@ function register(state: State, registered: Registration, nowMs: number): void {
   const host = findHost(state, registered.name)
   if (host !== undefined) Object.assign(host, registered)
   else if (state.hosts.length < MAX_HOSTS) {
-    state.hosts.push({ ...registered, used: { cpus: 0, memoryMiB: 0 }, runs: 0, downSinceMs: nowMs })
+    state.hosts.push({
+      ...registered,
+      used: { cpus: 0, memoryMiB: 0 },
+      runs: 0,
+      downSinceMs: nowMs,
+    })
   }
 }
 

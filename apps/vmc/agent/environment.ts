@@ -1,13 +1,11 @@
 /** What an agent gets from outside, so that the simulator can run the same code as a host does. */
 
+import type { Log as FullLog } from 'plasma/cli'
 import type { ActorClient } from 'plasma/client'
 import type { Registration } from '../actors/scheduler.ts'
 import type { Hypervisor } from '../hypervisor.ts'
 
-export interface Log {
-  info(fields: object, message: string): void
-  warn(fields: object, message: string): void
-}
+export type Log = Pick<FullLog, 'info' | 'warn'>
 
 /** The hosts whose leases are alive at a Chainfire revision, the longest registered first. */
 export interface Registered {
@@ -65,7 +63,8 @@ export async function repeat(
       await sleep(delayMs)
     } catch (thrown) {
       const error = messageOf(thrown)
-      if (error !== lastError && !signal.aborted) log.warn({ activity, error }, 'cluster request failed')
+      if (error !== lastError && !signal.aborted)
+        log.warn({ activity, error }, 'cluster request failed')
       lastError = error
       await sleep(RETRY_MS)
     }

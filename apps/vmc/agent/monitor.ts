@@ -6,7 +6,13 @@
 import { host } from '../actors/host.ts'
 import { SCHEDULER_KEY } from '../actors/protocol.ts'
 import { scheduler } from '../actors/scheduler.ts'
-import { type Environment, type Fencing, messageOf, type Registered, repeat } from './environment.ts'
+import {
+  type Environment,
+  type Fencing,
+  messageOf,
+  type Registered,
+  repeat,
+} from './environment.ts'
 
 const RENEWALS_PER_LEASE = 4
 /** Long enough for the reporting agent's lease to expire, and for the next one to take over. */
@@ -21,9 +27,7 @@ export async function monitorHosts(environment: Environment): Promise<void> {
 
   async function report({ revision, hosts }: Registered): Promise<void> {
     const validMs = REPORT_VALID_LEASES * leaseMs
-    const down = await actors
-      .actor(scheduler, SCHEDULER_KEY)
-      .observe({ revision, hosts, validMs })
+    const down = await actors.actor(scheduler, SCHEDULER_KEY).observe({ revision, hosts, validMs })
     hasReported = true
     for (const { name, downMs } of down) {
       if (fencing === undefined || downMs < fencing.afterMs || beingFenced.has(name)) continue

@@ -150,7 +150,9 @@ export type StateOf<A extends DurableActor> = z.output<A['state']>
 
 /** An actor's handlers as one-way messages. */
 export type Messages<A extends DurableActor> = {
-  readonly [Name in keyof A['handlers']]: (...input: Arguments<A['handlers'][Name]['input']>) => void
+  readonly [Name in keyof A['handlers']]: (
+    ...input: Arguments<A['handlers'][Name]['input']>
+  ) => void
 }
 
 /** An actor's handlers as calls. */

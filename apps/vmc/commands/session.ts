@@ -1,0 +1,38 @@
+/** Shared by the commands: keys, reading a VM, and errors in the user's terms. */
+
+import { type ClusterFlags, CommandError, EXIT, type Session, withSession } from 'plasma/cli'
+import { ActorError, type PlasmaClient } from 'plasma/client'
+import { vm } from '../actors/vm.ts'
+import { statusOf, type VmStatus } from '../status.ts'
+
+const NOT_LOADED =
+  "the cluster does not run PlasmaVMC; add plasma/apps/vmc to actors in each node's config, and restart the nodes"
+
+/** Like `withSession`. The first argument names the subject of an error. */
+export const withVmSession = <Flags extends ClusterFlags>(
+  run: (session: Session<Flags>, ...args: string[]) => Promise<void>,
+) =>
+  withSession<Flags>(async (session, _flags, ...args) => {
+    try {
+      await run(session, ...args)
+    } catch (error) {
+      if (!(error instanceof ActorError)) throw error
+      if (error.code === 'threw') throw new CommandError(`${args[0]}: ${error.message}`)
+      if (error.code !== 'not-found') throw error
+      const kinds = await session.client.actors.kinds()
+      throw kinds.some(({ kind }) => kind === vm.kind) ? error : new CommandError(NOT_LOADED)
+    }
+  })
+
+export function checkKey(key: string): string {
+  if (/^[^/]+\/[^/]+\/[^/]+$/.test(key)) return key
+  throw new CommandError(`${key} is not a VM's full name; use ORG/PROJECT/NAME, like acme/shop/web`)
+}
+
+export const readStatus = async (
+  client: PlasmaClient,
+  key: string,
+): Promise<VmStatus | undefined> => statusOf((await client.actors.inspect(vm, key))?.state)
+
+export const noSuchVm = (key: string): CommandError =>
+  new CommandError(`${key}: there is no such VM`, EXIT.notFound)
