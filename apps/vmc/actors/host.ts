@@ -76,7 +76,8 @@ export const host = defineDurableActor({
   handlers: {
     /** Begins an agent's session. Returns null if another machine owns the name. */
     attach: handler(z.object({ machine: id }), (state, { machine }) => {
-      if ((state.machine ??= machine) !== machine) return null
+      state.machine ??= machine
+      if (state.machine !== machine) return null
       state.lastOutputBatch = 0
       state.version++
       return ++state.session
