@@ -5,7 +5,7 @@ import { link, open, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Disk, Launch } from '../hypervisor.ts'
-import { codeOf, TenantError } from './errors.ts'
+import { ignore, TenantError } from './errors.ts'
 import type { QemuOptions } from './options.ts'
 import { run } from './programs.ts'
 
@@ -19,15 +19,7 @@ export function sha256(text: string): string {
   return createHash('sha256').update(text).digest('hex')
 }
 
-async function isPresent(path: string): Promise<boolean> {
-  try {
-    await stat(path)
-    return true
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return false
-    throw error
-  }
-}
+const isPresent = async (path: string) => Boolean(await stat(path).catch(ignore('ENOENT')))
 
 async function sync(path: string): Promise<void> {
   const file = await open(path, 'r')
@@ -58,7 +50,7 @@ export class Disks {
     const { sharedDirectory, log } = this.#options
     const clean = (directory: string) =>
       removeEntries(directory, (name) => name.endsWith(this.#suffix)).catch((err) =>
-        log.warn({ err }, 'cannot remove temporary files'),
+        log.warn({ err }, 'cannot remove leftover files'),
       )
     if (sharedDirectory !== undefined) this.#cleaning = clean(sharedDirectory)
     await clean(this.localDirectory)
@@ -92,9 +84,7 @@ export class Disks {
       await sync(temporary)
       signal.throwIfAborted()
       // Unlike a rename, a link never replaces a disk that was created meanwhile.
-      await link(temporary, path).catch((error) => {
-        if (codeOf(error) !== 'EEXIST') throw error
-      })
+      await link(temporary, path).catch(ignore('EEXIST'))
     } finally {
       await rm(temporary, { force: true })
     }

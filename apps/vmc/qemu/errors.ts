@@ -7,8 +7,11 @@ const MAX_LENGTH = 200
 /** An error whose message was written for tenants. */
 export class TenantError extends Error {}
 
-export function codeOf(error: unknown): unknown {
-  return (error as { code?: unknown } | undefined)?.code
+/** Returns an error handler that rethrows all errors without one of the codes. */
+export function ignore(...codes: string[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!codes.includes(String((error as NodeJS.ErrnoException).code))) throw error
+  }
 }
 
 /** Returns `what` and the last line of `output`, which a program or Node.js has written. */

@@ -1,12 +1,10 @@
 /** The virtual hardware, as arguments for QEMU. None of them contains a tenant's text. */
 
 import type { Launch } from '../hypervisor.ts'
-import { CONSOLE_SOCKET } from './console.ts'
 import { sha256 } from './disks.ts'
 import { TenantError } from './errors.ts'
 import type { QemuOptions } from './options.ts'
 import { run } from './programs.ts'
-import { QMP_SOCKET } from './qmp.ts'
 
 const PROBE_TIMEOUT_MS = 10_000
 
@@ -28,8 +26,10 @@ export function kvmWorks(qemu: string): Promise<boolean> {
   )
 }
 
+export const RUN_ID = /^[0-9a-f]{32}$/
+
 export function validate({ runId, cpus, memoryMiB }: Launch): void {
-  if (!/^[0-9a-f]{32}$/.test(runId)) throw new TenantError('a run ID must be 32 hexadecimal digits')
+  if (!RUN_ID.test(runId)) throw new TenantError('a run ID must be 32 hexadecimal digits')
   if (!Number.isInteger(cpus) || cpus < 1 || cpus > 255) {
     throw new TenantError('a VM must have 1 to 255 CPUs')
   }
@@ -39,15 +39,10 @@ export function validate({ runId, cpus, memoryMiB }: Launch): void {
 }
 
 /** QEMU must run in the run's directory, where it creates its sockets. */
-export function qemuArguments(
-  launch: Launch,
-  name: string,
-  diskPath: string,
-  options: QemuOptions,
-) {
+export function qemuArguments(launch: Launch, name: string, path: string, options: QemuOptions) {
   // A host's page cache must not write to a shared disk after the VM has moved to another host.
   const cache = { direct: launch.disk.kind === 'shared' }
-  const file = { driver: 'file', filename: diskPath }
+  const file = { driver: 'file', filename: path }
   const disk = { 'node-name': 'disk', driver: 'qcow2', backing: null, cache, file }
   const network = [
     ['-netdev', `tap,id=net,ifname=${tapName(name)},script=no,downscript=no`],
@@ -62,22 +57,16 @@ export function qemuArguments(
     ['-blockdev', JSON.stringify(disk)],
     // An I/O error ends the run. File systems survive that better than failed writes.
     ['-device', 'virtio-blk-pci,drive=disk,bootindex=0,werror=stop,rerror=stop'],
-    ['-serial', `unix:${CONSOLE_SOCKET},server=on,wait=off`],
-    ['-qmp', `unix:${QMP_SOCKET},server=on,wait=off`],
+    ['-serial', 'unix:console,server=on,wait=off', '-qmp', 'unix:qmp,server=on,wait=off'],
     ...(options.bridge === undefined ? [] : network),
   ].flat()
 }
 
 /** QEMU's own bridge helper is not used, because the sandbox forbids running programs. */
-export async function joinBridge(
-  launch: Launch,
-  name: string,
-  bridge: string,
-  signal: AbortSignal,
-) {
+export function joinBridge(launch: Launch, name: string, bridge: string, signal: AbortSignal) {
   // A bridge takes the lowest address of its ports, so a high one leaves it unchanged.
   const settings = ['address', macAddress('fe', launch), 'master', bridge, 'up']
-  await run('ip', ['link', 'set', 'dev', tapName(name), ...settings], signal)
+  return run('ip', ['link', 'set', 'dev', tapName(name), ...settings], signal)
 }
 
 function tapName(name: string): string {

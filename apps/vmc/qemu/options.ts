@@ -1,10 +1,5 @@
 /** The operator's settings for QEMU. All paths are absolute. */
 
-export interface Log {
-  info(fields: object, message: string): void
-  warn(fields: object, message: string): void
-}
-
 export interface QemuOptions {
   /** Holds local disks and one directory per run. Only one agent may use it at a time. */
   readonly dataDirectory: string
@@ -16,5 +11,5 @@ export interface QemuOptions {
   readonly accelerator: 'kvm' | 'tcg'
   /** The bridge that guests join. This needs `CAP_NET_ADMIN` and the `ip` program. */
   readonly bridge: string | undefined
-  readonly log: Log
+  readonly log: Record<'info' | 'warn', (fields: object, message: string) => void>
 }

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { codeOf } from './errors.ts'
+import { ignore } from './errors.ts'
 
 /** The start time tells a process from a later one with the same ID. */
 export interface ProcessId {
@@ -12,9 +12,7 @@ export interface ProcessId {
 }
 
 /** Other errors, such as a lack of file descriptors, say nothing about the process. */
-function ignoreMissing(error: unknown): undefined {
-  if (!['ENOENT', 'ESRCH', 'EPERM', 'EACCES'].includes(String(codeOf(error)))) throw error
-}
+const ignoreMissing = ignore('ENOENT', 'ESRCH', 'EPERM', 'EACCES')
 
 /** Returns undefined if the process is gone. */
 export function identify(pid: number): ProcessId | undefined {
@@ -70,14 +68,14 @@ export async function findProcesses(prefix: string): Promise<(ProcessId & { name
 
 /**
  * Kills `first` and all processes with the name, of which there are several if QEMU is started by a
- * script. Resolves when they are gone, and rejects only if `signal` aborts.
+ * script. Resolves when they are gone.
  */
-export async function killAll(first: ProcessId | undefined, name: string, signal: AbortSignal) {
+export async function killAll(first: ProcessId | undefined, name: string): Promise<void> {
   let found: ProcessId[] | undefined = first && [first]
   while (found?.length !== 0) {
     do {
       found?.forEach(kill)
-      await sleep(20, undefined, { signal })
+      await sleep(20)
     } while (found?.some(exists))
     found = await findProcesses(name).catch(() => undefined)
   }
