@@ -1,6 +1,6 @@
 /** The simulated clients of one run, and the contexts through which user code reaches them. */
 
-import type { ActorDefinition } from '../../src/runtime/index.ts'
+import type { UserActorDeps } from '../../src/actors/user/definitions.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { type CallId, idsOf } from '../engine/violation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
@@ -18,12 +18,12 @@ export class Clients {
   readonly history: RecordedCall[] = []
   readonly #sim: Simulation
   readonly #tasks: Tasks
-  readonly #localActors: readonly ActorDefinition[]
+  readonly #actors: UserActorDeps
   readonly #clients = new Map<string, RecordingClient>()
   readonly #transports: SimulatedTransport[] = []
 
-  constructor(sim: Simulation, tasks: Tasks, localActors: readonly ActorDefinition[]) {
-    this.#localActors = localActors
+  constructor(sim: Simulation, tasks: Tasks, actors: UserActorDeps) {
+    this.#actors = actors
     this.#sim = sim
     this.#tasks = tasks
   }
@@ -83,7 +83,7 @@ export class Clients {
   }
 
   #connect(name: string): SimulatedTransport {
-    const transport = new SimulatedTransport(this.#sim, this.#tasks, name, this.#localActors)
+    const transport = new SimulatedTransport(this.#sim, this.#tasks, name, this.#actors)
     this.#transports.push(transport)
     return transport
   }

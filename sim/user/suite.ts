@@ -53,7 +53,7 @@ export class UserSuite<Shared> implements Suite {
     this.#options = options
     this.#limitMs = options.stageLimitMs ?? 60_000
     this.#tasks = new Tasks(sim.world)
-    this.clients = new Clients(sim, this.#tasks, userActorDeps(options.actors).localActors)
+    this.clients = new Clients(sim, this.#tasks, userActorDeps(options.actors))
     const random = sim.world.randomness.stream('run', '')
     this.#operator = new Operator(
       sim.world,

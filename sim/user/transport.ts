@@ -1,5 +1,6 @@
 /** A client's connection to one node at a time, with latency, lost messages and dead nodes. */
 
+import type { UserActorDeps } from '../../src/actors/user/definitions.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import { LocalActorRouter } from '../../src/api/local-actors/router.ts'
 import { nodeName } from '../../src/base/ids.ts'
@@ -9,7 +10,6 @@ import type {
   TransportOutcome,
 } from '../../src/client/actors/transport.ts'
 import type { ActorCall, ActorId, CallResult, ListOptions } from '../../src/core/durable/types.ts'
-import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
@@ -30,31 +30,19 @@ interface Attempt {
 /** As in a real node, the clients of a shard share its router. */
 const routers = new WeakMap<Shard, DurableRouter>()
 
-function routerOf({ node, shard }: ShardTarget, timeoutMs: number): DurableRouter {
-  const options = { node, timeoutMs: Number.POSITIVE_INFINITY }
-  const router = routers.get(shard) ?? DurableRouter.create(shard.external, options)
-  routers.set(shard, router)
-  return router.within(timeoutMs)
-}
-
 export class SimulatedTransport implements ActorTransport {
   /** The node of the latest attempt. */
   node = ''
   readonly #sim: Simulation
   readonly #tasks: Tasks
   readonly #name: string
-  readonly #localActors: readonly ActorDefinition[]
+  readonly #actors: UserActorDeps
   readonly #random: RandomStream
   readonly #attempts = new Set<Attempt>()
   #target: ShardTarget | undefined
 
-  constructor(
-    sim: Simulation,
-    tasks: Tasks,
-    name: string,
-    localActors: readonly ActorDefinition[],
-  ) {
-    this.#localActors = localActors
+  constructor(sim: Simulation, tasks: Tasks, name: string, actors: UserActorDeps) {
+    this.#actors = actors
     this.#sim = sim
     this.#tasks = tasks
     this.#name = name
@@ -62,13 +50,15 @@ export class SimulatedTransport implements ActorTransport {
   }
 
   openSession(timeoutMs: number): Result<'openSession'> {
-    return this.#request(timeoutMs, (target, ms, done) => routerOf(target, ms).openSession(done))
+    return this.#request(timeoutMs, (target, ms, done) =>
+      this.#router(target, ms).openSession(done),
+    )
   }
 
   call(call: ActorCall, timeoutMs: number): Result<'call'> {
     return this.#request(
       timeoutMs,
-      (target, ms, done) => routerOf(target, ms).call(call, done),
+      (target, ms, done) => this.#router(target, ms).call(call, done),
       'undetermined',
     )
   }
@@ -80,7 +70,7 @@ export class SimulatedTransport implements ActorTransport {
         const text = `no member is named "${node}"; the nodes are n1, n2 and so on`
         return done({ ok: false, problem: { code: 'not-found', text } })
       }
-      const options = { node: target.node, timeoutMs: ms, actors: this.#localActors }
+      const options = { node: target.node, timeoutMs: ms, actors: this.#actors.localActors }
       const call = { node: nodeName(node), actor: { kind, key }, handler, input }
       new LocalActorRouter(target.shard.external, options).call(call, done)
     }
@@ -88,12 +78,14 @@ export class SimulatedTransport implements ActorTransport {
   }
 
   inspect(actor: ActorId, timeoutMs: number): Result<'inspect'> {
-    return this.#request(timeoutMs, (target, ms, done) => routerOf(target, ms).inspect(actor, done))
+    return this.#request(timeoutMs, (target, ms, done) =>
+      this.#router(target, ms).inspect(actor, done),
+    )
   }
 
   list(kind: string, options: ListOptions, timeoutMs: number): Result<'list'> {
     return this.#request(timeoutMs, (target, ms, done) =>
-      routerOf(target, ms).list(kind, options, done),
+      this.#router(target, ms).list(kind, options, done),
     )
   }
 
@@ -114,6 +106,13 @@ export class SimulatedTransport implements ActorTransport {
       if (target.node !== node || (shard !== undefined && shard !== target.number)) continue
       this.#transmit('reset', () => fail(`the connection to ${node} was reset`))
     }
+  }
+
+  #router({ node, shard }: ShardTarget, timeoutMs: number): DurableRouter {
+    const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds: this.#actors.durableActors }
+    const router = routers.get(shard) ?? DurableRouter.create(shard.external, options)
+    routers.set(shard, router)
+    return router.within(timeoutMs)
   }
 
   /** `code` is the outcome if the request was sent and no reply arrives. */

@@ -36,6 +36,7 @@ import { maintenanceService } from './chainfire/maintenance-service.ts'
 import type { Membership } from './chainfire/membership.ts'
 import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
+import { ProjectAccess } from './durable/project-access.ts'
 import { type ActorServiceDeps, actorService } from './durable/service.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
@@ -121,13 +122,14 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const flare = flareServices(deps.flare, deps.gate, meter, deps.membership.audit)
   const health = healthService(flareHealthChecks(deps.flare, flare), deps.hasSpace)
   const etcd = chainfireServices({ ...deps, leaders })
+  const { authorizer } = deps.gate
   const services = [
     ...etcd,
     ...flare,
     ...iamServices(deps),
     membershipService(deps.membership),
     importService(deps),
-    actorService(deps.actors, meter),
+    actorService(deps.actors, authorizer && new ProjectAccess(authorizer, deps.policy), meter),
     health,
   ]
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))

@@ -17,6 +17,7 @@ import { createTokenComponents, type TokenComponents } from '../api/iam/tokens/c
 import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Clock, Log, Meter } from '../base/ports.ts'
+import type { KindAccess } from '../core/durable/iam.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
@@ -40,11 +41,13 @@ export interface AccessControlDeps {
   readonly meter: Meter
   readonly clock: Clock
   readonly roster: () => Roster | undefined
+  /** The durable kinds that are served behind the gate. */
+  readonly durableActors: readonly KindAccess[]
 }
 
 export function createAccessControl(
   spec: NodeSpec,
-  { external, meter, clock, roster }: AccessControlDeps,
+  { external, meter, clock, roster, durableActors }: AccessControlDeps,
 ): AccessControl {
   const policy = policyCache(spec, external, roster)
   const host = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
@@ -53,7 +56,8 @@ export function createAccessControl(
   const tokens = createTokenComponents({ ...spec.tokens, ...host, policy, bootstrap, audit })
   const { authenticator } = tokens
   const { callsPerSecond } = spec
-  const gate = audit && new IamGate({ policy, authenticator, audit, meter, callsPerSecond })
+  const gate =
+    audit && new IamGate({ policy, authenticator, audit, meter, callsPerSecond, durableActors })
   const protect = gate && guardMonitoringPage({ gate, clock, secrets: spec.tokens.secrets })
   return { policy, bootstrap, tokens, audit, gate, protect }
 }

@@ -27,10 +27,15 @@ export function actorServiceDeps(
     handlers: Object.keys(handlers),
   })
   return {
-    durable: options.hasFlare ? DurableRouter.create(external, { node, timeoutMs }) : undefined,
+    durable: options.hasFlare
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: durableActors })
+      : undefined,
     local: new LocalActorRouter(external, { node, timeoutMs, actors: localActors }),
     kinds: [
-      ...durableActors.map(({ kind, handlers }) => describe(kind, true, handlers)),
+      ...durableActors.map(({ kind, handlers, iam }) => ({
+        ...describe(kind, true, iam?.actions ?? handlers),
+        iam,
+      })),
       ...localActors.map(({ kind, protocol }) => describe(kind, false, protocol)),
     ],
     secrets,

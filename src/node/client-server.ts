@@ -105,7 +105,7 @@ export async function startClientServer(
   const { tree, client } = spec
   const { log, meter, host } = ready
   const chainfire = chainfireRouter(spec, shard, ready.external)
-  const access = createAccessControl(spec, { ...ready, clock: host.clock, roster })
+  const access = createAccessControl(spec, { ...ready, ...actors, clock: host.clock, roster })
   const { policy, tokens, audit } = access
   const flare = flareRouter(spec, ready.external)
   const health = nodeChecks(spec, () => host.store.stats(), flare)

@@ -92,6 +92,7 @@ export function startHttpAccessControl({
     meter: thread.meter,
     clock: SYSTEM_CLOCK,
     roster: thread.roster,
+    durableActors: [],
   })
   if (accessControl.gate !== undefined) accessControl.policy.poller.ensurePolling()
   return accessControl

@@ -6,16 +6,20 @@ import { type AddressInfo, createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
+import { auditRecords } from '../../src/client/iam/client.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { bankAccount } from '../support/bank-actors.ts'
 import { runProgram } from '../support/child.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
-import { account } from '../support/policy-requests.ts'
+import { account, org, project } from '../support/policy-requests.ts'
 import { PLASMA } from '../support/program.ts'
+import { machine } from '../support/project-actors.ts'
 
-const ACTORS = join(import.meta.dirname, '../support/bank-actors.ts')
+const ACTORS = ['bank', 'project'].map((name) =>
+  join(import.meta.dirname, `../support/${name}-actors.ts`),
+)
 const OWNERS = ['ada', 'bob', 'cy', 'di']
 
 /** Forwards connections to a node. After `mute`, requests still arrive, but responses are lost. */
@@ -40,7 +44,9 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
   let client: PlasmaClient
 
   before(async () => {
-    const started = await startIamCluster({ sets: ['shards=1', `actors=["${ACTORS}"]`] })
+    const started = await startIamCluster({
+      sets: ['shards=1', `actors=${JSON.stringify(ACTORS)}`],
+    })
     cluster = started.cluster
     const token = await createFirstAdministrator(started)
     client = connect({ endpoints: cluster.endpoints, token, timeoutMs: 60_000 })
@@ -62,9 +68,10 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
       ['call greeter x greet {"name":"ada"} --node n2', 0, /^"n2 greets ada"\n$/],
       ['list', 0, /^{"kind":"account","durable":true,"handlers":\["deposit",/],
       ['list account --limit 1', 0, /^{"kind":"account","key":"cli"}\n/],
+      ['list account --prefix x', 0, /^$/],
       ['inspect account cli', 0, /"state":{"balance":2}/],
       ['inspect account absent', 2, /account\/absent has no stored state/],
-      ['list acount', 1, /no kind acount; loaded: account, greeter/],
+      ['list acount', 1, /no kind acount; loaded: account, machine, greeter/],
       ['call account cli transfer {"to":"x","amount":9}', 3, /threw RangeError: insufficient/],
       ['call account cli deposit {"amount":9007199254740993}', 1, /would be rounded/],
     ]
@@ -90,6 +97,24 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
       eve.close()
     }
     assert.equal(await client.actors.inspect(bankAccount, 'eve'), undefined)
+  })
+
+  it('a kind with the iam option has its own actions, and every call is audited', async () => {
+    await client.iam.create(org('acme'), project('acme/shop'))
+    for (let i = 0; i < 3; i++) await client.actor(machine, 'acme/shop/web').start()
+    const filter = { action: 'compute:vm:start', outcome: 'allowed' }
+    await until(
+      30_000,
+      () => 'the calls are not in the audit log',
+      async () => {
+        const chains = cluster.nodes.map(({ name: node }) =>
+          collect(auditRecords(client.iam, { node, filter, newestFirst: false }, assert.fail)),
+        )
+        return (
+          (await Promise.all(chains)).flat().reduce((sum, { count }) => sum + Number(count), 0) >= 3
+        )
+      },
+    )
   })
 
   async function leadingNode(): Promise<number> {

@@ -305,8 +305,11 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     handler: 'greet',
     input: '{"name":"ada"}',
   }),
-  'plasma.v1.Actors/Inspect': reads(ACCOUNT),
-  'plasma.v1.Actors/List': reads({ kind: 'account', after: 'a' }),
+  'plasma.v1.Actors/Inspect': reads(ACCOUNT, { kind: 'machine', key: 'acme/shop/web' }),
+  'plasma.v1.Actors/List': reads(
+    { kind: 'account', prefix: 'a', after: 'a' },
+    { kind: 'machine', prefix: 'acme/shop/' },
+  ),
   ...AUTH_SEEDS,
   'etcdserverpb.Auth/Authenticate': [
     {
@@ -384,7 +387,7 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
   }),
   'flaredb.v1.Admin/SetStore': writes('placement/', () => ({ name: 'n3' })),
 
-  'iam.v1.IamAuthz/Authorize': reads(AUTHZ_REQUEST),
+  'iam.v1.IamAuthz/Authorize': reads({ ...AUTHZ_REQUEST, scope: 'compute:vm:*@vm/w*' }),
   'iam.v1.IamAuthz/BatchAuthorize': reads({ requests: [AUTHZ_REQUEST] }),
   'iam.v1.IamAuthz/Explain': reads(AUTHZ_REQUEST),
   'iam.v1.IamAuthz/WhoCan': reads({ action: AUTHZ_REQUEST.action, resource: VM, page_size: 1 }),

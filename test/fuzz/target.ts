@@ -105,6 +105,7 @@ export class Target {
       meter: NOOP_METER,
       clock: SYSTEM_CLOCK,
       roster: () => this.#cluster.roster(N1),
+      durableActors: BANK_ACTORS.durableActors,
     })
     this.#flare = flareRouter(spec, external)
     this.#actors = actorServiceOf(this.#cluster, N1)

@@ -27,6 +27,7 @@ import {
   request,
   z,
 } from '../../src/actors/index.ts'
+import { machine } from '../support/project-actors.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-simulate-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -110,6 +111,18 @@ async function violationOf(options: Partial<SimulationOptions>): Promise<string>
   const [first] = (await run(scheduleForSeed(1))).violations
   return first ? `${first.invariant}: ${first.message}` : 'none'
 }
+
+it('checks the keys and handlers of a kind with the iam option', async () => {
+  const violation = await violationOf({
+    actors: [machine],
+    async workload({ cluster }) {
+      assert.equal(await cluster.actor(machine, 'acme/shop/web').start(), 1)
+      await assert.rejects(cluster.actor(machine, 'acme/shop/web').note(), { code: 'not-found' })
+      await assert.rejects(cluster.actor(machine, 'web').start(), { code: 'invalid' })
+    },
+  })
+  assert.equal(violation, 'none')
+})
 
 it('finds a client that ignores undetermined calls, and replays the saved schedule', async () => {
   const buggy = deposits((call) => call)

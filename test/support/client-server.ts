@@ -31,6 +31,7 @@ import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
 import { bankAccount, greeter } from './bank-actors.ts'
 import { type InlineCluster, type RunningInline, runInline } from './inline-cluster.ts'
+import { machine } from './project-actors.ts'
 import { fixedRoster } from './roster.ts'
 
 export interface RunningServer {
@@ -121,7 +122,7 @@ export const etcdAuthOf = (
     ...overrides,
   })
 
-export const BANK_ACTORS = userActorDeps([bankAccount, greeter])
+export const BANK_ACTORS = userActorDeps([bankAccount, machine, greeter])
 
 /** The actor service on a node of an inline cluster that runs FlareDB and `BANK_ACTORS`. */
 export const actorServiceOf = (cluster: InlineCluster, node: NodeName) =>

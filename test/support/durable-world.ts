@@ -25,6 +25,9 @@ export interface DurableWorldOptions extends Partial<RegionClusterOptions> {
 }
 
 export class DurableWorld extends FlareWorld {
+  /** The definitions on the node that receives requests. */
+  routerKinds: readonly DurableActor[] = []
+
   constructor({ actors, durable, region, ...options }: DurableWorldOptions) {
     super({
       flare: {
@@ -43,7 +46,11 @@ export class DurableWorld extends FlareWorld {
     node = this.cluster.names[0] as NodeName,
   ): Promise<ActorOutcome<T>> {
     const external = this.cluster.node(node).external(1)
-    const router = DurableRouter.create(external, { node, timeoutMs: 15_000 })
+    const router = DurableRouter.create(external, {
+      node,
+      timeoutMs: 15_000,
+      kinds: this.routerKinds,
+    })
     return this.cluster.resolve(new Promise((resolve) => send(router, resolve)), 60_000)
   }
 

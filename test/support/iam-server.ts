@@ -90,6 +90,7 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     audit,
     meter: NOOP_METER,
     callsPerSecond: 0,
+    durableActors: BANK_ACTORS.durableActors,
   })
   const host = {
     clock: clock ?? SYSTEM_CLOCK,

@@ -68,6 +68,11 @@ export class HostEnvironment implements Environment, HandlerServices {
     return result
   }
 
+  iamVersion(kind: string): number | undefined {
+    const definition = this.#code.kinds.get(kind)
+    return definition?.iam && definition.version
+  }
+
   observe(invocation: Invocation, outcome: CallOutcome): void {
     this.#observed.push([invocation, outcome])
   }

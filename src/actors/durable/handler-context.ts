@@ -1,6 +1,7 @@
 /** The context of one handler. It validates and collects the handler's messages and timers. */
 
 import type { Invocation } from '../../core/durable/apply.ts'
+import { checkProjectKey } from '../../core/durable/iam.ts'
 import { checkActorKey } from '../../core/durable/keys.ts'
 import {
   checkSize,
@@ -30,6 +31,7 @@ export class HandlerContext implements DurableContext {
   readonly sender: ActorId | undefined
   readonly nowMs: number
   readonly #actor: DurableActor
+  readonly #kinds: ReadonlyMap<string, DurableActor>
   readonly #services: HandlerServices
   readonly #sends: Send[] = []
   #sendBytes = 0
@@ -42,11 +44,13 @@ export class HandlerContext implements DurableContext {
     { kind, key, sender }: Invocation,
     timers: readonly PendingTimer[],
     services: HandlerServices,
+    kinds: ReadonlyMap<string, DurableActor>,
   ) {
     this.self = { kind, key }
     this.sender = sender && { ...sender }
     this.nowMs = services.nowMs
     this.#actor = actor
+    this.#kinds = kinds
     this.#services = services
     this.#timers = timers
   }
@@ -68,7 +72,7 @@ export class HandlerContext implements DurableContext {
 
   readonly send = (actor: DurableActor | DurableDeclaration, key: string): never => {
     const inputs = inputsOf(actor)
-    const error = checkActorKey(key)
+    const error = checkActorKey(key) ?? checkProjectKey(this.#kinds.get(actor.kind), key)
     if (error !== undefined) throw new TypeError(`cannot send to ${actor.kind}: ${error}`)
     const to = { kind: actor.kind, key }
     const messages: Record<string, (input: unknown) => void> = {}

@@ -4,6 +4,7 @@
  */
 
 import type { Invocation, InvocationResult } from '../../core/durable/apply.ts'
+import { checkAccess, checkStoredIam } from '../../core/durable/iam.ts'
 import {
   abbreviate,
   MAX_NAME_LENGTH,
@@ -32,12 +33,17 @@ export function invoke(
   record: ActorRecord,
   services: HandlerServices,
 ): InvocationResult {
-  const { kind, key, handler, input, source } = invocation
+  const { kind, key, handler, input, source, access } = invocation
   const actor = code.kinds.get(kind)
   if (actor === undefined) {
     const advice = 'export it from a file that the config of every node lists under "actors"'
     return rejected('not-found', `there is no actor kind ${kind}; ${advice}`)
   }
+  const call = { actor: { kind, key }, handler, access }
+  const problem =
+    (source === 'call' ? checkAccess(actor, call, record) : undefined) ??
+    checkStoredIam(kind, actor, record)
+  if (problem !== undefined) return rejected(problem.code, problem.text)
   const functions = source === 'timer' ? actor.timers : actor.handlers
   if (!Object.hasOwn(functions, handler)) {
     const noun = source === 'timer' ? 'timer' : 'handler'
@@ -52,7 +58,9 @@ export function invoke(
     )
   }
   try {
-    return code.run({ kind, key, handler, input }, () => run(actor, invocation, record, services))
+    return code.run({ kind, key, handler, input }, () =>
+      run(actor, invocation, record, services, code.kinds),
+    )
   } catch (error) {
     const { name, message } = describeError(error)
     return name === SUSPENDED ? rejected('incompatible', message) : { type: 'threw', name, message }
@@ -64,6 +72,7 @@ function run(
   invocation: Invocation,
   record: ActorRecord,
   services: HandlerServices,
+  kinds: UserCode['kinds'],
 ): InvocationResult {
   const { kind, key, handler, source } = invocation
   const name = `${kind}.${handler}`
@@ -79,7 +88,7 @@ function run(
     const { message } = describeError(error)
     return rejected('incompatible', `the state of ${kind}/${key} cannot be loaded: ${message}`)
   }
-  const context = new HandlerContext(actor, invocation, record.timers, services)
+  const context = new HandlerContext(actor, invocation, record.timers, services, kinds)
   try {
     const result = (method ?? actor.timers[handler])?.(
       state as never,

@@ -4,8 +4,19 @@
  * requests on.
  */
 
-import { count, list, oneOf, type Schema, struct, text, union } from '../../base/schema.ts'
+import {
+  bool,
+  count,
+  list,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  text,
+  union,
+} from '../../base/schema.ts'
 import type { CallOutcome } from '../../core/durable/apply.ts'
+import { MAX_PERMISSION_LENGTH, type RoutedCall } from '../../core/durable/iam.ts'
 import {
   MAX_CALLS_PER_REQUEST,
   MAX_DELIVERIES_PER_REQUEST,
@@ -14,15 +25,16 @@ import {
 } from '../../core/durable/limits.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
 import { actorIdSchema, errorSchema, inputSchema, nameSchema } from '../../core/durable/record.ts'
-import type { ActorCall, ActorErrorCode } from '../../core/durable/types.ts'
+import type { ActorErrorCode } from '../../core/durable/types.ts'
 import { declareActor, message, request } from '../../runtime/index.ts'
 import { epoch, timestamp, writeError } from '../flaredb/schemas.ts'
 
-const call = struct<ActorCall>({
+const call = struct<RoutedCall>({
   actor: actorIdSchema,
   handler: nameSchema,
   input: inputSchema,
   id: struct({ session: timestamp, sequence: count, ackedBelow: count }),
+  access: optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool })),
 })
 
 const errorCode: Schema<ActorErrorCode> = oneOf(

@@ -1,8 +1,8 @@
 /** Combines the calls that a thread's clients make to one region before the shard's next turn. */
 
 import type { CallOutcome } from '../../core/durable/apply.ts'
+import type { RoutedCall } from '../../core/durable/iam.ts'
 import { MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
-import type { ActorCall } from '../../core/durable/types.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import type { Clients } from '../flaredb/router/clients.ts'
 import type { OnResponse } from '../flaredb/router/region-sender.ts'
@@ -15,7 +15,7 @@ interface Request {
   readonly region: RoutedRegion
   readonly backoff: TracedBackoff
   readonly remainingMs: number
-  readonly calls: ActorCall[]
+  readonly calls: RoutedCall[]
   readonly callbacks: OnResponse<CallOutcome>[]
   bytes: number
 }
@@ -32,7 +32,7 @@ export class CallBatcher {
   /** Makes one attempt. */
   send(
     region: RoutedRegion,
-    call: ActorCall,
+    call: RoutedCall,
     backoff: TracedBackoff,
     done: OnResponse<CallOutcome>,
   ): void {
@@ -75,7 +75,7 @@ const accepts = (request: Request, remainingMs: number): boolean =>
   request.bytes < REQUEST_BYTES &&
   Math.abs(request.remainingMs - remainingMs) <= MAX_DEADLINE_GAP_MS
 
-function add(request: Request, call: ActorCall, done: OnResponse<CallOutcome>): void {
+function add(request: Request, call: RoutedCall, done: OnResponse<CallOutcome>): void {
   request.calls.push(call)
   request.callbacks.push(done)
   request.bytes += call.input.length

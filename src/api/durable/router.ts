@@ -6,6 +6,13 @@
 import { keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import {
+  checkCallable,
+  checkProjectKey,
+  checkStoredIam,
+  type KindAccess,
+  permissionOf,
+} from '../../core/durable/iam.ts'
+import {
   ACTORS_NAMESPACE,
   ACTORS_NAMESPACE_ID,
   actorOfRow,
@@ -44,7 +51,23 @@ export interface DurableRouterOptions {
   readonly node: NodeName
   /** The longest that a request may take, including retries. */
   readonly timeoutMs: number
+  /** The durable kinds that this node has loaded. */
+  readonly kinds: readonly KindAccess[]
 }
+
+export interface ClientCall extends ActorCall {
+  /** For a kind with the `iam` option: the key's project does not exist. */
+  readonly lacksProject?: boolean
+}
+
+/** Whether a list shows a key. Undefined if that cannot be decided at present, which fails the list. */
+export type KeyFilter = (key: string) => boolean | undefined
+
+export interface ListRequest extends ListOptions {
+  readonly filter?: KeyFilter | undefined
+}
+
+type Kinds = ReadonlyMap<string, KindAccess>
 
 const LIST_PAGE_ROWS = 1000
 
@@ -59,9 +82,11 @@ const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
 export class DurableRouter {
   readonly #clients: Clients
   readonly #batcher: CallBatcher
+  readonly #kinds: Kinds
   readonly #timeoutMs: number
 
-  private constructor(clients: Clients, batcher: CallBatcher, timeoutMs: number) {
+  private constructor(clients: Clients, batcher: CallBatcher, kinds: Kinds, timeoutMs: number) {
+    this.#kinds = kinds
     this.#clients = clients
     this.#batcher = batcher
     this.#timeoutMs = timeoutMs
@@ -69,15 +94,21 @@ export class DurableRouter {
 
   static create(
     external: ExternalCaller,
-    { node, timeoutMs }: DurableRouterOptions,
+    { node, timeoutMs, kinds }: DurableRouterOptions,
   ): DurableRouter {
     const clients = createClients(external, node)
-    return new DurableRouter(clients, new CallBatcher(clients), timeoutMs)
+    const byName = new Map(kinds.map((each) => [each.kind, each]))
+    return new DurableRouter(clients, new CallBatcher(clients), byName, timeoutMs)
   }
 
   /** Returns a view of this router whose requests take at most `timeoutMs`. */
   within(timeoutMs: number): DurableRouter {
-    return new DurableRouter(this.#clients, this.#batcher, Math.min(timeoutMs, this.#timeoutMs))
+    return new DurableRouter(
+      this.#clients,
+      this.#batcher,
+      this.#kinds,
+      Math.min(timeoutMs, this.#timeoutMs),
+    )
   }
 
   openSession(done: Done<Timestamp>): void {
@@ -88,7 +119,18 @@ export class DurableRouter {
   }
 
   /** After any problem but `undetermined`, this request has not applied the call. */
-  call(call: ActorCall, done: Done<CallResult>): void {
+  call(request: ClientCall, done: Done<CallResult>): void {
+    const { actor, handler, input, id, lacksProject = false } = request
+    const definition = this.#kinds.get(actor.kind)
+    const rejection = checkCallable(definition, request)
+    if (rejection !== undefined) {
+      done({ ok: false, problem: rejection })
+      return
+    }
+    // The node that runs the call compares this with its own definition.
+    const permission = definition && permissionOf(definition, handler)
+    const access = permission === undefined ? undefined : { permission, lacksProject }
+    const call = { actor, handler, input, id, access }
     const { cache, timestamps } = this.#clients
     let mayBeApplied = false
     const finish: Done<CallResult> = (outcome) => {
@@ -121,19 +163,22 @@ export class DurableRouter {
 
   /** A linearizable read that runs no user code. The value is undefined if there is no such actor. */
   inspect(actor: ActorId, done: Done<ActorSnapshot | undefined>): void {
-    this.#begin(checkActor(actor), done, (backoff) =>
+    const definition = this.#kinds.get(actor.kind)
+    this.#begin(checkProjectKey(definition, actor.key) ?? checkActor(actor), done, (backoff) =>
       this.#reader(backoff).get(
         [keyBytes(actorRow(actor))],
         undefined,
-        andThen(failWith(done), ([row]) =>
-          done({ ok: true, value: row && snapshotOf(actorRecord.decode(row.value)) }),
-        ),
+        andThen(failWith(done), ([row]) => {
+          const record = row && actorRecord.decode(row.value)
+          const problem = record && checkStoredIam(actor.kind, definition, record)
+          done(problem ? { ok: false, problem } : { ok: true, value: record && snapshotOf(record) })
+        }),
       ),
     )
   }
 
   /** Lists keys in the order of their UTF-8 bytes. Only the last page can be empty. */
-  list(kind: string, { prefix = '', after }: ListOptions, done: Done<ActorPage>): void {
+  list(kind: string, { prefix = '', after, filter }: ListRequest, done: Done<ActorPage>): void {
     const error =
       checkKind(kind) ??
       (prefix === '' ? undefined : checkActorKey(prefix)) ??
@@ -149,13 +194,13 @@ export class DurableRouter {
         this.#reader(backoff).scan(
           { from: keyBytes(from), to: keyBytes(range.to), ...options },
           andThen(failWith(done), ({ rows, next }) => {
-            const keys = unpackRows(rows).flatMap(({ key, value }) => {
-              const row = parseRow(key)
-              const exists = row.type === 'record' && snapshotOf(actorRecord.decode(value))
-              return exists ? [actorOfRow(row.actor).key] : []
-            })
-            if (keys.length > 0 || next === undefined) {
-              done({ ok: true, value: { keys, more: next !== undefined } })
+            const keys = this.#keysIn(kind, unpackRows(rows), filter)
+            if (!keys.ok || keys.value.length > 0 || next === undefined) {
+              done(
+                keys.ok
+                  ? { ok: true, value: { keys: keys.value, more: next !== undefined } }
+                  : keys,
+              )
               return
             }
             // An actor can have very many cursors, and a region as many index entries.
@@ -166,6 +211,28 @@ export class DurableRouter {
       }
       scan(range.from)
     })
+  }
+
+  #keysIn(
+    kind: string,
+    rows: ReturnType<typeof unpackRows>,
+    filter: KeyFilter = () => true,
+  ): ActorOutcome<string[]> {
+    const keys: string[] = []
+    for (const { key: rowKey, value } of rows) {
+      const row = parseRow(rowKey)
+      if (row.type !== 'record') continue
+      const record = actorRecord.decode(value)
+      if (snapshotOf(record) === undefined) continue
+      const rejection = checkStoredIam(kind, this.#kinds.get(kind), record)
+      if (rejection !== undefined) return { ok: false, problem: rejection }
+      const { key } = actorOfRow(row.actor)
+      const isShown = filter(key)
+      if (isShown === undefined)
+        return problem('unavailable', "this node's copy of the policy is stale")
+      if (isShown) keys.push(key)
+    }
+    return { ok: true, value: keys }
   }
 
   #createBackoff(): TracedBackoff {

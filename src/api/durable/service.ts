@@ -2,7 +2,13 @@
 
 import { nodeName } from '../../base/ids.ts'
 import type { Meter } from '../../base/ports.ts'
-import type { ActorErrorCode, ActorOutcome, CallResult } from '../../core/durable/types.ts'
+import { missingProject } from '../../core/durable/iam.ts'
+import type {
+  ActorErrorCode,
+  ActorIam,
+  ActorOutcome,
+  CallResult,
+} from '../../core/durable/types.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
@@ -12,6 +18,7 @@ import { callerOf } from '../gate/gate.ts'
 import { toNumber } from '../limits.ts'
 import type { LocalActorRouter } from '../local-actors/router.ts'
 import { responseOf, storedActorOf } from './formats/results.ts'
+import type { ProjectAccess } from './project-access.ts'
 import type { DurableRouter } from './router.ts'
 import { SessionSigner } from './session-signer.ts'
 
@@ -20,7 +27,7 @@ export interface ActorServiceDeps {
   readonly durable: DurableRouter | undefined
   readonly local: LocalActorRouter
   /** The kinds that this node has loaded. */
-  readonly kinds: readonly ActorKind[]
+  readonly kinds: readonly (ActorKind & { readonly iam?: ActorIam | undefined })[]
   /** The cluster secrets, the current one first. */
   readonly secrets: readonly string[]
   isMember(node: string): boolean
@@ -81,7 +88,12 @@ function principalOf(call: Call): string {
   return caller === undefined ? '' : subjectOf(caller.principal)
 }
 
-export function actorService(deps: ActorServiceDeps, meter: Meter): readonly Method[] {
+/** `projects` is undefined with `access: open`. */
+export function actorService(
+  deps: ActorServiceDeps,
+  projects: ProjectAccess | undefined,
+  meter: Meter,
+): readonly Method[] {
   const signer = new SessionSigner(deps.secrets)
   const kinds = new Map(deps.kinds.map((each) => [each.kind, each]))
   const counters = new Map(deps.kinds.map(({ kind }) => [kind, countersOf(kind)]))
@@ -128,7 +140,8 @@ export function actorService(deps: ActorServiceDeps, meter: Meter): readonly Met
       if (session === undefined) return FOREIGN_SESSION
       const sequence = toNumber(request.sequence)
       const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
-      const actorCall = { actor: { kind, key }, handler, input, id }
+      const lacksProject = !!kinds.get(kind)?.iam && !!(await projects?.lacksProject(key))
+      const actorCall = { actor: { kind, key }, handler, input, id, lacksProject }
       return respondToCall(kind, (done) => router.call(actorCall, done))
     },
 
@@ -149,10 +162,20 @@ export function actorService(deps: ActorServiceDeps, meter: Meter): readonly Met
       }))
     },
 
-    async list({ kind, ...options }, call) {
+    async list({ kind, prefix, after }, call) {
       const router = routerFor(call, kind)
       if (router instanceof Status) return router
-      return respond(router.list.bind(router, kind, options), (page) => page)
+      const iam = kinds.get(kind)?.iam
+      const filter = iam && projects?.readableKeys(call, kind, iam)
+      const page = await respond(
+        router.list.bind(router, kind, { prefix, after, filter }),
+        (page) => page,
+      )
+      // The actors of a deleted project can still be listed.
+      const isEmpty = !(page instanceof Status) && page.keys.length === 0 && after === undefined
+      if (!(iam && isEmpty && (await projects?.lacksProject(prefix)))) return page
+      const { code, text } = missingProject(prefix)
+      return statusOf(code, text)
     },
 
     listKinds: async () => ({ kinds: deps.kinds }),

@@ -13,7 +13,7 @@ import type { Caller } from './gate.ts'
 
 export interface GateAudit {
   /** Returns false if the audit buffer is full, in which case the call must be rejected. */
-  recordAllowed(createRecord: () => AuditRecord): boolean
+  recordAllowed(createRecord: () => AuditRecord, unsampled?: boolean): boolean
   recordDenied(record: AuditRecord): void
 }
 
@@ -42,7 +42,9 @@ export function decisionRecord(
     resource: {
       ...resource,
       id: truncate(formatId(resource.kind, resource.id)),
-      ...(resource.end !== undefined && { end: truncate(formatId(resource.kind, resource.end)) }),
+      ...(resource.end !== undefined && {
+        end: truncate(formatId(resource.kind, resource.end).toWellFormed()),
+      }),
     },
     outcome: allowed ? 'allowed' : 'denied',
     reason,
@@ -83,5 +85,5 @@ const authnRecord = ({ method, peer }: InterceptedCall, nowMs: number) =>
     details: { method: `${method.service}/${method.name}` },
   }) as const
 
-const truncate = (text: string): string =>
-  text.length > MAX_NAME_LENGTH ? `${text.slice(0, MAX_NAME_LENGTH)}…` : text
+export const truncate = (text: string): string =>
+  text.length > MAX_NAME_LENGTH ? `${text.slice(0, MAX_NAME_LENGTH)}…`.toWellFormed() : text

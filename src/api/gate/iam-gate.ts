@@ -6,6 +6,7 @@
 
 import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports.ts'
+import type { KindAccess } from '../../core/durable/iam.ts'
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
@@ -21,12 +22,14 @@ import {
   authenticatedRecord,
   decisionRecord,
   type GateAudit,
+  truncate,
   unauthenticatedRecord,
 } from './audit-records.ts'
 import { type Authenticator, type Authorizer, type Caller, callerOf, type Gate } from './gate.ts'
 import { isStream, OpenStreams } from './open-streams.ts'
+import { actorRules } from './rules/actors.ts'
 import { RULES } from './rules/all.ts'
-import { ANONYMOUS, type RequiredAccess } from './rules/rule.ts'
+import { ANONYMOUS, type AnyRule, type RequiredAccess } from './rules/rule.ts'
 
 export interface GatePolicy {
   /** Undefined if the policy is not loaded yet or is stale. */
@@ -70,10 +73,13 @@ export interface IamGateDeps {
   readonly meter: Meter
   /** The limit per principal on this thread; 0 is unlimited. */
   readonly callsPerSecond: number
+  /** The durable kinds that this node has loaded. */
+  readonly durableActors: readonly KindAccess[]
 }
 
 export class IamGate implements Gate, Authorizer {
   readonly authorizer: Authorizer = this
+  readonly #rules: ReadonlyMap<string, AnyRule>
   readonly #policy: GatePolicy
   readonly #authenticator: Authenticator
   readonly #meter: Meter
@@ -82,7 +88,8 @@ export class IamGate implements Gate, Authorizer {
   readonly #calls = new RateLimiter()
   readonly #rateLimit: RateLimit
 
-  constructor({ policy, authenticator, audit, meter, callsPerSecond }: IamGateDeps) {
+  constructor({ policy, authenticator, audit, meter, callsPerSecond, durableActors }: IamGateDeps) {
+    this.#rules = new Map([...RULES, ...actorRules(durableActors)])
     this.#policy = policy
     this.#meter = meter
     this.#authenticator = authenticator
@@ -97,7 +104,7 @@ export class IamGate implements Gate, Authorizer {
 
   admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
     const { method } = call
-    const rule = RULES.get(`${method.service}/${method.name}`)
+    const rule = this.#rules.get(`${method.service}/${method.name}`)
     if (rule === undefined) return NO_RULE
     if (rule === ANONYMOUS) return undefined
     const required = rule(request)
@@ -207,8 +214,8 @@ export class IamGate implements Gate, Authorizer {
     const { snapshot } = this.#policy
     if (snapshot === undefined) return STALE_POLICY
     const nowMs = Date.now()
-    const audited = (record: () => AuditRecord): boolean =>
-      isRecheck || this.#audit.recordAllowed(record)
+    const audited = (record: () => AuditRecord, unsampled = false): boolean =>
+      isRecheck || this.#audit.recordAllowed(record, unsampled)
     if (required.length === 0) {
       return audited(() => authenticatedRecord(call, caller, nowMs)) ? undefined : AUDIT_FULL
     }
@@ -217,9 +224,9 @@ export class IamGate implements Gate, Authorizer {
       const decision = decide(snapshot, query)
       if (!decision.allowed) {
         this.#audit.recordDenied(decisionRecord(call, query, decision))
-        return permissionDenied(call, query)
+        return permissionDenied(call, query, access.target)
       }
-      if (!audited(() => decisionRecord(call, query, decision))) return AUDIT_FULL
+      if (!audited(() => decisionRecord(call, query, decision), access.unsampled)) return AUDIT_FULL
     }
     return undefined
   }
@@ -240,9 +247,9 @@ const admittedCaller = (call: InterceptedCall): Caller =>
 function permissionDenied(
   { method }: InterceptedCall,
   { principal, action, resource }: AuthorizationRequest,
+  target = `${resource.kind}/${formatId(resource.kind, resource.id)}`,
 ): Status {
   if (/^(etcdserver|v3lock|v3election)pb\./.test(method.service)) return ETCD_DENIED
-  const target = `${resource.kind}/${formatId(resource.kind, resource.id)}`
-  const text = `${principal.kind}/${principal.id} may not ${action} on ${target}`
+  const text = `${principal.kind}/${principal.id} may not ${action} on ${truncate(target)}`
   return new Status(Code.PERMISSION_DENIED, `iam: denied: ${text}`)
 }

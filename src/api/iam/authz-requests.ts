@@ -4,14 +4,17 @@
  * apply.
  */
 
-import { decide } from '../../core/iam/decide.ts'
+import { compileCeiling, decide } from '../../core/iam/decide.ts'
 import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
+import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import { parseResource } from '../../core/iam/resource-id.ts'
 import type { HeldPermission } from '../../core/iam/reverse.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
+import { parseScope } from '../../core/iam/token/scope.ts'
 import type {
   AuthorizationRequest,
   Decision,
+  Permission,
   PrincipalRef,
   RequestContext,
   ResourceRef,
@@ -41,6 +44,8 @@ type CallInfo = Pick<Call, 'caller' | 'peer'>
 
 /** Per batch. Each range is evaluated per project subrange, and there may be thousands of those. */
 const MAX_RANGES = 20
+/** Per batch. Each different scope is compiled. */
+const MAX_SCOPES = 20
 
 /** Parses the authorization requests of one call and checks that the caller may make them. */
 export class RequestParser {
@@ -48,6 +53,7 @@ export class RequestParser {
   readonly #snapshot: Snapshot
   readonly #locator: Locator
   readonly #context: RequestContext
+  readonly #scopes = new Map<string, readonly Permission[]>()
 
   constructor(call: CallInfo, snapshot: Snapshot, locator: Locator) {
     this.#call = call
@@ -62,6 +68,7 @@ export class RequestParser {
     action,
     resource,
     context,
+    scope,
   }: wire.AuthorizeRequest): AuthorizationRequest | Status {
     const subject = subjectOfRequest(principal, this.#call)
     const target = parseTarget(resource, this.#locator)
@@ -70,9 +77,28 @@ export class RequestParser {
     if (!isTrusted && !self) return QUERY_DENIED
     const given =
       isTrusted && context !== undefined ? contextOf(context, this.#call) : this.#context
-    const ceiling = self ? callerOf(this.#call)?.ceiling : undefined
     const request = { principal: subject, action, ...target, context: given }
+    const own = self ? callerOf(this.#call)?.ceiling : undefined
+    const requested = scope ? this.#parseScope(scope) : undefined
+    // Both must allow the request, so the requested scope decides unless the caller's own excludes it.
+    const isExcluded = own && requested && !compileCeiling(own).matches(request, false)
+    const ceiling = isExcluded ? own : (requested ?? own)
     return ceiling === undefined ? request : { ...request, ceiling }
+  }
+
+  #parseScope(text: string): readonly Permission[] {
+    const cached = this.#scopes.get(text)
+    if (cached !== undefined) return cached
+    if (this.#scopes.size === MAX_SCOPES) {
+      throw new InvalidField('scope', `a call may have at most ${MAX_SCOPES} different scopes`)
+    }
+    try {
+      const scope = parseScope(text)
+      this.#scopes.set(text, scope)
+      return scope
+    } catch (error) {
+      throw error instanceof MalformedPolicy ? new InvalidField('scope', error.message) : error
+    }
   }
 
   parseAll(
@@ -123,7 +149,7 @@ function resourceOf(resource: wire.ResourceRef | undefined): ResourceRef {
   const ref: { -readonly [K in keyof ResourceRef]: ResourceRef[K] } = { kind, id, labels }
   if (end !== undefined) ref.end = end
   // Ownership comes from the policy. A caller who could claim it would learn other tenants' rules.
-  if (!STORED_KINDS.has(kind) && end === undefined) {
+  if (!STORED_KINDS.has(kind)) {
     if (orgId !== '') ref.org = orgId
     if (projectId !== '') ref.project = projectId
   }

@@ -20,10 +20,12 @@ import {
   type WatchPolicyRequest,
   type WatchPolicyResponse,
 } from '../../rpc/proto/iam/v1/iam.ts'
+import { AUDIT_FULL, type GateAudit } from '../gate/audit-records.ts'
 import { grantorOf } from '../gate/gate.ts'
 import { accessForOperation } from '../gate/rules/iam.ts'
 import { SYSTEM_RESOURCE } from '../gate/rules/rule.ts'
 import { toNumber } from '../limits.ts'
+import { auditDecisions } from './authz-audit.ts'
 import {
   contextOf,
   isSelf,
@@ -82,14 +84,19 @@ function watchPolicy(
 
 const MAX_BATCH = 1_000
 
-export function authzService(policy: PolicyCache): readonly Method[] {
+/** `audit` is undefined with `access: open`. */
+export function authzService(policy: PolicyCache, audit: GateAudit | undefined): readonly Method[] {
   return service(IamAuthzDefinition, {
     authorize: (request, call) =>
       catchInvalidField(async () => {
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
         const parsed = new RequestParser(call, snapshot, policy).parse(request)
-        return parsed instanceof Status ? parsed : wireDecision(decide(snapshot, parsed))
+        if (parsed instanceof Status) return parsed
+        const decision = decide(snapshot, parsed)
+        return auditDecisions(audit, call, [parsed], [decision])
+          ? wireDecision(decision)
+          : AUDIT_FULL
       }),
 
     batchAuthorize: ({ requests, consistency }, call) =>
@@ -100,8 +107,10 @@ export function authzService(policy: PolicyCache): readonly Method[] {
         if (snapshot instanceof Status) return snapshot
         const parsed = new RequestParser(call, snapshot, policy).parseAll('requests', requests)
         if (parsed instanceof Status) return parsed
+        const decisions = parsed.map((each) => decide(snapshot, each))
+        if (!auditDecisions(audit, call, parsed, decisions)) return AUDIT_FULL
         const revision = BigInt(snapshot.revision)
-        return { responses: parsed.map((each) => wireDecision(decide(snapshot, each), revision)) }
+        return { responses: decisions.map((each) => wireDecision(each, revision)) }
       }),
 
     explain: (request, call) =>

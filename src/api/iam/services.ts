@@ -18,7 +18,7 @@ export interface IamDeps {
 }
 
 export const iamServices = (deps: IamDeps): readonly (readonly Method[])[] => [
-  authzService(deps.policy),
+  authzService(deps.policy, deps.audit),
   adminService(deps.policy),
   tokenService(deps.tokens),
   credentialService(deps.tokens, deps.policy),

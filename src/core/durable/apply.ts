@@ -2,17 +2,19 @@
 
 import { must } from '../../base/assert.ts'
 import type { Mark } from '../../base/marks.ts'
+import type { CallAccess, RoutedCall } from './iam.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
 import { addOverflow, type Delivery, enqueue, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import { addResult, evictAll, lookUpResult } from './sessions.ts'
-import type { ActorCall, ActorId, ActorProblem, CallResult, UserCodeLabel } from './types.ts'
+import type { ActorId, ActorProblem, CallResult, UserCodeLabel } from './types.ts'
 
 /** One run of a handler or timer. */
 export interface Invocation extends UserCodeLabel {
   readonly input: string
   readonly source: 'call' | 'message' | 'timer'
   readonly sender: ActorId | undefined
+  readonly access?: CallAccess | undefined
 }
 
 type Threw = Extract<CallResult, { type: 'threw' }>
@@ -42,6 +44,8 @@ export interface Environment {
   /** False once the current input has done its share of work. */
   readonly hasBudget: boolean
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult
+  /** The version of the kind's definition, if it has the `iam` option. */
+  iamVersion(kind: string): number | undefined
   /** Reports what became of a message or timer. */
   observe(invocation: Invocation, outcome: CallOutcome): void
   mark(name: Mark): void
@@ -79,15 +83,27 @@ function overflowFull({ outbox }: ActorRecord, { overflowBytes }: DurableLimits)
  * Also records a call that throws or changes nothing. Otherwise a delayed attempt could take effect
  * after the caller was told that the call had none.
  */
-export function applyCall(before: ActorRecord, call: ActorCall, environment: Environment): Applied {
+export function applyCall(
+  before: ActorRecord,
+  call: RoutedCall,
+  environment: Environment,
+): Applied {
   const known = lookUpResult(before, call.id)
   if (known !== 'new') {
     environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
   }
-  const { actor, handler, input } = call
+  const { actor, handler, input, access } = call
   const { kind, key } = actor
-  const invocation = { kind, key, handler, input, source: 'call', sender: undefined } as const
+  const invocation = {
+    kind,
+    key,
+    handler,
+    input,
+    source: 'call',
+    sender: undefined,
+    access,
+  } as const
   const applied = run(before, invocation, environment)
   const { record, outcome } = applied
   if (outcome.type === 'rejected') return applied
@@ -179,7 +195,8 @@ function consume(
     atMs: environment.nowMs,
   }
   const failures = [...before.failures, failure].slice(-MAX_FAILURES)
-  return { record: { ...before, failures }, outcome }
+  const iamVersion = environment.iamVersion(invocation.kind)
+  return { record: { ...before, failures, iamVersion }, outcome }
 }
 
 function run(record: ActorRecord, invocation: Invocation, environment: Environment): Applied {
@@ -196,7 +213,8 @@ function run(record: ActorRecord, invocation: Invocation, environment: Environme
   const isDeleted = state === ''
   const failures = isDeleted ? [] : record.failures
   const evictMs = isDeleted ? nextEvictMs(environment) : undefined
-  const changed = { ...record, state, stateVersion, timers, failures, evictMs }
+  const iamVersion = environment.iamVersion(invocation.kind)
+  const changed = { ...record, state, stateVersion, timers, failures, evictMs, iamVersion }
   const outcome = { type: 'returned', reply } as const
   if (place === 'outbox') return { record: enqueue(changed, sends, environment.nowMs), outcome }
   environment.mark('durable.outbox-overflow')

@@ -1,6 +1,8 @@
 /** Checks the options of `defineDurableActor`. Node runs TypeScript without checking its types. */
 
 import { strictJson } from '../../base/strict-json.ts'
+import { isAction, isKind } from '../iam/pattern.ts'
+import { RECORD_KINDS } from '../iam/policy/records.ts'
 import { checkKind } from './keys.ts'
 import { MAX_NAME_LENGTH } from './limits.ts'
 
@@ -19,6 +21,11 @@ const NAME = /^[A-Za-z][\w-]*$/
 /** JavaScript calls these methods of a client's actor object by itself. */
 const RESERVED = new Set(['then', 'toJSON', ...Object.getOwnPropertyNames(Object.prototype)])
 
+const IAM_OPTIONS = ['resource', 'read', 'actions']
+/** A role for Plasma's own actions or resources must not grant anything on an actor, nor the reverse. */
+const OWN_SERVICES = ['actor', 'audit', 'chainfire', 'cluster', 'flare', 'iam']
+const OWN_RESOURCES = ['actor', 'key', 'lease', 'namespace', 'system', 'federated', ...RECORD_KINDS]
+
 /** Returns an error message if an option is invalid. */
 export function checkDefinition(options: Options): string | undefined {
   const unknown = Object.keys(options).find((name) => !OPTIONS.some((known) => known === name))
@@ -28,7 +35,8 @@ export function checkDefinition(options: Options): string | undefined {
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??
     checkFunctions('timers', options.timers) ??
-    checkFunctions('handlers', options.handlers)
+    checkFunctions('handlers', options.handlers) ??
+    checkIam(options.iam, options.kind, Object.keys(options.handlers as object))
   )
 }
 
@@ -81,6 +89,38 @@ function checkFunctions(option: 'timers' | 'handlers', functions: unknown): stri
     if (typeof run !== 'function') return `timers.${name} must be a function`
   }
   return undefined
+}
+
+function checkIam(iam: unknown, kind: unknown, handlers: readonly string[]): string | undefined {
+  if (iam === undefined) return undefined
+  if (!isObject(iam)) return "iam must be an object, like { read: 'compute:vm:get', actions: {} }"
+  const unknown = Object.keys(iam).find((name) => !IAM_OPTIONS.includes(name))
+  if (unknown !== undefined)
+    return `there is no option iam.${unknown}; use ${IAM_OPTIONS.join(', ')}`
+  const { resource = kind, read, actions } = iam
+  if (typeof resource !== 'string' || !isKind(resource)) {
+    return 'iam.resource must have 1 to 64 lowercase letters, digits, dots, hyphens or underscores'
+  }
+  if (OWN_RESOURCES.includes(resource)) {
+    return `${resource} is one of Plasma's own kinds of resource; set iam.resource to another name`
+  }
+  if (!isObject(actions)) return "iam.actions must be an object, like { start: 'compute:vm:start' }"
+  for (const [name, action] of Object.entries(actions)) {
+    const error = handlers.includes(name)
+      ? checkAction(`iam.actions.${name}`, action)
+      : `iam.actions.${name} is not a handler; the handlers are: ${handlers.join(', ') || 'none'}`
+    if (error !== undefined) return error
+  }
+  return checkAction('iam.read', read)
+}
+
+function checkAction(option: string, action: unknown): string | undefined {
+  if (typeof action !== 'string' || !isAction(action)) {
+    return `${option} must be an action: service:resource:verb in lower case, like compute:vm:get`
+  }
+  const [service = ''] = action.split(':')
+  if (!OWN_SERVICES.includes(service)) return undefined
+  return `${option} uses Plasma's own service ${service}; choose another, like compute:vm:get`
 }
 
 const isObject = (value: unknown): value is Record<PropertyKey, unknown> =>

@@ -4,6 +4,7 @@ import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
   branded,
   count,
+  extensible,
   id,
   list,
   optional,
@@ -86,6 +87,8 @@ export interface ActorRecord extends SessionTable {
   readonly evictMs: number | undefined
   /** The due time of the actor's entry in the wake-up index, if it has one. */
   readonly wakeMs: number | undefined
+  /** The version of the definition that last ran, if it had the `iam` option. */
+  readonly iamVersion: number | undefined
 }
 
 export const NEW_RECORD: ActorRecord = {
@@ -100,6 +103,7 @@ export const NEW_RECORD: ActorRecord = {
   failures: [],
   evictMs: undefined,
   wakeMs: undefined,
+  iamVersion: undefined,
   sessions: [],
   evicted: NO_TS,
 }
@@ -136,27 +140,30 @@ export const overflowRecord: RecordCodec<readonly Send[]> = recordCodec(
 )
 
 export const actorRecord: RecordCodec<ActorRecord> = recordCodec(
-  struct<ActorRecord>({
-    state: text(MAX_STATE_BYTES),
-    stateVersion: count,
-    timers: list(
-      struct({ name: nameSchema, id: text(MAX_TIMER_ID_BYTES), dueMs: count }),
-      MAX_TIMERS,
-    ),
-    outbox: list(outboxMessage, 2 * MAX_SENDS),
-    lastSequence: count,
-    overflowFrom: count,
-    overflowTo: count,
-    overflowBytes: count,
-    failures: list(
-      struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
-      MAX_FAILURES,
-    ),
-    evictMs: optional(count),
-    wakeMs: optional(count),
-    sessions: list(session, MAX_RESULTS),
-    evicted: timestamp,
-  }),
+  extensible(
+    struct<ActorRecord>({
+      state: text(MAX_STATE_BYTES),
+      stateVersion: count,
+      timers: list(
+        struct({ name: nameSchema, id: text(MAX_TIMER_ID_BYTES), dueMs: count }),
+        MAX_TIMERS,
+      ),
+      outbox: list(outboxMessage, 2 * MAX_SENDS),
+      lastSequence: count,
+      overflowFrom: count,
+      overflowTo: count,
+      overflowBytes: count,
+      failures: list(
+        struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
+        MAX_FAILURES,
+      ),
+      evictMs: optional(count),
+      wakeMs: optional(count),
+      sessions: list(session, MAX_RESULTS),
+      evicted: timestamp,
+      iamVersion: optional(count),
+    }),
+  ),
 )
 
 /** The value of a cursor (a sequence number) and of a header (an epoch version). */

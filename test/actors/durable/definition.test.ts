@@ -69,3 +69,28 @@ test('invalid options are rejected with their name', () => {
   }
   assert.throws(() => handler((() => {}) as never, undefined as never), /z.void\(\) for no input/)
 })
+
+test('the iam option is checked', () => {
+  const handlers = { ping: handler(z.void(), () => {}) }
+  const base = { kind: 'vm', state: z.object({}), handlers }
+  const read = 'compute:vm:get'
+  const cases: [unknown, RegExp][] = [
+    [true, /iam must be an object/],
+    [{ read, actions: {}, write: read }, /no option iam\.write/],
+    [{ read }, /iam\.actions must be an object/],
+    [{ actions: {} }, /iam\.read must be an action/],
+    [{ read, actions: { ping: 'compute:vm:*' } }, /iam\.actions\.ping must be an action/],
+    [{ read, actions: { ping: 'iam:role:bind' } }, /own service iam/],
+    [{ read: 'chainfire:kv:read', actions: {} }, /own service chainfire/],
+    [{ read, actions: {}, resource: 'a/b' }, /iam\.resource must/],
+    [{ read, actions: {}, resource: 'key' }, /own kinds of resource/],
+  ]
+  for (const [iam, message] of cases) {
+    assert.throws(() => defineDurableActor({ ...base, iam: iam as never }), message)
+  }
+  assert.throws(
+    // @ts-expect-error: unknown handler
+    () => defineDurableActor({ ...base, iam: { read, actions: { pong: read } } }),
+    /iam\.actions\.pong is not a handler; the handlers are: ping/,
+  )
+})

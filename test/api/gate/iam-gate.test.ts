@@ -40,6 +40,7 @@ it('the rate limit applies per principal, and 0 disables it', () => {
       authenticator: trustingAuthenticator,
       audit: { recordAllowed: () => true, recordDenied() {} },
       meter: NOOP_METER,
+      durableActors: [],
       callsPerSecond,
     })
   const limited = gateWith(1)
@@ -56,6 +57,7 @@ it('the key of one zero byte is a key like any other, unless a range starts ther
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
+    durableActors: [],
     callsPerSecond: 0,
   })
   const single = { ...RANGE, key: ALL_KEYS.key }
@@ -77,6 +79,7 @@ it('an open stream is audited once when admitted and once when it loses its perm
       recordDenied: () => void audited.push('denied'),
     },
     meter: NOOP_METER,
+    durableActors: [],
     callsPerSecond: 0,
   })
   const stream = {

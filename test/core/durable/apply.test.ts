@@ -19,6 +19,7 @@ const environment: Environment = {
   nowMs: 100,
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
+  iamVersion: () => undefined,
   observe() {},
   mark() {},
   invoke({ handler, input }, record): InvocationResult {

@@ -2,7 +2,7 @@
 
 import { HealthDefinition } from '../../../rpc/proto/grpc/health/v1/health.ts'
 import { ServerReflectionDefinition } from '../../../rpc/proto/grpc/reflection/v1/reflection.ts'
-import { ACTOR_RULES } from './actors.ts'
+import { actorRules } from './actors.ts'
 import { CHAINFIRE_RULES } from './chainfire.ts'
 import { FLARE_RULES } from './flaredb.ts'
 import { IAM_RULES } from './iam.ts'
@@ -24,9 +24,9 @@ const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
   [`${HTTP_SERVICE}/cluster`, readServer],
 ]
 
-/** By `service/method`. */
+/** By `service/method`. `IamGate` replaces the rules for actors with those for the loaded kinds. */
 export const RULES: ReadonlyMap<string, AnyRule> = new Map([
-  ...ACTOR_RULES,
+  ...actorRules([]),
   ...CHAINFIRE_RULES,
   ...FLARE_RULES,
   ...IAM_RULES,

@@ -15,6 +15,10 @@ export interface RequiredAccess {
    * checks it against the owner, through the gate's `Authorizer`.
    */
   readonly inAnyScope?: true
+  /** How a denial names the resource. Default: its kind and ID. */
+  readonly target?: string
+  /** Audits every allowed call, regardless of `audit.allows`. */
+  readonly unsampled?: true
   /** With etcd's authentication, this user or a holder of this role does not need root. */
   readonly about?: { readonly user: string } | { readonly role: string }
 }

@@ -54,8 +54,10 @@ export class AuditClient {
   }
 
   /** Records an allowed call. Returns false if the buffer is full, so the call must be rejected. */
-  recordAllowed(createRecord: () => AuditRecord): boolean {
-    const mayProceed = this.#buffer.allowed(() => truncateRecord(createRecord()))
+  recordAllowed(createRecord: () => AuditRecord, unsampled = false): boolean {
+    const mayProceed = unsampled
+      ? this.#buffer.allowedUnsampled(truncateRecord(createRecord()), this.#external.nowMs())
+      : this.#buffer.allowed(() => truncateRecord(createRecord()))
     this.#ensureFlush()
     return mayProceed
   }

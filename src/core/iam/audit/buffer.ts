@@ -16,7 +16,7 @@ export interface AuditBufferOptions {
   readonly capacity: number
 }
 
-/** Identical denials within this window merge into one record. */
+/** Identical records within this window merge into one record. */
 const MERGE_WINDOW_MS = 1000
 /** The key in `details` that holds the sampling rate. */
 const SAMPLED = 'sampled'
@@ -29,7 +29,7 @@ interface DroppedRecords {
 
 export class AuditBuffer {
   readonly #options: AuditBufferOptions
-  /** Denials whose merge window is open, oldest first. */
+  /** Records whose merge window is open, oldest first. */
   readonly #merging = new Map<string, { record: AuditRecord; untilMs: number }>()
   #ready: AuditRecord[] = []
   /** Records taken but not yet acknowledged. */
@@ -47,9 +47,9 @@ export class AuditBuffer {
 
   /** Returns false if the buffer is full and the request must be rejected. */
   allowed(createRecord: () => AuditRecord): boolean {
-    const { allowsEvery, capacity, whenFull } = this.#options
+    const { allowsEvery, capacity } = this.#options
     // Checked before sampling, so that no request bypasses a stalled audit log.
-    if (this.size >= capacity && whenFull === 'deny') return false
+    if (this.#rejectsRequests) return false
     this.#allowed += 1
     if (allowsEvery === 0 || this.#allowed % allowsEvery !== 0) return true
     const record = createRecord()
@@ -62,8 +62,28 @@ export class AuditBuffer {
     return true
   }
 
-  /** Records a denied or failed request. `nowMs` is monotonic. */
+  /** Like `allowed`, but records every request, and merges identical ones. `nowMs` is monotonic. */
+  allowedUnsampled(record: AuditRecord, nowMs: number): boolean {
+    if (this.#rejectsRequests) return false
+    this.#merge('allowed', record, nowMs, this.#options.capacity)
+    return true
+  }
+
+  /** Records a denied or failed request, in up to twice the capacity. `nowMs` is monotonic. */
   denied(record: AuditRecord, nowMs: number): void {
+    this.#merge('denied', record, nowMs, 2 * this.#options.capacity)
+  }
+
+  get #rejectsRequests(): boolean {
+    return this.size >= this.#options.capacity && this.#options.whenFull === 'deny'
+  }
+
+  #merge(
+    outcome: 'allowed' | 'denied',
+    record: AuditRecord,
+    nowMs: number,
+    capacity: number,
+  ): void {
     const key = mergeKey(record)
     const merging = this.#merging.get(key)
     if (merging !== undefined && merging.untilMs > nowMs) {
@@ -75,12 +95,11 @@ export class AuditBuffer {
       this.#merging.delete(key)
       this.#ready.push(merging.record)
     }
-    // Denials may use twice the capacity.
-    if (this.size >= 2 * this.#options.capacity) this.#countDropped('denied', record)
+    if (this.size >= capacity) this.#countDropped(outcome, record)
     else this.#merging.set(key, { record, untilMs: nowMs + MERGE_WINDOW_MS })
   }
 
-  /** Removes the next batch to append. `all` includes denials whose merge window is still open. */
+  /** Removes the next batch to append. `all` includes records whose merge window is still open. */
   take(nowMs: number, limit: number, all = false): readonly AuditRecord[] {
     for (const [key, { record, untilMs }] of this.#merging) {
       if (!all && untilMs > nowMs) break
@@ -146,4 +165,6 @@ const mergeKey = ({
   reason,
   rule,
   source,
-}: AuditRecord): string => JSON.stringify([kind, principal, action, resource, reason, rule, source])
+  details,
+}: AuditRecord): string =>
+  JSON.stringify([kind, principal, action, resource, reason, rule, source, details.by])

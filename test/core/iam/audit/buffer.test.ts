@@ -42,6 +42,18 @@ describe('the audit buffer', () => {
     assert.equal(record(0).length, 0)
   })
 
+  it('merges unsampled requests instead of sampling them, and rejects them when it is full', () => {
+    const buffer = createBuffer({ allowsEvery: 0, capacity: 2 })
+    const admitted = ['ada', 'ada', 'bob', 'eve'].map((id) =>
+      buffer.allowedUnsampled(decision('allowed', id), 0),
+    )
+    assert.deepEqual(admitted, [true, true, true, false])
+    assert.deepEqual(
+      buffer.take(1000, ALL).map(({ count }) => count),
+      [2, 1],
+    )
+  })
+
   it('merges identical denials within a second, with their count and time span', () => {
     const buffer = createBuffer({ allowsEvery: 0 })
     for (const ms of [0, 400, 999]) decide(buffer, decision('denied', 'eve', 5000 + ms), ms)

@@ -1,0 +1,44 @@
+/** What the gate cannot decide for kinds with the `iam` option: whether a project exists, and which keys a list shows. */
+
+import type { ActorIam } from '../../core/durable/types.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import type { Authorizer } from '../gate/gate.ts'
+import { projectResource } from '../gate/rules/actors.ts'
+import type { PolicyCache } from '../iam/state/policy-cache.ts'
+import type { KeyFilter } from './router.ts'
+
+export class ProjectAccess {
+  readonly #authorizer: Authorizer
+  readonly #policy: PolicyCache
+
+  constructor(authorizer: Authorizer, policy: PolicyCache) {
+    this.#authorizer = authorizer
+    this.#policy = policy
+  }
+
+  /** Whether a key or prefix names a project that does not exist. Only for authorized callers. */
+  async lacksProject(key: string): Promise<boolean> {
+    const [, id] = /^([^/]+\/[^/]+)\//.exec(key) ?? []
+    if (id === undefined || this.#exists(id)) return false
+    // It may have just been created on another node.
+    await this.#policy.newest()
+    return !this.#exists(id)
+  }
+
+  /**
+   * A list can span projects, and each has its own restrictions. Denying the list instead would let one
+   * tenant stop a service that lists all of them.
+   */
+  readableKeys(call: Call, kind: string, iam: ActorIam): KeyFilter {
+    return (key) => {
+      const resource = projectResource(iam, { kind, key })
+      if (resource === undefined) return false
+      if (this.#authorizer.allows(call, { action: iam.read, resource })) return true
+      return this.#policy.snapshot === undefined ? undefined : false
+    }
+  }
+
+  #exists(id: string): boolean {
+    return this.#policy.records.get('project', id) !== undefined
+  }
+}

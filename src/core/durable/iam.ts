@@ -1,0 +1,108 @@
+/** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
+
+import type { ActorRecord } from './record.ts'
+import type { ActorCall, ActorIam, ActorProblem } from './types.ts'
+
+/** The part of a definition that decides how its actors are authorized. */
+export interface KindAccess {
+  readonly kind: string
+  readonly version: number
+  readonly iam?: ActorIam | undefined
+}
+
+export interface ProjectKey {
+  readonly org: string
+  readonly project: string
+  readonly name: string
+}
+
+/** How the node that received a call has authorized it. */
+export interface CallAccess {
+  /** The result of `permissionOf` on that node. */
+  readonly permission: string
+  /** The key's project does not exist, so the call may not create the actor. */
+  readonly lacksProject: boolean
+}
+
+export interface RoutedCall extends ActorCall {
+  /** Undefined if that node has no `iam` option for the kind. */
+  readonly access?: CallAccess | undefined
+}
+
+/** An action, a space and a kind of resource. */
+export const MAX_PERMISSION_LENGTH = 256
+
+const DEPLOY = 'give every node the same actor files'
+
+/** Returns undefined unless the key is `ORG/PROJECT/NAME`. */
+export function parseProjectKey(key: string): ProjectKey | undefined {
+  const [org, project, name, rest] = key.split('/', 4)
+  return org && project && name && rest === undefined ? { org, project, name } : undefined
+}
+
+/** Returns an error message if the kind has the `iam` option and the key names no project. */
+export function checkProjectKey(definition: KindAccess | undefined, key: string) {
+  if (definition?.iam === undefined || parseProjectKey(key) !== undefined) return undefined
+  return `a key of ${definition.kind} has the form ORG/PROJECT/NAME, such as acme/shop/web`
+}
+
+/** Returns undefined unless clients can call the handler. */
+export const actionOf = ({ actions }: ActorIam, handler: string): string | undefined =>
+  Object.hasOwn(actions, handler) ? actions[handler] : undefined
+
+/** Returns undefined without the `iam` option, and for a handler that clients cannot call. */
+export function permissionOf({ kind, iam }: KindAccess, handler: string): string | undefined {
+  const action = iam && actionOf(iam, handler)
+  return action && `${action} ${iam?.resource ?? kind}`
+}
+
+/** Returns why no client can make this call. */
+export function checkCallable(
+  definition: KindAccess | undefined,
+  { actor, handler }: Pick<ActorCall, 'actor' | 'handler'>,
+): ActorProblem | undefined {
+  const error = checkProjectKey(definition, actor.key)
+  if (error !== undefined) return { code: 'invalid', text: error }
+  const iam = definition?.iam
+  if (iam === undefined || actionOf(iam, handler) !== undefined) return undefined
+  const known = Object.keys(iam.actions).join(', ') || 'none'
+  const text = `${actor.kind} has no handler ${handler} that clients can call; it has: ${known}`
+  return { code: 'not-found', text }
+}
+
+/** On the node that runs a call: returns why its own definition does not allow it. */
+export function checkAccess(
+  definition: KindAccess,
+  call: Omit<RoutedCall, 'id' | 'input'>,
+  record: ActorRecord,
+): ActorProblem | undefined {
+  const { actor, handler, access } = call
+  const problem = checkCallable(definition, call)
+  if (problem !== undefined) return problem
+  if (access?.permission !== permissionOf(definition, handler)) {
+    const text = `two nodes require different permissions for ${actor.kind}.${handler}; ${DEPLOY}`
+    return { code: 'incompatible', text }
+  }
+  return access?.lacksProject && record.state === '' ? missingProject(actor.key) : undefined
+}
+
+/** `key` starts with `ORG/PROJECT/`. */
+export const missingProject = (key: string): ActorProblem => ({
+  code: 'not-found',
+  text: `project ${key.split('/', 2).join('/')} does not exist`,
+})
+
+/**
+ * Returns a problem if the actor was stored under an `iam` option that this node does not know. The node
+ * would expose it to the `actor:` actions. Only a higher version removes the option.
+ */
+export function checkStoredIam(
+  kind: string,
+  definition: KindAccess | undefined,
+  { iamVersion }: ActorRecord,
+): ActorProblem | undefined {
+  if (iamVersion === undefined || definition?.iam !== undefined) return undefined
+  if (definition !== undefined && definition.version > iamVersion) return undefined
+  const text = `${kind} was stored with the iam option, which this node lacks; ${DEPLOY}, or raise the version to remove the option`
+  return { code: 'incompatible', text }
+}
