@@ -165,10 +165,10 @@ function actorsText({ actors = [], apps: names }: InitOptions): string {
   return `actors: [${[...entries].join(', ')}]\n${apps.includes('k8shost') ? COMPACTION : ''}`
 }
 
-/** The interval is the default of kube-apiserver, whose own compaction would affect every tenant. */
-const COMPACTION = `# Hosted control planes do not compact Chainfire's history, so the nodes do.
+const COMPACTION = `# The nodes compact Chainfire's history for the hosted control planes. Their idle watches must keep up.
 limits:
-  keepSeconds: 300
+  keepSeconds: 600
+  watchProgressMs: 30000
 `
 
 const tlsText = (name: string): string => `tls:

@@ -45,11 +45,18 @@ it('the import rules report each kind of violation and nothing else', (t) => {
     'src/base/b.ts': "import type { A } from './a.ts'",
     'src/other/a.ts': "import 'node:fs'",
     'test/cluster/internal.ts': "import '../../src/actors/iam/actor.ts'",
+    'package.json': '{"name":"plasma","exports":{"./cli":"./src/cli/index.ts"}}',
+    'src/cli/index.ts': '',
+    'apps/a/allowed.ts': "import 'plasma/cli'\nimport 'pino'\nimport './relative.ts'",
+    'apps/a/relative.ts': "import '../../src/cli/index.ts'",
+    'apps/b/other.ts': "import '../a/allowed.ts'",
   }
-  const output = runTool(t, files, 'depcruise', '--output-type', 'json', 'src', 'test')
+  const output = runTool(t, files, 'depcruise', '--output-type', 'json', 'src', 'apps', 'test')
   const violations: { from: string; rule: { name: string } }[] =
     JSON.parse(output).summary.violations
   assert.deepEqual(violations.map(({ from, rule }) => `${from} ${rule.name}`).sort(), [
+    'apps/a/relative.ts apps-use-package-exports',
+    'apps/b/other.ts independent-apps',
     'src/actors/adapter.ts adapter:src/storage/level',
     'src/actors/raft-host/service.ts service-independent',
     'src/api/iam/types.ts layer:src/api',
@@ -73,10 +80,13 @@ it('the lint rules reject nondeterminism in core and actors, and long files', (t
     'src/core/await.ts': 'export const a = await Promise.resolve()',
     'src/core/for-await.ts': 'for await (const a of []) String(a)',
     'src/core/process.ts': 'export const a = process.pid',
+    'apps/a/actors.ts': 'export const a = Date.now()',
+    'apps/a/actors/await.ts': 'export const a = await Promise.resolve()',
     'src/base/long.ts': 'String(1)\n'.repeat(801),
   }
   const accepted = {
     'src/core/accepted.ts': '// Date.now()\nexport const a = [new Date(0), Math.max(1, 2)]',
+    'apps/a/agent.ts': 'export const a = Date.now()',
     'src/api/accepted.ts': 'export const a = await Promise.resolve([Date.now(), new Date()])',
   }
   const output = runTool(
@@ -86,7 +96,8 @@ it('the lint rules reject nondeterminism in core and actors, and long files', (t
     'lint',
     '--reporter=github',
     'src',
+    'apps',
   )
-  const reported = new Set(output.match(/(?<=^::error .*file=.*)src\/[^,]+(?=,line=)/gm))
+  const reported = new Set(output.match(/(?<=^::error .*file=.*)(?:src|apps)\/[^,]+(?=,line=)/gm))
   assert.deepEqual([...reported].sort(), Object.keys(rejected).sort())
 })

@@ -81,6 +81,7 @@ describe('plasma init', () => {
       [/cluster\.nodes: a is listed twice/, '--nodes', 'a,a'],
       [/cluster\.name: must be/, '--name', 'My cluster'],
       [/access: /, '--access', 'open', '--host', '10.0.0.1'],
+      [/unknown application vm in --apps; expected one of vmc, k8shost/, '--apps', 'vm'],
       [/--port 60000 is out of range/, '--port', '60000'],
     ]
     for (const [line, ...args] of wrong) {

@@ -15,6 +15,7 @@ interface Report {
     readonly passed: boolean
     readonly detail: string
   }[]
+  readonly skipped: readonly { readonly service: string; readonly reason: string }[]
 }
 
 const smoke = async (...args: readonly string[]) => {
@@ -34,7 +35,17 @@ describe('plasma smoke', { timeout: 175_000 }, () => {
     )
     assert.equal(code, 0)
     const services = new Set(report?.checks.map(({ service }) => service))
-    assert.deepEqual([...services].sort(), ['chainfire', 'cluster', 'flaredb', 'iam'])
+    // CI has the programs of both applications.
+    if (process.env.CI === undefined)
+      for (const { service } of report?.skipped ?? []) services.add(service)
+    assert.deepEqual([...services].sort(), [
+      'chainfire',
+      'cluster',
+      'flaredb',
+      'iam',
+      'k8shost',
+      'vmc',
+    ])
     assert.equal(report?.checks.filter(({ check }) => check.includes('is killed')).length, 3)
   })
 
@@ -47,7 +58,8 @@ describe('plasma smoke', { timeout: 175_000 }, () => {
       assert.equal(withIam.code, 1)
       const failed = withIam.report?.checks.filter(({ passed }) => !passed)
       assert.match(failed?.map(({ detail }) => detail).join() ?? '', /access: open/)
-      const chainfireOnly = await smoke('--endpoints', endpoint, '--only', 'chainfire')
+      const chainfireOnly = await smoke('--endpoints', endpoint, '--only', 'chainfire,vmc')
+      assert.match(chainfireOnly.report?.skipped[0]?.reason ?? '', /only on a temporary cluster/)
       assert.equal(chainfireOnly.code, 0, JSON.stringify(chainfireOnly.report))
       assert.equal((await client.kv.get('', { prefix: true, countOnly: true })).count, 0)
     } finally {

@@ -10,6 +10,7 @@ import { after, before, describe, it } from 'node:test'
 import type { Gate } from '../../src/api/gate/gate.ts'
 import { certificatePrincipal } from '../../src/api/iam/tokens/authenticator.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
+import { Authority } from '../../src/cli/certificates.ts'
 import { credentialsOfNode } from '../../src/cli/credentials.ts'
 import { getPage } from '../../src/cli/status-client.ts'
 import { connect } from '../../src/client/connect.ts'
@@ -193,4 +194,13 @@ describe('R6 certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }
     certificates.reload()
     assert.equal(current.identity.cert, renewed)
   })
+})
+
+it('Authority issues a subject with organizations, each in a name component of its own', async () => {
+  const authority = await Authority.load((await Authority.create('CA', 1)).issued)
+  const organizations = ['system:masters', 'b']
+  const { cert } = await authority.issue({ name: 'ada', organizations, hosts: [], days: 1 })
+  const [leaf, ca] = [new X509Certificate(cert), new X509Certificate(authority.issued.cert)]
+  assert.equal(leaf.subject, 'O=system:masters\nO=b\nCN=ada')
+  assert.ok(leaf.checkIssued(ca) && leaf.verify(ca.publicKey))
 })
