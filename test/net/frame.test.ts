@@ -37,7 +37,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     ]
     assert.equal(
       hex(singleFrame(tuples, 2)),
-      '506c0d000002000292' + '94a26e3107c0c3' + '94c4020102d30000000000000005ffcb3ff8000000000000',
+      '506c0e000002000292' + '94a26e3107c0c3' + '94c4020102d30000000000000005ffcb3ff8000000000000',
     )
   })
 

@@ -33,7 +33,7 @@ const rangeFrom = (first: ResourceRef): ResourceRef => ({
 })
 
 /** The resources that a prefix selects, in the lowest scope that it names completely. */
-export function prefixResource(iam: ActorIam, kind: string, prefix: string): ResourceRef {
+function prefixResource(iam: ActorIam, kind: string, prefix: string): ResourceRef {
   const [, org, project, id = ''] = /^([^/]+)\/(?:([^/]+)\/(.*))?/s.exec(prefix) ?? []
   const scope = { ...(org && { org }), ...(project && { project }) }
   return rangeFrom({ kind: iam.resource ?? kind, id, ...scope })
