@@ -8,7 +8,6 @@ import { promisify } from 'node:util'
 import { CommandError, connectOptionsOfSection, findProgram, loadConfigFile } from 'plasma/cli'
 import { connect } from 'plasma/client'
 import { kvmWorks, QemuHypervisor } from '../qemu/hypervisor.ts'
-import type { QemuOptions } from '../qemu/options.ts'
 import { NameTaken, runAgent } from './agent.ts'
 import { type AgentConfig, agentConfig } from './config.ts'
 import type { Fencing, Log } from './environment.ts'
@@ -30,7 +29,7 @@ export async function runAgentFrom(file: string, log: Log, signal: AbortSignal):
   const machine = await claimDirectory(qemu.dataDirectory, name)
 
   const client = connect(options)
-  const hypervisor = new QemuHypervisor(qemu)
+  const hypervisor = new QemuHypervisor({ ...qemu, machine })
   const own = { name, capacity: { cpus, memoryMiB }, sharedDisks: config.sharedDisks !== undefined }
   log.info({ ...own, accelerator: qemu.accelerator }, 'agent started')
   signal.addEventListener('abort', () => client.close())
@@ -87,7 +86,7 @@ class Paths {
   }
 }
 
-async function qemuOptionsOf(config: AgentConfig, paths: Paths, log: Log): Promise<QemuOptions> {
+async function qemuOptionsOf(config: AgentConfig, paths: Paths, log: Log) {
   const qemu = paths.program('qemu', config.qemu, INSTALL_QEMU)
   const hasKvm = config.accelerator !== 'tcg' && (await kvmWorks(qemu))
   if (!hasKvm && config.accelerator === 'kvm') {
@@ -101,7 +100,7 @@ async function qemuOptionsOf(config: AgentConfig, paths: Paths, log: Log): Promi
     sharedDirectory: config.sharedDisks && paths.directory('sharedDisks', config.sharedDisks),
     qemu,
     qemuImg: paths.program('qemuImg', config.qemuImg, INSTALL_QEMU),
-    accelerator: hasKvm ? 'kvm' : 'tcg',
+    accelerator: hasKvm ? ('kvm' as const) : ('tcg' as const),
     bridge: config.bridge,
     log,
   }

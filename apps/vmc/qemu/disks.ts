@@ -2,7 +2,6 @@
 
 import { createHash, randomUUID } from 'node:crypto'
 import { link, open, readdir, rm, stat, writeFile } from 'node:fs/promises'
-import { hostname } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Disk, Launch } from '../hypervisor.ts'
 import { ignore, TenantError } from './errors.ts'
@@ -42,7 +41,7 @@ export class Disks {
   constructor(options: QemuOptions) {
     this.#options = options
     this.localDirectory = join(options.dataDirectory, 'disks')
-    this.#suffix = `.${sha256(hostname() + options.dataDirectory).slice(0, 16)}.tmp`
+    this.#suffix = `.${options.machine}.tmp`
   }
 
   /** Removes an earlier agent's temporary files. It does not wait for shared storage, which may hang. */

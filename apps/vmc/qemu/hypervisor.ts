@@ -1,11 +1,11 @@
 /** The hypervisor of a Linux host: one detached QEMU process per run. */
 
 import { spawn } from 'node:child_process'
-import { mkdir, realpath, rm } from 'node:fs/promises'
+import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Disk, Guest, Hypervisor, Launch } from '../hypervisor.ts'
-import { Disks, removeEntries, sha256 } from './disks.ts'
+import { Disks, removeEntries } from './disks.ts'
 import { TenantError, tenantError } from './errors.ts'
 import { QemuGuest, type Run } from './guest.ts'
 import { joinBridge, qemuArguments, RUN_ID, validate } from './machine.ts'
@@ -104,7 +104,7 @@ export class QemuHypervisor implements Hypervisor {
       // Access to a QMP socket is access to the agent's account.
       await mkdir(directory, { recursive: true, mode: 0o700 })
     }
-    return `plasma-vmc-${sha256(await realpath(this.#options.dataDirectory)).slice(0, 32)}-`
+    return `plasma-vmc-${this.#options.machine}-`
   }
 
   #supervise(run: Run): QemuGuest {

@@ -45,9 +45,11 @@ function hostOf(t: TestContext) {
   }) as [string, string, string]
   fs.writeFileSync(join(images, 'tiny.raw'), bootSector('hello'))
   fs.writeFileSync(join(shared, SHARED_MARKER), '')
+  const machine = randomBytes(16).toString('hex')
   const opened: QemuHypervisor[] = []
   const open = (changes: Partial<QemuOptions> = {}) => {
     const hypervisor = new QemuHypervisor({
+      machine,
       dataDirectory: data,
       imageDirectory: images,
       sharedDirectory: shared,
@@ -82,7 +84,7 @@ function hostOf(t: TestContext) {
     fs.writeFileSync(join(images, `${name}.img`), image)
   }
   const files = (name: string) => fs.readdirSync(join(data, name))
-  return { root, data, images, shared, open, script, addImage, files }
+  return { machine, root, data, images, shared, open, script, addImage, files }
 }
 
 async function expectOutput(guest: Guest, expected: string): Promise<void> {
@@ -149,7 +151,12 @@ describe('QEMU', { skip, concurrency: 3, timeout: 120_000 }, () => {
     const host = hostOf(t)
     const launch = launchOf('local')
     const qemu = host.script(`kill -9 $PPID; exec ${QEMU} "$@"`)
-    const options = { dataDirectory: host.data, imageDirectory: host.images, accelerator: 'tcg' }
+    const options = {
+      machine: host.machine,
+      dataDirectory: host.data,
+      imageDirectory: host.images,
+      accelerator: 'tcg',
+    }
     const module = new URL('../../../apps/vmc/qemu/hypervisor.ts', import.meta.url)
     const code = `const { QemuHypervisor } = await import(${JSON.stringify(module)})
       await new QemuHypervisor(${JSON.stringify({ ...options, qemu, qemuImg: 'qemu-img' })})

@@ -1,0 +1,27 @@
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { simulate } from 'plasma/sim'
+import { vmcSimulation } from './simulation.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'plasma-vmc-sim-'))
+after(() => rmSync(directory, { recursive: true, force: true }))
+
+test('a VM never runs twice, and reaches its desired state', async () => {
+  let failovers = 0
+  const simulation = vmcSimulation({
+    onChecked: (datacenter) => (failovers += datacenter.failovers),
+  })
+  await simulate({ ...simulation, seeds: 10 })
+  assert.ok(failovers > 0, 'no VM moved to another host')
+})
+
+test('a fence command that leaves the host running makes a VM run twice', async () => {
+  const simulation = vmcSimulation({ fence() {} })
+  await assert.rejects(
+    simulate({ ...simulation, seeds: 10, shrinkMs: 0, directory }),
+    /runs on h\d, and booted on h\d/,
+  )
+})
