@@ -18,7 +18,7 @@ const PERMISSIONS = [
     actions: ['actor:durable:*'],
     resources: [host, scheduler].map(({ kind }) => `actor/${kind}/*`),
   },
-  { actions: ['chainfire:kv:read', 'chainfire:kv:write'], resources: [`key/${HOSTS_PREFIX}*`] },
+  { actions: ['chainfire:kv:*'], resources: [`key/${HOSTS_PREFIX}*`] },
   { actions: ['chainfire:lease:grant', 'chainfire:lease:keep-alive'], resources: ['*'] },
 ]
 

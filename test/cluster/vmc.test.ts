@@ -80,7 +80,7 @@ describe('PlasmaVMC', { skip }, () => {
     const args = [PLASMA, 'vm', 'agent', '-c', path(name, 'agent.yaml')]
     const agent = new Child(process.execPath, args, { exitWithParent: true })
     agents.set(name, agent)
-    await agent.waitForLine(/"attached"/, WAIT_MS)
+    await agent.waitForLine(/"host registered"/, WAIT_MS)
   }
 
   async function guestsOf(name: string): Promise<number[]> {

@@ -28,6 +28,7 @@ export async function monitorHosts(environment: Environment): Promise<void> {
   async function report({ revision, hosts }: Registered): Promise<void> {
     const validMs = REPORT_VALID_LEASES * leaseMs
     const down = await actors.actor(scheduler, SCHEDULER_KEY).observe({ revision, hosts, validMs })
+    if (!hasReported) environment.log.info({ hosts: hosts.length }, 'host registered')
     hasReported = true
     for (const { name, downMs } of down) {
       if (fencing === undefined || downMs < fencing.afterMs || beingFenced.has(name)) continue

@@ -9,7 +9,7 @@ import { type Host, scheduler } from '../actors/scheduler.ts'
 import { withVmSession } from './session.ts'
 
 const RELEASE_TIMEOUT_MS = 30_000
-const COLUMNS = ['name', 'state', 'VMs', 'cpus', 'memory (MiB)', 'shared disks']
+const COLUMNS = ['name', 'state', 'VMs', 'cpus', 'memory', 'shared disks']
 
 type FenceSession = Session<ClusterFlags & { readonly yes?: true }>
 
@@ -47,7 +47,7 @@ async function list({ client, out }: Session): Promise<void> {
     COLUMNS.map((title) => [title, 'left'] as const),
     hosts.map(({ name, state, runs, used, capacity, sharedDisks }) => [
       ...[name, state, runs, `${used.cpus} of ${capacity.cpus}`],
-      ...[`${used.memoryMiB} of ${capacity.memoryMiB}`, sharedDisks ? 'yes' : 'no'],
+      ...[`${used.memoryMiB} of ${capacity.memoryMiB} MiB`, sharedDisks ? 'yes' : 'no'],
     ]),
   )
 }

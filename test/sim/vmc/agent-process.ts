@@ -2,6 +2,7 @@
 
 import type { ActorClient } from 'plasma/client'
 import type { ClientContext } from 'plasma/sim'
+import type { Report } from '../../../apps/vmc/actors/host.ts'
 import { runAgent } from '../../../apps/vmc/agent/agent.ts'
 import type { Environment } from '../../../apps/vmc/agent/environment.ts'
 import type { Guest, Hypervisor } from '../../../apps/vmc/hypervisor.ts'
@@ -15,6 +16,9 @@ export interface Conditions {
 }
 
 const NEVER = new Promise<never>(() => {})
+
+/** Faults are more frequent for these calls, because they allow a VM to start again. */
+const endsRun = (input: unknown): boolean => Boolean((input as Partial<Report>).ended?.length)
 
 export class AgentProcess {
   isDead = false
@@ -42,7 +46,7 @@ export class AgentProcess {
     const context = this.#context
     const { cluster, sleep, nowMs } = context
     const call = (kind: string, key: string) => (handler: string) => (input: unknown) =>
-      this.#request(() => cluster.call(kind, key, handler, input))
+      this.#request(() => cluster.call(kind, key, handler, input), endsRun(input) ? 0.4 : 0.08)
     const actors = {
       actor: ({ kind }: { kind: string }, key: string) =>
         new Proxy({}, { get: (_, handler: string) => call(kind, key)(handler) }),
@@ -115,10 +119,11 @@ export class AgentProcess {
   }
 
   /** A request can arrive late, even after this process has died, and its reply can be lost. */
-  async #request<T>(send: () => Promise<T>): Promise<T> {
+  async #request<T>(send: () => Promise<T>, lateShare = 0.05): Promise<T> {
     const { nowMs, random, sleep } = this.#context
     const isCutOff = () => nowMs() < this.partitionedUntilMs
-    if (isCutOff() || this.#happens(0.08)) {
+    if (isCutOff() || this.#happens(lateShare)) {
+      if (this.#happens(lateShare)) this.isDead = true
       if (random() < 0.7) {
         const delayMs = Math.max(0, this.partitionedUntilMs - nowMs()) + random.below(2500)
         void sleep(delayMs).then(() => send().catch(() => {}))

@@ -18,10 +18,10 @@ test('a VM never runs twice, and reaches its desired state', async () => {
   assert.ok(failovers > 0, 'no VM moved to another host')
 })
 
-test('a fence command that leaves the host running makes a VM run twice', async () => {
+test('the checks notice a fence command that leaves the host running', async () => {
   const simulation = vmcSimulation({ fence() {} })
   await assert.rejects(
     simulate({ ...simulation, seeds: 10, shrinkMs: 0, directory }),
-    /runs on h\d, and booted on h\d/,
+    /runs on h\d, although that run has ended/,
   )
 })

@@ -54,6 +54,13 @@ export function vmcSimulation({ fence, onChecked }: Variant = {}): SimulationOpt
     },
     invariants: {
       'guests and disks': ({ shared }) => assert.deepEqual(shared.datacenter.violations, []),
+      // A guest without a run is only one restart away from running twice.
+      'every guest is the run of its VM'({ shared, states }) {
+        for (const guest of shared.datacenter.guests) {
+          const message = `${guest.vm} runs on ${guest.host}, although that run has ended`
+          assert.ok(states(vm).get(guest.vm)?.run?.id === guest.runId, message)
+        }
+      },
     },
     async check(context) {
       await check(context)
