@@ -58,7 +58,9 @@ async function startAgent(context: SmokeContext): Promise<{ failed: Promise<neve
   const directory = mkdtempSync(join(tmpdir(), 'plasma-vmc-'))
   context.defer(() => rmSync(directory, { recursive: true, force: true }))
   const flags = { endpoints: context.endpoints.join() }
-  const [config] = await setUpAgent(context.client, flags, directory, 'name: smoke\n')
+  // Nested KVM can take seconds to start, and the sample image gains nothing from it.
+  const settings = 'name: smoke\naccelerator: tcg\n'
+  const [config] = await setUpAgent(context.client, flags, directory, settings)
   const stop = new AbortController()
   const running = runAgentFrom(config as string, { info() {}, warn() {} }, stop.signal)
   context.defer(async () => {

@@ -3,7 +3,7 @@
 import { defineDurableActor, handler, z } from 'plasma/actors'
 import { count } from './protocol.ts'
 
-export const CONSOLE_BYTES = 32 * 1024
+const CONSOLE_BYTES = 32 * 1024
 
 export const vmConsole = defineDurableActor({
   kind: 'vm-console',
