@@ -5,7 +5,7 @@ import type { Registration } from '../../../apps/vmc/actors/scheduler.ts'
 import type { Registered } from '../../../apps/vmc/agent/environment.ts'
 import type { Disk, Launch } from '../../../apps/vmc/hypervisor.ts'
 
-export const CAPACITY = { cpus: 3, memoryMiB: 1024 }
+const CAPACITY = { cpus: 3, memoryMiB: 1024 }
 export const LEASE_MS = 1500
 
 /** A disk's ID is its VM's key and a unique suffix. */
