@@ -1,1 +1,163 @@
-export {}
+/**
+ * The desired and observed state of control planes. Tenants call a `cluster`. The server calls only
+ * the `registry`, which belongs to the system, and the two exchange messages.
+ */
+
+import { type DurableContext, defineDurableActor, handler, z } from 'plasma/actors'
+import { CLUSTER_RESOURCE, MAX_PLANES, parseKey, REGISTRY_KEY, REGISTRY_KIND } from './names.ts'
+
+const CLUSTER_KIND = 'k8s-cluster'
+/** The server sends a heartbeat three times as often. */
+const SERVER_TIMEOUT_MS = 30_000
+const NO_SERVER = 'k8shost-server is not running'
+
+const status = z.object({
+  phase: z.enum(['pending', 'rejected', 'starting', 'ready', 'degraded', 'unknown', 'deleting']),
+  /** The current problem, or the latest crash of a component that has not been stable since. */
+  error: z.string().max(1024),
+  id: z.string().max(16).optional(),
+  url: z.string().max(300).optional(),
+  /** The CA certificate of the API server, in PEM. */
+  ca: z.string().max(4096).optional(),
+})
+export type Status = z.infer<typeof status>
+
+const limits = z.object({
+  total: z.number().int().min(1).max(MAX_PLANES),
+  perProject: z.number().int().min(1),
+})
+
+const entry = z.object({ id: z.string(), key: z.string(), deleting: z.boolean() })
+export type Entry = z.infer<typeof entry>
+
+export const cluster = defineDurableActor({
+  kind: CLUSTER_KIND,
+  iam: {
+    resource: CLUSTER_RESOURCE,
+    read: 'k8s:cluster:get',
+    actions: { create: 'k8s:cluster:create', delete: 'k8s:cluster:delete' },
+  },
+  state: z.object({ status: status.nullable().default(null) }),
+  handlers: {
+    /** Returns false if it exists. After a rejection, it tries again. */
+    create: handler(z.void(), (state, _, context) => {
+      if (parseKey(context.self.key) === undefined) throw new Error('the name is invalid')
+      if (state.status !== null && state.status.phase !== 'rejected') return false
+      state.status = { phase: 'pending', error: '' }
+      tellRegistry(context, 'add')
+      return true
+    }),
+    /** Returns false if it does not exist. */
+    delete: handler(z.void(), (state, _, context) => {
+      if (state.status === null) {
+        context.deleteSelf()
+        return false
+      }
+      if (state.status.phase !== 'deleting') tellRegistry(context, 'remove')
+      state.status = { ...state.status, phase: 'deleting' }
+      return true
+    }),
+    observed: handler(status, (state, next, context) => {
+      requireRegistry(context)
+      const isDeleting = state.status?.phase === 'deleting'
+      state.status = { ...state.status, ...next, ...(isDeleting && { phase: 'deleting' }) }
+    }),
+    removed: handler(z.void(), (_state, _, context) => {
+      requireRegistry(context)
+      context.deleteSelf()
+    }),
+  },
+})
+
+const registryState = z.object({
+  planes: z.array(entry).default([]),
+  /** From the latest heartbeat. */
+  limits: limits.nullable().default(null),
+  online: z.boolean().default(false),
+  /** Counts the times that the server was lost. It must then report every status again. */
+  epoch: z.number().default(0),
+  lastId: z.number().default(0),
+})
+type RegistryState = z.infer<typeof registryState>
+
+export const registry = defineDurableActor({
+  kind: REGISTRY_KIND,
+  state: registryState,
+  timers: { timeout: (state, _, context) => loseServer(state, context) },
+  handlers: {
+    add: handler(z.void(), (state, _, context) => {
+      const key = senderKey(context)
+      const error = rejectionOf(state, key)
+      if (error !== undefined) return tellCluster(context, key, { phase: 'rejected', error })
+      // Based on the time, so that an ID is not used again after a restore from a backup.
+      state.lastId = Math.max(state.lastId + 1, Math.floor(context.nowMs))
+      const id = state.lastId.toString(36)
+      state.planes.push({ id, key, deleting: false })
+      tellCluster(context, key, { phase: 'pending', id, error: state.online ? '' : NO_SERVER })
+    }),
+    remove: handler(z.void(), (state, _, context) => {
+      const key = senderKey(context)
+      const plane = state.planes.find((each) => each.key === key)
+      if (plane === undefined) tellCluster(context, key, 'removed')
+      else plane.deleting = true
+    }),
+    heartbeat: handler(limits, (state, given, context) => {
+      state.limits = given
+      state.online = true
+      context.setTimer('timeout', SERVER_TIMEOUT_MS)
+    }),
+    leave: handler(z.void(), (state, _, context) => {
+      context.cancelTimer('timeout')
+      loseServer(state, context)
+    }),
+    report: handler(z.object({ id: z.string(), status }), (state, { id, status }, context) => {
+      const plane = state.planes.find((each) => each.id === id)
+      if (plane !== undefined && state.online) tellCluster(context, plane.key, status)
+    }),
+    /** The server has removed everything that belonged to the control plane. */
+    cleaned: handler(z.object({ id: z.string() }), (state, { id }, context) => {
+      const plane = state.planes.find((each) => each.id === id && each.deleting)
+      if (plane === undefined) return
+      state.planes = state.planes.filter((each) => each.id !== id)
+      tellCluster(context, plane.key, 'removed')
+    }),
+  },
+})
+
+function rejectionOf({ limits, planes }: RegistryState, key: string): string | undefined {
+  if (limits === null) return `${NO_SERVER}; ask an administrator to start it`
+  const project = key.slice(0, key.lastIndexOf('/') + 1)
+  const fix = 'delete one, or ask an administrator to raise'
+  if (planes.filter((each) => each.key.startsWith(project)).length >= limits.perProject) {
+    return `the project has reached its limit of ${limits.perProject} control planes; ${fix} limits.perProject`
+  }
+  if (planes.length < limits.total) return undefined
+  return `the server has reached its limit of ${limits.total} control planes; ${fix} limits.total`
+}
+
+function loseServer(state: RegistryState, context: DurableContext<never>): void {
+  state.online = false
+  state.epoch++
+  for (const { key } of state.planes) {
+    tellCluster(context, key, { phase: 'unknown', error: NO_SERVER })
+  }
+}
+
+function requireRegistry({ sender }: DurableContext<never>): void {
+  if (sender?.kind === REGISTRY_KIND && sender.key === REGISTRY_KEY) return
+  throw new Error('only the registry may send this message')
+}
+
+function senderKey({ sender }: DurableContext<never>): string {
+  if (sender?.kind === CLUSTER_KIND) return sender.key
+  throw new Error('only a cluster may send this message')
+}
+
+function tellRegistry(context: DurableContext<never>, message: 'add' | 'remove'): void {
+  context.send(registry, REGISTRY_KEY)[message]()
+}
+
+function tellCluster(context: DurableContext<never>, key: string, news: Status | 'removed'): void {
+  if (news === 'removed') context.send(cluster, key).removed()
+  else context.send(cluster, key).observed(news)
+}

@@ -1,0 +1,86 @@
+/** Maps requests to a Kubernetes API server to IAM actions and resources. See docs/reference/k8shost.md. */
+
+import { z } from 'plasma/actors'
+import { API_RESOURCE } from './names.ts'
+
+const text = z.string().default('')
+
+/** The part of a SubjectAccessReview that describes the request. */
+export const requestSchema = z.object({
+  resourceAttributes: z
+    .object({
+      verb: text,
+      group: text,
+      resource: text,
+      subresource: text,
+      namespace: text,
+      name: text,
+    })
+    .optional(),
+  nonResourceAttributes: z.object({ verb: text, path: text }).optional(),
+})
+type Request = z.infer<typeof requestSchema>
+
+export interface Permission {
+  readonly action: string
+  /** The ID of a resource of the kind `k8s-api`. */
+  readonly id: string
+  /** Empty values are left out, so that a deny on one namespace or name also covers a list of all. */
+  readonly attributes: Readonly<Record<string, string>>
+}
+
+const CONNECT = 'k8s:cluster:connect'
+const ADMIN = 'k8s:access:admin'
+
+const READ_VERBS = ['get', 'list', 'watch']
+const WRITE_VERBS = ['create', 'update', 'patch', 'delete', 'deletecollection']
+/** These reach into a container or a node, even with the verb `get`. */
+const EXEC_SUBRESOURCES = ['exec', 'attach', 'portforward', 'proxy']
+/** Writing to these groups grants access, or intercepts the requests of others. */
+const ACCESS_GROUPS = [
+  'rbac.authorization.k8s.io',
+  'certificates.k8s.io',
+  'admissionregistration.k8s.io',
+  'apiregistration.k8s.io',
+]
+const REVIEW_GROUPS = ['authentication.k8s.io', 'authorization.k8s.io']
+const DISCOVERY_PATH = /^\/(api|apis|openapi|version|healthz|livez|readyz)(\/|$)/
+
+/** Needed to authenticate. A token's scope cannot name a project, so the ID is the whole key. */
+export const connectPermission = (key: string): Permission => ({
+  action: CONNECT,
+  id: key,
+  attributes: {},
+})
+
+/** The token scope that allows nothing but requests to this control plane. */
+export const scopeFor = (key: string): string =>
+  `${CONNECT}@${API_RESOURCE}/${key} k8s:*@${API_RESOURCE}/${key}/*`
+
+export function permissionFor(key: string, request: Request): Permission {
+  const action = actionOf(request)
+  if (action === CONNECT) return connectPermission(key)
+  const namespace = request.resourceAttributes?.namespace
+  const given = Object.entries(request.resourceAttributes ?? request.nonResourceAttributes ?? {})
+  return {
+    action,
+    id: namespace ? `${key}/namespaces/${namespace}` : `${key}/cluster`,
+    attributes: Object.fromEntries(given.filter(([, value]) => value !== '')),
+  }
+}
+
+function actionOf({ resourceAttributes, nonResourceAttributes: other }: Request): string {
+  if (resourceAttributes === undefined) {
+    return other?.verb === 'get' && DISCOVERY_PATH.test(other.path) ? CONNECT : ADMIN
+  }
+  const { verb, group, resource, subresource } = resourceAttributes
+  const isRead = READ_VERBS.includes(verb)
+  if (!isRead && !WRITE_VERBS.includes(verb)) return ADMIN
+  if ([group, resource, subresource].includes('*')) return ADMIN
+  if (REVIEW_GROUPS.includes(group)) return resource.startsWith('selfsubject') ? CONNECT : ADMIN
+  if (!isRead && ACCESS_GROUPS.includes(group)) return ADMIN
+  if (group === '' && resource === 'serviceaccounts' && subresource === 'token') return ADMIN
+  if (EXEC_SUBRESOURCES.includes(subresource)) return 'k8s:objects:exec'
+  const kind = group === '' && resource === 'secrets' ? 'secrets' : 'objects'
+  return `k8s:${kind}:${isRead ? 'read' : 'write'}`
+}

@@ -1,0 +1,151 @@
+/** k8shost-server: while it holds the lock, it runs the control planes that the registry lists. */
+
+import { mkdir, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { CallFailed } from 'plasma/chainfire'
+import { CommandError, type Log } from 'plasma/cli'
+import { connect } from 'plasma/client'
+import { registry } from '../actors.ts'
+import { REGISTRY_KEY } from '../names.ts'
+import type { ServerConfig } from './config.ts'
+import { type Deps, planesDirectory } from './instance.ts'
+import { ServerLock } from './lock.ts'
+import { Reconciler } from './reconciler.ts'
+
+const POLL_MS = 1000
+const HEARTBEAT_MS = 10_000
+/** Short enough to renew the lock after a request that got no response. */
+const REQUEST_TIMEOUT_MS = 5000
+
+/** Runs until `signal` aborts. Rejects with a `CommandError` if it cannot work with the cluster. */
+export async function runServer(config: ServerConfig, log: Log, signal: AbortSignal) {
+  await mkdir(planesDirectory(config), { recursive: true, mode: 0o700 }).catch((error: Error) => {
+    throw new CommandError(`cannot create the data directory: ${error.message}`)
+  })
+  const client = connect({ ...config.cluster, timeoutMs: REQUEST_TIMEOUT_MS })
+  const server = new Server({ config, client, log })
+  try {
+    while (!signal.aborted) {
+      await server.poll()
+      await sleep(POLL_MS, undefined, { signal }).catch(() => {})
+    }
+  } finally {
+    await server.stop()
+    client.close()
+  }
+}
+
+class Server {
+  readonly #deps: Deps
+  readonly #lock: ServerLock
+  readonly #planes = new Map<string, Reconciler>()
+  #role: 'unchecked' | 'checked' | 'waiting' | 'active' = 'unchecked'
+  #isFailing = false
+  #heartbeatMs = 0
+
+  constructor(deps: Deps) {
+    this.#deps = deps
+    this.#lock = new ServerLock(deps.client)
+  }
+
+  /** If Plasma fails, the components keep running. */
+  async poll(): Promise<void> {
+    const { log } = this.#deps
+    try {
+      if (this.#role === 'unchecked') await this.#checkCluster()
+      const holder = await this.#lock.otherHolder()
+      await (holder === undefined ? this.#lead() : this.#wait(holder))
+      if (this.#isFailing) log.info({}, 'requests to Plasma succeed again')
+      this.#isFailing = false
+    } catch (error) {
+      if (error instanceof CommandError) throw error
+      if (!this.#isFailing) log.warn({ error }, 'a request to Plasma failed; retrying')
+      this.#isFailing = true
+    }
+  }
+
+  async stop(): Promise<void> {
+    await this.#stopPlanes([...this.#planes.keys()])
+    try {
+      const isActive = this.#role === 'active' && (await this.#lock.otherHolder()) === undefined
+      if (isActive) await this.#deps.client.actor(registry, REGISTRY_KEY).leave()
+      await this.#lock.release()
+    } catch (error) {
+      this.#deps.log.warn({ error }, 'cannot release the lock; it will expire')
+    }
+  }
+
+  async #checkCluster(): Promise<void> {
+    const { client, log } = this.#deps
+    const { autoCompaction } = await client.members.list().catch((error: unknown) => {
+      if (!(error instanceof CallFailed) || error.outcome !== 'refused') throw error
+      // Nodes may not know a key that was created a moment ago.
+      if (!this.#isFailing) throw error
+      throw new CommandError(
+        `the cluster rejects cluster.tokenFile: ${error.message}; create a key with "plasma k8s setup"`,
+      )
+    })
+    await requireSupport(client)
+    if (!autoCompaction) {
+      log.warn(
+        {},
+        'the cluster does not compact its history, so Kubernetes will fill its quota; set limits.keepSeconds on every node',
+      )
+    }
+    this.#role = 'checked'
+  }
+
+  async #wait(holder: string): Promise<void> {
+    if (this.#role !== 'waiting') {
+      this.#deps.log.warn({ holder }, 'another server is active; waiting for its lock')
+    }
+    this.#role = 'waiting'
+    await this.#stopPlanes([...this.#planes.keys()])
+  }
+
+  async #lead(): Promise<void> {
+    const { client, config, log } = this.#deps
+    const state = (await client.actors.inspect(registry, REGISTRY_KEY))?.state
+    const isNew = this.#role !== 'active'
+    if (isNew || !state?.online || performance.now() - this.#heartbeatMs > HEARTBEAT_MS) {
+      await client.actor(registry, REGISTRY_KEY).heartbeat(config.limits)
+      this.#heartbeatMs = performance.now()
+    }
+    const { planes = [], epoch = 0 } = state ?? {}
+    const isUnlisted = (id: string): boolean => !planes.some((entry) => entry.id === id)
+    await this.#stopPlanes([...this.#planes.keys()].filter(isUnlisted))
+    if (isNew) {
+      // Another server may have deleted control planes that ran here.
+      for (const id of (await readdir(planesDirectory(config))).filter(isUnlisted)) {
+        await rm(join(planesDirectory(config), id), { recursive: true, force: true })
+      }
+      this.#role = 'active'
+      log.info({ planes: planes.length }, 'ready')
+    }
+    for (const entry of planes) {
+      const plane =
+        this.#planes.get(entry.id) ??
+        new Reconciler({ config, client, log: log.child({ plane: entry.key, id: entry.id }) })
+      this.#planes.set(entry.id, plane)
+      plane.poke(entry, epoch)
+    }
+  }
+
+  async #stopPlanes(ids: readonly string[]): Promise<void> {
+    await Promise.all(ids.map((id) => this.#planes.get(id)?.stop()))
+    for (const id of ids) this.#planes.delete(id)
+  }
+}
+
+/** Throws a `CommandError` if the cluster lacks IAM or the actors. */
+export async function requireSupport(client: Deps['client']): Promise<void> {
+  if ((await client.tokens.whoAmI()).principal === '') {
+    throw new CommandError('k8shost needs a cluster with "access: iam"')
+  }
+  if (!(await client.actors.kinds()).some(({ kind }) => kind === registry.kind)) {
+    throw new CommandError(
+      'the cluster lacks the actors of k8shost; add plasma/apps/k8shost to "actors" on every node',
+    )
+  }
+}

@@ -1,0 +1,141 @@
+/** What Plasma holds for a control plane: its record, objects and account. Every step can be repeated. */
+
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { CallFailed, type PlasmaClient, textOf } from 'plasma/chainfire'
+import { accountId, objectPrefix, portKey, recordKey } from '../names.ts'
+import { hostsOf, type ServerConfig } from './config.ts'
+import { createPki, needsRenewal, type Pki, renewPki } from './pki.ts'
+
+const DELETE_TIMEOUT_MS = 60_000
+
+/** It is outside the prefix of the objects, so only the server can read it. */
+export interface PlaneRecord {
+  readonly port: number
+  readonly pki: Pki
+}
+
+/** Creates the record if there is none, and renews its certificates if that is due. */
+export async function loadRecord(
+  client: PlasmaClient,
+  config: ServerConfig,
+  id: string,
+): Promise<PlaneRecord> {
+  const stored = await readRecord(client, id)
+  if (stored === undefined) return createRecord(client, config, id)
+  const { record, revision } = stored
+  if (!needsRenewal(record.pki, hostsOf(config), Date.now())) return record
+  const renewed = { ...record, pki: await renewPki(record.pki, hostsOf(config)) }
+  const key = recordKey(id)
+  const { succeeded } = await client.kv.txn({
+    compare: [{ key, target: 'mod', is: '=', to: revision }],
+    success: [{ op: 'put', key, value: JSON.stringify(renewed) }],
+  })
+  if (!succeeded) throw new Error('another server has changed the certificates')
+  return renewed
+}
+
+async function readRecord(client: PlasmaClient, id: string) {
+  const [kv] = (await client.kv.get(recordKey(id))).kvs
+  return kv && { record: JSON.parse(textOf(kv.value)) as PlaneRecord, revision: kv.modRevision }
+}
+
+async function createRecord(
+  client: PlasmaClient,
+  config: ServerConfig,
+  id: string,
+): Promise<PlaneRecord> {
+  const pki = await createPki(id, hostsOf(config))
+  const { first, last } = config.ports
+  for (let port = first; port <= last; port++) {
+    if (!(await canListen(config.host, port))) continue
+    const puts = [
+      { op: 'put', key: portKey(port), value: id },
+      { op: 'put', key: recordKey(id), value: JSON.stringify({ port, pki }) },
+    ] as const
+    const compare = puts.map(({ key }) => ({ key, target: 'version', is: '=', to: 0 }) as const)
+    if ((await client.kv.txn({ compare, success: puts })).succeeded) return { port, pki }
+  }
+  throw new Error(`no port from ${first} to ${last} is free on ${config.host}`)
+}
+
+async function canListen(host: string, port: number): Promise<boolean> {
+  const server = createServer((socket) => socket.destroy())
+  try {
+    await once(server.listen(port, host), 'listening')
+  } catch {
+    return false
+  }
+  await once(server.close(), 'close')
+  return true
+}
+
+/**
+ * Creates the account if there is none, and returns a new API key, which is stored nowhere. Earlier keys
+ * are revoked, so the components of an earlier server lose their access.
+ */
+export async function replaceApiKey(client: PlasmaClient, planeId: string): Promise<string> {
+  const id = accountId(planeId)
+  const title = 'A Kubernetes API server of k8shost'
+  const permissions = [
+    { actions: ['chainfire:kv:*'], resources: [`key/${objectPrefix(planeId)}/*`] },
+    { actions: ['chainfire:lease:grant'], resources: ['*'] },
+  ]
+  await createAccount(client, id, title, permissions)
+  await revokeKeys(client, id)
+  return createApiKey(client, id)
+}
+
+/** Creates a service account of the system, with a role and a binding of the same ID. Keeps those that exist. */
+export async function createAccount(
+  client: PlasmaClient,
+  id: string,
+  title: string,
+  permissions: readonly { actions: readonly string[]; resources: readonly string[] }[],
+): Promise<void> {
+  const principal = { kind: 'service-account', id } as const
+  for (const record of [
+    { of: 'service-account', record: { id, title, disabled: false, deleted: false } },
+    { of: 'role', record: { id, title, permissions } },
+    { of: 'binding', record: { id, principal, role: id, scope: {}, effect: 'allow' } },
+  ] as const) {
+    await unless('ALREADY_EXISTS', client.iam.create(record))
+  }
+}
+
+export async function createApiKey(client: PlasmaClient, id: string): Promise<string> {
+  const request = { label: 'k8shost', scope: '', expiresMs: 0n, publicKey: new Uint8Array() }
+  const principal = `service-account/${id}`
+  return (await client.tokens.createCredential({ ...request, principal })).secret
+}
+
+async function revokeKeys(client: PlasmaClient, account: string): Promise<void> {
+  const principal = `service-account/${account}`
+  for (const { id } of (await unless('NOT_FOUND', client.tokens.credentials(principal))) ?? []) {
+    await client.tokens.deleteCredential({ principal, id })
+  }
+}
+
+export async function removeStorage(client: PlasmaClient, id: string): Promise<void> {
+  await revokeKeys(client, accountId(id))
+  for (const kind of ['binding', 'role', 'service-account'] as const) {
+    await unless('NOT_FOUND', client.iam.remove(kind, accountId(id)))
+  }
+  await client.kv.delete(`${objectPrefix(id)}/`, { prefix: true, timeoutMs: DELETE_TIMEOUT_MS })
+  const stored = await readRecord(client, id)
+  if (stored === undefined) return
+  await client.kv.txn({
+    compare: [{ key: recordKey(id), target: 'mod', is: '=', to: stored.revision }],
+    success: [recordKey(id), portKey(stored.record.port)].map((key) => ({ op: 'delete', key })),
+  })
+}
+
+/** Returns undefined if the request fails with this gRPC status. */
+export async function unless<T>(codeName: string, request: Promise<T>): Promise<T | undefined> {
+  try {
+    return await request
+  } catch (error) {
+    if (error instanceof CallFailed && error.codeName === codeName) return undefined
+    throw error
+  }
+}
