@@ -12,6 +12,7 @@ import {
   parseDurationMs,
   type Session,
   shutdownSignal,
+  useLocalNode,
   withClusterFlags,
   withSession,
 } from 'plasma/cli'
@@ -22,7 +23,7 @@ import { parseKey } from './names.ts'
 import { issueToken, statusOf, summaryOf, type WaitOptions, waitFor } from './planes.ts'
 import { loadServerConfig } from './server/config.ts'
 import { runServer } from './server/server.ts'
-import { setUp } from './setup.ts'
+import { type SetupFlags, setUp } from './setup.ts'
 
 const EXEC_API = 'client.authentication.k8s.io/v1'
 const NAME = ['<org/project/name>', 'the control plane'] as const
@@ -39,8 +40,11 @@ interface WaitFlags extends ClusterFlags {
 }
 
 export function addK8sCommands(k8s: Command): void {
+  withClusterFlags(k8s).hook('preAction', async (_, action) => {
+    if (action.name() !== 'server') await useLocalNode(k8s)
+  })
   const command = (name: string, description: string): Command =>
-    withClusterFlags(k8s.command(name).description(description))
+    k8s.command(name).description(description)
   const waiting = (name: string, description: string): Command =>
     command(name, description)
       .argument(...NAME)
@@ -49,7 +53,7 @@ export function addK8sCommands(k8s: Command): void {
 
   waiting('create', 'Create a control plane').action(withSession(create))
   command('list', 'List the control planes of a project')
-    .argument('<org/project>', 'the project')
+    .argument('[org/project]', 'the project (default: all, for an administrator of the system)')
     .action(withSession(list))
   command('kubeconfig', 'Print a kubeconfig, which contains no secret')
     .argument(...NAME)
@@ -62,9 +66,7 @@ export function addK8sCommands(k8s: Command): void {
     .argument('<directory>', 'where to write the config and the API key')
     .option('--advertise <host>', 'the address at which other machines reach the API servers')
     .action(withSession(setup))
-  k8s
-    .command('server')
-    .description('Run the control planes')
+  command('server', 'Run the control planes')
     .requiredOption('-c, --config <file>', 'the file that "plasma k8s setup" wrote')
     .action(({ config }: { config: string }) =>
       runServer(loadServerConfig(config), openLog('k8shost'), shutdownSignal()),
@@ -98,8 +100,8 @@ async function create({ client, out }: Session, flags: WaitFlags, key: string): 
   const status = await waitFor(client, key, ['ready', 'rejected', 'deleting'], options)
   if (status === undefined) throw notFound(key)
   if (status.phase !== 'ready') throw new CommandError(`${key} is ${summaryOf(status)}`)
-  const next = `plasma k8s kubeconfig ${key} > kubeconfig`
-  out.result(rowOf(key, status), `${key} is ready at ${status.url}\nNext: ${next}`)
+  const next = `to use it: plasma k8s kubeconfig ${key} > kubeconfig`
+  out.result(rowOf(key, status), `${key} is ready at ${status.url}\n${next}`)
 }
 
 async function remove({ client, out }: Session, flags: WaitFlags, key: string): Promise<void> {
@@ -112,10 +114,12 @@ async function remove({ client, out }: Session, flags: WaitFlags, key: string): 
   out.result({ name: key, deleted: true }, `deleted ${key}`)
 }
 
-async function list({ client, out }: Session, _: ClusterFlags, project: string): Promise<void> {
-  if (parseKey(`${project}/a`) === undefined) throw new CommandError(`${project} is not ORG/PROJECT`)
+async function list({ client, out }: Session, _: ClusterFlags, project?: string): Promise<void> {
+  const prefix = project === undefined ? '' : `${project}/`
+  if (prefix !== '' && parseKey(`${prefix}a`) === undefined)
+    throw new CommandError(`${project} is not ORG/PROJECT`)
   const planes = []
-  for await (const key of client.actors.list(cluster, { prefix: `${project}/` })) {
+  for await (const key of client.actors.list(cluster, { prefix })) {
     const status = await statusOf(client, key)
     if (status !== undefined) planes.push(rowOf(key, status))
   }
@@ -158,12 +162,8 @@ async function token({ client, out }: Session, flags: ClusterFlags, key: string)
   out.line({ apiVersion: EXEC_API, kind: 'ExecCredential', status })
 }
 
-async function setup(
-  { client, out }: Session,
-  flags: ClusterFlags & { readonly advertise?: string },
-  directory: string,
-): Promise<void> {
-  const { endpoints } = await connectOptionsOf(flags)
-  const config = await setUp(client, directory, { ...flags, endpoints })
-  out.result({ config }, `wrote ${config}\nNext: k8shost-server -c ${config}`)
+async function setup({ client, out }: Session, flags: SetupFlags, directory: string) {
+  const files = await setUp(client, flags, directory)
+  const next = `start the server: plasma k8s server -c ${files[0]}`
+  out.result({ files }, [...files.map((file) => `wrote ${file}`), next].join('\n'))
 }

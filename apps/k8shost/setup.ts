@@ -1,17 +1,12 @@
 /** Creates the server's account, the roles for users, and the server's config. */
 
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
-import { CommandError } from 'plasma/cli'
+import { join } from 'node:path'
+import { type ClusterFlags, CommandError, setUpService } from 'plasma/cli'
 import type { PlasmaClient } from 'plasma/client'
-import { stringify } from 'yaml'
 import { API_RESOURCE, accountId, REGISTRY_KEY, REGISTRY_KIND, ROOT } from './names.ts'
 import { isAdvertisable } from './server/config.ts'
 import { requireSupport } from './server/server.ts'
-import { createAccount, createApiKey, unless } from './server/storage.ts'
-
-const ACCOUNT = 'k8shost-server'
-const KEY_FILE = 'api-key'
+import { unless } from './server/storage.ts'
 
 const allow = (resource: string, ...actions: string[]) => ({ actions, resources: [resource] })
 
@@ -31,55 +26,42 @@ const SERVER_PERMISSIONS = [
 const CONNECT = ['k8s:cluster:get', 'k8s:cluster:connect']
 const USER_ROLES = [
   ['KubernetesUser', 'Connects to control planes', CONNECT],
-  ['KubernetesViewer', 'Reads Kubernetes objects, except Secrets', [...CONNECT, 'k8s:objects:read']],
+  [
+    'KubernetesViewer',
+    'Reads Kubernetes objects, except Secrets',
+    [...CONNECT, 'k8s:objects:read'],
+  ],
   ['KubernetesEditor', 'Runs workloads', [...CONNECT, 'k8s:objects:*', 'k8s:secrets:*']],
   ['KubernetesAdmin', 'Full access to control planes', ['k8s:*']],
 ] as const
 
-export interface SetupOptions {
-  readonly endpoints: readonly string[]
-  /** The paths of TLS files. */
-  readonly cacert?: string | undefined
-  readonly cert?: string | undefined
-  readonly key?: string | undefined
-  readonly advertise?: string | undefined
+export interface SetupFlags extends ClusterFlags {
+  readonly advertise?: string
 }
 
-/** Keeps the IAM records that exist, and adds an API key. Returns the path of the config file. */
+/** Keeps the users' roles if they exist. Returns the paths of the config and the API key. */
 export async function setUp(
   client: PlasmaClient,
+  flags: SetupFlags,
   directory: string,
-  { endpoints, cacert, cert, key, advertise }: SetupOptions,
-): Promise<string> {
-  const [file, keyFile] = [join(directory, 'k8shost.yaml'), join(directory, KEY_FILE)]
-  const existing = [file, keyFile].find((path) => existsSync(path))
-  if (existing) throw new CommandError(`${existing} exists; remove it, or choose another directory`)
+): Promise<readonly string[]> {
+  const { advertise } = flags
   if (advertise !== undefined && !isAdvertisable(advertise)) {
     throw new CommandError(`--advertise ${advertise} is not a host name or the address of a host`)
   }
   await requireSupport(client)
-  await createAccount(client, ACCOUNT, 'k8shost-server', SERVER_PERMISSIONS)
   for (const [id, title, actions] of USER_ROLES) {
     const record = { id, title, permissions: [allow('*', ...actions)] }
     await unless('ALREADY_EXISTS', client.iam.create({ of: 'role', record }))
   }
-  const tls = Object.entries({ cacert, cert, key }).map(([name, path]) => [
-    name,
-    path && resolve(path),
-  ])
-  const config = {
-    cluster: { endpoints, ...Object.fromEntries(tls), tokenFile: `./${KEY_FILE}` },
-    data: './data',
-    host: advertise === undefined ? '127.0.0.1' : advertise.includes(':') ? '::' : '0.0.0.0',
-    advertise,
-  }
-  const apiKey = await createApiKey(client, ACCOUNT)
-  try {
-    mkdirSync(directory, { recursive: true })
-    writeFileSync(keyFile, `${apiKey}\n`, { mode: 0o600, flag: 'wx' })
-    writeFileSync(file, stringify(config))
-  } catch (error) {
-    throw new CommandError(`cannot write to ${directory}: ${(error as Error).message}`)
-  }
-  return file
+  const address =
+    advertise === undefined
+      ? 'host: 127.0.0.1'
+      : `host: "${advertise.includes(':') ? '::' : '0.0.0.0'}"\nadvertise: "${advertise}"`
+  return setUpService(client, flags, {
+    account: 'k8shost-server',
+    permissions: SERVER_PERMISSIONS,
+    file: join(directory, 'k8shost.yaml'),
+    settings: `data: ./data\n${address}\n`,
+  })
 }

@@ -20,7 +20,7 @@ import { runServer } from './server/server.ts'
 import { setUp } from './setup.ts'
 
 const WAIT = { timeoutMs: 120_000 }
-const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => SILENT }
+const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
 const keyOf = ({ name }: SmokeContext): string => `${name}-k8s/main/smoke`
 
@@ -45,7 +45,8 @@ async function create(context: SmokeContext): Promise<string> {
   )
   const directory = mkdtempSync(join(tmpdir(), 'k8s-'))
   defer(() => rmSync(directory, { recursive: true, force: true }))
-  const config = loadServerConfig(await setUp(client, directory, { endpoints }))
+  const [file = ''] = await setUp(client, { endpoints: endpoints.join() }, directory)
+  const config = loadServerConfig(file)
   const stop = new AbortController()
   const stopped = runServer(config, SILENT, stop.signal)
   defer(() => {

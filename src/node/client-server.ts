@@ -183,6 +183,7 @@ function createMembership(
       ownId ||= memberIdOf(deps.roster(), node)
       return ownId
     },
+    autoCompaction: spec.tree.limits.keepMs > 0 || spec.tree.limits.keepRevisions > 0,
     clientUrlOf: (name) => (Object.hasOwn(urls, name) ? urls[name] : undefined),
     ticketContacts: (roster, given) => ticketContacts(spec.inviter, roster, given),
   }

@@ -68,6 +68,7 @@ export const MEMBERSHIP: Membership = {
   clientUrlOf: () => 'http://127.0.0.1:2379',
   flare: undefined,
   audit: undefined,
+  autoCompaction: false,
   invites: new InviteStore(new RecordStore(UNREACHABLE_CALLER, SINGLE_NODE)),
   ticketContacts: () => ({ keys: [], addresses: ['127.0.0.1:24791'], warnings: [] }),
 }

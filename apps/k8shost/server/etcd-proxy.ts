@@ -112,7 +112,7 @@ function forward(
 ): void {
   call.on('error', ignore)
   const { session } = upstream
-  if (session.closed || session.destroyed) return call.close(constants.NGHTTP2_REFUSED_STREAM)
+  if (session.closed || session.destroyed) return void call.close(constants.NGHTTP2_REFUSED_STREAM)
   const request = session.request({ ...headers, authorization: `Bearer ${token}` })
   const isOpen = (): boolean => !call.closed && !call.destroyed && !call.writableEnded
   // Replaced by the node's status, unless the stream breaks first.

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { CallFailed } from 'plasma/chainfire'
 import { CommandError, type Log } from 'plasma/cli'
 import { connect } from 'plasma/client'
-import { registry } from '../actors.ts'
+import { type Entry, registry } from '../actors.ts'
 import { REGISTRY_KEY } from '../names.ts'
 import type { ServerConfig } from './config.ts'
 import { type Deps, planesDirectory } from './instance.ts'
@@ -125,8 +125,7 @@ class Server {
     }
     for (const entry of planes) {
       const plane =
-        this.#planes.get(entry.id) ??
-        new Reconciler({ config, client, log: log.child({ plane: entry.key, id: entry.id }) })
+        this.#planes.get(entry.id) ?? new Reconciler({ config, client, log: logFor(log, entry) })
       this.#planes.set(entry.id, plane)
       plane.poke(entry, epoch)
     }
@@ -136,6 +135,12 @@ class Server {
     await Promise.all(ids.map((id) => this.#planes.get(id)?.stop()))
     for (const id of ids) this.#planes.delete(id)
   }
+}
+
+function logFor(log: Log, { key: plane, id }: Entry): Log {
+  const at = (level: keyof Log) => (fields: object, message: string) =>
+    log[level]({ plane, id, ...fields }, message)
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }
 
 /** Throws a `CommandError` if the cluster lacks IAM or the actors. */

@@ -81,18 +81,6 @@ export async function replaceApiKey(client: PlasmaClient, planeId: string): Prom
     { actions: ['chainfire:kv:*'], resources: [`key/${objectPrefix(planeId)}/*`] },
     { actions: ['chainfire:lease:grant'], resources: ['*'] },
   ]
-  await createAccount(client, id, title, permissions)
-  await revokeKeys(client, id)
-  return createApiKey(client, id)
-}
-
-/** Creates a service account of the system, with a role and a binding of the same ID. Keeps those that exist. */
-export async function createAccount(
-  client: PlasmaClient,
-  id: string,
-  title: string,
-  permissions: readonly { actions: readonly string[]; resources: readonly string[] }[],
-): Promise<void> {
   const principal = { kind: 'service-account', id } as const
   for (const record of [
     { of: 'service-account', record: { id, title, disabled: false, deleted: false } },
@@ -101,12 +89,13 @@ export async function createAccount(
   ] as const) {
     await unless('ALREADY_EXISTS', client.iam.create(record))
   }
-}
-
-export async function createApiKey(client: PlasmaClient, id: string): Promise<string> {
+  await revokeKeys(client, id)
   const request = { label: 'k8shost', scope: '', expiresMs: 0n, publicKey: new Uint8Array() }
-  const principal = `service-account/${id}`
-  return (await client.tokens.createCredential({ ...request, principal })).secret
+  const key = await client.tokens.createCredential({
+    ...request,
+    principal: `service-account/${id}`,
+  })
+  return key.secret
 }
 
 async function revokeKeys(client: PlasmaClient, account: string): Promise<void> {

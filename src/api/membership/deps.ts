@@ -21,6 +21,8 @@ export interface MembershipDeps {
   readonly flare: AsyncFlareRouter | undefined
   /** Undefined with `access: open`. */
   readonly audit: Pick<RecordStore, 'record'> | undefined
+  /** Whether this node compacts Chainfire's history when it leads. */
+  readonly autoCompaction: boolean
   readonly invites: InviteStore
   /** `given` are further addresses from the caller. Returns a message if one is invalid. */
   ticketContacts(roster: Roster, given: readonly string[]): TicketContacts | string

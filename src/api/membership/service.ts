@@ -57,7 +57,8 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
         health: member.state === 'added' ? undefined : healthOf(deps, member, health),
         progress: read.ok ? progressOf(read.value, member) : undefined,
       }))
-      return { members, version: BigInt(roster.version), stale: !read.ok }
+      const { autoCompaction } = deps
+      return { members, version: BigInt(roster.version), stale: !read.ok, autoCompaction }
     },
     addMember: (request, call) => change(call, (roster) => planAdd(deps, roster, request)),
     promoteMember: ({ member }, call) => changeOne('promote', member, call),

@@ -18,6 +18,7 @@ export type {
   PrincipalRef,
   ResourceRef,
 } from '../../core/iam/types.ts'
+export { PrincipalKind } from '../../rpc/proto/iam/v1/iam.ts'
 
 const MAX_ATTEMPTS = 10
 

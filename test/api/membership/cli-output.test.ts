@@ -25,6 +25,7 @@ const listOf = (version: bigint, ...members: ClusterMember[]): MemberList => ({
   members,
   version,
   stale: false,
+  autoCompaction: false,
 })
 
 /** Returns the reason for giving up, or else the number of responses that were not needed. */

@@ -60,6 +60,8 @@ export interface ListMembersResponse {
   readonly version: bigint;
   /** No quorum confirmed the list, so it is the last one that the serving node knows. */
   readonly stale: boolean;
+  /** The serving node sets `limits.keepSeconds` or `limits.keepRevisions`. */
+  readonly autoCompaction: boolean;
 }
 
 export interface AddMemberRequest {
@@ -491,7 +493,7 @@ export const ListMembersRequest: MessageFns<ListMembersRequest> = {
 };
 
 function createBaseListMembersResponse(): ListMembersResponse {
-  return { members: [], version: 0n, stale: false };
+  return { members: [], version: 0n, stale: false, autoCompaction: false };
 }
 
 export const ListMembersResponse: MessageFns<ListMembersResponse> = {
@@ -507,6 +509,9 @@ export const ListMembersResponse: MessageFns<ListMembersResponse> = {
     }
     if (message.stale !== false) {
       writer.uint32(24).bool(message.stale);
+    }
+    if (message.autoCompaction !== false) {
+      writer.uint32(32).bool(message.autoCompaction);
     }
     return writer;
   },
@@ -546,6 +551,14 @@ export const ListMembersResponse: MessageFns<ListMembersResponse> = {
             }
 
             message.stale = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.autoCompaction = reader.bool();
             continue;
           }
         }
