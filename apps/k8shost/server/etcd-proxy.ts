@@ -137,6 +137,8 @@ function forward(
     finish()
   })
   call.once('wantTrailers', () => call.sendTrailers(trailers))
+  // A stream that is reset without an error would wait for its unsent data.
+  call.once('aborted', () => call.destroy())
   call.once('close', () => {
     request.close(constants.NGHTTP2_CANCEL)
     request.destroy()
