@@ -8,7 +8,7 @@ import { after, before, describe, test } from 'node:test'
 import { findProgram } from '../../src/cli/find-program.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { Child, type ProgramResult, runProgram } from '../support/child.ts'
-import { CERTIFICATES, isAlive, type TestCluster, until } from '../support/cluster.ts'
+import { isAlive, type TestCluster, until } from '../support/cluster.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { freePorts } from '../support/ports.ts'
@@ -48,13 +48,7 @@ describe('k8shost', { skip }, () => {
   const plasma = (token: string, ...args: string[]): Promise<ProgramResult> =>
     runProgram(process.execPath, [PLASMA, 'k8s', ...args], {
       timeoutMs: WAIT_MS,
-      env: {
-        PLASMA_TOKEN: token,
-        PLASMA_ENDPOINTS: cluster.endpoints.join(),
-        PLASMA_CACERT: path(CERTIFICATES, 'ca.crt'),
-        PLASMA_CERT: path(CERTIFICATES, 'client.crt'),
-        PLASMA_KEY: path(CERTIFICATES, 'client.key'),
-      },
+      env: { ...cluster.environment, PLASMA_TOKEN: token },
     })
 
   const kubectlArgs = (key: string, args: readonly string[]): string[] => [

@@ -126,6 +126,17 @@ ${options.tls ? tlsOf(name) : ''}`,
     return this.nodes.map(({ endpoint }) => endpoint)
   }
 
+  /** The variables with which commands reach this cluster, except for a token. */
+  get environment(): Record<string, string> {
+    const certs = join(this.directory, CERTIFICATES)
+    const tls = this.tls && {
+      PLASMA_CACERT: join(certs, 'ca.crt'),
+      PLASMA_CERT: join(certs, 'client.crt'),
+      PLASMA_KEY: join(certs, 'client.key'),
+    }
+    return { ...tls, PLASMA_ENDPOINTS: this.endpoints.join(), XDG_CONFIG_HOME: this.directory }
+  }
+
   node(i: number): TestNode {
     const node = this.nodes[i]
     if (node === undefined) throw new Error(`there is no node ${i}`)
@@ -167,13 +178,7 @@ ${options.tls ? tlsOf(name) : ''}`,
 
   /** Runs `plasma invite` against a node, and returns the ticket. */
   invite(via: number, ...args: readonly string[]): Promise<string> {
-    const certs = join(this.directory, CERTIFICATES)
-    const tls = this.tls && {
-      PLASMA_CACERT: join(certs, 'ca.crt'),
-      PLASMA_CERT: join(certs, 'client.crt'),
-      PLASMA_KEY: join(certs, 'client.key'),
-    }
-    const env = { ...tls, PLASMA_TOKEN: this.token, XDG_CONFIG_HOME: this.directory }
+    const env = { ...this.environment, PLASMA_TOKEN: this.token }
     return plasma(['invite', '--endpoints', this.node(via).endpoint, ...args], env)
   }
 

@@ -34,9 +34,8 @@ export async function createFirstAdministrator({
 }: IamCluster): Promise<string> {
   const token = readFileSync(credential, 'utf8').trim()
   const argv = [PLASMA, 'iam', 'bootstrap', 'root', '--token', token]
-  const env = { PLASMA_ENDPOINTS: cluster.endpoints.join(','), XDG_CONFIG_HOME: cluster.directory }
   const { code, stdout, stderr } = await runProgram(process.execPath, argv, {
-    env,
+    env: cluster.environment,
     timeoutMs: 60_000,
   })
   if (code !== 0) throw new Error(stderr)
