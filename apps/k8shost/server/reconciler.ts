@@ -38,7 +38,8 @@ export class Reconciler {
   }
 
   async #reconcile(entry: Entry): Promise<void> {
-    if (performance.now() < this.#retryMs) return
+    const isNewDeletion = entry.deleting && this.#status?.phase !== 'deleting'
+    if (performance.now() < this.#retryMs && !isNewDeletion) return
     try {
       this.#status = await (entry.deleting ? this.#delete(entry) : this.#run(entry))
       this.#failures = 0
@@ -73,7 +74,8 @@ export class Reconciler {
 
   async #report(id: string, epoch: number): Promise<void> {
     if (this.#status === undefined) return
-    const status = { ...this.#status, error: this.#status.error.slice(0, MAX_ERROR_CHARS) }
+    const error = this.#status.error.slice(0, MAX_ERROR_CHARS).replace(/\p{C}/gu, ' ')
+    const status = { ...this.#status, error }
     const report = JSON.stringify([epoch, status])
     if (report === this.#reported) return
     // A call that fails may still be applied.

@@ -17,6 +17,8 @@ const POLL_MS = 1000
 const HEARTBEAT_MS = 10_000
 /** Short enough to renew the lock after a request that got no response. */
 const REQUEST_TIMEOUT_MS = 5000
+/** Nodes may reject an account for a moment after its creation. */
+const NEW_KEY_MS = 5000
 
 /** Runs until `signal` aborts. Rejects with a `CommandError` if it cannot work with the cluster. */
 export async function runServer(config: ServerConfig, log: Log, signal: AbortSignal) {
@@ -41,6 +43,7 @@ class Server {
   readonly #lock: ServerLock
   readonly #planes = new Map<string, Reconciler>()
   #role: 'unchecked' | 'checked' | 'waiting' | 'active' = 'unchecked'
+  readonly #startedMs = performance.now()
   #isFailing = false
   #heartbeatMs = 0
 
@@ -60,7 +63,8 @@ class Server {
       this.#isFailing = false
     } catch (error) {
       if (error instanceof CommandError) throw error
-      if (!this.#isFailing) log.warn({ error }, 'a request to Plasma failed; retrying')
+      if (!this.#isFailing)
+        log.warn({ error: String(error) }, 'a request to Plasma failed; retrying')
       this.#isFailing = true
     }
   }
@@ -80,8 +84,7 @@ class Server {
     const { client, log } = this.#deps
     const { autoCompaction } = await client.members.list().catch((error: unknown) => {
       if (!(error instanceof CallFailed) || error.outcome !== 'refused') throw error
-      // Nodes may not know a key that was created a moment ago.
-      if (!this.#isFailing) throw error
+      if (performance.now() - this.#startedMs < NEW_KEY_MS) throw error
       throw new CommandError(
         `the cluster rejects cluster.tokenFile: ${error.message}; create a key with "plasma k8s setup"`,
       )
