@@ -25,6 +25,10 @@ export const AUDIT_FULL = new Status(
 /** Longer names are truncated, because a key can be a megabyte long. */
 const MAX_NAME_LENGTH = 1_000
 
+/** Formats only what is kept: a megabyte of binary would take a second. A character has up to 4 bytes. */
+export const formatName = (kind: string, id: string): string =>
+  truncate(formatId(kind, id.slice(0, 4 * (MAX_NAME_LENGTH + 1))))
+
 export function decisionRecord(
   { method }: InterceptedCall,
   request: AuthorizationRequest,
@@ -41,9 +45,9 @@ export function decisionRecord(
     action,
     resource: {
       ...resource,
-      id: truncate(formatId(resource.kind, resource.id)),
+      id: formatName(resource.kind, resource.id),
       ...(resource.end !== undefined && {
-        end: truncate(formatId(resource.kind, resource.end).toWellFormed()),
+        end: formatName(resource.kind, resource.end).toWellFormed(),
       }),
     },
     outcome: allowed ? 'allowed' : 'denied',

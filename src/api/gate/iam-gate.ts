@@ -10,7 +10,6 @@ import type { KindAccess } from '../../core/durable/iam.ts'
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
-import { formatId } from '../../core/iam/resource-id.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { AuthorizationRequest, ResourceRef, Scope } from '../../core/iam/types.ts'
@@ -21,6 +20,7 @@ import {
   AUDIT_FULL,
   authenticatedRecord,
   decisionRecord,
+  formatName,
   type GateAudit,
   truncate,
   unauthenticatedRecord,
@@ -247,7 +247,7 @@ const admittedCaller = (call: InterceptedCall): Caller =>
 function permissionDenied(
   { method }: InterceptedCall,
   { principal, action, resource }: AuthorizationRequest,
-  target = `${resource.kind}/${formatId(resource.kind, resource.id)}`,
+  target = `${resource.kind}/${formatName(resource.kind, resource.id)}`,
 ): Status {
   if (/^(etcdserver|v3lock|v3election)pb\./.test(method.service)) return ETCD_DENIED
   const text = `${principal.kind}/${principal.id} may not ${action} on ${truncate(target)}`
