@@ -15,14 +15,11 @@ import { APPS } from './src/node/config/apps.ts'
 
 /** Not bundled: they have native addons, or load their own files by path. */
 const UNBUNDLED = [
-  '@hyperswarm/secret-stream',
   '@node-rs/crc32',
   'classic-level',
-  'hyperdht',
-  'hyperswarm',
   'msgpackr',
-  'pino',
   'piscina',
+  'sodium-native',
   'udx-native',
 ]
 
@@ -101,7 +98,11 @@ async function buildLibraries(): Promise<void> {
     outdir: 'dist',
   })
   const tsc = join(import.meta.dirname, 'node_modules/.bin/tsc')
-  execFileSync(tsc, ['-p', 'tsconfig.build.json'], { cwd: import.meta.dirname, stdio: 'inherit' })
+  // `npm run check` checks the types.
+  execFileSync(tsc, ['-p', 'tsconfig.build.json', '--noCheck'], {
+    cwd: import.meta.dirname,
+    stdio: 'inherit',
+  })
 }
 
 /** Collects the licenses of all bundled packages. */

@@ -7,7 +7,7 @@ import type { Command } from 'commander'
 import { localAddress } from '../node/config/addresses.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { loadLogin } from './iam/login-file.ts'
-import { type ConfiguredNode, findNodeConfigs } from './node-configs.ts'
+import type { ConfiguredNode } from './node-configs.ts'
 import { printNotice } from './output.ts'
 
 /** A new cluster writes its bootstrap credential within this time of its start. */
@@ -19,6 +19,8 @@ const STARTUP_MS = 10_000
  */
 export async function useLocalNode(command: Command): Promise<void> {
   if (command.getOptionValueSource('endpoints') !== 'default') return
+  // Loaded on demand, because the config's schema takes long to load.
+  const { findNodeConfigs } = await import('./node-configs.ts')
   const nodes = findNodeConfigs('.').filter(({ config }) => config.client.port !== 0)
   if (nodes[0] === undefined) return
   const { tls, access } = nodes[0].config

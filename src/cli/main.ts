@@ -4,13 +4,11 @@ import { Argument, Command, Option } from 'commander'
 import { APPS } from '../node/config/apps.ts'
 import { versionOfPackage } from '../node/config/own-files.ts'
 import { preferSources } from '../node/config/prefer-sources.ts'
-import { configJsonSchema } from '../node/config/schema.ts'
 import { NodeError } from '../node/error.ts'
 import type { Shell } from './completion.ts'
 import { withCredentialFlags } from './credentials.ts'
 import { reportError } from './error.ts'
 import { collect, withTokenFlag } from './flags.ts'
-import { initCluster } from './init.ts'
 import { addRecoverCommand } from './recover.ts'
 import { addRestoreCommand } from './restore.ts'
 import { addSkipEntryCommand } from './skip-entry.ts'
@@ -63,6 +61,7 @@ program
     "save the CA's key, to issue more client certificates (default: discard it)",
   )
   .action(async (directory: string, options) => {
+    const { initCluster } = await import('./init.ts')
     for (const file of await initCluster(directory, options)) console.log(`wrote ${file}`)
     console.log(`start the cluster: plasma up ${directory}`)
     if (!options.nodes.includes(',')) console.log('add a node: plasma invite, in that directory')
@@ -153,7 +152,10 @@ program
   .description('Inspect the config file format')
   .command('schema')
   .description('Print the JSON Schema of the config file')
-  .action(() => console.log(JSON.stringify(configJsonSchema(), null, 2)))
+  .action(async () => {
+    const { configJsonSchema } = await import('../node/config/schema.ts')
+    console.log(JSON.stringify(configJsonSchema(), null, 2))
+  })
 
 const member = program.command('member').description('List, add and remove the nodes of a cluster')
 if (isInvoked('member')) (await import('./membership/command.ts')).addMemberCommands(member)

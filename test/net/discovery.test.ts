@@ -5,7 +5,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
-import { createIdentity } from '../../src/net/swarm/identity.ts'
+import { createIdentity } from '../../src/net/swarm/node-identity.ts'
 import type { CachedPeer } from '../../src/net/swarm/swarm-options.ts'
 import { freePorts } from '../support/ports.ts'
 import {

@@ -2,7 +2,7 @@
 
 import type { NodeName } from '../../src/base/ids.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
-import { createIdentity } from '../../src/net/swarm/identity.ts'
+import { createIdentity } from '../../src/net/swarm/node-identity.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../src/net/swarm/swarm-links.ts'
 import type { Rejection, SwarmOptions } from '../../src/net/swarm/swarm-options.ts'
 import { freePorts } from '../support/ports.ts'

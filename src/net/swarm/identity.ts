@@ -1,30 +1,10 @@
-/** A node's link identity, and the keys derived from its seed and from the cluster secret. */
+/** The keys derived from a node's seed and from the cluster secret. */
 
 import { createHmac, randomBytes } from 'node:crypto'
 import DHT from 'hyperdht'
 import type { Bytes } from '../../base/bytes.ts'
 import { createSigner, verifySignature } from '../../base/crypto.ts'
 import type { KeyPair } from './hyperswarm-types.ts'
-
-/** Created at first start and stored in the data directory. All fields are hex. */
-export interface NodeIdentity {
-  /** 32 secret bytes, sufficient to impersonate the node. */
-  readonly seed: string
-  /** 32 bytes, derived from the seed. */
-  readonly publicKey: string
-  /** 16 random bytes. A node that loses its disk returns with a new incarnation. */
-  readonly incarnation: string
-}
-
-/** Generates the identity of a new data directory. */
-export function createIdentity(): NodeIdentity {
-  const seed = randomBytes(32).toString('hex')
-  return { seed, publicKey: publicKeyOf(seed), incarnation: randomBytes(16).toString('hex') }
-}
-
-export function publicKeyOf(seed: string): string {
-  return raftKeys(seed).publicKey.toString('hex')
-}
 
 /** The node's main key pair, which peers pin. */
 export function raftKeys(seed: string): KeyPair {

@@ -6,7 +6,7 @@ import type { Clock, Log, Random } from '../../base/ports.ts'
 import type { LinkEvents, PeerIdentity } from '../link.ts'
 import type { Lookup } from './bootstrap-addresses.ts'
 import type { RejectionCause, VersionRange } from './handshake.ts'
-import type { NodeIdentity } from './identity.ts'
+import type { NodeIdentity } from './node-identity.ts'
 
 export interface SwarmOptions {
   /** The cluster's name. Peers of another cluster are rejected. */

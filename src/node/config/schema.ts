@@ -379,14 +379,18 @@ export function configJsonSchema(): object {
   return z.toJSONSchema(configSchema, { io: 'input', target: 'draft-2020-12' })
 }
 
+let cachedKeyTree: object | undefined
+/** The conversion takes milliseconds, and every override needs it. */
+const keyTree = (): object => (cachedKeyTree ??= configJsonSchema())
+
 /** The path of every leaf key, such as `['client', 'port']`. */
 export function leafPaths(): string[][] {
-  return leavesOf(z.toJSONSchema(configSchema, { io: 'input' }), [])
+  return leavesOf(keyTree(), [])
 }
 
 /** Whether the key at this path holds a string and nothing else. */
 export function isStringKey(path: readonly string[]): boolean {
-  let schema = z.toJSONSchema(configSchema, { io: 'input' }) as JsonObjectSchema | undefined
+  let schema = keyTree() as JsonObjectSchema | undefined
   for (const key of path) schema = schema?.properties?.[key] as JsonObjectSchema | undefined
   return schema?.type === 'string'
 }

@@ -6,7 +6,8 @@ import type { MergedConfig } from './sources.ts'
 
 /** Throws `ConfigError`. */
 export function validate<T>(schema: z.ZodType<T>, { values, locate }: MergedConfig): T {
-  const parsed = schema.safeParse(values, { reportInput: true })
+  // Compiling the schema would take longer than one validation.
+  const parsed = schema.safeParse(values, { reportInput: true, jitless: true })
   if (parsed.success) return parsed.data
   const source = { schema, locate }
   throw new ConfigError(parsed.error.issues.flatMap((issue) => toProblems(issue, source)))

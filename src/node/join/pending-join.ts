@@ -5,7 +5,7 @@
 
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { createIdentity, type NodeIdentity } from '../../net/swarm/identity.ts'
+import { createIdentity, type NodeIdentity } from '../../net/swarm/node-identity.ts'
 import { withDirectoryErrors, writeAtomically } from '../data-directory.ts'
 import { NodeError } from '../error.ts'
 import { syncDirectory } from '../start-history.ts'
