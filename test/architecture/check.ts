@@ -1,7 +1,8 @@
 /** `npm run check`: the static checks. Each one is a command that can also be run by itself. */
 
-import { spawnSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { existsSync, globSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 
 export interface CheckResult {
@@ -24,24 +25,35 @@ const CHECKS: Readonly<Record<string, readonly [program: string, ...args: string
   'API reference': ['node', 'test/architecture/api-reference.ts', '--check'],
 }
 
-/** Runs every check and prints its result, with the command's output if it failed. */
-export function runChecks(): CheckResult[] {
-  return Object.entries(CHECKS).map(([name, [program, ...args]]) => {
-    const start = performance.now()
-    const { status, stdout, stderr, error } = spawnSync(
-      join(ROOT, 'node_modules/.bin', program),
-      args,
-      { cwd: ROOT, encoding: 'utf8' },
-    )
-    const passed = status === 0
-    const seconds = ((performance.now() - start) / 1000).toFixed(1)
-    console.log(`${passed ? '✓' : '✗'} ${name} (${seconds} s)`)
-    if (!passed) console.log((error?.message ?? stdout + stderr).trimEnd().replace(/^/gm, '    '))
-    return { name, passed }
-  })
+/** Runs the checks, one per core at a time. Prints each result, with the command's output if it failed. */
+export async function runChecks(): Promise<CheckResult[]> {
+  const queue = Object.entries(CHECKS)
+  const results: CheckResult[] = []
+  const runLane = async (): Promise<void> => {
+    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
+      const [name, [program, ...args]] = next
+      const start = performance.now()
+      const failure = await failureOf(join(ROOT, 'node_modules/.bin', program), args)
+      const passed = failure === undefined
+      const seconds = ((performance.now() - start) / 1000).toFixed(1)
+      console.log(`${passed ? '✓' : '✗'} ${name} (${seconds} s)`)
+      if (!passed) console.log(failure.trimEnd().replace(/^/gm, '    '))
+      results.push({ name, passed })
+    }
+  }
+  await Promise.all(Array.from({ length: availableParallelism() }, runLane))
+  return results
 }
+
+/** Undefined if the program succeeds. */
+const failureOf = (program: string, args: readonly string[]): Promise<string | undefined> =>
+  new Promise((resolve) =>
+    execFile(program, args, { cwd: ROOT }, (error, stdout, stderr) =>
+      resolve(error === null ? undefined : stdout + stderr || error.message),
+    ),
+  )
 
 if (import.meta.main) {
   if (!existsSync(join(ROOT, 'node_modules'))) throw new Error('run `npm ci` first')
-  process.exitCode = runChecks().every((result) => result.passed) ? 0 : 1
+  process.exitCode = (await runChecks()).every((result) => result.passed) ? 0 : 1
 }
