@@ -22,8 +22,13 @@ describe('the packed package', () => {
   let installed: string
   let node: Child | undefined
 
+  /** The tutorial's steps use `npx`, which takes longer to start. */
   const plasma = (...args: readonly string[]): Promise<ProgramResult> =>
-    runProgram('npx', ['plasma', ...args], { cwd: directory, env: { PATH }, timeoutMs: 60_000 })
+    runProgram(join(directory, 'node_modules/.bin/plasma'), args, {
+      cwd: directory,
+      env: { PATH },
+      timeoutMs: 60_000,
+    })
 
   before(async () => {
     directory = mkdtempSync(join(tmpdir(), 'plasma-pack-'))
@@ -64,7 +69,8 @@ describe('the packed package', () => {
   })
 
   it('generates a config and serves a put on the bundled Node', async () => {
-    const written = await plasma('init', 'mine', '--nodes', 'n1', '--access', 'open')
+    const options = ['--nodes', 'n1', '--access', 'open', '--apps', 'vmc,k8shost']
+    const written = await plasma('init', 'mine', ...options)
     assert.equal(written.code, 0, written.stderr)
     node = await startNode(directory)
     const ready = readReady(directory)
@@ -123,10 +129,36 @@ db.close()`
     assert.deepEqual([result.code, result.stdout], [0, 'outside'], result.stderr)
   })
 
+  it("loads the applications' actors, and provides their exports and k8shost-server", async () => {
+    const script = `import { connectOptionsOf } from 'plasma/cli'
+import { connect } from 'plasma/client'
+const client = connect(await connectOptionsOf({ endpoints: '${readReady(directory).client}' }))
+const loaded = (await client.actors.kinds()).map(({ kind }) => kind)
+client.close()
+for (const app of ['vmc', 'k8shost']) {
+  const kinds = Object.values(await import('plasma/apps/' + app)).flatMap(({ kind }) => kind ?? [])
+  console.log(app, kinds.length > 0, kinds.filter((kind) => !loaded.includes(kind)))
+}`
+    const options = { cwd: directory, env: { PATH }, timeoutMs: 60_000 }
+    const run = await runProgram(process.execPath, ['--input-type=module', '-e', script], options)
+    assert.equal(run.stdout, 'vmc true []\nk8shost true []\n', run.stderr)
+    const help = await runProgram(
+      join(directory, 'node_modules/.bin/k8shost-server'),
+      ['--help'],
+      options,
+    )
+    assert.match(help.stdout, /^Usage: plasma k8s server /, help.stderr)
+  })
+
   it('provides type declarations for the clients', async () => {
     const program = `import { connect } from 'plasma/chainfire'
 import { connect as connectFlare } from 'plasma/flare'
 import { decide } from 'plasma/iam'
+import { findProgram } from 'plasma/cli'
+import 'plasma/apps/k8shost'
+import 'plasma/apps/vmc'
+// @ts-expect-error
+findProgram(1)
 await connect({ endpoints: ['a:1'] }).kv.get('key')
 await connectFlare({ endpoints: ['a:1'] }).namespace().get('key')
 // @ts-expect-error
