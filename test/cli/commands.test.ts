@@ -121,11 +121,11 @@ describe('plasma status', () => {
 describe('plasma', () => {
   it('lists the same commands as docs/reference/cli.md', async () => {
     const { stdout } = await plasma('--help')
-    const listed = [...stdout.matchAll(/^ {2}([a-z][a-z-]*) (?!.*display help)/gm)].map(
+    const listed = [...stdout.matchAll(/^ {2}([a-z][a-z\d-]*) (?!.*display help)/gm)].map(
       ([, name]) => name,
     )
     const page = readFileSync(join(import.meta.dirname, '../../docs/reference/cli.md'), 'utf8')
-    const expected = [...page.matchAll(/^\| `plasma ([a-z][a-z-]*)/gm)].map(([, name]) => name)
+    const expected = [...page.matchAll(/^\| `plasma ([a-z][a-z\d-]*)/gm)].map(([, name]) => name)
     assert.deepEqual(expected.sort(), listed.sort())
     assert.ok(listed.length > 0)
   })

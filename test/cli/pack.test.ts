@@ -207,7 +207,7 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
   })
 
   it('includes the simulator and the benchmarks', async () => {
-    const schedule = join(installed, 'sim/schedules/one-way-partition.yaml')
+    const schedule = join(installed, 'sim/schedules/idle-partition.yaml')
     const simulation = await plasma('sim', 'run', schedule)
     assert.equal(simulation.code, 0, simulation.stderr)
     assert.match(simulation.stdout, /revisions/)
