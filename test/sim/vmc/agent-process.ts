@@ -11,6 +11,8 @@ import { type Datacenter, LEASE_MS, type SimulatedGuest } from './datacenter.ts'
 export interface Conditions {
   /** Whether small faults occur, such as late requests and failed starts. */
   isFaulty(): boolean
+  /** Whether Chainfire, which is another Raft group than the actors' region, renews this host's lease. */
+  canRenew(): boolean
   /** The operator's fence command. */
   fence(host: string): void
 }
@@ -61,9 +63,10 @@ export class AgentProcess {
       hypervisor: this.#hypervisor(),
       registry: {
         renew: () =>
-          this.#request(async () =>
-            this.#datacenter.renew(this.#name, context, this.#happens(0.03)),
-          ),
+          this.#request(async () => {
+            if (!this.#conditions.canRenew()) throw new Error('Chainfire is unavailable')
+            return this.#datacenter.renew(this.#name, context, this.#happens(0.03))
+          }),
       },
       fencing: {
         afterMs: 0,

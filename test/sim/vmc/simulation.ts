@@ -76,9 +76,11 @@ async function runHost(context: Context, name: string, fence: Variant['fence']):
   const { shared, random, nowMs, sleep } = context
   const { datacenter } = shared
   const isFaulty = () => nowMs() < shared.faultsEndMs
+  let unleasedUntilMs = 0
   const start = () =>
     new AgentProcess(name, context, datacenter, {
       isFaulty,
+      canRenew: () => nowMs() >= unleasedUntilMs,
       fence: (host) => (fence ? fence(datacenter, host) : datacenter.powerOff(host)),
     })
   let agent = start()
@@ -96,6 +98,7 @@ async function runHost(context: Context, name: string, fence: Variant['fence']):
     () => datacenter.powerOff(name),
     () => (agent.pausedUntilMs = nowMs() + random.below(6000)),
     () => (agent.partitionedUntilMs = nowMs() + random.below(6000)),
+    () => (unleasedUntilMs = nowMs() + random.below(8000)),
     onGuest((guest) => datacenter.end(guest, 'QEMU was killed')),
     onGuest((guest) => datacenter.end(guest)),
   ]
