@@ -5,17 +5,16 @@ import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from 
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
-import { findProgram } from '../../src/cli/find-program.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { isAlive, type TestCluster, until } from '../support/cluster.ts'
-import { unlessInstalled } from '../support/etcd.ts'
+import { findOnPath, unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { freePorts } from '../support/ports.ts'
 import { PLASMA } from '../support/program.ts'
 
 const PROGRAMS = ['kubectl', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
-const skip = unlessInstalled(...PROGRAMS.map((name) => findProgram(name) ?? name))
+const skip = unlessInstalled(...PROGRAMS.map(findOnPath))
 
 /** The same name in two projects. */
 const [SHOP, LAB] = ['acme/shop/dev', 'acme/lab/dev']

@@ -10,7 +10,7 @@ import { delimiter, join } from 'node:path'
 import { Child } from './child.ts'
 import { freePorts } from './ports.ts'
 
-function findOnPath(name: string): string {
+export function findOnPath(name: string): string {
   const paths = (process.env.PATH ?? '').split(delimiter).map((directory) => join(directory, name))
   return paths.find((path) => existsSync(path)) ?? name
 }
