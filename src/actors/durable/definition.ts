@@ -1,7 +1,7 @@
 /** Definitions of durable actors: one instance per kind and key in the whole cluster. */
 
 import type { z } from 'zod'
-import { checkDefinition } from '../../core/durable/check-definition.ts'
+import { checkDeclaration, checkDefinition } from '../../core/durable/check-definition.ts'
 import type { ActorIam, ActorId } from '../../core/durable/types.ts'
 
 /** What a handler may use besides its state. Its effects are committed together with the state. */
@@ -123,19 +123,23 @@ type Inputs = Readonly<Record<string, z.ZodType>>
 
 /** The result of `declareDurableActor`. */
 export interface DurableDeclaration<I extends Inputs = Inputs> {
+  readonly declared: true
   readonly kind: string
   readonly inputs: I
 }
 
 /**
  * Names a kind and the inputs of its messages, so that actors which send to each other need no import
- * cycle. The receiver uses the same schemas: `handler(declaration.inputs.deposit, …)`.
+ * cycle. The receiver uses the same schemas: `handler(declaration.inputs.deposit, …)`. Throws a
+ * `TypeError` if the kind, a name or a schema is invalid.
  */
 export function declareDurableActor<I extends Inputs>(
   kind: string,
   inputs: I,
 ): DurableDeclaration<I> {
-  return { kind, inputs }
+  const error = checkDeclaration(kind, inputs)
+  if (error !== undefined) throw new TypeError(`actor ${kind}: ${error}`)
+  return { declared: true, kind, inputs }
 }
 
 /** The input may be omitted if the schema accepts `undefined`. */

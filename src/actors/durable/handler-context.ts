@@ -72,12 +72,17 @@ export class HandlerContext implements DurableContext {
 
   readonly send = (actor: DurableActor | DurableDeclaration, key: string): never => {
     const inputs = inputsOf(actor)
-    const error = checkActorKey(key) ?? checkProjectKey(this.#kinds.get(actor.kind), key)
+    const receiver = this.#kinds.get(actor.kind)
+    const error = checkActorKey(key) ?? checkProjectKey(receiver, key)
     if (error !== undefined) throw new TypeError(`cannot send to ${actor.kind}: ${error}`)
     const to = { kind: actor.kind, key }
     const messages: Record<string, (input: unknown) => void> = {}
     for (const [name, schema] of inputs) {
       messages[name] = (input) => {
+        // The message would wait forever, and so would all later ones to that actor.
+        if ('declared' in actor && receiver && !Object.hasOwn(receiver.handlers, name)) {
+          throw new TypeError(`${to.kind} declares ${name}, but has no such handler; add it`)
+        }
         const text = boundedJson(input, 'input', MAX_INPUT_BYTES)
         const parsed = parseInput(`${to.kind}.${name}`, schema, text)
         if ('error' in parsed) throw new TypeError(parsed.error)
@@ -140,9 +145,11 @@ export class HandlerContext implements DurableContext {
 
 /** Returns the name and the schema of each message. */
 function inputsOf(actor: Partial<DurableActor & DurableDeclaration> | undefined) {
-  if (actor?.inputs !== undefined) return Object.entries(actor.inputs)
+  if (actor?.declared === true && actor.inputs !== undefined) return Object.entries(actor.inputs)
   if (actor?.durable === true && actor.handlers !== undefined) {
     return Object.entries(actor.handlers).map(([name, { input }]) => [name, input] as const)
   }
-  throw new TypeError('send needs the result of defineDurableActor, as in send(account, "bob")')
+  throw new TypeError(
+    'send needs the result of defineDurableActor or declareDurableActor, as in send(account, "bob")',
+  )
 }

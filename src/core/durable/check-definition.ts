@@ -1,4 +1,4 @@
-/** Checks the options of `defineDurableActor`. Node runs TypeScript without checking its types. */
+/** Checks definitions and declarations of durable actors. Node runs TypeScript without checking its types. */
 
 import { strictJson } from '../../base/strict-json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
@@ -40,6 +40,18 @@ export function checkDefinition(options: Options): string | undefined {
   )
 }
 
+/** Returns an error message if an argument of `declareDurableActor` is invalid. */
+export function checkDeclaration(kind: unknown, inputs: unknown): string | undefined {
+  if (!isObject(inputs)) return 'inputs must be an object of schemas, like { ping: z.void() }'
+  for (const [name, schema] of Object.entries(inputs)) {
+    const error = checkName('inputs', name)
+    if (error !== undefined) return error
+    if (typeof (schema as Partial<StateSchema> | undefined)?.safeParse !== 'function')
+      return `inputs.${name} must be a schema; use z.void() for no input`
+  }
+  return checkKind(kind)
+}
+
 function checkState(schema: Partial<StateSchema> | undefined): string | undefined {
   if (typeof schema?.safeParse !== 'function') return 'state must be a schema, like z.object({})'
   const { data, error } = schema.safeParse({})
@@ -77,17 +89,22 @@ function checkMigrations(version: unknown, migrations: unknown): string | undefi
 function checkFunctions(option: 'timers' | 'handlers', functions: unknown): string | undefined {
   if (!isObject(functions)) return `${option} must be an object of functions`
   for (const [name, run] of Object.entries(functions)) {
-    if (name.length > MAX_NAME_LENGTH || !NAME.test(name)) {
-      const rule = `a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
-      return `${option}.${name} has an invalid name; use ${rule}`
-    }
-    if (RESERVED.has(name))
-      return `${option}.${name} has a special meaning in JavaScript; rename it`
+    const error = checkName(option, name)
+    if (error !== undefined) return error
     if (option === 'handlers' && !(typeof run === 'function' && 'input' in run)) {
       return `handlers.${name} has no input schema; wrap it in handler(schema, …)`
     }
     if (typeof run !== 'function') return `timers.${name} must be a function`
   }
+  return undefined
+}
+
+function checkName(option: string, name: string): string | undefined {
+  if (name.length > MAX_NAME_LENGTH || !NAME.test(name)) {
+    const rule = `a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
+    return `${option}.${name} has an invalid name; use ${rule}`
+  }
+  if (RESERVED.has(name)) return `${option}.${name} has a special meaning in JavaScript; rename it`
   return undefined
 }
 

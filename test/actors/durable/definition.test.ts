@@ -1,7 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
-import { type Calls, defineDurableActor, handler } from '../../../src/actors/durable/definition.ts'
+import {
+  type Calls,
+  declareDurableActor,
+  defineDurableActor,
+  handler,
+} from '../../../src/actors/durable/definition.ts'
 
 const amount = z.number().positive()
 
@@ -93,4 +98,17 @@ test('the iam option is checked', () => {
     () => defineDurableActor({ ...base, iam: { read, actions: { pong: read } } }),
     /iam\.actions\.pong is not a handler; the handlers are: ping/,
   )
+})
+
+test('a declaration is checked', () => {
+  for (const [kind, inputs, message] of [
+    ['vm/acme', {}, /^TypeError: actor vm\/acme: .* lowercase/],
+    [undefined, {}, /lowercase/],
+    ['vm', undefined, /inputs must be an object/],
+    ['vm', { ['x'.repeat(65)]: amount }, /invalid name/],
+    ['vm', { toString: amount }, /inputs.toString has a special meaning/],
+    ['vm', { ping: undefined }, /inputs.ping must be a schema/],
+  ] as const) {
+    assert.throws(() => declareDurableActor(kind as never, inputs as never), message)
+  }
 })

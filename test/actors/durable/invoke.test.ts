@@ -4,12 +4,14 @@ import { z } from 'zod'
 import {
   type DurableActor,
   type DurableContext,
+  declareDurableActor,
   defineDurableActor,
   handler,
 } from '../../../src/actors/durable/definition.ts'
 import { invoke } from '../../../src/actors/durable/invoke.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
 import type { RunUserCode } from '../../../src/core/durable/types.ts'
+import { machine } from '../../support/project-actors.ts'
 
 const state = z.object({
   count: z.number().default(0),
@@ -34,7 +36,10 @@ const actorOf = (body: Body, options = {}): DurableActor =>
 
 function call(actor: DurableActor, record: Partial<ActorRecord> = {}, run?: RunUserCode) {
   return invoke(
-    { kinds: new Map([['a', actor]]), run: run ?? ((_, code) => code()) },
+    {
+      kinds: new Map([actor, machine].map((each) => [each.kind, each])),
+      run: run ?? ((_, code) => code()),
+    },
     { kind: 'a', key: 'k', handler: 'run', input: '', source: 'call', sender: undefined },
     { ...NEW_RECORD, ...record },
     { nowMs: 1000, random: (bound) => bound - 1 },
@@ -101,6 +106,26 @@ test('a handler that breaks a rule fails with a message that names the rule', ()
   for (const [body, message] of cases) {
     const result = call(actorOf(body))
     assert.match(result.type === 'threw' ? result.message : result.type, message)
+  }
+})
+
+test('a message to a declared kind is checked against the definition that is loaded', () => {
+  const inputs = { note: z.void(), absent: z.void() }
+  const declared = declareDurableActor('machine', inputs)
+  const key = 'acme/shop/web'
+  const cases: readonly (readonly [Body, RegExp])[] = [
+    [(_, { send }) => send(declared, key).note(), /^machine.note$/],
+    [(_, { send }) => send(declareDurableActor('later', inputs), 'k').absent(), /^later.absent$/],
+    [(_, { send }) => send(declared, key).absent(), /declares absent, but has no such handler/],
+    [(_, { send }) => send(declared, key).note(1 as never), /input of machine.note is invalid/],
+    [(_, { send }) => send(declared, 'web'), /ORG\/PROJECT\/NAME/],
+    [(_, { send }) => void send({ kind: 'a/b', inputs } as never, key), /or declareDurableActor/],
+  ]
+  for (const [body, expected] of cases) {
+    const result = call(actorOf(body))
+    const [sent] = result.type === 'returned' ? result.sends : []
+    const text = result.type === 'threw' ? result.message : `${sent?.to.kind}.${sent?.handler}`
+    assert.match(text, expected)
   }
 })
 
