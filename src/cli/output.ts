@@ -107,11 +107,17 @@ const MAX_CELL_CHARS = 64
 
 const CONTROL = /[\p{Cc}\p{Cf}]/gu
 
-/** Escapes control characters, which a terminal would interpret. */
+/** Escapes control characters, which a terminal would interpret. JSON escapes only those below U+0020. */
+export const escapeText = (text: string): string =>
+  text.replace(CONTROL, (char) =>
+    char < ' ' ? JSON.stringify(char).slice(1, -1) : `\\u{${char.codePointAt(0)?.toString(16)}}`,
+  )
+
+/** Like `escapeText`. Other bytes than UTF-8 are shown in hexadecimal. */
 export function escapeBytes(bytes: Uint8Array): string {
   const text = decodeUtf8(bytes)
   if (text === undefined) return `0x${Buffer.from(bytes).toString('hex')}`
-  return text.replace(CONTROL, (char) => JSON.stringify(char).slice(1, -1))
+  return escapeText(text)
 }
 
 /** The physical time of a timestamp or version. */

@@ -23,6 +23,7 @@ import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import type { Method } from '../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../src/rpc/grpc/status.ts'
+import type { TlsIdentity } from '../../src/rpc/tls.ts'
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
 import { actorServiceOf, BANK_ACTORS, membershipOf, openServerOn } from './client-server.ts'
 import { autoAdvanceTime, InlineCluster } from './inline-cluster.ts'
@@ -38,6 +39,8 @@ export interface IamServer {
   readonly services: readonly (readonly Method[])[]
   /** A client that calls as this user, or anonymously. */
   clientAs(user?: string): PlasmaClient
+  /** Opens another port, with TLS, and returns its endpoint. */
+  listenWithTls(tls: TlsIdentity): Promise<string>
   /** A store that shares nothing with the server's, like that of another node. */
   newRecordStore(): RecordStore
   close(): Promise<void>
@@ -117,7 +120,7 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
   const chainfire = cluster.router(node)
   const flare = createAsyncFlareRouter(external, { node, timeoutMs: 30_000 })
   const membership = { ...membershipOf(cluster, node), flare, audit: policy.store }
-  const server = await openServerOn(chainfire, {
+  const overrides = {
     policy,
     gate,
     flare,
@@ -125,7 +128,9 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     membership,
     audit,
     ...(clock && { tokens }),
-  })
+  }
+  const server = await openServerOn(chainfire, overrides)
+  const servers = [server]
   const clients: PlasmaClient[] = []
   const endpoint = `127.0.0.1:${server.port}`
   return {
@@ -142,9 +147,14 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
       clients.push(client)
       return client
     },
+    async listenWithTls(tls) {
+      const secure = await openServerOn(chainfire, { ...overrides, tls })
+      servers.push(secure)
+      return `localhost:${secure.port}`
+    },
     async close() {
       for (const client of clients) client.close()
-      await server.close()
+      for (const each of servers) await each.close()
       await time.stop()
       cluster.crash(node)
     },

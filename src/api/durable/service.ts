@@ -2,7 +2,7 @@
 
 import { nodeName } from '../../base/ids.ts'
 import type { Meter } from '../../base/ports.ts'
-import { missingProject } from '../../core/durable/iam.ts'
+import { actionOf, missingProject, parseProjectKey } from '../../core/durable/iam.ts'
 import type {
   ActorErrorCode,
   ActorIam,
@@ -140,7 +140,10 @@ export function actorService(
       if (session === undefined) return FOREIGN_SESSION
       const sequence = toNumber(request.sequence)
       const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
-      const lacksProject = !!kinds.get(kind)?.iam && !!(await projects?.lacksProject(key))
+      // The gate has not authorized any other call, and the time of the check reveals its result.
+      const iam = kinds.get(kind)?.iam
+      const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(key)
+      const lacksProject = !!isAuthorized && !!(await projects?.lacksProject(key))
       const actorCall = { actor: { kind, key }, handler, input, id, lacksProject }
       return respondToCall(kind, (done) => router.call(actorCall, done))
     },

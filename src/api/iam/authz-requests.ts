@@ -23,7 +23,10 @@ import type {
 import type { Call } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import type { GateAudit } from '../gate/audit-records.ts'
 import { callerOf } from '../gate/gate.ts'
+import { auditDecisions } from './authz-audit.ts'
+import { MAX_RANGES } from './formats/batch-limits.ts'
 import {
   InvalidField,
   inField,
@@ -42,20 +45,20 @@ type Locator = Pick<PolicyCache, 'locate'>
 type Target = Pick<AuthorizationRequest, 'resource' | 'subranges'>
 type CallInfo = Pick<Call, 'caller' | 'peer'>
 
-/** Per batch. Each range is evaluated per project subrange, and there may be thousands of those. */
-const MAX_RANGES = 20
 /** Per batch. Each different scope is compiled. */
 const MAX_SCOPES = 20
 
 /** Parses the authorization requests of one call and checks that the caller may make them. */
 export class RequestParser {
-  readonly #call: CallInfo
+  readonly #call: Call
+  readonly #audit: GateAudit | undefined
   readonly #snapshot: Snapshot
   readonly #locator: Locator
   readonly #context: RequestContext
   readonly #scopes = new Map<string, readonly Permission[]>()
 
-  constructor(call: CallInfo, snapshot: Snapshot, locator: Locator) {
+  constructor(call: Call, snapshot: Snapshot, locator: Locator, audit: GateAudit | undefined) {
+    this.#audit = audit
     this.#call = call
     this.#snapshot = snapshot
     this.#locator = locator
@@ -72,8 +75,8 @@ export class RequestParser {
   }: wire.AuthorizeRequest): AuthorizationRequest | Status {
     const subject = subjectOfRequest(principal, this.#call)
     const target = parseTarget(resource, this.#locator)
-    const isTrusted = this.mayQuery(target)
     const self = isSelf(subject, this.#call)
+    const isTrusted = this.#mayQuery(target, !self)
     if (!isTrusted && !self) return QUERY_DENIED
     const given =
       isTrusted && context !== undefined ? contextOf(context, this.#call) : this.#context
@@ -108,18 +111,31 @@ export class RequestParser {
     const ranges = requests.filter(({ resource }) => resource?.end !== undefined)
     if (ranges.length > MAX_RANGES)
       return invalid(field, `must have at most ${MAX_RANGES} requests about ranges`)
-    const parsed = mapField(field, requests, (each) => this.parse(each))
-    return parsed.find((each) => each instanceof Status) ?? (parsed as AuthorizationRequest[])
+    let denial: Status | undefined
+    // It stops at the first denial, so that a batch yields one audit record.
+    const parsed = mapField(field, requests, (each) => {
+      const request = denial ?? this.parse(each)
+      if (request instanceof Status) denial = request
+      return request
+    })
+    return denial ?? (parsed as AuthorizationRequest[])
   }
 
-  /** Whether the caller may query other principals' access to the entire resource. */
-  mayQuery({ resource, subranges }: Target): boolean {
+  /** Whether the caller may query other principals' access to the entire resource. Audits a denial. */
+  mayQuery(target: Target): boolean {
+    return this.#mayQuery(target, true)
+  }
+
+  #mayQuery({ resource, subranges }: Target, isRequired: boolean): boolean {
     const caller = callerOf(this.#call)
     if (caller === undefined) return true
     const { principal, ceiling } = caller
     const base = { principal, action: 'iam:decision:ask', resource, context: this.#context }
     const request = subranges === undefined ? base : { ...base, subranges }
-    return decide(this.#snapshot, ceiling === undefined ? request : { ...request, ceiling }).allowed
+    const decision = decide(this.#snapshot, ceiling ? { ...request, ceiling } : request)
+    if (isRequired && !decision.allowed)
+      auditDecisions(this.#audit, this.#call, [request], [decision])
+    return decision.allowed
   }
 }
 
@@ -139,8 +155,11 @@ export function subjectOfRequest(
 const STORED_KINDS = new Set(['actor', 'key', 'lease', 'namespace', 'system'])
 
 /** Parses a resource and resolves its owning project, as the gate does. */
-export const parseTarget = (resource: wire.ResourceRef | undefined, policy: Locator) =>
-  policy.locate(parseResource(inField('resource', () => resourceOf(resource))))
+export function parseTarget(given: wire.ResourceRef | undefined, policy: Locator): Target {
+  const resource = parseResource(inField('resource', () => resourceOf(given)))
+  // A project that owns the pattern `vm/*` must not capture the VMs of all other projects.
+  return resource.org === undefined ? policy.locate(resource) : { resource }
+}
 
 function resourceOf(resource: wire.ResourceRef | undefined): ResourceRef {
   if (resource === undefined) throw new InvalidField('', 'is required')

@@ -37,6 +37,7 @@ import {
   wireExplanation,
   wireHeldPermission,
 } from './authz-requests.ts'
+import { MAX_BATCH } from './formats/batch-limits.ts'
 import { mapField, wirePrincipal } from './formats/fields.ts'
 import {
   catchInvalidField,
@@ -82,8 +83,6 @@ function watchPolicy(
   })
 }
 
-const MAX_BATCH = 1_000
-
 /** `audit` is undefined with `access: open`. */
 export function authzService(policy: PolicyCache, audit: GateAudit | undefined): readonly Method[] {
   return service(IamAuthzDefinition, {
@@ -91,7 +90,7 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
       catchInvalidField(async () => {
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
-        const parsed = new RequestParser(call, snapshot, policy).parse(request)
+        const parsed = new RequestParser(call, snapshot, policy, audit).parse(request)
         if (parsed instanceof Status) return parsed
         const decision = decide(snapshot, parsed)
         return auditDecisions(audit, call, [parsed], [decision])
@@ -105,7 +104,10 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
           return invalid('requests', `must have at most ${MAX_BATCH} entries`)
         const snapshot = await snapshotFor(policy, consistency)
         if (snapshot instanceof Status) return snapshot
-        const parsed = new RequestParser(call, snapshot, policy).parseAll('requests', requests)
+        const parsed = new RequestParser(call, snapshot, policy, audit).parseAll(
+          'requests',
+          requests,
+        )
         if (parsed instanceof Status) return parsed
         const decisions = parsed.map((each) => decide(snapshot, each))
         if (!auditDecisions(audit, call, parsed, decisions)) return AUDIT_FULL
@@ -117,7 +119,7 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
       catchInvalidField(async () => {
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
-        const parser = new RequestParser(call, snapshot, policy)
+        const parser = new RequestParser(call, snapshot, policy, audit)
         const parsed = parser.parse(request)
         // An explanation reveals rules, so even one about the caller needs `iam:decision:ask`.
         if (parsed instanceof Status || !parser.mayQuery(parsed)) return QUERY_DENIED
@@ -130,7 +132,7 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
         const target = parseTarget(request.resource, policy)
-        if (!new RequestParser(call, snapshot, policy).mayQuery(target)) return QUERY_DENIED
+        if (!new RequestParser(call, snapshot, policy, audit).mayQuery(target)) return QUERY_DENIED
         const parsed = {
           action: request.action,
           ...target,
@@ -151,7 +153,7 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
         if (snapshot instanceof Status) return snapshot
         const principal = subjectOfRequest(request.principal, call)
         const target = parseTarget(request.resource, policy)
-        const parser = new RequestParser(call, snapshot, policy)
+        const parser = new RequestParser(call, snapshot, policy, audit)
         if (!isSelf(principal, call) && !parser.mayQuery(target)) return QUERY_DENIED
         const result = whatCan(snapshot, principal, target.resource, Date.now(), page)
         return {
@@ -173,7 +175,7 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
         // Validation errors can reveal other principals' records.
         const targets = operations.flatMap(accessForOperation)
         const required = targets.length > 0 ? targets : [{ resource: SYSTEM_RESOURCE }]
-        const parser = new RequestParser(call, current, policy)
+        const parser = new RequestParser(call, current, policy, audit)
         if (!required.every((target) => parser.mayQuery(target))) return QUERY_DENIED
         const validated = policy.validate(
           mapField('operations', operations, parseOperation),
@@ -186,7 +188,10 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
         if (before instanceof Status) return before
         // The change may move keys to another project.
         const tenancy = new Tenancy(validated.draft.all('project'))
-        const after = new RequestParser(call, current, tenancy).parseAll('questions', questions)
+        const after = new RequestParser(call, current, tenancy, audit).parseAll(
+          'questions',
+          questions,
+        )
         if (after instanceof Status) return after
         const answers = before.map((each, index) => ({
           before: wireDecision(decide(current, each)),

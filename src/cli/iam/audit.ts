@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { NodeError } from '../../node/error.ts'
 import { type DiskAuditResult, verifyAudits } from '../../node/verify-audit.ts'
-import { EXIT, jsonOf, Output } from '../output.ts'
+import { EXIT, escapeText, jsonOf, Output } from '../output.ts'
 import { type Session, withClusterFlags } from '../session.ts'
 import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './audit-log.ts'
 import { withIamSession } from './run.ts'
@@ -83,7 +83,12 @@ function rowOf({ node, record }: NodeRecord): readonly unknown[] {
   const times = record.count > 1n ? ` ×${record.count}` : ''
   const label = outcome === 'allowed' ? outcome : colors.red(outcome)
   const cause = rule === '' ? reason : rule
-  return [dateOf(atMs), node, number, principal, action, resource, label + times, cause, source]
+  // The caller of `Authorize` chooses the principal, so such a record must not look like its request.
+  const { by = principal } = record.details
+  const who = by === principal ? principal : `${principal} (asked by ${by})`
+  const scope = [record.org, record.project].filter(Boolean).join('/')
+  const request = [who, action, scope ? `${resource} in ${scope}` : resource].map(escapeText)
+  return [dateOf(atMs), node, number, ...request, label + times, escapeText(cause), source]
 }
 
 const dateOf = (ms: bigint): string => new Date(Number(ms)).toISOString()

@@ -13,6 +13,7 @@ import type { AuthorizationRequest } from '../../core/iam/types.ts'
 import { loadPolicy, parsePrincipal } from '../../node/config/policy-file.ts'
 import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
+import { escapeText } from '../output.ts'
 import { type Session, withClusterFlags } from '../session.ts'
 import { type AuditFlags, readAuditLog, withAuditFlags } from './audit-log.ts'
 import { type ChangeFlags, withChangeFlags, withIamSession } from './run.ts'
@@ -93,9 +94,9 @@ interface Row {
 }
 
 const cellsOf = ({ principal, action, resource, end, times, would }: Row) => [
-  principal,
+  escapeText(principal),
   action,
-  end === undefined ? resource : `${resource} to ${end || 'the end'}`,
+  escapeText(end === undefined ? resource : `${resource} to ${end || 'the end'}`),
   times,
   would === 'allowed' ? colors.green(would) : colors.red('denied'),
 ]
@@ -115,7 +116,8 @@ function proposalOf(file: string | undefined, removed: readonly string[]): Propo
 /** Merges identical requests. Each is replayed at the time of its last occurrence. */
 function addRecord(decisions: Map<string, Replayed>, record: AuditRecord): void {
   const { principal, action, resource, resourceEnd: end, org, project, source } = record
-  if (principal === '') return
+  // No policy allows a malformed request, and the server would reject its whole batch.
+  if (principal === '' || record.reason === 'malformed') return
   const name = JSON.stringify([principal, action, resource, end, org, project, source])
   const slash = resource.indexOf('/')
   const request: AuthorizationRequest = {

@@ -1,9 +1,15 @@
 /** Evaluates requests against a proposed policy change, without applying it. */
 
+import { MAX_BATCH, MAX_RANGES } from '../../api/iam/formats/batch-limits.ts'
 import { wireRecord } from '../../api/iam/formats/records.ts'
 import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
 import type { AuthorizationRequest } from '../../core/iam/types.ts'
-import type { Operation, SimulatedAnswer } from '../../rpc/proto/iam/v1/iam.ts'
+import {
+  AuthorizeRequest,
+  type Operation,
+  type SimulatedAnswer,
+} from '../../rpc/proto/iam/v1/iam.ts'
+import { encodeMessage } from '../../rpc/protobuf.ts'
 import { CallFailed } from '../failure.ts'
 import type { Iam } from './client.ts'
 import { authorizeRequest } from './convert.ts'
@@ -14,8 +20,8 @@ export interface Proposal {
   readonly remove: readonly { readonly kind: RecordKind; readonly id: string }[]
 }
 
-/** The server's limit per request. */
-const MAX_REQUESTS = 1_000
+/** Leaves room for the proposal in a message. */
+const MAX_BATCH_BYTES = 256 * 1024
 
 export class Simulation {
   readonly #iam: Iam
@@ -41,13 +47,31 @@ export class Simulation {
   /** Returns results in request order. The proposal is validated even if there are no requests. */
   async evaluate(requests: readonly AuthorizationRequest[]): Promise<readonly SimulatedAnswer[]> {
     const results: SimulatedAnswer[] = []
-    for (let offset = 0; offset === 0 || offset < requests.length; offset += MAX_REQUESTS) {
-      const questions = requests.slice(offset, offset + MAX_REQUESTS).map(authorizeRequest)
+    for (const questions of batchesOf(requests.map(authorizeRequest))) {
       const response = await this.#iam.simulate({ operations: this.#operations, questions })
       results.push(...response.answers)
     }
     return results
   }
+}
+
+/** Yields at least one batch, each within the server's limits. */
+function* batchesOf(questions: readonly AuthorizeRequest[]) {
+  let batch: AuthorizeRequest[] = []
+  let ranges = 0
+  let bytes = 0
+  for (const question of questions) {
+    if (batch.length === MAX_BATCH || ranges === MAX_RANGES || bytes >= MAX_BATCH_BYTES) {
+      yield batch
+      batch = []
+      ranges = 0
+      bytes = 0
+    }
+    batch.push(question)
+    if (question.resource?.end !== undefined) ranges++
+    bytes += encodeMessage(AuthorizeRequest, question).length
+  }
+  yield batch
 }
 
 async function exists(iam: Iam, { of, record: { id } }: PolicyRecord): Promise<boolean> {

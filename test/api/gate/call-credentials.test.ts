@@ -87,6 +87,24 @@ describe("a service that checks its users' tokens", { timeout: 120_000 }, () => 
       assert.equal(await principalFor({ authorization }), undefined)
   })
 
+  it("never uses the client's certificate for a call with a token, over TLS", async (t) => {
+    const certificates = await TestCertificates.create()
+    certificates.remove()
+    const { ca } = certificates
+    const identity = { ...(await certificates.server()), ca, clientAuth: 'required' } as const
+    const tls = { ...(await certificates.client('spiffe://demo/user/root')), ca }
+    const client = connect({ endpoints: [await node.listenWithTls(identity)], tls })
+    t.after(() => client.close())
+    assert.equal((await client.tokens.whoAmI({ token: keys.ada })).principal, 'user/ada')
+    const own = authorizeRequestOf(undefined, 'compute:vm:start', VM)
+    assert.equal((await client.iam.authorize(own, { token: keys.reader })).allowed, false)
+    for (const token of ['', 'Bearer', ',', 'a.b.c', `${keys.ada}x`, '~'.repeat(8192)]) {
+      await assert.rejects(client.tokens.whoAmI({ token }), UNAUTHENTICATED)
+      await assert.rejects(client.iam.authorize(own, { token }), UNAUTHENTICATED)
+    }
+    assert.equal((await client.tokens.whoAmI()).principal, 'user/root')
+  })
+
   it('invalid tokens do not count as failed logins of the service', async () => {
     const { tokens } = node.clientAs(keys.root)
     for (let i = 0; i <= ADDRESS_LIMIT.burst; i++)

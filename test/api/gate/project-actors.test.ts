@@ -8,7 +8,14 @@ import type { PolicyRecord } from '../../../src/core/iam/policy/records.ts'
 import { bankAccount } from '../../support/bank-actors.ts'
 import { collect } from '../../support/collect.ts'
 import type { IamServer } from '../../support/iam-server.ts'
-import { account, binding, project, role, user } from '../../support/policy-requests.ts'
+import {
+  account,
+  authorizeRequestOf,
+  binding,
+  project,
+  role,
+  user,
+} from '../../support/policy-requests.ts'
 import { machine } from '../../support/project-actors.ts'
 import { inProject, runTwoTenants } from '../../support/two-tenants.ts'
 
@@ -150,6 +157,22 @@ describe('a kind with the iam option', { timeout: 120_000 }, () => {
       })
       await assert.rejects(list('shop-admin', `acme/${name}/`), DENIED)
     }
+  })
+
+  it('does not look for the project of a call that needs no permission', async (t) => {
+    const newest = t.mock.method(node.policy, 'newest')
+    await assert.rejects(as('nobody').call('machine', 'acme/absent/web', 'note'), /no handler/)
+    await assert.rejects(vm('nobody', 'acme/absent/web/1').start(), { code: 'invalid' })
+    assert.equal(newest.mock.callCount(), 0)
+  })
+
+  it("decides a query in the project that it names, not in that of a pattern's owner", async () => {
+    const target = { kind: 'vm', id: 'web', orgId: 'acme', projectId: 'shop' }
+    const allows = async (name: string) => {
+      const request = authorizeRequestOf(user(name), 'compute:vm:start', target)
+      return (await node.clientAs('root').iam.authorize(request)).allowed
+    }
+    assert.deepEqual([await allows('owner'), await allows('shop-admin')], [false, true])
   })
 
   it('keeps the actors of a deleted project, but creates no more', async () => {

@@ -18,6 +18,8 @@ export interface AuditBufferOptions {
 
 /** Identical records within this window merge into one record. */
 const MERGE_WINDOW_MS = 1000
+/** Beyond this, windows close early. Otherwise one client could fill the buffer however fast the disk is. */
+const MAX_OPEN_WINDOWS = 1024
 /** The key in `details` that holds the sampling rate. */
 const SAMPLED = 'sampled'
 
@@ -102,7 +104,7 @@ export class AuditBuffer {
   /** Removes the next batch to append. `all` includes records whose merge window is still open. */
   take(nowMs: number, limit: number, all = false): readonly AuditRecord[] {
     for (const [key, { record, untilMs }] of this.#merging) {
-      if (!all && untilMs > nowMs) break
+      if (!all && untilMs > nowMs && this.#merging.size <= MAX_OPEN_WINDOWS) break
       this.#merging.delete(key)
       this.#ready.push(record)
     }
@@ -167,4 +169,4 @@ const mergeKey = ({
   source,
   details,
 }: AuditRecord): string =>
-  JSON.stringify([kind, principal, action, resource, reason, rule, source, details.by])
+  JSON.stringify([kind, principal, action, resource, reason, rule, source, details])

@@ -75,6 +75,22 @@ describe('the audit buffer', () => {
     )
   })
 
+  it('does not merge records whose details differ', () => {
+    const buffer = createBuffer()
+    for (const denials of [1, 900])
+      buffer.denied({ ...decision('denied', 'eve'), details: { denials } }, 0)
+    assert.equal(buffer.take(1000, ALL).length, 2)
+  })
+
+  it('is not filled by different denials while appends keep up', () => {
+    const buffer = createBuffer({ capacity: 8192 })
+    for (let nowMs = 0; nowMs < 1000; nowMs += 50) {
+      for (let i = 0; i < 500; i++) buffer.denied(decision('denied', `${nowMs}-${i}`), nowMs)
+      assert.ok(buffer.allowedUnsampled(decision('allowed', 'ada'), nowMs))
+      buffer.acknowledge(buffer.take(nowMs, ALL))
+    }
+  })
+
   it('security 27: rejects requests when it is full, if so configured', () => {
     const buffer = createBuffer()
     for (let i = 0; i < 10; i++) assert.ok(decide(buffer, decision('allowed', `u${i}`), 0))
