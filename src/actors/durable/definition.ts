@@ -159,9 +159,12 @@ export type Messages<A extends DurableActor> = {
   ) => void
 }
 
+/** `ReturnType` would be `any`, because a handler's input has the type `never`. */
+type ReplyOf<H> = H extends (...args: never) => infer Reply ? Reply : never
+
 /** An actor's handlers as calls. */
 export type Calls<A extends DurableActor> = {
   readonly [Name in keyof A['handlers']]: (
     ...input: Arguments<A['handlers'][Name]['input']>
-  ) => Promise<ReturnType<A['handlers'][Name]>>
+  ) => Promise<ReplyOf<A['handlers'][Name]>>
 }

@@ -43,8 +43,9 @@ test('handlers are typed by their schemas and results', () => {
   const use = async (ada: Calls<typeof account>): Promise<number> => {
     // @ts-expect-error: missing input
     await ada.deposit()
+    const reply = await ada.transfer({ to: 'bob', amount: 1 })
     // @ts-expect-error: wrong reply
-    const _text: string = await ada.transfer({ to: 'bob', amount: 1 })
+    reply satisfies string
     return ada.balance()
   }
   assert.equal(typeof use, 'function')
