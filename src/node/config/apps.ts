@@ -13,3 +13,7 @@ export function appActorsFile(entry: string): string | undefined {
   const app = APPS.find((each) => appActors(each) === entry)
   return app && packageFile(`apps/${app}/actors.ts`)
 }
+
+/** The config entries of the applications among a loaded config's actor files. */
+export const appsAmong = (files: readonly string[]): string[] =>
+  APPS.map(appActors).filter((entry) => files.includes(appActorsFile(entry) as string))

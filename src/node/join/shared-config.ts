@@ -1,10 +1,11 @@
 /** The part of a member's config that a joining node receives. */
 
 import type { Setting } from '../../core/membership/identity.ts'
+import { appsAmong } from '../config/apps.ts'
 import { configSchema, leafPaths, type NodeConfig } from '../config/schema.ts'
 
 const SHARED =
-  /^(cluster\.(name|secret)|access|client\.remoteEtcdUsers|http\.tls|tls\.clientAuth|links\.(compress|dht)|(iam|audit|raft|limits|flare|unsafe)\..*)$/
+  /^(cluster\.(name|secret)|access|actors|client\.remoteEtcdUsers|http\.tls|tls\.clientAuth|links\.(compress|dht)|(iam|audit|raft|limits|flare|unsafe)\..*)$/
 /** Describes one machine. */
 const LOCAL = 'flare.labels'
 
@@ -14,7 +15,9 @@ export const sharedKeys = (): string[] =>
     .filter((key) => SHARED.test(key) && key !== LOCAL)
 
 /** The shared keys that do not have their default value. The values are JSON. */
-export function sharedConfig(config: NodeConfig): Setting[] {
+export function sharedConfig(member: NodeConfig): Setting[] {
+  // Every node has the applications, but not the other actor files.
+  const config = { ...member, actors: appsAmong(member.actors) }
   const defaults = configSchema.parse(PLACEHOLDER)
   return sharedKeys().flatMap((key): Setting[] => {
     const value = JSON.stringify(valueAt(config, key))

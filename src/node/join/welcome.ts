@@ -12,6 +12,7 @@ import type { Lane } from '../../net/swarm/lane.ts'
 import { RedemptionServer } from '../../net/swarm/redemption.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { isLoopback } from '../config/addresses.ts'
+import { appsAmong } from '../config/apps.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { readIssuer } from '../config/tls-files.ts'
 import type { NodeMembership } from '../membership.ts'
@@ -84,6 +85,7 @@ async function reply(
   log.info({ ...fields, peer }, 'ticket redeemed')
   const cluster = must(membership.directory.identity.cluster, 'a member has a cluster')
   const found = issuer()
+  const hasOwnActors = config.actors.length > appsAmong(config.actors).length
   const welcome: Welcome = {
     cluster: { name: cluster.name, members: cluster.members, settings: cluster.settings, roster },
     config: sharedConfig(config),
@@ -93,7 +95,7 @@ async function reply(
         ? undefined
         : { ca: spec.tls?.identity.ca, issuer: typeof found === 'string' ? undefined : found },
     dataBytes: thread.disk().diskBytes,
-    warnings: config.actors.length === 0 ? warnings : [...warnings, ACTORS_WARNING],
+    warnings: hasOwnActors ? [...warnings, ACTORS_WARNING] : warnings,
   }
   return { type: 'welcome', welcome }
 }

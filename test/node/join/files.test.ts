@@ -95,6 +95,11 @@ it("a joiner has the cluster's settings, but not those of one machine", async ()
   assert.deepEqual(hosts, ['0.0.0.0', '127.0.0.1', '0.0.0.0'])
 })
 
+it("a joiner runs the cluster's applications, but not its other actor files", async () => {
+  const member = load(join(root, 'a.yaml'), 'actors=[./bank.ts, plasma/apps/vmc]')
+  assert.deepEqual((await joinFrom(member, 'b')).actors, member.actors.slice(1))
+})
+
 it('a node that a joiner admits gets a certificate that the first node accepts', async () => {
   const third = await joinFrom(await joinFrom(first, 'b'), 'c', 'client.advertise=c.example')
   const { cert, key } = readTlsFiles(tlsOf(third)).files
