@@ -1,7 +1,8 @@
 /** What the agent needs from its host. QEMU implements it, and so does the simulation. */
 
-/** Where a VM's disk is kept: on its host, in storage that all hosts share, or only while it runs. */
-export type DiskKind = 'local' | 'shared' | 'ephemeral'
+import type { Spec } from './actors/protocol.ts'
+
+export type DiskKind = Spec['disk']
 
 export interface Disk {
   readonly kind: DiskKind
@@ -36,7 +37,7 @@ export interface Guest {
   writeConsole(bytes: Uint8Array): void
 }
 
-/** The messages of all errors are shown to tenants, so they must not contain the host's paths. */
+/** Except for `adopt`, the messages of errors are shown to tenants, so they must not contain the host's paths. */
 export interface Hypervisor {
   /** Returns every guest that an earlier agent has left, by run ID. Called once, before all else. */
   adopt(): Promise<ReadonlyMap<string, Guest>>

@@ -3,19 +3,9 @@
 import type { Spec } from './actors/protocol.ts'
 import type { VmState } from './actors/vm.ts'
 
-export type Phase =
-  | 'pending'
-  | 'starting'
-  | 'running'
-  | 'stopping'
-  | 'stopped'
-  | 'failed'
-  | 'unknown'
-  | 'deleting'
-
 export interface VmStatus extends Spec {
   readonly desired: VmState['desired']
-  readonly observed: Phase
+  readonly observed: ReturnType<typeof phaseOf>
   /** Where it runs, or else where its local disk is. */
   readonly host: string | null
   readonly error: string | null
@@ -35,7 +25,7 @@ export function statusOf(state: VmState | undefined): VmStatus | undefined {
   return { desired, observed, host, image, cpus, memoryMiB, disk, error }
 }
 
-function phaseOf({ desired, run, error }: VmState): Phase {
+function phaseOf({ desired, run, error }: VmState) {
   if (run?.hostUp === false) return 'unknown'
   if (desired === 'deleted') return 'deleting'
   if (desired === 'stopped') return run === null ? 'stopped' : 'stopping'

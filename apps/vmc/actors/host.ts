@@ -143,11 +143,9 @@ export const host = defineDurableActor({
 
     input: handler(z.object({ runId: id, data: consoleInput }), (state, chunk, context) => {
       senderKey(context, 'vm')
-      // The limit is per run, so that one tenant cannot crowd out the input of another.
-      const queued = state.input.filter(({ runId }) => runId === chunk.runId)
-      if (queued.length >= MAX_INPUT_CHUNKS || state.input.length >= 2 * MAX_INPUT_CHUNKS) return
       state.input.push(chunk)
       state.version++
+      if (state.input.length > MAX_INPUT_CHUNKS) dropInput(state)
     }),
   },
 })
@@ -155,10 +153,21 @@ export const host = defineDurableActor({
 const runsWith = (state: State, runIds: readonly string[]): Run[] =>
   state.runs.filter(({ assignment }) => runIds.includes(assignment.runId))
 
+/** Drops a chunk of the project that has the most, so that one tenant cannot crowd out another. */
+function dropInput(state: State): void {
+  const projects = Map.groupBy(state.input, ({ runId }) =>
+    runsWith(state, [runId])[0]?.vm.replace(/[^/]*$/, ''),
+  )
+  const [most] = [...projects.values()].sort((a, b) => b.length - a.length)
+  state.input = state.input.filter((chunk) => chunk !== most?.at(-1))
+}
+
 function applyReport(state: State, { started, ended, output }: Report, context: Context): void {
   for (const run of runsWith(state, started)) {
     if (!run.started) context.send(vmMessages, run.vm).started()
     run.started = true
+    // A host that restarts repeats the run, and must not replace a lost disk with an empty one.
+    if (run.assignment.disk.kind !== 'ephemeral') run.assignment.image = null
   }
   if (output.batch > state.lastOutputBatch) {
     state.lastOutputBatch = output.batch
@@ -182,9 +191,9 @@ function takeOrders(state: State, known: readonly string[]): Orders {
     version: state.version,
     runs: state.runs.map(({ assignment, stop }) => ({ runId: assignment.runId, stop })),
     assignments: delivered.map(({ assignment }) => assignment),
-    input: state.input.splice(0, MAX_INPUT_CHUNKS),
+    input: state.input.splice(0),
   }
-  if (delivered.length < unknown.length || state.input.length > 0) state.version++
+  if (delivered.length < unknown.length) state.version++
   return orders
 }
 

@@ -12,6 +12,7 @@ import {
   MAX_HOSTS,
   MAX_RUNS_PER_HOST,
   name,
+  type Resources,
   resources,
   senderKey,
   vmMessages,
@@ -40,6 +41,8 @@ const request = resources.extend({
   /** The host that has the VM's local disk. */
   pinnedTo: name.nullable(),
   sharedDisk: z.boolean(),
+  /** The VM's consecutive failures. */
+  failures: count,
 })
 type Request = z.output<typeof request>
 
@@ -61,6 +64,10 @@ export const scheduler = defineDurableActor({
         if (revision < state.revision) return []
         state.revision = revision
         context.setTimer('expire', validMs)
+        // If all were cut off, the first to return must give the others time before it fences them.
+        if (state.hosts.every(({ downSinceMs }) => downSinceMs !== null)) {
+          for (const host of state.hosts) host.downSinceMs = context.nowMs
+        }
         for (const registered of hosts) register(state, registered, context.nowMs)
         const names = new Set(hosts.map(({ name }) => name))
         for (const host of state.hosts) setUp(host, names.has(host.name), context)
@@ -120,7 +127,7 @@ function setUp(host: Host, up: boolean, context: DurableContext<'expire'>): void
   context.send(hostActor, host.name).setUp(up)
 }
 
-function account(host: Host, { cpus, memoryMiB }: z.output<typeof resources>, sign: 1 | -1): void {
+function account(host: Host, { cpus, memoryMiB }: Resources, sign: 1 | -1): void {
   host.used.cpus += sign * cpus
   host.used.memoryMiB += sign * memoryMiB
   host.runs += sign
@@ -130,7 +137,7 @@ const freeMemory = ({ capacity, used }: Host): number => capacity.memoryMiB - us
 
 /** Returns the suitable host with the most free memory, or the reason why there is none. */
 function chooseHost(state: State, request: Request): Host | string {
-  const { cpus, memoryMiB, pinnedTo, sharedDisk } = request
+  const { cpus, memoryMiB, pinnedTo, sharedDisk, failures } = request
   let hosts = state.hosts.filter(({ downSinceMs }) => downSinceMs === null)
   if (pinnedTo !== null) {
     hosts = hosts.filter(({ name }) => name === pinnedTo)
@@ -147,10 +154,11 @@ function chooseHost(state: State, request: Request): Host | string {
     (host.runs < MAX_RUNS_PER_HOST &&
       host.used.cpus + cpus <= host.capacity.cpus &&
       memoryMiB <= freeMemory(host))
-  const [best] = hosts
+  hosts = hosts
     .filter((host) => host.runs < 2 * MAX_RUNS_PER_HOST && fits(host))
     .sort((a, b) => freeMemory(b) - freeMemory(a))
-  if (best !== undefined) return best
+  // A broken host stays the emptiest, so each retry takes the next one.
+  if (hosts.length > 0) return hosts[failures % hosts.length] as Host
   const size = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${memoryMiB} MiB`
   return pinnedTo === null
     ? `no capacity: no host has room for ${size}`

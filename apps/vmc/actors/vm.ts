@@ -172,6 +172,7 @@ function advance(state: VmState, context: Context): void {
       ...resourcesOf(state, state.run),
       pinnedTo: state.diskHost,
       sharedDisk: specOf(state).disk === 'shared',
+      failures: state.failures,
     })
   } else if (state.desired === 'deleted') {
     context.send(vmConsole, context.self.key).clear()

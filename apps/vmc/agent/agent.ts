@@ -22,7 +22,7 @@ const MAX_ENDED = 8
 
 export class NameTaken extends Error {}
 
-/** Runs until the signal aborts. Rejects with `NameTaken` if another machine owns the host's name. */
+/** Runs until the signal aborts. Rejects if `adopt` does, or with `NameTaken` if another machine owns the name. */
 export async function runAgent(environment: Environment): Promise<void> {
   await new Agent(environment).run()
 }
@@ -93,9 +93,15 @@ class Agent {
 
   #report(): Report {
     const runs = [...this.#runs]
-    if (this.#output.chunks.length === 0) this.#collectOutput()
+    const { chunks } = this.#output
+    const isRepeated = chunks.length > 0
+    if (!isRepeated) this.#collectOutput()
     const started = runs.filter(([, run]) => run.guest !== undefined && !this.#reported.has(run))
-    const ended = runs.flatMap(([runId, { result }]) => (result ? { runId, ...result } : []))
+    // A run's last output often says why it ended, and the actor accepts none after the end.
+    const isDrained = (runId: string) => !isRepeated && !chunks.some((c) => c.runId === runId)
+    const ended = runs.flatMap(([runId, { result }]) =>
+      result && isDrained(runId) ? { runId, ...result } : [],
+    )
     return {
       session: this.#session as number,
       known: runs.map(([runId]) => runId),

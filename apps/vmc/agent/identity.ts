@@ -18,7 +18,9 @@ export async function claimDirectory(directory: string, name: string): Promise<s
     throw new CommandError(`${file} is damaged; see "Replace a host" in the PlasmaVMC reference`)
   }
   if (owner !== name) {
-    throw new CommandError(`${directory} belongs to the host ${owner}; set name: ${owner}`)
+    throw new CommandError(
+      `${directory} belongs to the host ${owner}. If it is a copy, remove it, or VMs will run twice; otherwise set name: ${owner}`,
+    )
   }
   // Linux releases an abstract socket however its process ends, so there is no stale lock.
   const lock = createServer((socket) => socket.destroy()).unref()

@@ -1,7 +1,8 @@
 /** Runs an agent on a real host. */
 
 import { execFile } from 'node:child_process'
-import { statSync } from 'node:fs'
+import { addAbortListener } from 'node:events'
+import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
@@ -10,7 +11,7 @@ import { connect } from 'plasma/client'
 import { kvmWorks, QemuHypervisor } from '../qemu/hypervisor.ts'
 import { NameTaken, runAgent } from './agent.ts'
 import { type AgentConfig, agentConfig } from './config.ts'
-import type { Fencing, Log } from './environment.ts'
+import { type Fencing, type Log, messageOf } from './environment.ts'
 import { claimDirectory } from './identity.ts'
 import { ChainfireRegistry } from './registry.ts'
 
@@ -22,9 +23,8 @@ export async function runAgentFrom(file: string, log: Log, signal: AbortSignal):
   if (process.platform !== 'linux') throw new CommandError('the agent runs only on Linux')
   const config = loadConfigFile(file, agentConfig)
   const { name, cpus, memoryMiB, leaseSeconds } = config
-  const paths = new Paths(file)
-  const qemu = await qemuOptionsOf(config, paths, log)
-  const fencing = fencingOf(config, paths)
+  const qemu = await qemuOptionsOf(config, file, log)
+  const fencing = fencingOf(config, file, signal)
   const options = connectOptionsOfSection(config.cluster, file)
   const machine = await claimDirectory(qemu.dataDirectory, name)
 
@@ -50,7 +50,9 @@ export async function runAgentFrom(file: string, log: Log, signal: AbortSignal):
     })
     log.info({}, 'agent stopped; its guests keep running')
   } catch (error) {
-    if (!(error instanceof NameTaken)) throw error
+    if (!(error instanceof NameTaken)) {
+      throw new CommandError(`cannot use the data directory: ${messageOf(error)}`)
+    }
     throw new CommandError(
       `the host ${name} has another data directory than ${qemu.dataDirectory}. Correct "data" or "name" in ${file}, ` +
         `or, to replace that host, power it off and run plasma vm host remove ${name}`,
@@ -61,33 +63,23 @@ export async function runAgentFrom(file: string, log: Log, signal: AbortSignal):
   }
 }
 
-/** Resolves the paths of a config against its directory. */
-class Paths {
-  readonly #file: string
+/** Paths are relative to the config file. */
+const pathOf = (file: string, path: string): string => resolve(dirname(file), path)
 
-  constructor(file: string) {
-    this.#file = file
-  }
-
-  resolve(path: string): string {
-    return resolve(dirname(this.#file), path)
-  }
-
-  directory(key: string, path: string): string {
-    const resolved = this.resolve(path)
-    if (statSync(resolved, { throwIfNoEntry: false })?.isDirectory()) return resolved
-    throw new CommandError(`${this.#file}: ${key}: ${resolved} is not a directory; create it`)
-  }
-
-  program(key: string, name: string, fix: string): string {
-    const found = findProgram(name.includes('/') ? this.resolve(name) : name)
-    if (found !== undefined) return found
-    throw new CommandError(`${this.#file}: ${key}: cannot find the program ${name}; ${fix}`)
-  }
+function directoryOf(file: string, key: string, path: string): string {
+  const resolved = pathOf(file, path)
+  if (existsSync(`${resolved}/`)) return resolved
+  throw new CommandError(`${file}: ${key}: ${resolved} is not an accessible directory; create it`)
 }
 
-async function qemuOptionsOf(config: AgentConfig, paths: Paths, log: Log) {
-  const qemu = paths.program('qemu', config.qemu, INSTALL_QEMU)
+function programOf(file: string, key: string, name: string, fix: string): string {
+  const found = findProgram(name.includes('/') ? pathOf(file, name) : name)
+  if (found !== undefined) return found
+  throw new CommandError(`${file}: ${key}: cannot find the program ${name}; ${fix}`)
+}
+
+async function qemuOptionsOf(config: AgentConfig, file: string, log: Log) {
+  const qemu = programOf(file, 'qemu', config.qemu, INSTALL_QEMU)
   const hasKvm = config.accelerator !== 'tcg' && (await kvmWorks(qemu))
   if (!hasKvm && config.accelerator === 'kvm') {
     throw new CommandError('KVM does not work; check access to /dev/kvm, or set accelerator: auto')
@@ -95,27 +87,37 @@ async function qemuOptionsOf(config: AgentConfig, paths: Paths, log: Log) {
   if (!hasKvm && config.accelerator === 'auto')
     log.warn({}, 'KVM is unavailable; guests are emulated')
   return {
-    dataDirectory: paths.resolve(config.data),
-    imageDirectory: paths.directory('images', config.images),
-    sharedDirectory: config.sharedDisks && paths.directory('sharedDisks', config.sharedDisks),
+    dataDirectory: pathOf(file, config.data),
+    imageDirectory: directoryOf(file, 'images', config.images),
+    sharedDirectory: config.sharedDisks && directoryOf(file, 'sharedDisks', config.sharedDisks),
     qemu,
-    qemuImg: paths.program('qemuImg', config.qemuImg, INSTALL_QEMU),
+    qemuImg: programOf(file, 'qemuImg', config.qemuImg, INSTALL_QEMU),
     accelerator: hasKvm ? ('kvm' as const) : ('tcg' as const),
     bridge: config.bridge,
     log,
   }
 }
 
-function fencingOf({ fence }: AgentConfig, paths: Paths): Fencing | undefined {
+export function fencingOf(
+  { fence }: Pick<AgentConfig, 'fence'>,
+  file: string,
+  signal: AbortSignal,
+): Fencing | undefined {
   if (fence === undefined) return undefined
   const [name, ...args] = fence.command
-  const program = paths.program('fence.command', name, 'give its path')
+  const program = programOf(file, 'fence.command', name, 'give its path')
   return {
     afterMs: fence.afterSeconds * 1000,
     async powerOff(host) {
       // SIGKILL, because a program that handles SIGTERM might exit with 0.
       const options = { timeout: FENCE_TIMEOUT_MS, killSignal: 'SIGKILL' } as const
-      await promisify(execFile)(program, [...args, host], options)
+      const running = promisify(execFile)(program, [...args, host], options)
+      // Otherwise it keeps the agent from exiting. The option `signal` would send SIGTERM.
+      const listener = addAbortListener(signal, () => {
+        running.child.kill('SIGKILL')
+        for (const pipe of running.child.stdio) pipe?.destroy()
+      })
+      await running.finally(() => listener[Symbol.dispose]())
     },
   }
 }

@@ -76,11 +76,10 @@ async function sendInput(client: PlasmaClient, key: string, detached: AbortContr
   for await (const chunk of stdin as AsyncIterable<Buffer>) {
     if (stdin.isTTY && chunk.includes(DETACH)) return detached.abort()
     for (let start = 0; start < chunk.length; start += INPUT_BYTES) {
-      // Slower than the agent takes it, or a long paste would be dropped.
-      if (start > 0) await pause(POLL_MS)
-      await client
-        .actor(vm, key)
-        .type(chunk.subarray(start, start + INPUT_BYTES).toString('base64'))
+      const data = chunk.subarray(start, start + INPUT_BYTES).toString('base64')
+      await client.actor(vm, key).type(data)
+      // Slower than the agent takes it, or a paste or a repeating key would be dropped.
+      await pause(POLL_MS)
     }
   }
 }

@@ -1,8 +1,7 @@
 /** Messages for tenants: one short line without the host's paths. */
 
+import { MAX_ERROR_LENGTH } from '../actors/protocol.ts'
 import type { QemuOptions } from './options.ts'
-
-const MAX_LENGTH = 200
 
 /** An error whose message was written for tenants. */
 export class TenantError extends Error {}
@@ -30,12 +29,12 @@ export function summarize(what: string, output: string, options: QemuOptions): s
     .replace(/'\/[^']*'|(?<!\w)\/[^\s'"\]:]*/g, '<path>')
     .replace(/^(qemu[\w-]*|<path>): (-\w+ .*?: )?/, '')
     .replace(/[^ -~]/g, '?')
-  return (line === '' ? what : `${what}: ${line}`).slice(0, MAX_LENGTH)
+  return (line === '' ? what : `${what}: ${line}`).slice(0, MAX_ERROR_LENGTH)
 }
 
 /** Logs `error` in full, and returns what a tenant may see of it. */
 export function tenantError(what: string, error: unknown, options: QemuOptions): TenantError {
-  options.log.warn({ what, err: error }, 'a hypervisor operation failed')
   if (error instanceof TenantError) return error
+  options.log.warn({ what, error: String(error) }, 'a hypervisor operation failed')
   return new TenantError(summarize(what, error instanceof Error ? error.message : '', options))
 }

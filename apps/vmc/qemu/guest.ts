@@ -124,15 +124,13 @@ export class QemuGuest implements Guest {
       await child.prepare()
       // If `end` was called meanwhile, it has disconnected, and this rejects.
       await qmp.execute('cont')
-    }
-    if (status === 'shutdown') this.end()
+    } else if (status === 'shutdown') this.end()
     else if (status === 'guest-panicked') this.end("the guest's kernel panicked")
-    else if (status === 'internal-error') this.end('QEMU stopped the guest with an internal error')
     else if (status === 'io-error') {
       const disks = await qmp.execute<{ 'io-status'?: string }[]>('query-block')
       const full = disks.some((disk) => disk['io-status'] === 'nospace')
       this.end(full ? "the host's file system is full" : "the host's disk reported an I/O error")
-    }
+    } else if (status !== 'running') this.end(`QEMU stopped the guest in the state ${status}`)
     this.#onBoot()
     if (this.#powerDownRequested) {
       await qmp.execute('system_powerdown')

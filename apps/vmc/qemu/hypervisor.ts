@@ -35,27 +35,23 @@ export class QemuHypervisor implements Hypervisor {
 
   /** Processes that have not run guest code are killed, and left out once they are gone. */
   async adopt(): Promise<ReadonlyMap<string, Guest>> {
-    try {
-      const prefix = await this.#prepare()
-      const guests = new Map<string, QemuGuest>()
-      for (const process of await findProcesses(prefix)) {
-        const { name } = process
-        const runId = name.slice(prefix.length)
-        if (guests.has(runId) || !RUN_ID.test(runId)) continue
-        guests.set(runId, this.#supervise({ name, process, directory: join(this.#runs, runId) }))
-      }
-      await removeEntries(this.#runs, (runId) => !guests.has(runId)).catch((err) =>
-        this.#options.log.warn({ err }, 'cannot remove leftover files'),
-      )
-      await this.#disks.clean()
-      const timeout = sleep(ADOPT_TIMEOUT_MS, true, { ref: false })
-      for (const [runId, guest] of guests) {
-        if (!(await Promise.race([guest.booted, timeout]))) guests.delete(runId)
-      }
-      return guests
-    } catch (error) {
-      throw tenantError('cannot adopt the running VMs', error, this.#options)
+    const prefix = await this.#prepare()
+    const guests = new Map<string, QemuGuest>()
+    for (const process of await findProcesses(prefix)) {
+      const { name } = process
+      const runId = name.slice(prefix.length)
+      if (guests.has(runId) || !RUN_ID.test(runId)) continue
+      guests.set(runId, this.#supervise({ name, process, directory: join(this.#runs, runId) }))
     }
+    await removeEntries(this.#runs, (runId) => !guests.has(runId)).catch((err) =>
+      this.#options.log.warn({ err }, 'cannot remove leftover files'),
+    )
+    await this.#disks.clean()
+    const timeout = sleep(ADOPT_TIMEOUT_MS, true, { ref: false })
+    for (const [runId, guest] of guests) {
+      if (!(await Promise.race([guest.booted, timeout]))) guests.delete(runId)
+    }
+    return guests
   }
 
   async start(launch: Launch, cancelled: AbortSignal): Promise<Guest> {

@@ -51,7 +51,7 @@ export function qemuArguments(launch: Launch, name: string, path: string, option
   return [
     ['-name', name, '-S', '-no-shutdown', ...baseArguments(options.accelerator)],
     ['-smp', String(launch.cpus), '-m', `${launch.memoryMiB}M`],
-    // A suspended guest would look as if it ran, and nothing could wake it.
+    // Nothing could wake a suspended guest.
     ['-global', 'ICH9-LPC.disable_s3=1'],
     ['-device', 'pvpanic', '-action', 'panic=pause'],
     ['-blockdev', JSON.stringify(disk)],

@@ -210,15 +210,18 @@ describe('QEMU', { skip, concurrency: 3, timeout: 120_000 }, () => {
     assert.deepEqual([...host.files('runs'), ...host.files('disks')], [])
   })
 
-  test('a reboot continues the run, and a panic ends it', async (t) => {
+  test('a reboot continues the run, and a panic or a suspension ends it', async (t) => {
     const host = hostOf(t)
     // Send 'r', and reset through port 0xcf9.
     host.addImage('reboot', 'baf803 b072 ee baf90c b006 ee')
     // Write to the pvpanic device.
     host.addImage('panic', 'ba0505 b001 ee')
+    // Enter the ACPI state S3.
+    host.addImage('suspend', 'ba0406 b80024 ef')
     const start = (image: string) => host.open().start(launchOf('ephemeral', { image }), NEVER)
     await expectOutput(await start('reboot'), 'rr')
     assert.equal(await (await start('panic')).ended, "the guest's kernel panicked")
+    assert.match(String(await (await start('suspend')).ended), /in the state suspended/)
   })
 
   test('only the last 64 KiB of output are kept', async (t) => {

@@ -1,0 +1,50 @@
+/** The agent's start and end on a real host. No cluster is needed. */
+
+import assert from 'node:assert/strict'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type TestContext, test } from 'node:test'
+import { CommandError } from 'plasma/cli'
+import { fencingOf, runAgentFrom } from '../../../apps/vmc/agent/main.ts'
+import { until } from '../../support/cluster.ts'
+
+const skip = process.platform !== 'linux'
+
+function directoryOf(t: TestContext): string {
+  const root = fs.mkdtempSync(join(tmpdir(), 'plasma-vmc-agent-'))
+  t.after(() => fs.rmSync(root, { recursive: true }))
+  return root
+}
+
+test('a directory that cannot be used gives a clear error', { skip }, async (t) => {
+  const root = directoryOf(t)
+  const file = join(root, 'agent.yaml')
+  fs.writeFileSync(join(root, 'key'), 'secret')
+  fs.mkdirSync(join(root, 'data'))
+  fs.writeFileSync(join(root, 'data/runs'), '')
+  async function fails(settings: string, message: RegExp): Promise<void> {
+    const common = `cluster: { endpoints: ['127.0.0.1:1'], tokenFile: key }
+data: data\naccelerator: tcg\nqemu: sh\nqemuImg: sh\n`
+    fs.writeFileSync(file, common + settings)
+    const running = runAgentFrom(file, { info() {}, warn() {} }, t.signal)
+    await assert.rejects(running, CommandError)
+    await assert.rejects(running, message)
+  }
+  await fails('name: h1\nimages: key/images', /images: .* is not an accessible directory/)
+  await fails('name: h1\nimages: key', /images: .* is not an accessible directory/)
+  await fails('name: h1\nimages: .', /cannot use the data directory: .*runs/)
+  await fails('name: h2\nimages: .', /belongs to the host h1. If it is a copy, remove it/)
+})
+
+test('a fence command ends with the agent, and does not succeed', { skip }, async (t) => {
+  const started = join(directoryOf(t), 'started')
+  const script = 'trap "exit 0" TERM; touch "$0"; for i in $(seq 100); do sleep 0.1; done'
+  const stop = new AbortController()
+  const command: [string, ...string[]] = ['sh', '-c', script, started]
+  const fencing = fencingOf({ fence: { command, afterSeconds: 1 } }, 'agent.yaml', stop.signal)
+  const running = fencing!.powerOff('h1')
+  await until(30_000, String, () => fs.existsSync(started))
+  stop.abort()
+  await assert.rejects(running)
+})
