@@ -5,13 +5,15 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type AppSmoke, ensure, findProgram, retryFor, type SmokeContext } from 'plasma/cli'
 import { vm } from './actors/vm.ts'
+import { readIdentity } from './agent/identity.ts'
 import { INSTALL_QEMU, runAgentFrom } from './agent/main.ts'
 import { readConsole } from './commands/console.ts'
 import { readStatus } from './commands/session.ts'
+import { processPrefix } from './qemu/hypervisor.ts'
+import { killAll } from './qemu/processes.ts'
 import { SAMPLE_GREETING, SAMPLE_IMAGE, setUpAgent } from './setup.ts'
 
 const TIMEOUT_MS = 60_000
-const CLEANUP_MS = 10_000
 
 const orgOf = ({ name }: SmokeContext): string => `${name}-vmc`
 const keyOf = (context: SmokeContext): string => `${orgOf(context)}/shop/web`
@@ -34,9 +36,7 @@ export const checks: AppSmoke['checks'] = [
       )
       const { failed } = await startAgent(context)
       const spec = { image: SAMPLE_IMAGE, cpus: 1, memoryMiB: 16, disk: 'local' } as const
-      await retryFor(CLEANUP_MS, () => client.actor(vm, key).create(spec))
-      // A guest outlives its agent.
-      context.defer(() => deleteVm(context, CLEANUP_MS).catch(() => {}))
+      await retryFor(TIMEOUT_MS, () => client.actor(vm, key).create(spec))
       const booted = retryFor(TIMEOUT_MS, async () => {
         const [status, { bytes }] = [await readStatus(client, key), await readConsole(client, key)]
         ensure(bytes.includes(SAMPLE_GREETING), `it is ${status?.observed}: ${status?.error}`)
@@ -48,7 +48,13 @@ export const checks: AppSmoke['checks'] = [
   {
     name: 'the VM is deleted',
     async run(context) {
-      await deleteVm(context, TIMEOUT_MS)
+      const { client } = context
+      const key = keyOf(context)
+      await client.actor(vm, key).delete()
+      await retryFor(TIMEOUT_MS, async () => {
+        const status = await readStatus(client, key)
+        ensure(status === undefined, `it is ${status?.observed}: ${status?.error}`)
+      })
       return 'its process has ended, and its disk is erased'
     },
   },
@@ -66,18 +72,11 @@ async function startAgent(context: SmokeContext): Promise<{ failed: Promise<neve
   context.defer(async () => {
     stop.abort()
     await running.catch(() => {})
+    // A guest outlives its agent, and after Ctrl-C no cluster is left that could delete it.
+    const { machine } = readIdentity(join(directory, 'data'), 'smoke')
+    await killAll(undefined, processPrefix(machine))
   })
   const failed = new Promise<never>((_, reject) => running.catch(reject))
   failed.catch(() => {})
   return { failed }
-}
-
-async function deleteVm(context: SmokeContext, timeoutMs: number): Promise<void> {
-  const { client } = context
-  const key = keyOf(context)
-  if ((await readStatus(client, key)) !== undefined) await client.actor(vm, key).delete()
-  await retryFor(timeoutMs, async () => {
-    const status = await readStatus(client, key)
-    ensure(status === undefined, `it is ${status?.observed}: ${status?.error}`)
-  })
 }

@@ -18,6 +18,7 @@ import {
 } from './protocol.ts'
 import { scheduler } from './scheduler.ts'
 
+export const NO_SUCH_VM = 'there is no such VM'
 const FIRST_RETRY_MS = 1000
 const MAX_RETRY_MS = 60_000
 /** A run that lasted this long resets the backoff. */
@@ -127,7 +128,7 @@ export const vm = defineDurableActor({
 })
 
 function specOf({ spec }: VmState): Spec & { readonly uid: string } {
-  if (spec === null) throw new Error('there is no such VM')
+  if (spec === null) throw new Error(NO_SUCH_VM)
   return spec
 }
 

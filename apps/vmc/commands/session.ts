@@ -2,7 +2,7 @@
 
 import { type ClusterFlags, CommandError, EXIT, type Session, withSession } from 'plasma/cli'
 import { ActorError, type PlasmaClient } from 'plasma/client'
-import { vm } from '../actors/vm.ts'
+import { NO_SUCH_VM, vm } from '../actors/vm.ts'
 import { statusOf, type VmStatus } from '../status.ts'
 
 const NOT_LOADED =
@@ -17,6 +17,7 @@ export const withVmSession = <Flags extends ClusterFlags>(
       await run(session, ...args)
     } catch (error) {
       if (!(error instanceof ActorError)) throw error
+      if (error.thrown?.message === NO_SUCH_VM) throw noSuchVm(args[0] as string)
       if (error.code === 'threw') throw new CommandError(`${args[0]}: ${error.message}`)
       if (error.code !== 'not-found') throw error
       const kinds = await session.client.actors.kinds()
@@ -35,4 +36,4 @@ export const readStatus = async (
 ): Promise<VmStatus | undefined> => statusOf((await client.actors.inspect(vm, key))?.state)
 
 export const noSuchVm = (key: string): CommandError =>
-  new CommandError(`${key}: there is no such VM`, EXIT.notFound)
+  new CommandError(`${key}: ${NO_SUCH_VM}`, EXIT.notFound)

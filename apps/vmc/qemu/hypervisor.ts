@@ -20,6 +20,8 @@ const START_TIMEOUT_MS = 60_000
 const ADOPT_TIMEOUT_MS = 2000
 const CANCELLED = 'the start was cancelled'
 
+export const processPrefix = (machine: string): string => `plasma-vmc-${machine}-`
+
 export class QemuHypervisor implements Hypervisor {
   readonly #options: QemuOptions
   readonly #disks: Disks
@@ -100,7 +102,7 @@ export class QemuHypervisor implements Hypervisor {
       // Access to a QMP socket is access to the agent's account.
       await mkdir(directory, { recursive: true, mode: 0o700 })
     }
-    return `plasma-vmc-${this.#options.machine}-`
+    return processPrefix(this.#options.machine)
   }
 
   #supervise(run: Run): QemuGuest {
