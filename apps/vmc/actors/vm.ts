@@ -71,7 +71,8 @@ export const vm = defineDurableActor({
     create: handler(spec, (state, spec, context) => {
       if (state.desired === 'deleted') throw new Error('a VM with this name is being deleted')
       if (state.spec !== null) throw new Error('a VM with this name exists')
-      const parsed = name.safeParse(context.self.key.split('/')[2])
+      // With `access: open`, nothing else checks the org and the project.
+      const parsed = z.array(name).safeParse(context.self.key.split('/'))
       if (!parsed.success) throw new Error(`invalid name: ${parsed.error.issues[0]?.message}`)
       state.spec = { ...spec, uid: newId(context) }
       want(state, 'running', context)

@@ -13,15 +13,15 @@ export const withVmSession = <Flags extends ClusterFlags>(
   run: (session: Session<Flags>, ...args: string[]) => Promise<void>,
 ) =>
   withSession<Flags>(async (session, _flags, ...args) => {
+    // Otherwise a read would only find nothing.
+    const kinds = await session.client.actors.kinds()
+    if (!kinds.some(({ kind }) => kind === vm.kind)) throw new CommandError(NOT_LOADED)
     try {
       await run(session, ...args)
     } catch (error) {
-      if (!(error instanceof ActorError)) throw error
-      if (error.thrown?.message === NO_SUCH_VM) throw noSuchVm(args[0] as string)
-      if (error.code === 'threw') throw new CommandError(`${args[0]}: ${error.message}`)
-      if (error.code !== 'not-found') throw error
-      const kinds = await session.client.actors.kinds()
-      throw kinds.some(({ kind }) => kind === vm.kind) ? error : new CommandError(NOT_LOADED)
+      if (!(error instanceof ActorError && error.code === 'threw')) throw error
+      if (error.message === NO_SUCH_VM) throw noSuchVm(args[0] as string)
+      throw new CommandError(`${args[0]}: ${error.message}`)
     }
   })
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
 import { type ClientContext, simulate } from 'plasma/sim'
-import type { Report } from '../../../apps/vmc/actors/host.ts'
+import type { Orders, Report } from '../../../apps/vmc/actors/host.ts'
 import { MAX_RUNS_PER_HOST, SCHEDULER_KEY } from '../../../apps/vmc/actors/protocol.ts'
 import { host, scheduler, vm, vmConsole } from '../../../apps/vmc/actors.ts'
 import { AgentProcess } from './agent-process.ts'
@@ -36,11 +36,18 @@ function observe({ cluster }: ClientContext, names: string[], validMs = 60_000) 
 async function attach({ cluster, sleep }: ClientContext, name: string) {
   const session = (await cluster.actor(host, name).attach({ machine: '0'.repeat(32) }))!
   const empty = { session, known: [], started: [], ended: [], output: { batch: 0, chunks: [] } }
-  return async (report: Partial<Report> = {}) => {
+  return async (report: Partial<Report> = {}): Promise<Orders> => {
     await sleep(500)
     return (await cluster.actor(host, name).sync({ ...empty, ...report }))!
   }
 }
+
+scenario('every part of a name is checked', async ({ cluster }) => {
+  await cluster.actor(vm, WEB).create(SPEC)
+  for (const key of ['\x1b[2J/shop/web', `acme/${'x'.repeat(64)}/web`, 'acme/shop/-web']) {
+    await assert.rejects(cluster.actor(vm, key).create(SPEC), /invalid name/)
+  }
+})
 
 scenario('a VM that fails on one host is retried on another', async (context) => {
   const [broken, working] = [await attach(context, 'h1'), await attach(context, 'h2')]
@@ -105,7 +112,11 @@ scenario('a tenant who fills a host and floods it does not affect another', asyn
 scenario('the console has the last output of a guest that crashed', async (context) => {
   const { cluster, sleep } = context
   const datacenter = new Datacenter()
-  const agent = new AgentProcess('h1', context, datacenter, { isFaulty: () => false, fence() {} })
+  const agent = new AgentProcess('h1', context, datacenter, {
+    isFaulty: () => false,
+    canRenew: () => true,
+    fence() {},
+  })
   await sleep(500)
   await cluster.actor(vm, WEB).create(SPEC)
   while (datacenter.guests.size === 0) await sleep(500)
