@@ -9,7 +9,9 @@ import { CLUSTER_RESOURCE, MAX_PLANES, parseKey, REGISTRY_KEY, REGISTRY_KIND } f
 const CLUSTER_KIND = 'k8s-cluster'
 /** The server sends a heartbeat three times as often. */
 const SERVER_TIMEOUT_MS = 30_000
-const NO_SERVER = 'k8shost-server is not running'
+/** No limit counts rejected control planes, so they must not accumulate. */
+export const REJECTED_TTL_MS = 300_000
+const NO_SERVER = 'k8shost-server is not running or cannot reach Plasma'
 
 const status = z.object({
   phase: z.enum(['pending', 'rejected', 'starting', 'ready', 'degraded', 'unknown', 'deleting']),
@@ -38,6 +40,11 @@ export const cluster = defineDurableActor({
     actions: { create: 'k8s:cluster:create', delete: 'k8s:cluster:delete' },
   },
   state: z.object({ status: status.nullable().default(null) }),
+  timers: {
+    expire(state, _, context) {
+      if (state.status?.phase === 'rejected') context.deleteSelf()
+    },
+  },
   handlers: {
     /** Returns false if it exists. After a rejection, it tries again. */
     create: handler(z.void(), (state, _, context) => {
@@ -61,6 +68,7 @@ export const cluster = defineDurableActor({
       requireRegistry(context)
       const isDeleting = state.status?.phase === 'deleting'
       state.status = { ...state.status, ...next, ...(isDeleting && { phase: 'deleting' }) }
+      if (state.status.phase === 'rejected') context.setTimer('expire', REJECTED_TTL_MS)
     }),
     removed: handler(z.void(), (_state, _, context) => {
       requireRegistry(context)
@@ -125,7 +133,7 @@ export const registry = defineDurableActor({
 })
 
 function rejectionOf({ limits, planes }: RegistryState, key: string): string | undefined {
-  if (limits === null) return `${NO_SERVER}; ask an administrator to start it`
+  if (limits === null) return `${NO_SERVER}; ask an administrator`
   const project = key.slice(0, key.lastIndexOf('/') + 1)
   const fix = 'delete one, or ask an administrator to raise'
   if (planes.filter((each) => each.key.startsWith(project)).length >= limits.perProject) {

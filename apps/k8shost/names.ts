@@ -17,8 +17,8 @@ export const portKey = (port: number): string => `${ROOT}ports/${port}`
 /** Where the API server stores its objects. It adds a slash. */
 export const objectPrefix = (id: string): string => `${ROOT}objects/${id}`
 
-/** The ID of a control plane's service account, role and binding. */
-export const accountId = (id: string): string => `k8shost-plane-${id}`
+/** Starts the IDs of the control planes' service accounts, roles and bindings. */
+export const ACCOUNT_PREFIX = 'k8shost-plane-'
 
 export interface PlaneName {
   readonly org: string

@@ -31,6 +31,8 @@ export interface Permission {
 
 const CONNECT = 'k8s:cluster:connect'
 const ADMIN = 'k8s:access:admin'
+const READ = 'k8s:objects:read'
+const EXEC = 'k8s:objects:exec'
 
 const READ_VERBS = ['get', 'list', 'watch']
 const WRITE_VERBS = ['create', 'update', 'patch', 'delete', 'deletecollection']
@@ -44,6 +46,8 @@ const ACCESS_GROUPS = [
   'apiregistration.k8s.io',
 ]
 const REVIEW_GROUPS = ['authentication.k8s.io', 'authorization.k8s.io']
+/** These limit a namespace. The labels of a Namespace select its Pod Security level. */
+const LIMIT_RESOURCES = ['namespaces', 'resourcequotas', 'limitranges']
 const DISCOVERY_PATH = /^\/(api|apis|openapi|version|healthz|livez|readyz)(\/|$)/
 
 /** Needed to authenticate. A token's scope cannot name a project, so the ID is the whole key. */
@@ -57,16 +61,29 @@ export const connectPermission = (key: string): Permission => ({
 export const scopeFor = (key: string): string =>
   `${CONNECT}@${API_RESOURCE}/${key} k8s:*@${API_RESOURCE}/${key}/*`
 
-export function permissionFor(key: string, request: Request): Permission {
+/** The request needs all of them. */
+export function permissionsFor(key: string, request: Request): readonly Permission[] {
   const action = actionOf(request)
-  if (action === CONNECT) return connectPermission(key)
+  if (action === CONNECT) return [connectPermission(key)]
   const namespace = request.resourceAttributes?.namespace
   const given = Object.entries(request.resourceAttributes ?? request.nonResourceAttributes ?? {})
-  return {
+  const permission = {
     action,
     id: namespace ? `${key}/namespaces/${namespace}` : `${key}/cluster`,
     attributes: Object.fromEntries(given.filter(([, value]) => value !== '')),
   }
+  if (action === ADMIN || action === READ || isWorkload(request)) return [permission]
+  return [permission, { ...permission, action: ADMIN }]
+}
+
+/**
+ * Other objects lead to full access. For example, a Secret in kube-system yields the token of a controller,
+ * and a Node's address can make the API server call itself with its own certificate.
+ */
+function isWorkload({ resourceAttributes }: Request): boolean {
+  if (!resourceAttributes?.namespace) return false
+  const { namespace, group, resource } = resourceAttributes
+  return !namespace.startsWith('kube-') && !(group === '' && LIMIT_RESOURCES.includes(resource))
 }
 
 function actionOf({ resourceAttributes, nonResourceAttributes: other }: Request): string {
@@ -80,7 +97,9 @@ function actionOf({ resourceAttributes, nonResourceAttributes: other }: Request)
   if (REVIEW_GROUPS.includes(group)) return resource.startsWith('selfsubject') ? CONNECT : ADMIN
   if (!isRead && ACCESS_GROUPS.includes(group)) return ADMIN
   if (group === '' && resource === 'serviceaccounts' && subresource === 'token') return ADMIN
-  if (EXEC_SUBRESOURCES.includes(subresource)) return 'k8s:objects:exec'
+  if (EXEC_SUBRESOURCES.includes(subresource)) return EXEC
+  // A kubelet asks about its own endpoints, such as the logs of its machine.
+  if (group === '' && resource === 'nodes' && !['', 'status'].includes(subresource)) return EXEC
   const kind = group === '' && resource === 'secrets' ? 'secrets' : 'objects'
   return `k8s:${kind}:${isRead ? 'read' : 'write'}`
 }

@@ -1,6 +1,7 @@
 /** What a tenant does with control planes. The commands and the smoke check share it. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { CallFailed } from 'plasma/chainfire'
 import { CommandError, EXIT } from 'plasma/cli'
 import type { PlasmaClient } from 'plasma/client'
 import { cluster, type Status } from './actors.ts'
@@ -43,9 +44,18 @@ export async function waitFor(
 }
 
 /** Exchanges a credential for an access token that only this control plane accepts. */
-export const issueToken = (
+export async function issueToken(
   client: PlasmaClient,
   key: string,
   credential: string,
-): Promise<{ readonly accessToken: string; readonly expiresInSeconds: number }> =>
-  client.tokens.issue({ proof: { $case: 'secret', value: credential }, scope: scopeFor(key) })
+): Promise<{ readonly accessToken: string; readonly expiresInSeconds: number }> {
+  const scope = scopeFor(key)
+  try {
+    return await client.tokens.issue({ proof: { $case: 'secret', value: credential }, scope })
+  } catch (error) {
+    if (!(error instanceof CallFailed && error.codeName === 'INVALID_ARGUMENT')) throw error
+    throw new CommandError(
+      `${error.message}; use a credential whose scope includes "${scope}", or pass this one to "kubectl --token"`,
+    )
+  }
+}

@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { type ClusterFlags, CommandError, setUpService } from 'plasma/cli'
 import type { PlasmaClient } from 'plasma/client'
-import { API_RESOURCE, accountId, REGISTRY_KEY, REGISTRY_KIND, ROOT } from './names.ts'
+import { ACCOUNT_PREFIX, API_RESOURCE, REGISTRY_KEY, REGISTRY_KIND, ROOT } from './names.ts'
 import { isAdvertisable } from './server/config.ts'
 import { requireSupport } from './server/server.ts'
 import { unless } from './server/storage.ts'
@@ -11,16 +11,16 @@ import { unless } from './server/storage.ts'
 const allow = (resource: string, ...actions: string[]) => ({ actions, resources: [resource] })
 
 /** It can grant only what it holds, so the accounts that it creates are confined to its keys. */
-const SERVER_PERMISSIONS = [
+export const SERVER_PERMISSIONS = [
   allow(`key/${ROOT}*`, 'chainfire:kv:*'),
   allow('*', 'chainfire:lease:grant', 'chainfire:lease:keep-alive', 'chainfire:lease:revoke'),
   allow('*', 'chainfire:member:read'),
   allow(`actor/${REGISTRY_KIND}/${REGISTRY_KEY}`, 'actor:durable:call', 'actor:durable:read'),
   allow(`${API_RESOURCE}/*`, 'iam:decision:ask'),
   ...['service-account', 'role', 'binding'].map((kind) =>
-    allow(`${kind}/${accountId('*')}`, `iam:${kind}:create`, `iam:${kind}:delete`),
+    allow(`${kind}/${ACCOUNT_PREFIX}*`, `iam:${kind}:create`, `iam:${kind}:delete`),
   ),
-  allow(`service-account/${accountId('*')}`, 'iam:credential:*'),
+  allow(`service-account/${ACCOUNT_PREFIX}*`, 'iam:credential:*'),
 ]
 
 const CONNECT = ['k8s:cluster:get', 'k8s:cluster:connect']

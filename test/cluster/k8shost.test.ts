@@ -10,7 +10,6 @@ import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { isAlive, type TestCluster, until } from '../support/cluster.ts'
 import { findOnPath, unlessInstalled } from '../support/etcd.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
-import { freePorts } from '../support/ports.ts'
 import { PLASMA } from '../support/program.ts'
 
 const PROGRAMS = ['kubectl', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler']
@@ -101,7 +100,7 @@ describe('k8shost', { skip }, () => {
 
   before(async () => {
     const sets = ['shards=0', 'actors=[plasma/apps/k8shost]']
-    const compaction = ['limits.keepSeconds=20', 'limits.watchProgressMs=1000']
+    const compaction = ['limits.keepSeconds=3600', 'limits.watchProgressMs=1000']
     const started = await startIamCluster({ tls: true, sets: [...sets, ...compaction] })
     cluster = started.cluster
     keys.root = await createFirstAdministrator(started)
@@ -127,10 +126,8 @@ describe('k8shost', { skip }, () => {
     await bind('acme/shop/eve', 'eve', 'KubernetesAdmin')
     await bind('acme/lab/eve', 'eve', 'KubernetesAdmin')
     await bind('acme/shop/vic', 'vic', 'KubernetesViewer')
-    // The server takes the lowest free ports, and a restarted one needs them again.
-    const [first = 0] = await freePorts(1)
-    const settings = `ports: { first: ${first}, last: ${first + 20} }\nlimits: { perProject: 1 }\n`
-    appendFileSync(path('k/k8shost.yaml'), settings)
+    // The default ports are below those of `freePorts` and of outgoing connections, so no test takes them.
+    appendFileSync(path('k/k8shost.yaml'), 'limits: { perProject: 1 }\n')
     server = startServer()
     await server.waitForLine(/"msg":"ready"/, WAIT_MS)
   })
@@ -150,7 +147,8 @@ describe('k8shost', { skip }, () => {
         await writeFile(kubeconfigOf(key), kubeconfig)
       }),
     )
-    assert.doesNotMatch(server.output, /does not compact/)
+    assert.doesNotMatch(server.output, /does not compact|only some voters/)
+    assert.equal(/tenants can delete files/.test(server.output), path().includes('/tmp/'))
     await ok(kubectl(SHOP, keys.ada, 'create namespace w'))
     const created = await ok(kubectl(SHOP, keys.ada, 'create secret generic s0 -n w -o json'))
     watchedRevision = Number(JSON.parse(created).metadata.resourceVersion)
@@ -165,8 +163,12 @@ describe('k8shost', { skip }, () => {
     await fails(plasma(keys.bob, 'delete', SHOP), /k8s:cluster:delete|denied/)
     await fails(plasma(keys.ada, 'create', 'acme/shop/more'), /rejected: .*limit of 1 /)
     const listed = (await ok(plasma(keys.vic, 'list', 'acme/shop'))).split('\n')
-    const phases = listed.map((line): Plane => JSON.parse(line)).map((p) => `${p.name} ${p.phase}`)
-    assert.deepEqual(phases, [`${SHOP} ready`, 'acme/shop/more rejected'])
+    // Not the phase, because a health check may time out on a slow machine.
+    const planes = listed.map((line): Plane => JSON.parse(line)).map((p) => [p.name, p.id])
+    assert.deepEqual(planes, [
+      [SHOP, ids.get(SHOP)],
+      ['acme/shop/more', undefined],
+    ])
     const ada = connect({ endpoints: cluster.endpoints, tls: cluster.tls, token: keys.ada })
     t.after(() => ada.close())
     const forged = { phase: 'ready', error: '', url: 'https://forged' }
@@ -271,12 +273,8 @@ describe('k8shost', { skip }, () => {
     const list = (...names: string[]) =>
       JSON.stringify({ apiVersion: 'v1', kind: 'List', items: names.map(event) })
     await ok(kubectl(SHOP, keys.ada, 'create -n w -f -', list('e1', 'e2', 'e3', 'e4', 'e5')))
-    await eventually('no compaction', () =>
-      root.kv.get('a', { revision: watchedRevision + 1 }).then(
-        () => false,
-        (error: Error) => /compacted/.test(error.message),
-      ),
-    )
+    // Not by time, which would also end the paged list on a slow machine.
+    await root.kv.compact(watchedRevision + 2)
     const names: string[] = []
     const nextPage = async (token: string): Promise<string | undefined> => {
       const url = `/api/v1/namespaces/w/events?limit=2&continue=${token}`

@@ -70,6 +70,16 @@ export class Component {
   }
 
   #start(): void {
+    this.#startedMs = performance.now()
+    try {
+      this.#spawn()
+    } catch (error) {
+      // `spawn` throws for some errors, such as a lack of memory.
+      this.#onExit(`could not be started: ${(error as Error).message}`)
+    }
+  }
+
+  #spawn(): void {
     const { name, program, args, directory, log } = this.#options
     // The environment is not inherited, because it may hold credentials and proxy settings.
     const child = spawn('/bin/sh', ['-c', WRAPPER, name, program, ...args], {
@@ -79,7 +89,6 @@ export class Component {
       stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
     })
     this.#child = child
-    this.#startedMs = performance.now()
     log.info({ component: name, componentPid: child.pid }, 'component started')
     let tail = ''
     for (const output of [child.stdout, child.stderr]) {

@@ -64,8 +64,10 @@ export async function serveEtcdProxy(options: ProxyOptions): Promise<{ close(): 
     client.on('stream', (stream, headers) => forward(upstream, stream, headers, options.token()))
   }
 
-  const server = createServer((socket) => void accept(socket))
+  const server = createServer((socket) => accept(socket).catch(() => socket.destroy()))
   await once(server.listen(options.path), 'listening')
+  // The API server connects again if its connection could not be accepted.
+  server.on('error', ignore)
   return {
     close() {
       server.close()
@@ -124,7 +126,10 @@ function forward(
     call.respond(response, { endStream: true })
   }
   upstream.streams++
-  request.on('error', ignore)
+  request.on('error', (error: NodeJS.ErrnoException) => {
+    // A connection carries at most 2^30 requests.
+    if (error.code === 'ERR_HTTP2_OUT_OF_STREAMS') session.destroy()
+  })
   request.once('response', (response, flags) => {
     if (!isOpen()) return
     const endStream = (flags & constants.NGHTTP2_FLAG_END_STREAM) !== 0

@@ -95,7 +95,7 @@ export class Instance {
       if (name.endsWith('.sock')) await rm(join(directory, name))
     }
     const { address } = await lookup(config.advertise, { order: 'ipv4first' })
-    this.#apiKey = await replaceApiKey(client, id)
+    this.#apiKey = await replaceApiKey(client, id, record)
     this.#keyCheckedMs = performance.now()
     const sockets: string[] = []
     for (const endpoint of config.cluster.endpoints) {
@@ -142,7 +142,7 @@ export class Instance {
     const { client, log } = this.#deps
     try {
       if ((await identityOf(client, this.#apiKey)) !== undefined) return
-      this.#apiKey = await replaceApiKey(client, this.#entry.id)
+      this.#apiKey = await replaceApiKey(client, this.#entry.id, this.#record)
       log.warn({}, 'replaced a revoked API key')
     } catch (error) {
       log.warn({ error }, 'cannot check the API key')

@@ -1,6 +1,6 @@
 /** k8shost-server: while it holds the lock, it runs the control planes that the registry lists. */
 
-import { mkdir, readdir, rm } from 'node:fs/promises'
+import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CallFailed } from 'plasma/chainfire'
@@ -25,6 +25,10 @@ export async function runServer(config: ServerConfig, log: Log, signal: AbortSig
   await mkdir(planesDirectory(config), { recursive: true, mode: 0o700 }).catch((error: Error) => {
     throw new CommandError(`cannot create the data directory: ${error.message}`)
   })
+  // kube-controller-manager deletes a released hostPath volume on this machine if its path contains /tmp/.
+  if ((await realpath(planesDirectory(config))).includes('/tmp/')) {
+    log.warn({ data: config.data }, 'tenants can delete files below a tmp directory; move data')
+  }
   const client = connect({ ...config.cluster, timeoutMs: REQUEST_TIMEOUT_MS })
   const server = new Server({ config, client, log })
   try {
@@ -44,7 +48,8 @@ class Server {
   readonly #planes = new Map<string, Reconciler>()
   #role: 'unchecked' | 'checked' | 'waiting' | 'active' = 'unchecked'
   readonly #startedMs = performance.now()
-  #isFailing = false
+  /** Each kind of failure is logged when it begins, so that an outage cannot hide a revoked key. */
+  #failure: 'refused' | 'other' | undefined
   #heartbeatMs = 0
 
   constructor(deps: Deps) {
@@ -59,13 +64,14 @@ class Server {
       if (this.#role === 'unchecked') await this.#checkCluster()
       const holder = await this.#lock.otherHolder()
       await (holder === undefined ? this.#lead() : this.#wait(holder))
-      if (this.#isFailing) log.info({}, 'requests to Plasma succeed again')
-      this.#isFailing = false
+      if (this.#failure) log.info({}, 'requests to Plasma succeed again')
+      this.#failure = undefined
     } catch (error) {
       if (error instanceof CommandError) throw error
-      if (!this.#isFailing)
+      const failure = isRefusal(error) ? 'refused' : 'other'
+      if (failure !== this.#failure)
         log.warn({ error: String(error) }, 'a request to Plasma failed; retrying')
-      this.#isFailing = true
+      this.#failure = failure
     }
   }
 
@@ -81,9 +87,9 @@ class Server {
   }
 
   async #checkCluster(): Promise<void> {
-    const { client, log } = this.#deps
-    const { autoCompaction } = await client.members.list().catch((error: unknown) => {
-      if (!(error instanceof CallFailed) || error.outcome !== 'refused') throw error
+    const { client, config, log } = this.#deps
+    const { autoCompaction, members } = await client.members.list().catch((error: unknown) => {
+      if (!isRefusal(error)) throw error
       if (performance.now() - this.#startedMs < NEW_KEY_MS) throw error
       throw new CommandError(
         `the cluster rejects cluster.tokenFile: ${error.message}; create a key with "plasma k8s setup"`,
@@ -95,6 +101,10 @@ class Server {
         {},
         'the cluster does not compact its history, so Kubernetes will fill its quota; set limits.keepSeconds on every node',
       )
+    }
+    const voters = members.filter(({ role }) => role === 'voter').length
+    if (config.cluster.endpoints.length < voters) {
+      log.warn({ voters }, 'cluster.endpoints lists only some voters, which limits failover')
     }
     this.#role = 'checked'
   }
@@ -139,6 +149,9 @@ class Server {
     for (const id of ids) this.#planes.delete(id)
   }
 }
+
+const isRefusal = (error: unknown): error is CallFailed =>
+  error instanceof CallFailed && error.outcome === 'refused'
 
 function logFor(log: Log, { key: plane, id }: Entry): Log {
   const at = (level: keyof Log) => (fields: object, message: string) =>

@@ -1,9 +1,10 @@
 /** What Plasma holds for a control plane: its record, objects and account. Every step can be repeated. */
 
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { CallFailed, type PlasmaClient, textOf } from 'plasma/chainfire'
-import { accountId, objectPrefix, portKey, recordKey } from '../names.ts'
+import { ACCOUNT_PREFIX, objectPrefix, portKey, recordKey } from '../names.ts'
 import { hostsOf, type ServerConfig } from './config.ts'
 import { createPki, needsRenewal, type Pki, renewPki } from './pki.ts'
 
@@ -13,6 +14,11 @@ const DELETE_TIMEOUT_MS = 60_000
 export interface PlaneRecord {
   readonly port: number
   readonly pki: Pki
+  /**
+   * The ID of its service account, role and binding. Tenants must not be able to guess it: if one bound a
+   * role to the account, IAM would let the server neither create its keys nor delete it.
+   */
+  readonly account: string
 }
 
 /** Creates the record if there is none, and renews its certificates if that is due. */
@@ -46,15 +52,17 @@ async function createRecord(
   id: string,
 ): Promise<PlaneRecord> {
   const pki = await createPki(id, hostsOf(config))
+  const account = `${ACCOUNT_PREFIX}${id}-${randomBytes(12).toString('hex')}`
   const { first, last } = config.ports
   for (let port = first; port <= last; port++) {
     if (!(await canListen(config.host, port))) continue
+    const record = { port, pki, account }
     const puts = [
       { op: 'put', key: portKey(port), value: id },
-      { op: 'put', key: recordKey(id), value: JSON.stringify({ port, pki }) },
+      { op: 'put', key: recordKey(id), value: JSON.stringify(record) },
     ] as const
     const compare = puts.map(({ key }) => ({ key, target: 'version', is: '=', to: 0 }) as const)
-    if ((await client.kv.txn({ compare, success: puts })).succeeded) return { port, pki }
+    if ((await client.kv.txn({ compare, success: puts })).succeeded) return record
   }
   throw new Error(`no port from ${first} to ${last} is free on ${config.host}`)
 }
@@ -74,12 +82,16 @@ async function canListen(host: string, port: number): Promise<boolean> {
  * Creates the account if there is none, and returns a new API key, which is stored nowhere. Earlier keys
  * are revoked, so the components of an earlier server lose their access.
  */
-export async function replaceApiKey(client: PlasmaClient, planeId: string): Promise<string> {
-  const id = accountId(planeId)
+export async function replaceApiKey(
+  client: PlasmaClient,
+  planeId: string,
+  { account: id }: PlaneRecord,
+): Promise<string> {
   const title = 'A Kubernetes API server of k8shost'
   const permissions = [
     { actions: ['chainfire:kv:*'], resources: [`key/${objectPrefix(planeId)}/*`] },
-    { actions: ['chainfire:lease:grant'], resources: ['*'] },
+    // With `*`, a tenant's `who-can` query about its own resources would show the account.
+    { actions: ['chainfire:lease:grant'], resources: ['lease/*'] },
   ]
   const principal = { kind: 'service-account', id } as const
   for (const record of [
@@ -106,17 +118,20 @@ async function revokeKeys(client: PlasmaClient, account: string): Promise<void> 
 }
 
 export async function removeStorage(client: PlasmaClient, id: string): Promise<void> {
-  await revokeKeys(client, accountId(id))
+  const stored = await readRecord(client, id)
+  // The record is created first, and deleted last.
+  if (stored === undefined) return
+  const { account, port } = stored.record
+  await revokeKeys(client, account)
   for (const kind of ['binding', 'role', 'service-account'] as const) {
-    await unless('NOT_FOUND', client.iam.remove(kind, accountId(id)))
+    await unless('NOT_FOUND', client.iam.remove(kind, account))
   }
   await client.kv.delete(`${objectPrefix(id)}/`, { prefix: true, timeoutMs: DELETE_TIMEOUT_MS })
-  const stored = await readRecord(client, id)
-  if (stored === undefined) return
-  await client.kv.txn({
+  const { succeeded } = await client.kv.txn({
     compare: [{ key: recordKey(id), target: 'mod', is: '=', to: stored.revision }],
-    success: [recordKey(id), portKey(stored.record.port)].map((key) => ({ op: 'delete', key })),
+    success: [recordKey(id), portKey(port)].map((key) => ({ op: 'delete', key })),
   })
+  if (!succeeded) throw new Error('another server has changed the record')
 }
 
 /** Returns undefined if the request fails with this gRPC status. */

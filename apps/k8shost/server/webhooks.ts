@@ -10,13 +10,22 @@ import { CallFailed, type PlasmaClient } from 'plasma/chainfire'
 import type { CertificateWithKey, Log } from 'plasma/cli'
 import { PrincipalKind } from 'plasma/iam'
 import { API_RESOURCE } from '../names.ts'
-import { connectPermission, type Permission, permissionFor, requestSchema } from '../permissions.ts'
+import {
+  connectPermission,
+  type Permission,
+  permissionsFor,
+  requestSchema,
+} from '../permissions.ts'
+import { unless } from './storage.ts'
 
 /** Starts the name of every IAM user, so that none can be one of Kubernetes' `system:` users. */
 export const USER_PREFIX = 'plasma:'
 const SCOPE_EXTRA = 'plasma/scope'
 const MAX_BODY_BYTES = 64 * 1024
 const MAX_REVIEWS_IN_FLIGHT = 256
+/** Anyone who reaches the API server can cause a review. */
+const WARNING_INTERVAL_MS = 10_000
+const MALFORMED = { allowed: false, reason: 'malformed' }
 
 const PRINCIPAL_KINDS = new Map<string, PrincipalKind>([
   ['user', PrincipalKind.USER],
@@ -60,6 +69,7 @@ export async function serveWebhooks(
   const token = randomBytes(32).toString('hex')
   const expected = Buffer.from(`Bearer ${token}`)
   let inFlight = 0
+  let warnedMs = Number.NEGATIVE_INFINITY
 
   async function respond(request: IncomingMessage): Promise<[number, object?]> {
     const given = Buffer.from(request.headers.authorization ?? '')
@@ -74,7 +84,10 @@ export async function serveWebhooks(
         : reviewAccess(client, key, review.spec))
       return [200, { apiVersion: review.apiVersion, kind: review.kind, status }]
     } catch (error) {
-      log.warn({ error }, 'IAM did not decide a review')
+      if (performance.now() - warnedMs >= WARNING_INTERVAL_MS) {
+        warnedMs = performance.now()
+        log.warn({ error: String(error) }, 'IAM did not decide a review')
+      }
       return [503]
     } finally {
       inFlight--
@@ -88,6 +101,7 @@ export async function serveWebhooks(
   // The API server closes idle connections first, so that no review meets a closing one.
   server.keepAliveTimeout = 120_000
   await once(server.listen(0, '127.0.0.1'), 'listening')
+  server.on('error', (error) => log.warn({ error }, 'cannot accept a connection'))
   const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}`
   return { url, token, close: () => server.close().closeAllConnections() }
 }
@@ -122,7 +136,7 @@ export async function identityOf(
   client: PlasmaClient,
   token: string,
 ): Promise<{ readonly principal: string; readonly scope: string } | undefined> {
-  if (!/^[!-~]{1,8192}$/.test(token)) return undefined
+  if (!isIamCredential(token)) return undefined
   try {
     const identity = await client.tokens.whoAmI({ token })
     return identity.principal === '' ? undefined : identity
@@ -132,19 +146,39 @@ export async function identityOf(
   }
 }
 
+/**
+ * Whether it has the form of an API key or an access token. The API server also sends each of its own tokens
+ * that it rejects, such as those of deleted Pods, which IAM would audit.
+ */
+function isIamCredential(token: string): boolean {
+  if (!/^[!-~]{1,8192}$/.test(token)) return false
+  if (token.startsWith('plasma_')) return true
+  const [header = ''] = token.split('.')
+  try {
+    return JSON.parse(Buffer.from(header, 'base64url').toString()).typ === 'at+jwt'
+  } catch {
+    return false
+  }
+}
+
 /** If IAM neither allows nor forbids the request, RBAC decides. */
 async function reviewAccess(client: PlasmaClient, key: string, spec: AccessSpec): Promise<object> {
   if (!spec.user.startsWith(USER_PREFIX)) return { allowed: false }
   const principal = spec.user.slice(USER_PREFIX.length)
   const scope = spec.extra[SCOPE_EXTRA]?.[0] ?? ''
-  const permission = permissionFor(key, spec)
-  const { allowed, reason } = await decide(client, key, principal, scope, permission)
-  if (allowed) return { allowed }
-  return {
-    allowed,
-    denied: reason !== 'no-permission',
-    reason: `IAM does not allow ${permission.action} on ${API_RESOURCE}/${permission.id} (${reason})`,
+  let undecided: object | undefined
+  for (const permission of permissionsFor(key, spec)) {
+    const { allowed, reason } = await decide(client, key, principal, scope, permission)
+    if (allowed) continue
+    const status = {
+      allowed,
+      denied: reason !== 'no-permission',
+      reason: `IAM does not allow ${permission.action} on ${API_RESOURCE}/${permission.id} (${reason})`,
+    }
+    if (status.denied) return status
+    undecided ??= status
   }
+  return undecided ?? { allowed: true }
 }
 
 async function decide(
@@ -156,13 +190,13 @@ async function decide(
 ): Promise<{ readonly allowed: boolean; readonly reason: string }> {
   const [kindName = '', ...rest] = principal.split('/')
   const kind = PRINCIPAL_KINDS.get(kindName)
-  if (kind === undefined) return { allowed: false, reason: 'malformed' }
+  if (kind === undefined) return MALFORMED
   const [orgId = '', projectId = ''] = key.split('/')
   const scalars = Object.entries(attributes).map(
     ([name, value]) => [name, { value: { $case: 'text', value } }] as const,
   )
   const resource = { kind: API_RESOURCE, id, orgId, projectId, ownerId: '', labels: {} }
-  return client.iam.authorize({
+  const decision = client.iam.authorize({
     principal: { kind, id: rest.join('/') },
     action,
     resource: { ...resource, attributes: Object.fromEntries(scalars) },
@@ -170,4 +204,5 @@ async function decide(
     context: NO_CONTEXT,
     consistency: undefined,
   })
+  return (await unless('INVALID_ARGUMENT', decision)) ?? MALFORMED
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ActorError, simulate } from 'plasma/sim'
-import { cluster as plane, registry } from '../../../apps/k8shost/actors.ts'
+import { cluster as plane, REJECTED_TTL_MS, registry } from '../../../apps/k8shost/actors.ts'
 
 const LIMITS = { total: 3, perProject: 2 }
 const KEYS = ['o/a/1', 'o/a/2', 'o/a/3', 'o/b/1', 'o/b/2']
@@ -93,6 +93,25 @@ test('a status comes only from the registry, and says when the server is gone', 
       await server.cleaned({ id })
       assert.equal(await status(), undefined)
       assert.equal(await tenant.delete(), false)
+    },
+  })
+})
+
+test('a rejected control plane is forgotten, unless it was created again', async () => {
+  await simulate({
+    actors: [plane, registry],
+    seeds: 1,
+    clients: 1,
+    stageLimitMs: 2 * REJECTED_TTL_MS,
+    async workload({ cluster, sleep }) {
+      const keys = ['o/a/1', 'o/a/2']
+      for (const key of keys) await cluster.actor(plane, key).create()
+      await sleep(1000)
+      await cluster.actor(registry, 'main').heartbeat(LIMITS)
+      await cluster.actor(plane, 'o/a/2').create()
+      await sleep(REJECTED_TTL_MS + 5000)
+      assert.equal(await cluster.inspect(plane, 'o/a/1'), undefined)
+      assert.equal((await cluster.inspect(plane, 'o/a/2'))?.state.status?.phase, 'unknown')
     },
   })
 })

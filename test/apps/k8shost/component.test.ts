@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
@@ -36,6 +36,16 @@ test('a process that fails is restarted with backoff, and its last line is the e
   await crashes(2)
   assert.deepEqual(delays.slice(0, 2), [1000, 2000])
   assert.equal(component.error, 'c exited with 3: no port')
+})
+
+test('a process that cannot be started is tried again', async (t) => {
+  const { component, directory, crashes } = run(t, 'exit 3')
+  await crashes(1)
+  // `spawn` throws for this error, as for a lack of memory.
+  rmSync(directory, { recursive: true })
+  writeFileSync(directory, '')
+  await crashes(2)
+  assert.match(component.error, /could not be started: .*ENOTDIR/)
 })
 
 test('the log is bounded', async (t) => {

@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { connect, performServerHandshake, type ServerHttp2Stream } from 'node:http2'
+import {
+  type ClientHttp2Stream,
+  connect,
+  performServerHandshake,
+  type ServerHttp2Stream,
+} from 'node:http2'
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -16,6 +22,7 @@ async function proxyTo(
   t: TestContext,
   onSocket: (socket: Socket) => void,
   pingIntervalMs = 60_000,
+  host = '127.0.0.1',
 ) {
   const directory = mkdtempSync(join(tmpdir(), 'proxy-'))
   const server = createServer((socket) => {
@@ -23,7 +30,7 @@ async function proxyTo(
     onSocket(socket.on('error', ignore))
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const endpoint = `127.0.0.1:${(server.address() as AddressInfo).port}`
+  const endpoint = `${host}:${(server.address() as AddressInfo).port}`
   const path = join(directory, 's')
   const token = () => 'key'
   const proxy = await serveEtcdProxy({ path, endpoint, tls: undefined, token, pingIntervalMs })
@@ -91,10 +98,34 @@ test('a stream that breaks ends with UNAVAILABLE', async (t) => {
   assert.equal(headers['grpc-status'], '14')
 })
 
-test('an endpoint that refuses connections, or is silent, gets no handshake', async (t) => {
+test('the connections end when the one to the endpoint has used its last stream ID', async (t) => {
+  const { open } = await proxyTo(
+    t,
+    serving((stream) => stream.respond({}, { endStream: true })),
+  )
+  const client = open()
+  const useLastId = (message: unknown): void => {
+    const { session } = (message as { stream: ClientHttp2Stream }).stream
+    // Undocumented, but the alternative is a billion requests.
+    if (session !== client) Reflect.get(session ?? {}, 'setNextStreamID').call(session, 2 ** 31 - 1)
+  }
+  subscribe('http2.client.stream.created', useLastId)
+  await once(client.request(POST).end(), 'response')
+  unsubscribe('http2.client.stream.created', useLastId)
+  await once(client.request(POST).end(), 'response')
+  client.request(POST).on('error', ignore).end().resume()
+  await new Promise((resolve) => client.once('close', resolve))
+  assert.equal((await once(open().request(POST).end(), 'response'))[0]['grpc-status'], undefined)
+})
+
+test('an endpoint that refuses connections, is silent or is invalid gets no handshake', async (t) => {
   const refusing = await proxyTo(t, ignore)
   refusing.server.close()
-  for (const { path } of [refusing, await proxyTo(t, ignore, 50)]) {
+  for (const { path } of [
+    refusing,
+    await proxyTo(t, ignore, 50),
+    await proxyTo(t, ignore, 50, 'a b'),
+  ]) {
     assert.equal((await buffer(createConnection(path))).length, 0)
   }
 })

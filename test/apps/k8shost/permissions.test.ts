@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { parseKey } from '../../../apps/k8shost/names.ts'
-import { permissionFor, requestSchema } from '../../../apps/k8shost/permissions.ts'
+import { permissionsFor, requestSchema } from '../../../apps/k8shost/permissions.ts'
 
 const KEY = 'acme/shop/dev'
-const of = (request: object) => permissionFor(KEY, requestSchema.parse(request))
+const allOf = (request: object) => permissionsFor(KEY, requestSchema.parse(request))
+const of = (request: object) => allOf(request)[0] ?? assert.fail()
 
 test('each kind of request maps to its action', () => {
   const cases = {
@@ -16,6 +17,8 @@ test('each kind of request maps to its action', () => {
     'deletecollection /secrets': 'secrets:write',
     'get /pods/exec': 'objects:exec',
     'get /nodes/proxy': 'objects:exec',
+    'get /nodes/log': 'objects:exec',
+    'get /nodes/status': 'objects:read',
     'list rbac.authorization.k8s.io/roles': 'objects:read',
     'create rbac.authorization.k8s.io/rolebindings': 'access:admin',
     'update certificates.k8s.io/certificatesigningrequests/approval': 'access:admin',
@@ -29,6 +32,33 @@ test('each kind of request maps to its action', () => {
     const [verb, group, resource, subresource] = request.split(/[ /]/)
     const resourceAttributes = { verb, group, resource, subresource }
     assert.equal(of({ resourceAttributes }).action, `k8s:${action}`, request)
+  }
+})
+
+test('a request that leads to full access also needs the action of an administrator', () => {
+  const cases = {
+    'create /secrets in web': 'secrets:write',
+    'create /pods/exec in web': 'objects:exec',
+    'update example.com/namespaces in web': 'objects:write',
+    'list /pods in kube-system': 'objects:read',
+    'list /nodes': 'objects:read',
+    'get /namespaces in web': 'objects:read',
+    'create /secrets in kube-system': 'secrets:write access:admin',
+    'get /secrets in kube-system': 'secrets:read access:admin',
+    'list /secrets': 'secrets:read access:admin',
+    'create /pods in kube-system': 'objects:write access:admin',
+    'update /configmaps in kube-public': 'objects:write access:admin',
+    'patch /namespaces in web': 'objects:write access:admin',
+    'delete /resourcequotas in web': 'objects:write access:admin',
+    'create /nodes': 'objects:write access:admin',
+    'get /nodes/proxy': 'objects:exec access:admin',
+    'create /persistentvolumes': 'objects:write access:admin',
+  }
+  for (const [request, actions] of Object.entries(cases)) {
+    const [what = '', namespace] = request.split(' in ')
+    const [verb, group, resource, subresource] = what.split(/[ /]/)
+    const needed = allOf({ resourceAttributes: { verb, group, resource, subresource, namespace } })
+    assert.equal(needed.map(({ action }) => action.slice(4)).join(' '), actions, request)
   }
 })
 

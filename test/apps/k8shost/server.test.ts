@@ -48,11 +48,15 @@ test('leaves are renewed before they expire, and for a new address, with the sam
 test('the webhooks need their token, bound the body, and fail closed', async (t) => {
   let principal = 'user/system:admin'
   let isDown = false
+  let warnings = 0
   const client = {
     tokens: { whoAmI: async () => ({ principal, scope: 'k8s:*' }) },
     iam: { authorize: async () => (isDown ? assert.fail('down') : { allowed: true }) },
   } as unknown as PlasmaClient
-  const webhooks = await serveWebhooks(client, 'a/b/c', pki.leaves.serving, NOOP_LOG)
+  const webhooks = await serveWebhooks(client, 'a/b/c', pki.leaves.serving, {
+    ...NOOP_LOG,
+    warn: () => void warnings++,
+  })
   t.after(() => webhooks.close())
   const post = async (kind: string, spec: object, token = webhooks.token) => {
     const options = { ca: pki.ca.cert, headers: { authorization: `Bearer ${token}` } }
@@ -63,18 +67,28 @@ test('the webhooks need their token, bound the body, and fail closed', async (t)
     })
     return status === 200 ? JSON.parse(text).status : status
   }
-  assert.equal(await post('TokenReview', { token: 't' }, 'f'.repeat(64)), 401)
+  assert.equal(await post('TokenReview', { token: 'plasma_t' }, 'f'.repeat(64)), 401)
   assert.equal(await post('TokenReview', { token: 't'.repeat(70_000) }), 400)
-  assert.deepEqual(await post('TokenReview', { token: 't' }), {
+  assert.deepEqual(await post('TokenReview', { token: 'plasma_t' }), {
     authenticated: true,
     user: { username: 'plasma:user/system:admin', extra: { 'plasma/scope': ['k8s:*'] } },
   })
-  assert.deepEqual(await post('TokenReview', { token: 'a\nb' }), { authenticated: false })
+  assert.deepEqual(await post('TokenReview', { token: 'plasma_a\nb' }), { authenticated: false })
+  // IAM would accept anything here, so these are not sent to it.
+  const jwt = (header: object) =>
+    `${Buffer.from(JSON.stringify(header)).toString('base64url')}.e30.c2ln`
+  for (const token of [jwt({ alg: 'RS256', kid: 'k' }), 'abcdef.0123456789abcdef', 'bnVsbA']) {
+    assert.deepEqual(await post('TokenReview', { token }), { authenticated: false })
+  }
+  assert.equal((await post('TokenReview', { token: jwt({ typ: 'at+jwt' }) })).authenticated, true)
   assert.deepEqual(await post('SubjectAccessReview', { user: 'user/ada' }), { allowed: false })
   assert.equal((await post('SubjectAccessReview', { user: 'plasma:group/admins' })).denied, true)
   isDown = true
+  t.mock.method(performance, 'now', () => 0)
   assert.equal(await post('SubjectAccessReview', { user: 'plasma:user/ada' }), 503)
+  assert.equal(await post('TokenReview', { token: 'plasma_t' }), 503)
+  assert.equal(warnings, 1)
   // As with `access: open`.
   principal = ''
-  assert.deepEqual(await post('TokenReview', { token: 't' }), { authenticated: false })
+  assert.deepEqual(await post('TokenReview', { token: 'plasma_t' }), { authenticated: false })
 })
