@@ -126,8 +126,9 @@ describe('k8shost', { skip }, () => {
     await bind('acme/shop/eve', 'eve', 'KubernetesAdmin')
     await bind('acme/lab/eve', 'eve', 'KubernetesAdmin')
     await bind('acme/shop/vic', 'vic', 'KubernetesViewer')
-    // The default ports are below those of `freePorts` and of outgoing connections, so no test takes them.
-    appendFileSync(path('k/k8shost.yaml'), 'limits: { perProject: 1 }\n')
+    // A restarted server needs its ports again. Neither `freePorts` nor `plasma smoke` takes these.
+    const settings = 'ports: { first: 7443, last: 7542 }\nlimits: { perProject: 1 }\n'
+    appendFileSync(path('k/k8shost.yaml'), settings)
     server = startServer()
     await server.waitForLine(/"msg":"ready"/, WAIT_MS)
   })

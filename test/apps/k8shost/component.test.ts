@@ -44,8 +44,11 @@ test('a process that cannot be started is tried again', async (t) => {
   // `spawn` throws for this error, as for a lack of memory.
   rmSync(directory, { recursive: true })
   writeFileSync(directory, '')
-  await crashes(2)
-  assert.match(component.error, /could not be started: .*ENOTDIR/)
+  await until(
+    60_000,
+    () => component.error,
+    () => /could not be started: .*ENOTDIR/.test(component.error),
+  )
 })
 
 test('the log is bounded', async (t) => {
