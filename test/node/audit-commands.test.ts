@@ -24,11 +24,11 @@ describe('audit records that a tenant has caused', { timeout: 120_000 }, () => {
   }
   before(async () => {
     node = await runTwoTenants()
-    const outsider = node.clientAs('nobody').iam
+    const nobody = node.clientAs('nobody').iam
     const aboutRoot = (id: string) =>
       authorizeRequestOf(user('root'), 'compute:vm:get', { ...VM, id })
-    await assert.rejects(outsider.batchAuthorize(['a', 'b'].map(aboutRoot)), /iam:decision:ask/)
-    await assert.rejects(outsider.explain(aboutRoot('c')), /iam:decision:ask/)
+    await assert.rejects(nobody.batchAuthorize(['a', 'b'].map(aboutRoot)), /iam:decision:ask/)
+    await assert.rejects(nobody.explain(aboutRoot('c')), /iam:decision:ask/)
     const { iam } = node.clientAs('shop-admin')
     await iam.authorize(authorizeRequestOf(undefined, 'compute:vm:get', { ...VM, kind: '' }))
     await iam.authorize(
