@@ -88,9 +88,9 @@ const PATTERNS: readonly (readonly [string, Stage])[] = [
 /** Not repeated with workers, because threads make no difference to what they test. */
 const NOT_REPEATED = [
   // Startup and admission, which run on the main thread.
-  'test/cluster/{environment,errors,iam-recover,identity,secret,wildcard}.test.ts',
+  'test/cluster/{environment,errors,iam-recover,identity,secret,wildcard,wiped}.test.ts',
   // Clients and commands.
-  'test/cluster/{examples,iam-records,tenants}.test.ts',
+  'test/cluster/{examples,flare-export,iam-records,skip-entry,tenants}.test.ts',
   // The size and the checksums of stored data.
   'test/cluster/{disk,fsck}.test.ts',
 ]

@@ -1,4 +1,4 @@
-/** Runs `plasma bench` at a tiny scale. */
+/** Runs `plasma bench` at a tiny scale. `PLASMA_LONG=1` adds the optional rows, which take a minute of CPU time. */
 
 import assert from 'node:assert/strict'
 import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -61,22 +61,24 @@ describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
     assert.match(read('growth.svg'), /<polyline points="(?:[\d.]+,[\d.]+ ?){5}"/)
   })
 
-  it('runs the optional rows', async () => {
-    const args = ['--scale', '0.001', '--systems', 'shards=2', '--rows', 'iam,regions', 'actors']
-    const { code, stderr, report } = await bench(...args)
-    assert.equal(code, 0, stderr)
-    assert.deepEqual(
-      report.results.slice(0, 3).map(({ row }) => row),
-      ['iam', 'regions-idle', 'regions-wake'],
-    )
-    assert.deepEqual(
-      report.goals.map(({ row, ratio = 0 }) => [row, ratio > 0]),
-      [
-        ['actors-local', true],
-        ['actors-call', true],
-      ],
-    )
-  })
+  if (process.env.PLASMA_LONG !== undefined) {
+    it('runs the optional rows', async () => {
+      const args = ['--scale', '0.001', '--systems', 'shards=2', '--rows', 'iam,regions', 'actors']
+      const { code, stderr, report } = await bench(...args)
+      assert.equal(code, 0, stderr)
+      assert.deepEqual(
+        report.results.slice(0, 3).map(({ row }) => row),
+        ['iam', 'regions-idle', 'regions-wake'],
+      )
+      assert.deepEqual(
+        report.goals.map(({ row, ratio = 0 }) => [row, ratio > 0]),
+        [
+          ['actors-local', true],
+          ['actors-call', true],
+        ],
+      )
+    })
+  }
 
   it('warns about an old etcd, and goes on after a system has failed', async () => {
     const etcd = join(newDirectory(), 'etcd')

@@ -5,6 +5,7 @@ import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { findProcesses } from '../../apps/vmc/qemu/processes.ts'
 import type { VmStatus } from '../../apps/vmc/status.ts'
 import { Child, runProgram } from '../support/child.ts'
@@ -60,7 +61,9 @@ describe('PlasmaVMC', { skip }, () => {
       async () => {
         const { code, stdout, stderr } = await tryShell(command)
         output = stdout + stderr
-        return code === 0 && isExpected(stdout)
+        if (code === 0 && isExpected(stdout)) return true
+        // Each command takes half a second of CPU time.
+        return pause(1000, false)
       },
     )
   }
