@@ -156,8 +156,9 @@ async function token({ client, out }: Session, flags: ClusterFlags, key: string)
   const credential = typeof source === 'function' ? await source() : source
   if (!credential) throw new CommandError('set PLASMA_TOKEN, or run "plasma iam login"')
   const { accessToken, expiresInSeconds } = await issueToken(client, key, credential)
-  // Early, so that a request does not arrive with a token that has just expired.
-  const expirationTimestamp = new Date(Date.now() + 900 * expiresInSeconds).toISOString()
+  // A tenth early, so that a request does not arrive with a token that has just expired.
+  const lifetimeMs = expiresInSeconds * 1000
+  const expirationTimestamp = new Date(Date.now() + 0.9 * lifetimeMs).toISOString()
   const status = { token: accessToken, expirationTimestamp }
   out.line({ apiVersion: EXEC_API, kind: 'ExecCredential', status })
 }

@@ -1,7 +1,6 @@
 /** PlasmaVMC with real nodes, two agents on this machine, and QEMU's software emulation. */
 
 import assert from 'node:assert/strict'
-import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
@@ -10,15 +9,13 @@ import { findProcesses } from '../../apps/vmc/qemu/processes.ts'
 import type { VmStatus } from '../../apps/vmc/status.ts'
 import { Child, runProgram } from '../support/child.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
+import { findOnPath, unlessInstalled } from '../support/etcd.ts'
 import { stepsOf } from '../support/guide.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
 const WAIT_MS = 60_000
-const hasQemu = ['qemu-system-x86_64', 'qemu-img'].every(
-  (name) => spawnSync(name, ['--version']).status === 0,
-)
-const skip = !hasQemu && process.env.CI !== 'true' && 'needs qemu-system-x86 and qemu-utils'
+const skip = unlessInstalled(...['qemu-system-x86_64', 'qemu-img'].map(findOnPath))
 const GUIDE = stepsOf('vmc.md', 'cluster', 'agent', 'user', 'run', 'stop')
 
 /** It only waits for the test, which ends the host's processes as a power switch would. */

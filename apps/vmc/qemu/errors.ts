@@ -1,8 +1,7 @@
 /** Messages for tenants: one short line without the host's paths. */
 
+import { MAX_ERROR_LENGTH } from '../actors/protocol.ts'
 import type { QemuOptions } from './options.ts'
-
-const MAX_LENGTH = 200
 
 /** An error whose message was written for tenants. */
 export class TenantError extends Error {}
@@ -30,7 +29,7 @@ export function summarize(what: string, output: string, options: QemuOptions): s
     .replace(/'\/[^']*'|(?<!\w)\/[^\s'"\]:]*/g, '<path>')
     .replace(/^(qemu[\w-]*|<path>): (-\w+ .*?: )?/, '')
     .replace(/[^ -~]/g, '?')
-  return (line === '' ? what : `${what}: ${line}`).slice(0, MAX_LENGTH)
+  return (line === '' ? what : `${what}: ${line}`).slice(0, MAX_ERROR_LENGTH)
 }
 
 /** Logs `error` in full, and returns what a tenant may see of it. */

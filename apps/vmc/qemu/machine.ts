@@ -1,5 +1,6 @@
 /** The virtual hardware, as arguments for QEMU. None of them contains a tenant's text. */
 
+import { MAX_CPUS, MAX_MEMORY_MIB, MIN_MEMORY_MIB } from '../actors/protocol.ts'
 import type { Launch } from '../hypervisor.ts'
 import { sha256 } from './disks.ts'
 import { TenantError } from './errors.ts'
@@ -30,10 +31,10 @@ export const RUN_ID = /^[0-9a-f]{32}$/
 
 export function validate({ runId, cpus, memoryMiB }: Launch): void {
   if (!RUN_ID.test(runId)) throw new TenantError('a run ID must be 32 hexadecimal digits')
-  if (!Number.isInteger(cpus) || cpus < 1 || cpus > 255) {
+  if (!Number.isInteger(cpus) || cpus < 1 || cpus > MAX_CPUS) {
     throw new TenantError('a VM must have 1 to 255 CPUs')
   }
-  if (!Number.isInteger(memoryMiB) || memoryMiB < 16 || memoryMiB > 2 ** 22) {
+  if (!Number.isInteger(memoryMiB) || memoryMiB < MIN_MEMORY_MIB || memoryMiB > MAX_MEMORY_MIB) {
     throw new TenantError('a VM must have 16 MiB to 4 TiB of memory')
   }
 }

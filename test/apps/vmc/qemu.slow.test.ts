@@ -1,7 +1,7 @@
 /** The hypervisor against real QEMU, with software emulation. */
 
 import assert from 'node:assert/strict'
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import * as fs from 'node:fs'
@@ -15,11 +15,11 @@ import type { QemuOptions } from '../../../apps/vmc/qemu/options.ts'
 import { findProcesses, identify, kill } from '../../../apps/vmc/qemu/processes.ts'
 import { bootSector, POWER_OFF } from '../../../apps/vmc/qemu/test-image.ts'
 import { until } from '../../support/cluster.ts'
+import { findOnPath, unlessInstalled } from '../../support/etcd.ts'
 import { recordingLog } from '../../support/recording-log.ts'
 
 const QEMU = 'qemu-system-x86_64'
-const installed = [QEMU, 'qemu-img'].every((name) => spawnSync(name, ['--version']).status === 0)
-const skip = !installed && process.env.CI !== 'true' && 'needs qemu-system-x86 and qemu-utils'
+const skip = unlessInstalled(...[QEMU, 'qemu-img'].map(findOnPath))
 const NEVER = new AbortController().signal
 
 function launchOf(kind: DiskKind, changes: Partial<Launch> = {}): Launch {
@@ -161,7 +161,8 @@ describe('QEMU', { skip, concurrency: 3, timeout: 120_000 }, () => {
     const code = `const { QemuHypervisor } = await import(${JSON.stringify(module)})
       await new QemuHypervisor(${JSON.stringify({ ...options, qemu, qemuImg: 'qemu-img' })})
         .start(${JSON.stringify(launch)}, new AbortController().signal)`
-    const agent = spawn(process.execPath, ['--input-type=module', '-e', code], { stdio: 'inherit' })
+    const args = ['--conditions=plasma-source', '--input-type=module', '-e', code]
+    const agent = spawn(process.execPath, args, { stdio: 'inherit' })
     assert.deepEqual(await once(agent, 'exit'), [null, 'SIGKILL'])
     await until(30_000, String, async () => (await processesOf(launch)).length === 1)
 
