@@ -132,7 +132,7 @@ const PACKAGES = {
     'sim/engine/faults',
     'src/actors/index.ts',
     'src/actors/durable',
-    'src/cli/config-file.ts',
+    'src/cli/service/config-file.ts',
     'bench/actors.ts',
   ],
   asn1js: ['src/cli'],

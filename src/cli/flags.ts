@@ -2,8 +2,8 @@
 
 import { type Command, Option } from 'commander'
 import { NodeError } from '../node/error.ts'
-import { type CredentialFlags, withCredentialFlags } from './credentials.ts'
-import type { UserFlags } from './user.ts'
+import { type CredentialFlags, withCredentialFlags } from './auth/credentials.ts'
+import type { UserFlags } from './auth/user.ts'
 
 export interface ConnectionFlags extends CredentialFlags, UserFlags {
   readonly endpoints: string

@@ -1,21 +1,21 @@
 /** `plasma/cli`: flags, output, config files and logging for programs that are built on Plasma. */
 
 export type { Log, LogLevel } from '../base/ports.ts'
-export { Authority, type CertificateRequest, type CertificateWithKey } from './certificates.ts'
+export { confirm } from './confirm.ts'
+export { CommandError, reportError } from './error.ts'
+export { parseCount, parseDurationMs, parseSize } from './flags.ts'
+export { Authority, type CertificateRequest, type CertificateWithKey } from './init/certificates.ts'
+export { useLocalNode } from './local-node.ts'
+export { EXIT, formatSize, Output } from './output.ts'
 export {
   type ClusterSection,
   clusterSection,
   connectOptionsOfSection,
   loadConfigFile,
-} from './config-file.ts'
-export { confirm } from './confirm.ts'
-export { CommandError, reportError } from './error.ts'
-export { findProgram } from './find-program.ts'
-export { parseCount, parseDurationMs, parseSize } from './flags.ts'
-export { useLocalNode } from './local-node.ts'
-export { openLog } from './log.ts'
-export { EXIT, formatSize, Output } from './output.ts'
-export { type ServiceSetup, setUpService } from './service-setup.ts'
+} from './service/config-file.ts'
+export { findProgram } from './service/find-program.ts'
+export { openLog } from './service/log.ts'
+export { type ServiceSetup, setUpService } from './service/setup.ts'
 export {
   type ClusterFlags,
   connectOptionsOf,

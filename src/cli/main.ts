@@ -5,13 +5,13 @@ import { APPS } from '../node/config/apps.ts'
 import { versionOfPackage } from '../node/config/own-files.ts'
 import { preferSources } from '../node/config/prefer-sources.ts'
 import { NodeError } from '../node/error.ts'
+import { withCredentialFlags } from './auth/credentials.ts'
 import type { Shell } from './completion.ts'
-import { withCredentialFlags } from './credentials.ts'
 import { reportError } from './error.ts'
 import { collect, withTokenFlag } from './flags.ts'
-import { addRecoverCommand } from './recover.ts'
-import { addRestoreCommand } from './restore.ts'
-import { addSkipEntryCommand } from './skip-entry.ts'
+import { addRecoverCommand } from './offline/recover.ts'
+import { addRestoreCommand } from './offline/restore.ts'
+import { addSkipEntryCommand } from './offline/skip-entry.ts'
 
 // Deprecation warnings from dependencies (grpc-js uses IP addresses for SNI) are of no use to
 // users.
@@ -35,7 +35,7 @@ program
   .command('new')
   .description('Create a project with an actor, a simulation test and a local cluster')
   .argument('<directory>', 'a new or empty directory')
-  .action(async (directory: string) => (await import('./new.ts')).runNew(directory))
+  .action(async (directory: string) => (await import('./init/new.ts')).runNew(directory))
 
 program
   .command('init')
@@ -61,7 +61,7 @@ program
     "save the CA's key, to issue more client certificates (default: discard it)",
   )
   .action(async (directory: string, options) => {
-    const { initCluster } = await import('./init.ts')
+    const { initCluster } = await import('./init/command.ts')
     for (const file of await initCluster(directory, options)) console.log(`wrote ${file}`)
     console.log(`start the cluster: plasma up ${directory}`)
     if (!options.nodes.includes(',')) console.log('add a node: plasma invite, in that directory')
@@ -95,7 +95,7 @@ program
   })
 
 const invite = program.command('invite').description('Create a ticket with which a node can join')
-if (isInvoked('invite')) (await import('./invite.ts')).addInviteCommands(invite)
+if (isInvoked('invite')) (await import('./join/invite.ts')).addInviteCommands(invite)
 
 program
   .command('join')
@@ -111,7 +111,7 @@ program
   .option('--timeout <seconds>', 'how long to try to reach the cluster', '30')
   .option('--no-start', 'do not run the node')
   .action(async (ticket: string, directory: string, options) => {
-    const { runJoin } = await import('./join.ts')
+    const { runJoin } = await import('./join/command.ts')
     process.exitCode = await runJoin(ticket, directory, options)
   })
 
@@ -122,7 +122,7 @@ const status = program
   .option('--json', 'print JSON instead of tables')
 
 withCredentialFlags(withTokenFlag(status)).action(async (target: string, options) => {
-  const { runStatus } = await import('./status.ts')
+  const { runStatus } = await import('./status/command.ts')
   process.exitCode = await runStatus(target, { ...options, json: options.json === true })
 })
 
@@ -134,7 +134,7 @@ const doctor = program
   .option('--json', 'print JSON, which is the default for a pipe')
 
 withCredentialFlags(doctor).action(async (target: string, options) => {
-  const { runDoctor } = await import('./doctor.ts')
+  const { runDoctor } = await import('./status/doctor.ts')
   process.exitCode = await runDoctor(target, options)
 })
 

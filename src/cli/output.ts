@@ -3,7 +3,7 @@
 import colors from 'picocolors'
 import type { Text } from '../client/flaredb/index.ts'
 import { NodeError } from '../node/error.ts'
-import { type Column, plainTable } from './tables.ts'
+import { type Column, plainTable } from './status/tables.ts'
 
 /** Prints results as tables, or as JSON with one object per line. */
 export class Output {

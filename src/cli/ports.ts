@@ -2,7 +2,7 @@
 
 import { createSocket } from 'node:dgram'
 import { NodeError } from '../node/error.ts'
-import { claimPort } from '../node/ports.ts'
+import { claimPort } from '../node/os/ports.ts'
 
 export interface NodePorts {
   readonly client: number

@@ -4,7 +4,9 @@ import type { Command } from 'commander'
 import { ActorError, type ActorFailureCode } from '../client/actors/error.ts'
 import { type ConnectOptions, connect, type PlasmaClient } from '../client/connect.ts'
 import { CallFailed } from '../client/failure.ts'
-import { credentialsOf } from './credentials.ts'
+import { credentialsOf } from './auth/credentials.ts'
+import { renewedTokenOf } from './auth/token.ts'
+import { userOf } from './auth/user.ts'
 import {
   type ConnectionFlags,
   parseEndpoints,
@@ -12,8 +14,6 @@ import {
   withUserFlags,
 } from './flags.ts'
 import { EXIT, escapeBytes, jsonOf, Output } from './output.ts'
-import { renewedTokenOf } from './token.ts'
-import { userOf } from './user.ts'
 
 export interface ClusterFlags extends ConnectionFlags {
   readonly json?: boolean

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { App } from '../node/config/apps.ts'
 import type { NodeConfig } from '../node/config/schema.ts'
 import { NodeError } from '../node/error.ts'
-import { initCluster } from './init.ts'
+import { initCluster } from './init/command.ts'
 import { areFree, type NodePorts, portsOf } from './ports.ts'
 
 /** Keeps this port and those that `init` derives from it below the ephemeral range. */

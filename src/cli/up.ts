@@ -7,11 +7,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { openStandardOutput } from '../node/log-writer.ts'
-import { wasRemoved } from '../node/removal.ts'
-import { LiveView } from './live-view.ts'
+import { wasRemoved } from '../node/cluster/removal.ts'
+import { openStandardOutput } from '../node/telemetry/log-writer.ts'
 import { type ConfiguredNode, loadNodeConfigs } from './node-configs.ts'
 import { onParentExit, onShutdownSignal, PARENT_FD } from './shutdown.ts'
+import { LiveView } from './status/live-view.ts'
 
 export interface NodeProcess {
   readonly node: ConfiguredNode

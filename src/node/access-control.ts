@@ -21,7 +21,7 @@ import type { KindAccess } from '../core/durable/iam.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
-import { writeAtomically } from './data-directory.ts'
+import { writeAtomically } from './disk/data-directory.ts'
 import { policyCache } from './routers.ts'
 import type { NodeSpec } from './spec.ts'
 

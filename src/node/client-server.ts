@@ -26,13 +26,13 @@ import {
 } from './access-control.ts'
 import { actorServiceDeps } from './actor-service.ts'
 import { type BackupThread, backupDeps } from './backup/wiring.ts'
-import type { ClientUrls } from './client-urls.ts'
+import type { ClientUrls } from './cluster/client-urls.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
-import { requestMetrics } from './metrics-channel.ts'
-import { applyPendingRecovery } from './recovery.ts'
+import { applyPendingRecovery } from './offline/recovery.ts'
 import { chainfireRouter, flareRouter, routerTimeoutMs } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
+import { requestMetrics } from './telemetry/metrics-channel.ts'
 
 /** The health checks that depend on the node's disk and role. */
 interface NodeChecks {

@@ -18,13 +18,13 @@ import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import { confirmedOf } from '../core/membership/roster-cache.ts'
 import type { Incident } from './actors/guard.ts'
 import type { CurrentTls } from './certificates.ts'
-import type { ClientUrls } from './client-urls.ts'
+import type { ClientUrls } from './cluster/client-urls.ts'
+import { clusterSettings } from './cluster/membership.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import type { NodeConfig } from './config/schema.ts'
-import type { Identity } from './data-directory.ts'
-import type { ConnectionLimits } from './file-limit.ts'
+import type { Identity } from './disk/data-directory.ts'
 import type { InvitingNode } from './join/contacts.ts'
-import { clusterSettings } from './membership.ts'
+import type { ConnectionLimits } from './os/file-limit.ts'
 
 export interface NodeTokens {
   /** The `iss` claim of the cluster's tokens. */

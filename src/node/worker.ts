@@ -4,7 +4,7 @@ import { ActivitySlot } from '../runtime/threads/activity-slot.ts'
 import type { WorkerTask } from '../runtime/threads/deps.ts'
 import { runWorkerShard } from '../runtime/threads/worker-shard.ts'
 import { loadActors } from './actors/load.ts'
-import { followRoster } from './roster-channel.ts'
+import { followRoster } from './cluster/roster-channel.ts'
 import type { NodeSpec } from './spec.ts'
 import { setUpThread } from './thread.ts'
 

@@ -22,7 +22,7 @@ import {
   openDataDirectory,
   releaseDataDirectory,
   writeFormat,
-} from '../../src/node/data-directory.ts'
+} from '../../src/node/disk/data-directory.ts'
 import { forceNewCluster } from '../../src/node/new-cluster/force.ts'
 import { planNewCluster } from '../../src/node/new-cluster/plan.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'

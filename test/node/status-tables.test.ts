@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { stripVTControlCharacters } from 'node:util'
 import { RECOVERING_STATUS } from '../../src/actors/chainfire/group/protocol.ts'
-import { chainfireLine, nodesTable } from '../../src/cli/tables.ts'
-import type { GroupReport, StatusReport } from '../../src/node/status-report.ts'
+import { chainfireLine, nodesTable } from '../../src/cli/status/tables.ts'
+import type { GroupReport, StatusReport } from '../../src/node/telemetry/status-report.ts'
 
 function lineOf(...views: Partial<GroupReport>[]): string {
   const statuses = views.map((view) => {

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Authority, type CertificateWithKey } from '../../src/cli/certificates.ts'
+import { Authority, type CertificateWithKey } from '../../src/cli/init/certificates.ts'
 
 const LOCAL = ['localhost', '127.0.0.1']
 

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Authority } from '../../src/cli/certificates.ts'
+import { Authority } from '../../src/cli/init/certificates.ts'
 import type { Endpoints } from '../../src/client/endpoints.ts'
 import { AuthDefinition } from '../../src/rpc/proto/etcdserverpb/auth.ts'
 

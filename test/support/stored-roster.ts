@@ -2,7 +2,7 @@
 
 import { must } from '../../src/base/assert.ts'
 import { memberNamed, type Roster, withMember } from '../../src/core/membership/roster.ts'
-import { readIdentity, writeFormat } from '../../src/node/data-directory.ts'
+import { readIdentity, writeFormat } from '../../src/node/disk/data-directory.ts'
 
 export { memberNamed, type Roster }
 

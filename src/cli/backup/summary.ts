@@ -2,7 +2,7 @@
 
 import type { BackupSummary } from '../../node/backup/file.ts'
 import { dateOf, formatSize, jsonOf } from '../output.ts'
-import { plainTable } from '../tables.ts'
+import { plainTable } from '../status/tables.ts'
 
 const ONE_REPLICA = "one replica's copy"
 

@@ -12,7 +12,8 @@ import {
   VersionMismatch,
 } from '../../client/flaredb/index.ts'
 import { NodeError } from '../../node/error.ts'
-import { credentialsOf } from '../credentials.ts'
+import { credentialsOf } from '../auth/credentials.ts'
+import { renewedTokenOf } from '../auth/token.ts'
 import {
   type ConnectionFlags,
   MAX_TIMEOUT_SECONDS,
@@ -21,7 +22,6 @@ import {
   withConnectionFlags,
 } from '../flags.ts'
 import { EXIT, jsonOf, Output } from '../output.ts'
-import { renewedTokenOf } from '../token.ts'
 import { AnyNamespace } from './any-namespace.ts'
 
 export interface Session {

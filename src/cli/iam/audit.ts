@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import { NodeError } from '../../node/error.ts'
-import { type DiskAuditResult, verifyAudits } from '../../node/verify-audit.ts'
+import { type DiskAuditResult, verifyAudits } from '../../node/offline/verify-audit.ts'
 import { EXIT, escapeText, jsonOf, Output } from '../output.ts'
 import { type Session, withClusterFlags } from '../session.ts'
 import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './audit-log.ts'

@@ -5,7 +5,7 @@
 
 import type { Command } from 'commander'
 import { loadConfig } from '../../node/config/load.ts'
-import { requestRecovery } from '../../node/recovery.ts'
+import { requestRecovery } from '../../node/offline/recovery.ts'
 import { collect } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
 import { withClusterFlags } from '../session.ts'

@@ -6,7 +6,7 @@ import { CallFailed } from '../../client/failure.ts'
 import { type KeyFile, signAssertion } from '../../client/iam/key-file.ts'
 import type { IssueTokenRequest, IssueTokenResponse } from '../../client/iam/tokens.ts'
 import { NodeError } from '../../node/error.ts'
-import { credentialsOf } from '../credentials.ts'
+import { credentialsOf } from '../auth/credentials.ts'
 import { type ConnectionFlags, parseEndpoints } from '../flags.ts'
 import { type Login, loadLogin, saveLogin } from './login-file.ts'
 

@@ -3,7 +3,7 @@
 import colors from 'picocolors'
 import type { ClusterMember } from '../../client/membership/members.ts'
 import { isLoopback } from '../../node/config/addresses.ts'
-import { type Column, plainTable } from '../tables.ts'
+import { type Column, plainTable } from '../status/tables.ts'
 
 const COLUMNS: readonly Column[] = [
   ['id', 'left'],

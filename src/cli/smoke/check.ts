@@ -3,7 +3,7 @@
 import type { PlasmaClient } from '../../client/connect.ts'
 import type { FlareClient } from '../../client/flaredb/index.ts'
 import type { App } from '../../node/config/apps.ts'
-import type { Credentials } from '../credentials.ts'
+import type { Credentials } from '../auth/credentials.ts'
 
 export const SERVICES = ['chainfire', 'flaredb', 'iam'] as const
 export type Service = (typeof SERVICES)[number]

@@ -2,7 +2,7 @@
 
 import { textOf } from '../../client/values.ts'
 import type { ConfiguredNode } from '../node-configs.ts'
-import { getPage } from '../status-client.ts'
+import { getPage } from '../status/client.ts'
 import { keyPrefix } from './chainfire-checks.ts'
 import { type Check, ensure, retryFor, type Service, type SmokeContext } from './check.ts'
 import type { TempCluster } from './temp-cluster.ts'

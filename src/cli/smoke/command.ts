@@ -7,10 +7,10 @@ import { connect } from '../../client/connect.ts'
 import { connect as connectFlare } from '../../client/flaredb/index.ts'
 import { APPS, type App } from '../../node/config/apps.ts'
 import { NodeError } from '../../node/error.ts'
-import { credentialsOf, withCredentialFlags } from '../credentials.ts'
+import { credentialsOf, withCredentialFlags } from '../auth/credentials.ts'
+import { tokenOf } from '../auth/token.ts'
 import { type ConnectionFlags, parseEndpoints, withTokenFlag } from '../flags.ts'
 import { Output } from '../output.ts'
-import { tokenOf } from '../token.ts'
 import { CHAINFIRE_CHECKS } from './chainfire-checks.ts'
 import {
   type AppSmoke,

@@ -6,9 +6,9 @@
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createIdentity, type NodeIdentity } from '../../net/swarm/node-identity.ts'
-import { withDirectoryErrors, writeAtomically } from '../data-directory.ts'
+import { withDirectoryErrors, writeAtomically } from '../disk/data-directory.ts'
+import { syncDirectory } from '../disk/start-history.ts'
 import { NodeError } from '../error.ts'
-import { syncDirectory } from '../start-history.ts'
 
 export type JoinRecord =
   /** `name` is set once the cluster has admitted the node. */

@@ -39,7 +39,7 @@ import {
 import { CorruptRecord } from '../../storage/record.ts'
 import type { Store, StoreOp } from '../../storage/store.ts'
 import { NodeError } from '../error.ts'
-import { rowsIn } from '../stopped-node.ts'
+import { rowsIn } from '../offline/stopped-node.ts'
 
 /** Regions reject a placement driver whose term is lower than one that they have seen. */
 const TERM_JUMP = 10_000

@@ -5,9 +5,9 @@
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { withDirectoryErrors } from '../data-directory.ts'
+import { withDirectoryErrors } from '../disk/data-directory.ts'
+import { syncDirectory } from '../disk/start-history.ts'
 import { NodeError } from '../error.ts'
-import { syncDirectory } from '../start-history.ts'
 
 const markerOf = (data: string): string => join(data, 'store', 'RECOVERING')
 

@@ -8,6 +8,7 @@ import { nodeName } from '../../base/ids.ts'
 import { differingSettings, sortedMembers } from '../../core/membership/identity.ts'
 import { StoreOpenError } from '../../storage/level/level-store.ts'
 import type { StoreOp } from '../../storage/store.ts'
+import { clusterSettings } from '../cluster/membership.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import {
   beginRestore,
@@ -15,13 +16,12 @@ import {
   checkRestorable,
   releaseDataDirectory,
   writeFormat,
-} from '../data-directory.ts'
+} from '../disk/data-directory.ts'
+import { createPrivateFiles } from '../disk/permissions.ts'
 import { NodeError } from '../error.ts'
-import { clusterSettings } from '../membership.ts'
 import { checkReason, type ForceOptions } from '../new-cluster/force.ts'
-import { createPrivateFiles } from '../permissions.ts'
+import { withStore } from '../offline/stopped-node.ts'
 import { flareOptions, hostedGroups } from '../spec.ts'
-import { withStore } from '../stopped-node.ts'
 import { RestoredContents } from './contents.ts'
 
 /** Reads and verifies the entire backup. Throws `NodeError`, and passes on the errors of `onRecord`. */

@@ -15,7 +15,7 @@ import { after, before, describe, it } from 'node:test'
 import { type JWTHeaderParameters, SignJWT } from 'jose'
 import { Federation } from '../../../../src/api/iam/tokens/federation.ts'
 import { fetchJson } from '../../../../src/api/iam/tokens/guarded-fetch.ts'
-import { Authority } from '../../../../src/cli/certificates.ts'
+import { Authority } from '../../../../src/cli/init/certificates.ts'
 import { TokenCache } from '../../../../src/core/iam/token/cache.ts'
 import type { IssuerRecord } from '../../../../src/core/iam/token/records.ts'
 import {

@@ -1,0 +1,196 @@
+/**
+ * `plasma join`: redeems a ticket, writes the node's config and data directory, and runs the node. After an
+ * interruption at any point, the same command continues with the same key.
+ */
+
+import { existsSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join, resolve } from 'node:path'
+import colors from 'picocolors'
+import { must } from '../../base/assert.ts'
+import { canonicalHost } from '../../node/config/addresses.ts'
+import type { NodeConfig } from '../../node/config/schema.ts'
+import { readTlsFiles } from '../../node/config/tls-files.ts'
+import { checkJoinable, createJoinedDirectory } from '../../node/disk/data-directory.ts'
+import { createPrivateFiles } from '../../node/disk/permissions.ts'
+import { NodeError } from '../../node/error.ts'
+import { type JoinRecord, PendingJoin } from '../../node/join/pending-join.ts'
+import {
+  idOfTicket,
+  readTicket,
+  redeemTicket,
+  type Ticket,
+  UselessTicket,
+} from '../../node/join/redeem.ts'
+import { claimPort, resolveListenHost } from '../../node/os/ports.ts'
+import { parseDurationMs } from '../flags.ts'
+import { findNodeConfigs } from '../node-configs.ts'
+import { findFreePorts, isFreeUdp, parseFirstPort, portsOf } from '../ports.ts'
+import { runUp } from '../up.ts'
+import {
+  configPath,
+  draftConfig,
+  joinedFiles,
+  type LocalSettings,
+  writeJoinedFiles,
+} from './files.ts'
+import { showCatchUp } from './progress.ts'
+
+export interface JoinFlags {
+  readonly name?: string
+  readonly host?: string
+  readonly port?: string
+  readonly cert?: string
+  readonly key?: string
+  readonly set?: readonly string[]
+  /** In seconds. */
+  readonly timeout: string
+  /** Whether to run the node. */
+  readonly start: boolean
+}
+
+/** Resolves with an exit code when the node has exited. Throws `NodeError` or `ConfigError`. */
+export async function runJoin(text: string, directory: string, flags: JoinFlags): Promise<number> {
+  const ticket = readTicket(text)
+  createPrivateFiles()
+  const pending = new PendingJoin(join(directory, 'data'), idOfTicket(ticket))
+  const record = pending.open()
+  const { name, dataBytes } =
+    record.identity === undefined
+      ? { name: record.name, dataBytes: 0 }
+      : await setUpNode({ ticket, directory, flags, pending }, record)
+  const file = configPath(directory, name)
+  if (!existsSync(file)) {
+    throw new NodeError(
+      `the ticket was already used by node ${name}, but ${file} is missing; restore it, or run "plasma member replace ${name}" on a member`,
+    )
+  }
+  console.error(`${flags.start ? 'from now on, ' : ''}start the node with: plasma node -c ${file}`)
+  if (!flags.start) return 0
+  return runUp(file, [], (node, running) =>
+    showCatchUp({ ...running, config: node.config, dataBytes }),
+  )
+}
+
+interface Attempt {
+  readonly ticket: Ticket
+  readonly directory: string
+  readonly flags: JoinFlags
+  readonly pending: PendingJoin
+}
+
+async function setUpNode(
+  { ticket, directory, flags, pending }: Attempt,
+  { identity, name: admittedAs }: Extract<JoinRecord, { identity: object }>,
+): Promise<{ readonly name: string; readonly dataBytes: number }> {
+  const local = await localSettings(directory, flags)
+  const names = admittedAs === undefined ? namesFor(directory, flags.name) : [admittedAs]
+  const draft = draftConfig(local, names[0] as string)
+  // Whatever can be checked is checked before the cluster starts to wait for this node.
+  if (admittedAs === undefined) checkJoinable(draft.data)
+  await checkListeners(draft)
+  let lastReason = ''
+  const redeemed = await redeemTicket({
+    ticket,
+    identity,
+    names,
+    acceptsOtherName: flags.name === undefined,
+    links: draft.links,
+    hasCertificate: local.certificate !== undefined,
+    timeoutMs: parseDurationMs('--timeout', flags.timeout),
+    onRetry(reason) {
+      if (reason !== lastReason) console.error(colors.dim(`still trying: ${reason}`))
+      lastReason = reason
+    },
+  }).catch((error: unknown) => {
+    if (error instanceof UselessTicket) pending.discard()
+    throw error
+  })
+  const { cluster, warnings, dataBytes } = redeemed.welcome
+  const self = cluster.roster.members.find(({ key }) => key === identity.publicKey)
+  const { name, role } = must(self, 'the roster lists the joiner')
+  // A reserved place may have its own name.
+  if (admittedAs === undefined) checkUnused(directory, name)
+  pending.save({ identity, name })
+  const files = await joinedFiles(local, { ...redeemed, name, addresses: ticket.addresses })
+  createJoinedDirectory({ path: files.config.data, node: name, identity, cluster, peers: [] })
+  writeJoinedFiles(directory, files)
+  pending.save({ name })
+  console.error(`cluster ${cluster.name} has admitted this node as ${name}, in the role ${role}`)
+  for (const warning of warnings) console.error(colors.yellow(`warning: ${warning}`))
+  return { name, dataBytes }
+}
+
+async function localSettings(directory: string, flags: JoinFlags): Promise<LocalSettings> {
+  const { port, set: sets = [] } = flags
+  const host = flags.host === undefined ? undefined : canonicalHost(flags.host)
+  if (flags.host !== undefined && host === undefined) {
+    throw new NodeError(`--host ${flags.host} is not an IP address or a host name`)
+  }
+  if (sets.some((set) => /^(node|cluster\.\w+)=/.test(set))) {
+    throw new NodeError('--set cannot change node or cluster.*; to name the node, use --name')
+  }
+  const reserved = findNodeConfigs(directory).flatMap(({ config: { client, http, links } }) =>
+    [client, http, links].map((listener) => listener.port),
+  )
+  const ports =
+    port === undefined ? await findFreePorts(reserved) : portsOf(parseFirstPort(port, 1), 0)
+  return { directory, ports, host, certificate: certificateOf(flags), sets }
+}
+
+function certificateOf({ cert, key }: JoinFlags): LocalSettings['certificate'] {
+  if (cert === undefined && key === undefined) return undefined
+  if (cert === undefined || key === undefined) {
+    throw new NodeError('--cert and --key must be used together')
+  }
+  const certificate = { cert: resolve(cert), key: resolve(key) }
+  const [problem] = readTlsFiles(certificate).problems
+  if (problem !== undefined)
+    throw new NodeError(`--${problem.path.at(-1)?.toString()}: ${problem.message}`)
+  return certificate
+}
+
+const DEFAULT_NAMES = 32
+
+/** The given name, or else the machine's name and numbered variants of it. */
+function namesFor(directory: string, given: string | undefined): readonly string[] {
+  if (given !== undefined) {
+    checkUnused(directory, given)
+    return [given]
+  }
+  const [label = ''] = hostname().toLowerCase().split('.')
+  const base =
+    label
+      .replace(/[^a-z0-9]+/g, '-')
+      .slice(0, 28)
+      .replace(/^-|-$/g, '') || 'node'
+  const names = Array.from({ length: DEFAULT_NAMES }, (_, i) =>
+    i === 0 ? base : `${base}-${i + 1}`,
+  )
+  const unused = names.filter((name) => existingPath(directory, name) === undefined)
+  if (unused.length === 0)
+    throw new NodeError('the default names are in use; choose one with --name')
+  return unused
+}
+
+function existingPath(directory: string, name: string): string | undefined {
+  const paths = [configPath(directory, name), join(directory, 'data', name, 'FORMAT')]
+  return paths.find((path) => existsSync(path))
+}
+
+function checkUnused(directory: string, name: string): void {
+  if (existingPath(directory, name) === undefined) return
+  throw new NodeError(
+    `${directory} already has a node named ${name}; move ${name}.yaml and data/${name} away, and run the command again`,
+  )
+}
+
+async function checkListeners({ client, http, links }: NodeConfig): Promise<void> {
+  for (const [purpose, { host, port }] of Object.entries({ client, http })) {
+    await claimPort(purpose, await resolveListenHost(purpose, host), port)
+  }
+  if (await isFreeUdp(links.host, links.port)) return
+  throw new NodeError(
+    `links: cannot listen on UDP ${links.host}:${links.port}; change --host or --port`,
+  )
+}

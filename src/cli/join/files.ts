@@ -1,0 +1,156 @@
+/** Writes the config file and the certificates of a node that has redeemed a ticket. */
+
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import {
+  isLoopback,
+  isWildcard,
+  parseAdvertised,
+  withoutZone,
+} from '../../node/config/addresses.ts'
+import { checkConfig } from '../../node/config/load.ts'
+import type { NodeConfig } from '../../node/config/schema.ts'
+import { formatConfig } from '../../node/config/write.ts'
+import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-directory.ts'
+import { syncDirectory } from '../../node/disk/start-history.ts'
+import type { Redeemed } from '../../node/join/redeem.ts'
+import { PLACEHOLDER, sharedKeys } from '../../node/join/shared-config.ts'
+import type { NodePorts } from '../ports.ts'
+
+/** What the operator decides about the node. */
+export interface LocalSettings {
+  readonly directory: string
+  readonly ports: NodePorts
+  /** The address to listen on. Undefined to follow the member that admits the node. */
+  readonly host: string | undefined
+  /** Absolute paths of a certificate from an outside CA. */
+  readonly certificate: { readonly cert: string; readonly key: string } | undefined
+  /** `key=value`, as given after `--set`. */
+  readonly sets: readonly string[]
+}
+
+const ANY_HOST = '0.0.0.0'
+const CERTIFICATES = 'certs'
+
+export const configPath = (directory: string, name: string): string =>
+  join(directory, `${name}.yaml`)
+
+/** The config as far as it is known before the ticket is redeemed. Throws `ConfigError`. */
+export function draftConfig(local: LocalSettings, name: string): NodeConfig {
+  const { directory, ports, host, certificate, sets } = local
+  const listener = (port: number) => ({ host: host ?? '127.0.0.1', port })
+  const hasTls = certificate !== undefined || sets.some((set) => set.startsWith('tls.'))
+  const values = {
+    ...PLACEHOLDER,
+    node: name,
+    data: `./data/${name}`,
+    client: listener(ports.client),
+    http: listener(ports.http),
+    links: { host: linksHostOf(host) ?? ANY_HOST, port: ports.links },
+    ...(hasTls && {
+      tls: { ca: 'unknown', ...(certificate ?? { cert: 'unknown', key: 'unknown' }) },
+    }),
+  }
+  const text = formatConfig('', values, [])
+  return checkConfig({ file: configPath(directory, name), text, environment: {}, sets })
+}
+
+/** Links use IPv4 only. */
+const linksHostOf = (host: string | undefined): string | undefined =>
+  host?.includes(':') ? ANY_HOST : host
+
+export interface JoinedNode extends Redeemed {
+  readonly name: string
+  /** The addresses in the ticket. */
+  readonly addresses: readonly string[]
+}
+
+/** The text of the node's config, and the certificate files that it names. Throws `ConfigError`. */
+export async function joinedFiles(local: LocalSettings, node: JoinedNode) {
+  const { directory, ports, host, sets } = local
+  const { name, welcome, address, addresses, observedHost } = node
+  const listener = (port: number, exposed: boolean) => ({
+    host: host ?? (exposed ? ANY_HOST : '127.0.0.1'),
+    port,
+  })
+  const tls = await tlsOf(local, node)
+  const values = {
+    cluster: {},
+    node: name,
+    data: `./data/${name}`,
+    client: listener(ports.client, welcome.exposed.client),
+    http: listener(ports.http, welcome.exposed.http),
+    links: {
+      host: linksHostOf(host) ?? (isLoopback(observedHost) ? observedHost : ANY_HOST),
+      port: ports.links,
+      bootstrap: [...new Set([address, ...addresses])],
+    },
+    ...(tls && { tls: tls.section }),
+  }
+  // A newer version of Plasma may share keys that this one lacks.
+  const known = sharedKeys()
+  const shared = welcome.config.flatMap(([key, value]) =>
+    known.includes(key) ? `${key}=${value}` : [],
+  )
+  const comment = `Node ${name} of the cluster ${welcome.cluster.name}. \`plasma config schema\` describes every key.`
+  const text = formatConfig(comment, values, [...shared, ...sets])
+  const config = checkConfig({ file: configPath(directory, name), text, environment: {}, sets: [] })
+  return { config, text, certificates: tls?.files ?? new Map<string, string>() }
+}
+
+async function tlsOf(local: LocalSettings, { name, welcome, observedHost }: JoinedNode) {
+  const { directory, certificate } = local
+  const files = new Map<string, string>()
+  if (welcome.tls === undefined) return certificate && { section: certificate, files }
+  /** Nodes in one directory share the cluster's files, but a different file of that name is kept. */
+  const add = (file: string, text: string): string => {
+    const path = join(directory, CERTIFICATES, file)
+    const isTaken = existsSync(path) && readFileSync(path, 'utf8') !== text
+    const free = isTaken ? `${name}.${file}` : file
+    files.set(free, text)
+    return `./${CERTIFICATES}/${free}`
+  }
+  const { ca, issuer } = welcome.tls
+  const { issueNodeCertificate, NODE_AUTHORITY } = await import('../init/certificates.ts')
+  const hosts = [observedHost, ...clientHosts(draftConfig(local, name))]
+  const own = issuer && !certificate ? await issueNodeCertificate(issuer, name, hosts) : undefined
+  // `ca.crt` is the CA's. No node name has an underscore.
+  const stem = name === 'ca' ? 'ca_node' : name
+  const section = {
+    ...(own
+      ? { cert: add(`${stem}.crt`, own.cert), key: add(`${stem}.key`, own.key) }
+      : certificate),
+    ...(ca !== undefined && { ca: add('ca.crt', ca) }),
+    ...(issuer && {
+      issuerCert: add(`${NODE_AUTHORITY}.crt`, issuer.cert),
+      issuerKey: add(`${NODE_AUTHORITY}.key`, issuer.key),
+    }),
+  }
+  return { section, files }
+}
+
+/** The hosts by which the operator has said that clients reach the node. */
+function clientHosts({ client, http }: NodeConfig): string[] {
+  return [client, http]
+    .flatMap(({ host, advertise }) => [
+      host,
+      (advertise && parseAdvertised(advertise)?.host) || host,
+    ])
+    .filter((host) => !isWildcard(host))
+    .map(withoutZone)
+}
+
+/** Writes the files durably, the config last. Throws `NodeError`. */
+export function writeJoinedFiles(
+  directory: string,
+  { config, text, certificates }: Awaited<ReturnType<typeof joinedFiles>>,
+): void {
+  withDirectoryErrors(directory, () => {
+    const certs = join(directory, CERTIFICATES)
+    if (certificates.size > 0) mkdirSync(certs, { recursive: true })
+    for (const [file, pem] of certificates) writeAtomically(join(certs, file), pem)
+    if (certificates.size > 0) syncDirectory(certs)
+    writeAtomically(configPath(directory, config.node), text)
+    syncDirectory(directory)
+  })
+}

@@ -1,0 +1,51 @@
+/** The flags that `plasma recover` and `plasma restore` share. */
+
+import { type Command, InvalidArgumentError } from 'commander'
+import type { ForceOptions } from '../../node/new-cluster/force.ts'
+import { collect } from '../flags.ts'
+
+/** More than a week of 1,000 writes per second. */
+const DEFAULT_BUMP_REVISION = 1_000_000_000
+const MAX_BUMP_REVISION = 1_000_000_000_000
+/** The oracle's window of 3 s, and some clock skew. */
+const DEFAULT_BUMP_SECONDS = 10
+const MAX_BUMP_SECONDS = 86_400
+
+export interface NewClusterFlags {
+  readonly set?: readonly string[]
+  readonly json?: boolean
+  readonly reason?: string
+  readonly bumpRevision: number
+  readonly bumpSeconds: number
+}
+
+export function withNewClusterFlags(command: Command): Command {
+  return command
+    .option('--reason <text>', 'recorded in the audit log')
+    .option(
+      '--bump-revision <count>',
+      "more than the old cluster's writes that can be missing",
+      upTo(MAX_BUMP_REVISION),
+      DEFAULT_BUMP_REVISION,
+    )
+    .option(
+      '--bump-seconds <seconds>',
+      "more than the old cluster's time can have been ahead of this machine's clock",
+      upTo(MAX_BUMP_SECONDS),
+      DEFAULT_BUMP_SECONDS,
+    )
+    .option('--json', 'print JSON instead of tables (default in a pipe)')
+    .option('--set <key=value>', 'override a config key (repeatable)', collect)
+}
+
+export function newClusterOptions(flags: NewClusterFlags): ForceOptions {
+  const { reason = '', bumpRevision, bumpSeconds } = flags
+  return { reason, bumpRevision, bumpMs: bumpSeconds * 1000 }
+}
+
+const upTo =
+  (max: number) =>
+  (text: string): number => {
+    if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text)
+    throw new InvalidArgumentError(`Expected an integer from 1 to ${max}.`)
+  }

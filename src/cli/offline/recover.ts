@@ -1,0 +1,126 @@
+/** `plasma recover`: creates a new cluster after the loss of a majority. See docs/guides/quorum-loss.md. */
+
+import type { Command } from 'commander'
+import colors from 'picocolors'
+import type { Assessment } from '../../node/new-cluster/force.ts'
+import { confirm } from '../confirm.ts'
+import { field, Output } from '../output.ts'
+import {
+  type NewClusterFlags,
+  newClusterOptions,
+  withNewClusterFlags,
+} from './new-cluster-flags.ts'
+
+interface Flags extends NewClusterFlags {
+  readonly config: string
+  readonly yes?: boolean
+  readonly dryRun?: boolean
+}
+
+export function addRecoverCommand(program: Command): void {
+  const command = program
+    .command('recover')
+    .description(
+      'Create a new cluster from a stopped node after the loss of a majority (see docs/guides/quorum-loss.md)',
+    )
+    .requiredOption('--force-new-cluster', 'make this node the only voter of a new cluster')
+    .requiredOption('-c, --config <file>', "the stopped node's config file")
+    .option('--dry-run', 'show what this node holds, but change nothing')
+    .option('--yes', 'do not ask for confirmation')
+  withNewClusterFlags(command).action(recover)
+}
+
+async function recover(flags: Flags): Promise<void> {
+  const { loadConfig } = await import('../../node/config/load.ts')
+  const { forceNewCluster } = await import('../../node/new-cluster/force.ts')
+  const { config: file, set = [], bumpRevision } = flags
+  const config = loadConfig({ file, environment: process.env, sets: set })
+  const out = new Output(flags.json === true || !process.stdout.isTTY, false)
+  const options = newClusterOptions(flags)
+  out.print('Reading the data directory, and checking whether the other nodes answer...\n')
+  const clusterId = await forceNewCluster(config, options, async (assessment) => {
+    const warnings = warningsOf(assessment, bumpRevision)
+    if (out.json) out.line({ ...objectOf(assessment), warnings })
+    else printAssessment(out, assessment, warnings)
+    if (flags.dryRun) return false
+    if (!flags.yes) await confirm(`Make ${config.node} the only node of a new cluster?`)
+    return true
+  })
+  if (clusterId === undefined) return out.print('Nothing was changed (--dry-run).')
+  out.result(
+    { clusterId },
+    `\n${config.node} is now the only voter of cluster ${clusterId}. Next:\n` +
+      `  1. Remove the other nodes from cluster.nodes and links.bootstrap in ${file}, and start it.\n` +
+      '  2. Check FlareDB with plasma flare fsck --all.\n' +
+      '  3. Add nodes with plasma invite. Each needs an empty data directory.',
+  )
+}
+
+function warningsOf(assessment: Assessment, bumpRevision: number): string[] {
+  const { node, abandoned, running, elsewhere, namespaces } = assessment
+  const isIncomplete = namespaces.some(({ lost }) => lost.length > 0)
+  const renamed = namespaces.filter(({ isRenamed }) => isRenamed).map(({ name }) => name)
+  return [
+    assessment.isRemoved &&
+      `A member reported that ${node} was removed. It has no later writes, and the cluster may still be running without it.`,
+    `Writes that did not reach ${node} are lost, even if they were acknowledged. That includes IAM changes, such as revocations.`,
+    `Revisions rise by ${bumpRevision}, and all earlier ones are compacted.`,
+    abandoned.length > 0 &&
+      `The data directories of ${abandoned.join(', ')} can never join the new cluster.`,
+    isIncomplete &&
+      `${node} lacks some FlareDB keys. They stay unavailable until you run plasma flare recover --recreate.`,
+    renamed.length > 0 &&
+      `${node} missed the creation of namespaces, which are now named ${renamed.join(', ')}.`,
+    running.length > 0 &&
+      `Still running: ${running.join(', ')}. Stop them first, and use --dry-run there to see whether they have newer data.`,
+    elsewhere.length > 0 &&
+      `Already in another cluster: ${elsewhere.join(', ')}. If that is the recovered one, join it instead.`,
+  ].filter((warning) => warning !== false)
+}
+
+const GROUP_COLUMNS = [
+  ['group', 'left'],
+  ['term', 'right'],
+  ['last index', 'right'],
+  ['unconfirmed', 'right'],
+  ['revision', 'right'],
+  ['keys', 'right'],
+  ['leases', 'right'],
+] as const
+
+const NAMESPACE_COLUMNS = [
+  ['namespace', 'left'],
+  ['regions held', 'right'],
+  ['keys not held', 'left'],
+] as const
+
+function printAssessment(out: Output, assessment: Assessment, warnings: readonly string[]): void {
+  const { node, oldClusterId, groups, namespaces } = assessment
+  out.print(`${node} holds this of cluster ${oldClusterId}:\n`)
+  out.table(
+    GROUP_COLUMNS,
+    groups.map((facts) => {
+      const { group, term, lastIndex, unconfirmed, revision, keys, leases } = facts
+      return [group, term, lastIndex, unconfirmed, revision, keys, leases]
+    }),
+  )
+  if (namespaces.length > 0) {
+    out.print('')
+    out.table(
+      NAMESPACE_COLUMNS,
+      namespaces.map(({ name, regions, lost }) => {
+        const ranges = lost.map(({ from, to }) => colors.red(out.range(from, to)))
+        return [name, regions, ranges.join('\n') || 'none']
+      }),
+    )
+  }
+  out.print(`\n${warnings.map((warning) => `${colors.yellow('!')} ${warning}`).join('\n')}\n`)
+}
+
+const objectOf = ({ namespaces, ...assessment }: Assessment): object => ({
+  ...assessment,
+  namespaces: namespaces.map(({ lost, ...holdings }) => ({
+    ...holdings,
+    lost: lost.map(({ from, to }) => ({ ...field('startKey', from), ...field('endKey', to) })),
+  })),
+})

@@ -1,0 +1,80 @@
+/** `plasma restore`: creates a new cluster from a backup file. See docs/guides/backup.md. */
+
+import { existsSync, statSync } from 'node:fs'
+import type { Command } from 'commander'
+import type { NodeConfig } from '../../node/config/schema.ts'
+import { NodeError } from '../../node/error.ts'
+import type { BackupPass, Restored } from '../../node/restore/restore.ts'
+import { Output } from '../output.ts'
+import {
+  type NewClusterFlags,
+  newClusterOptions,
+  withNewClusterFlags,
+} from './new-cluster-flags.ts'
+
+interface Flags extends NewClusterFlags {
+  readonly config: string
+}
+
+export function addRestoreCommand(program: Command): void {
+  const command = program
+    .command('restore')
+    .description('Create a new cluster from a backup (see docs/guides/backup.md)')
+    .argument('<file>', 'from plasma backup or etcdctl snapshot save')
+    .requiredOption(
+      '-c, --config <path>',
+      "the new cluster's config directory, or the config file of its first node",
+    )
+  withNewClusterFlags(command).action(restore)
+}
+
+async function restore(file: string, flags: Flags): Promise<void> {
+  const { loadNodeConfigs } = await import('../node-configs.ts')
+  const { restoreBackup } = await import('../../node/restore/restore.ts')
+  const configs = loadNodeConfigs(flags.config, flags.set ?? []).map(({ config }) => config)
+  const restored = await restoreBackup(
+    configs as [NodeConfig, ...NodeConfig[]],
+    passesOver(file),
+    newClusterOptions(flags),
+  )
+  const { clusterId, config, backup } = restored
+  const out = new Output(flags.json === true || !process.stdout.isTTY, false)
+  out.result({ clusterId, node: config.node, data: config.data, backup }, messageOf(restored))
+}
+
+function passesOver(file: string): BackupPass {
+  const stats = existsSync(file) ? statSync(file) : undefined
+  if (file === '-' || stats?.isFile() === false) {
+    throw new NodeError(`${file} is not a regular file; a restore must read the backup twice`)
+  }
+  return async (pass, onRecord) => {
+    const { readBackupFile } = await import('../../node/backup/file.ts')
+    const { Progress } = await import('../flaredb/progress.ts')
+    const verb = pass === 'verify' ? 'verified' : 'restored'
+    const progress = new Progress(verb, { totalBytes: stats?.size ?? 0, quiet: false })
+    const counted: typeof onRecord = (record) => {
+      if (record.type === 'pairs') progress.add(record.pairs.length, 0)
+      if (record.type === 'rows') progress.add(record.rows.length, 0)
+      return onRecord(record)
+    }
+    progress.start()
+    try {
+      return await readBackupFile(file, counted, (bytes) => progress.add(0, bytes))
+    } finally {
+      progress.stop()
+    }
+  }
+}
+
+function messageOf({ clusterId, config, backup: { header } }: Restored): string {
+  const others = config.cluster.nodes.filter((name) => name !== config.node)
+  const next =
+    others.length === 0
+      ? `Start ${config.node}.`
+      : `Start ${config.node}, and ${others.join(', ')} with empty data directories, in any order. ` +
+        'The cluster serves once all are up.'
+  return (
+    `${config.data} now holds cluster ${header.clusterId} as of ${new Date(header.createdMs).toISOString()}, ` +
+    `with the new ID ${clusterId}.\nMake sure that no node of the old cluster runs. ${next}`
+  )
+}

@@ -1,0 +1,62 @@
+/** The config file of a program that runs beside a cluster. */
+
+import { dirname, resolve } from 'node:path'
+import { z } from 'zod'
+import type { ConnectOptions } from '../../client/connect.ts'
+import { readTextFile } from '../../node/config/document.ts'
+import { readExpanded } from '../../node/config/sources.ts'
+import { validate } from '../../node/config/validate.ts'
+import { credentialsOf, readFlagFile } from '../auth/credentials.ts'
+import { CommandError } from '../error.ts'
+
+/**
+ * Reads a YAML file, expands `$NAME` and `${NAME:-default}`, and validates it. The error lists each
+ * problem with its line, for `reportError`. Paths are returned as written.
+ */
+export function loadConfigFile<T>(file: string, schema: z.ZodType<T>): T {
+  const text = readTextFile(file)
+  return validate(schema, readExpanded({ file, text, environment: process.env }))
+}
+
+/** How a program reaches the cluster. Files are relative to the config file. */
+export interface ClusterSection {
+  /** `host:port` of the nodes' client ports. */
+  readonly endpoints: readonly string[]
+  readonly cacert?: string | undefined
+  readonly cert?: string | undefined
+  readonly key?: string | undefined
+  /** Contains an API key. */
+  readonly tokenFile?: string | undefined
+}
+
+const path = z.string({ error: 'must be a path' }).min(1, { error: 'must be a path' }).optional()
+const error = 'must be a list of host:port, like [127.0.0.1:2379]'
+
+/** The schema of the key `cluster`. */
+export const clusterSection: z.ZodType<ClusterSection> = z.strictObject({
+  endpoints: z
+    .array(z.string({ error }).regex(/^.+:\d{1,5}$/, { error }), { error })
+    .min(1, { error }),
+  cacert: path,
+  cert: path,
+  key: path,
+  tokenFile: path,
+})
+
+/** Reads the files that the section of the config `file` names. Throws if one is missing, for `reportError`. */
+export function connectOptionsOfSection(section: ClusterSection, file: string): ConnectOptions {
+  const [cacert, cert, key, tokenFile] = [
+    section.cacert,
+    section.cert,
+    section.key,
+    section.tokenFile,
+  ].map((given) => given && resolve(dirname(file), given))
+  const token = readFlagFile('cluster.tokenFile', tokenFile)?.trim()
+  if (token !== undefined && !/^[!-~]+$/.test(token)) {
+    throw new CommandError(
+      `cluster.tokenFile ${tokenFile} must contain an API key and nothing else`,
+    )
+  }
+  const tls = credentialsOf({ cacert, cert, key }, 'cluster.')
+  return { endpoints: section.endpoints, tls, token }
+}

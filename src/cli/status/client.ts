@@ -1,0 +1,97 @@
+/** Fetches a node's status over HTTP or HTTPS. */
+
+import { readFileSync } from 'node:fs'
+import { get as getPlain, type IncomingMessage } from 'node:http'
+import { get as getSecure, type RequestOptions } from 'node:https'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { localAddress, withoutZone } from '../../node/config/addresses.ts'
+import type { NodeConfig } from '../../node/config/schema.ts'
+import type { StatusReport } from '../../node/telemetry/status-report.ts'
+import type { Credentials } from '../auth/credentials.ts'
+
+const REQUEST_TIMEOUT_MS = 2000
+
+export interface StatusTarget {
+  /** `http://host:port` or `https://host:port`. */
+  readonly url: string
+  /** Called for every request, because certificates may be rotated. */
+  credentials(): Credentials | undefined
+  readonly token?: string | undefined
+}
+
+export interface StatusResult {
+  readonly report: StatusReport | undefined
+  /** Why there is no report, if the user can fix the cause. */
+  readonly failure?: string | undefined
+}
+
+const AUTH_REQUIRED = 'authentication required; use --token or set PLASMA_TOKEN'
+
+/** Never rejects: the report is undefined if the node is unreachable or denies the request. */
+export async function fetchStatus({
+  url,
+  credentials,
+  token,
+}: StatusTarget): Promise<StatusResult> {
+  try {
+    const { status, body } = await getPage(`${url}/status`, credentials(), token)
+    if (status === 200) return { report: JSON.parse(body) as StatusReport }
+    return { report: undefined, failure: status === 401 ? AUTH_REQUIRED : body.trim() }
+  } catch (error) {
+    return { report: undefined, failure: describeTlsError(error) }
+  }
+}
+
+/** The node's HTTP URL, from its config or, if the port is 0, from its `ready.json`. */
+export function httpUrl({ data, http, tls }: NodeConfig): string {
+  const scheme = tls !== undefined && http.tls ? 'https' : 'http'
+  const written = http.port === 0 ? readReady(data)?.http : undefined
+  return `${scheme}://${written ?? localAddress(http.host, http.port)}`
+}
+
+export async function getPage(
+  url: string,
+  credentials: Credentials | undefined,
+  token?: string,
+): Promise<{ readonly status: number; readonly body: string }> {
+  const response = await get(url, {
+    ...credentials,
+    ...(token && { headers: { authorization: `Bearer ${token}` } }),
+  })
+  return { status: response.statusCode ?? 0, body: await text(response) }
+}
+
+function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
+  // A URL cannot hold the zone of an IPv6 address, but a socket needs it.
+  const hostname = /\[([^\]]+%[^\]]+)\]/.exec(text)?.[1]
+  const url = hostname === undefined ? text : text.replace(hostname, withoutZone(hostname))
+  const options = hostname === undefined ? given : { ...given, hostname }
+  return new Promise((resolve, reject) => {
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS)
+    const request = url.startsWith('https:')
+      ? getSecure(url, { allowPartialTrustChain: true, ...options, signal, agent: false }, resolve)
+      : getPlain(url, { ...options, signal, agent: false }, resolve)
+    request.on('error', reject)
+  })
+}
+
+/** Explains TLS errors. Other errors need no text, because the node is shown as down. */
+function describeTlsError(error: unknown): string | undefined {
+  const code = error instanceof Error && 'code' in error ? String(error.code) : ''
+  if (/TLSV1.*(CERTIFICATE|UNKNOWN_CA)/.test(code)) {
+    return 'client certificate missing or rejected; use --cert and --key'
+  }
+  if (/CERT|SIGNATURE|ALTNAME/.test(code)) {
+    return `server certificate is not trusted (${code}); use --cacert`
+  }
+  return undefined
+}
+
+function readReady(data: string): { http: string } | undefined {
+  try {
+    return JSON.parse(readFileSync(join(data, 'ready.json'), 'utf8')) as { http: string }
+  } catch {
+    return undefined
+  }
+}

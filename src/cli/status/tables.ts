@@ -1,0 +1,209 @@
+/** Formats status reports as tables. */
+
+import Table, { type HorizontalAlignment } from 'cli-table3'
+import colors from 'picocolors'
+import { describePath, formatRtt } from '../../node/telemetry/link-text.ts'
+import type { GroupReport, ShardReport, StatusReport } from '../../node/telemetry/status-report.ts'
+import type { StatusResult } from './client.ts'
+
+export interface NodeStatus extends StatusResult {
+  readonly name: string
+}
+
+/** A one-line summary of Chainfire: leader, revision and write rate. */
+export function chainfireLine(statuses: readonly NodeStatus[], putsPerSecond: number): string {
+  const groups = statuses.flatMap(({ name, report }) => {
+    const group = report && chainfireOf(report)
+    return group === undefined ? [] : [{ name, ...group }]
+  })
+  // The leader may be a node on another machine, which is known only from its followers.
+  const isElsewhere = (node: string | undefined) =>
+    node !== undefined && statuses.every(({ name }) => name !== node)
+  const leader = groups
+    .filter(({ role, leader }) => role === 'leader' || isElsewhere(leader))
+    .map(({ name, leader = name, term }) => ({ name: leader, term }))
+    .sort((a, b) => b.term - a.term)
+    .at(0)
+  const revision = Math.max(0, ...groups.map((group) => group.revision))
+  const parts = [
+    leader === undefined
+      ? colors.yellow('no leader')
+      : `leader ${colors.green(leader.name)}, term ${leader.term}`,
+    `revision ${revision}`,
+    `${putsPerSecond.toFixed(0)} puts/s`,
+  ]
+  return ` ${colors.bold('chainfire')}  ${parts.join(colors.dim('  ·  '))}`
+}
+
+const NODE_COLUMNS: readonly Column[] = [
+  ['node', 'left'],
+  ['role', 'left'],
+  ['term', 'right'],
+  ['committed', 'right'],
+  ['applied', 'right'],
+  ['revision', 'right'],
+  ['links', 'left'],
+  ['memory', 'right'],
+  ['client', 'left'],
+  ['http', 'left'],
+]
+
+export function nodesTable(statuses: readonly NodeStatus[]): string {
+  const table = plainTable(NODE_COLUMNS)
+  for (const { name, report } of statuses) {
+    const group = report && chainfireOf(report)
+    const member = report?.members.find((each) => each.name === name && each.state !== 'added')
+    if (report === undefined || (group === undefined && member?.role !== 'store')) {
+      table.push([name, colors.red('down'), ...NODE_COLUMNS.slice(2).map(() => '')])
+      continue
+    }
+    table.push([
+      name,
+      (group === undefined ? 'store' : roleText(group)) + changeText(member?.state),
+      group?.term,
+      group?.commitIndex,
+      group?.appliedIndex,
+      group?.revision,
+      linksText(report),
+      `${(report.memoryBytes / 2 ** 20).toFixed(0)} MB`,
+      report.client,
+      report.http,
+    ])
+  }
+  const warnings = statuses
+    .filter(({ report }) => report?.noSync)
+    .map(({ name }) =>
+      colors.red(` ${name}: unsafe.noSync is on: a machine crash can lose acknowledged writes`),
+    )
+  const failures = statuses
+    .filter(({ failure }) => failure !== undefined)
+    .map(({ name, failure }) => colors.red(` ${name}: ${failure}`))
+  const isImporting = statuses.some(({ report }) => report && chainfireOf(report)?.isImporting)
+  if (isImporting) warnings.push(colors.yellow(IMPORTING))
+  return [table.toString(), ...alarmLines(statuses), ...warnings, ...failures].join('\n')
+}
+
+const IMPORTING =
+  ' Chainfire rejects writes until "plasma import" ends with --cutover or --abort; see docs/guides/migration.md'
+
+const ALARM_EFFECTS = {
+  NOSPACE: 'Chainfire has reached limits.quotaBytes and rejects puts',
+  CORRUPT: 'it refuses Chainfire clients, because its data may be wrong',
+}
+
+function alarmLines(statuses: readonly NodeStatus[]): string[] {
+  const alarms = statuses.flatMap(({ report }) => (report && chainfireOf(report)?.alarms) ?? [])
+  const lines = alarms.map(({ type, member, node }) => {
+    const name = node ?? (member === '0' ? 'every member' : `member ${member}`)
+    return colors.red(
+      ` ${name}: alarm ${type}: ${ALARM_EFFECTS[type]}; see docs/guides/maintenance.md`,
+    )
+  })
+  return [...new Set(lines)]
+}
+
+const LINK_COLUMNS: readonly Column[] = [
+  ['node', 'left'],
+  ['peer', 'left'],
+  ['link', 'left'],
+  ['rtt', 'right'],
+  ['address', 'left'],
+]
+
+/** Empty if no node has a peer. */
+export function linksTable(statuses: readonly NodeStatus[]): string {
+  const table = plainTable(LINK_COLUMNS)
+  let isBroken = false
+  for (const { name, report } of statuses) {
+    for (const link of sortedLinks(report)) {
+      const state = link.connected
+        ? [describePath(link), formatRtt(link.rttMs)]
+        : [colors.red('down'), '']
+      table.push([name, link.name, ...state, link.address ?? ''])
+      isBroken ||= !link.connected
+    }
+  }
+  if (table.length === 0) return ''
+  return table.toString() + (isBroken ? '\n plasma doctor explains why a link is down' : '')
+}
+
+const SHARD_COLUMNS: readonly Column[] = [
+  ['node', 'left'],
+  ['shard', 'right'],
+  ['turns', 'right'],
+  ['batches', 'right'],
+  ['actors', 'right'],
+  ['clients', 'right'],
+  ['regions', 'right'],
+  ['leaders', 'right'],
+  ['groups', 'left'],
+]
+
+export function shardsTable(statuses: readonly NodeStatus[]): string {
+  const table = plainTable(SHARD_COLUMNS)
+  for (const { name, report } of statuses) {
+    for (const shard of report?.shards ?? []) {
+      table.push([
+        name,
+        shard.shard,
+        shard.turns,
+        shard.batches,
+        actorsText(shard),
+        shard.connections,
+        shard.regions.peers,
+        shard.regions.leaders,
+        shard.groups.map(groupText).join(' '),
+      ])
+    }
+  }
+  return table.toString()
+}
+
+export function chainfireOf(report: StatusReport): GroupReport | undefined {
+  return report.shards.flatMap(({ groups }) => groups).find(({ group }) => group === 'chainfire')
+}
+
+export type Column = readonly [head: string, align: HorizontalAlignment]
+
+/** A borderless table with upper-case headings, like kubectl's. */
+export function plainTable(columns: readonly Column[]): Table.Table {
+  const none = Object.fromEntries(BORDER_CHARS.map((line) => [line, '']))
+  return new Table({
+    head: columns.map(([head]) => colors.dim(head.toUpperCase())),
+    colAligns: columns.map(([, align]) => align),
+    style: { head: [], border: [], 'padding-left': 1, 'padding-right': 1 },
+    chars: none,
+  })
+}
+
+/** The names of cli-table3's border characters. */
+const BORDER_CHARS = ['top', 'bottom', 'left', 'right', 'mid']
+  .flatMap((line) => [line, ...['mid', 'left', 'right'].map((side) => `${line}-${side}`)])
+  .concat('middle')
+
+function roleText({ role, quiescent }: GroupReport): string {
+  const text = quiescent ? `${role}, quiescent` : role
+  if (role === 'leader') return colors.green(text)
+  return role === 'follower' || role === 'learner' ? text : colors.yellow(text)
+}
+
+const changeText = (state: string | undefined): string =>
+  state === 'joining' || state === 'leaving' ? colors.yellow(`, ${state}`) : ''
+
+const sortedLinks = (report: StatusReport | undefined): StatusReport['links'] =>
+  report?.links.toSorted((a, b) => (a.name < b.name ? -1 : 1)) ?? []
+
+function linksText(report: StatusReport): string {
+  const sorted = sortedLinks(report)
+  return sorted.map(({ name, connected }) => (connected ? name : colors.red(`${name}✗`))).join(' ')
+}
+
+function actorsText({ actors, fallen }: ShardReport): string {
+  return fallen.length === 0
+    ? String(actors)
+    : colors.red(`${actors}, failed: ${fallen.join('; ')}`)
+}
+
+function groupText({ group, role }: GroupReport): string {
+  return role === 'leader' ? colors.green(`${group}*`) : group
+}

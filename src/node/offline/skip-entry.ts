@@ -1,0 +1,190 @@
+/**
+ * Replaces a log entry of a stopped node with an empty one of the same index and term. The replacement is an
+ * ordinary entry, so members that lack the original, and members added later, receive it through Raft.
+ */
+
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { announcementOf, commandOf, decodeCommands } from '../../actors/chainfire/command.ts'
+import { readMeta } from '../../actors/chainfire/rows.ts'
+import { currentStateKeys } from '../../actors/chainfire/state-keys.ts'
+import { decodeRegionEntry } from '../../actors/flaredb/region/log-entry.ts'
+import { readApplied } from '../../actors/flaredb/rows/region.ts'
+import { entryChecksum } from '../../actors/raft-host/apply-failure.ts'
+import { type Bytes, EMPTY } from '../../base/bytes.ts'
+import type { GroupId } from '../../base/ids.ts'
+import type { Command, RequestOp } from '../../core/chainfire/kv/types.ts'
+import type { RegionWrite } from '../../core/flaredb/region/rows.ts'
+import type { Entry } from '../../core/raft/types.ts'
+import { GroupKeys } from '../../storage/keyspace.ts'
+import { LogRows, readEntries } from '../../storage/raft-log.ts'
+import { formatKey } from '../../storage/record.ts'
+import type { Store } from '../../storage/store.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import { withDirectoryErrors, writeAtomically } from '../disk/data-directory.ts'
+import { NodeError } from '../error.ts'
+import { withStoppedNode } from './stopped-node.ts'
+
+const MAX_LINES = 200
+const MAX_KEY_BYTES = 100
+
+/**
+ * Describes the data of a region or key-value group entry for an operator. It shows keys but never
+ * values, which may be secrets. Never throws.
+ */
+function describeEntry(data: Bytes, isRegion: boolean): string[] {
+  try {
+    const lines = isRegion ? regionLines(data) : groupLines(data)
+    const more = lines.length - MAX_LINES
+    return more > 0 ? [...lines.slice(0, MAX_LINES), `and ${more} more lines`] : lines
+  } catch (error) {
+    return [`cannot be decoded: ${error}`]
+  }
+}
+
+function groupLines(data: Bytes): string[] {
+  const announcement = announcementOf(data)
+  if (announcement !== undefined)
+    return [`announce member ${announcement.peer} on node ${announcement.node}`]
+  return decodeCommands(commandOf(data)).flatMap(commandLines)
+}
+
+function commandLines(command: Command | RequestOp): string[] {
+  switch (command.op) {
+    case 'put':
+      return [`put ${displayKey(command.request.key)}`]
+    case 'range':
+    case 'delete-range': {
+      const { key, rangeEnd } = command.request
+      return [
+        `${command.op} ${displayKey(key)}${rangeEnd.length > 0 ? ` to ${displayKey(rangeEnd)}` : ''}`,
+      ]
+    }
+    case 'txn':
+      return (['success', 'failure'] as const).flatMap((branch) => {
+        const lines = command.request[branch].flatMap(commandLines).map((line) => `  ${line}`)
+        return lines.length === 0 && branch === 'failure' ? [] : [`txn, on ${branch}:`, ...lines]
+      })
+    case 'compact':
+      return [`compact to revision ${command.revision}`]
+    default:
+      return ['id' in command ? `${command.op} ${command.id}` : command.op]
+  }
+}
+
+function regionLines(data: Bytes): string[] {
+  const entry = decodeRegionEntry(data)
+  if (entry.type !== 'data') return [entry.type]
+  return entry.writes.map(writeLine)
+}
+
+function writeLine(write: RegionWrite): string {
+  switch (write.row) {
+    case 'version':
+      return `${write.version.kind} ${displayKey(write.version.key)}`
+    case 'lock':
+      return `lock ${displayKey(write.lock.key)}`
+    case 'converted':
+      return `convert ${displayKey(write.converted.key)}`
+    default:
+      return `${write.row} ${displayKey(write.key)}`
+  }
+}
+
+const displayKey = (key: Bytes): string =>
+  formatKey(key.subarray(0, MAX_KEY_BYTES)) + (key.length > MAX_KEY_BYTES ? '...' : '')
+
+export interface SkipRequest {
+  /** `chainfire`, `system` or `region-ID`. */
+  readonly group: GroupId
+  readonly index: number
+  /** As logged with the failure. */
+  readonly checksum: string
+  /** Checks and describes, but changes nothing. */
+  readonly dryRun: boolean
+}
+
+/** Skips an entry in the data directory of a stopped node. Returns lines to print. Throws `NodeError`. */
+export function skipEntry(config: NodeConfig, request: SkipRequest): Promise<string[]> {
+  const fix = 'skip the entry on the other members, and start this one with --rejoin'
+  return withStoppedNode(config, fix, (store) =>
+    skipInStore(store, request, (entry) => saveEntry(config.data, request.group, entry)),
+  )
+}
+
+/**
+ * Skips an entry in an open store. `save` stores a copy of the entry before it is replaced, and
+ * returns its path.
+ */
+export async function skipInStore(
+  store: Store,
+  { group, index, checksum, dryRun }: SkipRequest,
+  save: (entry: Entry) => string,
+): Promise<string[]> {
+  const keys = new GroupKeys(group)
+  const isRegion = group.startsWith('region-')
+  if (store.get(keys.logBase()) === undefined) {
+    throw new NodeError(`this node is not a member of group ${group}; check --group`)
+  }
+  const name = `entry ${index} of ${group}`
+  const row = await readLogRow(store, keys, index)
+  const entry = row.find((other) => other.index === index)
+  if (entry?.kind === 'noop') return [`${name} is empty or was already skipped; nothing to do`]
+
+  const stateKeys = isRegion ? keys : currentStateKeys(group, (key) => store.get(key))
+  const meta = store.get(stateKeys.applied())
+  const applied = meta && (isRegion ? readApplied(keys, meta) : readMeta(stateKeys, meta))
+  if (applied !== undefined && applied.appliedIndex >= index) {
+    throw new NodeError(
+      `this member is past ${name} (applied index ${applied.appliedIndex}). If it applied the entry, do not ` +
+        'skip it on any member: restart the members that fail with --rejoin. See docs/guides/recovery.md',
+    )
+  }
+  if (entry === undefined) {
+    return [`this member does not have ${name} yet; it will receive it from the other members`]
+  }
+  if (entryChecksum(entry) !== checksum) {
+    throw new NodeError(
+      `${name} (term ${entry.term}) does not match --checksum; copy the command from the log. If the log names ` +
+        'another term, this entry is uncommitted and will be replaced: nothing to do on this member',
+    )
+  }
+  if (entry.kind === 'config') {
+    throw new NodeError(`${name} changes the members of the group and cannot be skipped`)
+  }
+
+  const lines = [
+    `${name}, term ${entry.term}, ${entry.data.length} bytes:`,
+    ...describeEntry(entry.data, isRegion).map((line) => `  ${line}`),
+  ]
+  if (dryRun) return [...lines, 'not applied on this member; nothing was changed (--dry-run)']
+  const copy = save(entry)
+  const entries = row.map(
+    (other): Entry => (other === entry ? { ...other, kind: 'noop', data: EMPTY } : other),
+  )
+  // The row only shrinks, so it is written back as one row under the same key.
+  const ops = new LogRows(keys).persist(
+    { entries, truncate: undefined, hardState: undefined },
+    (key) => store.get(key),
+  )
+  await promisify(store.commit.bind(store))(ops)
+  return [
+    ...lines,
+    `skipped; a copy is in ${copy}`,
+    `run the same command on every other member of ${group} before you start any of them`,
+  ]
+}
+
+/** The entries of the last log row that starts at or before `index`. */
+async function readLogRow(store: Store, keys: GroupKeys, index: number): Promise<readonly Entry[]> {
+  const range = { from: keys.entry(0), to: keys.entry(index + 1), reverse: true }
+  const page = await promisify(store.scan.bind(store))(range, { rows: 1, bytes: 1 })
+  return page?.rows.flatMap((row) => readEntries(keys, row)) ?? []
+}
+
+function saveEntry(directory: string, group: GroupId, { index, term, data }: Entry): string {
+  const file = join(directory, `skipped-${group}-${index}.json`)
+  const copy = { group, index, term, data: Buffer.from(data).toString('base64') }
+  withDirectoryErrors(directory, () => writeAtomically(file, `${JSON.stringify(copy)}\n`, 0o600))
+  return file
+}

@@ -1,0 +1,94 @@
+/** Access to the store of a stopped node, for the commands that repair it. */
+
+import { existsSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { NOOP_LOG } from '../../base/ports.ts'
+import { StoreOpenError } from '../../storage/level/level-store.ts'
+import { findLogDamage } from '../../storage/level/log-check.ts'
+import { openWholeStore } from '../../storage/level/open.ts'
+import { CorruptRecord } from '../../storage/record.ts'
+import {
+  DEFAULT_PAGE_LIMIT,
+  type KeyRange,
+  type Row,
+  rangeAfter,
+  type Store,
+} from '../../storage/store.ts'
+import type { NodeConfig } from '../config/schema.ts'
+import {
+  type DataDirectory,
+  openDataDirectory,
+  releaseDataDirectory,
+} from '../disk/data-directory.ts'
+import { createPrivateFiles } from '../disk/permissions.ts'
+import { NodeError } from '../error.ts'
+
+/**
+ * Locks the data directory and opens its store for `use`. Throws `NodeError`, which ends with
+ * `corruptionFix` if the store is damaged.
+ */
+export async function withStoppedNode<T>(
+  config: NodeConfig,
+  corruptionFix: string,
+  use: (store: Store, directory: DataDirectory) => Promise<T>,
+): Promise<T> {
+  const { data: path, node, cluster } = config
+  const format = join(path, 'FORMAT')
+  if (!existsSync(format)) {
+    throw new NodeError(
+      `${path} is not an initialized data directory; use the config of a node that has run`,
+    )
+  }
+  // Opening LevelDB creates files, which the node could not use if another user owned them.
+  const { uid } = statSync(format)
+  if (uid !== (process.geteuid?.() ?? uid)) {
+    throw new NodeError(`${path} belongs to user ID ${uid}; run this command as that user`)
+  }
+  createPrivateFiles()
+  const directory = openDataDirectory({ path, clusterName: cluster.name, node })
+  try {
+    return await withStore(config, (store) => use(store, directory))
+  } catch (error) {
+    if (error instanceof StoreOpenError) throw new NodeError(error.message)
+    if (error instanceof CorruptRecord) throw new NodeError(`${error.message}; ${corruptionFix}`)
+    throw error
+  } finally {
+    releaseDataDirectory(path)
+  }
+}
+
+/** Opens the store of a locked data directory. Throws `StoreOpenError` and `CorruptRecord`. */
+export async function withStore<T>(
+  config: NodeConfig,
+  use: (store: Store) => Promise<T>,
+): Promise<T> {
+  const directory = join(config.data, 'store')
+  const damage = config.unsafe.noSync ? undefined : findLogDamage(directory)
+  if (damage?.acknowledged) {
+    throw new CorruptRecord(
+      `${join(directory, damage.file)} has a damaged record at byte ${damage.offset}`,
+    )
+  }
+  const store = await openWholeStore({ directory, sync: true, log: NOOP_LOG })
+  try {
+    const result = await use(store)
+    // Flush to a table, because damage at the end of LevelDB's log would be dropped as a torn
+    // write.
+    await store.flush()
+    return result
+  } finally {
+    await store.close()
+  }
+}
+
+/** Reads a range in key order, one page at a time. */
+export async function* rowsIn(store: Store, range: KeyRange): AsyncGenerator<Row> {
+  const scan = promisify(store.scan.bind(store))
+  for (let rest = range; ; ) {
+    const page = await scan(rest, DEFAULT_PAGE_LIMIT)
+    yield* page?.rows ?? []
+    if (!page?.more) return
+    rest = rangeAfter(rest, page.rows)
+  }
+}

@@ -1,0 +1,58 @@
+/** Divides the process's open file limit, so that client connections cannot take the descriptors that storage needs. */
+
+import { NodeError } from '../error.ts'
+
+export interface ConnectionLimits {
+  /** The connection limit of the client port, for each thread that serves it. */
+  readonly client: number
+  /**
+   * The connection limit of the HTTP port. It is separate, so that probes work while the client
+   * port is full.
+   */
+  readonly http: number
+}
+
+/**
+ * Descriptors reserved for Node itself, the links, LevelDB's log and compactions, and briefly
+ * opened files.
+ */
+const RESERVED = 80
+/**
+ * Descriptors reserved for a worker's event loop, listener and segment files, and its requests to OIDC issuers.
+ */
+const RESERVED_PER_WORKER = 10
+/**
+ * LevelDB maps its tables and closes them. Beyond 1000 tables it keeps them open, up to this share
+ * of the limit.
+ */
+const TABLE_SHARE = 1 / 5
+const HTTP_SHARE = 1 / 8
+const MIN_CONNECTIONS_PER_THREAD = 16
+
+/** The soft `ulimit -n`, which Node raises to the hard limit at start. Infinity if there is none. */
+export function openFileLimit(): number {
+  const { userLimits } = process.report.getReport() as {
+    userLimits?: { open_files?: { soft: number | string } }
+  }
+  const soft = userLimits?.open_files?.soft
+  return typeof soft === 'number' ? soft : Number.POSITIVE_INFINITY
+}
+
+/** Throws `NodeError` if `limit` leaves too few descriptors for clients. */
+export function connectionLimits(limit: number, workers: number): ConnectionLimits {
+  const threads = Math.max(1, workers)
+  const reserved = RESERVED + RESERVED_PER_WORKER * workers
+  const clients = (MIN_CONNECTIONS_PER_THREAD * threads) / (1 - HTTP_SHARE)
+  const needed = Math.ceil((reserved + clients) / (1 - TABLE_SHARE))
+  if (limit < needed) {
+    throw new NodeError(
+      `the open file limit is ${limit}, and this node needs at least ${needed}; ` +
+        'raise it with "ulimit -n 65536", or LimitNOFILE=65536 in a systemd unit',
+    )
+  }
+  const available = limit * (1 - TABLE_SHARE) - reserved
+  return {
+    client: Math.floor((available * (1 - HTTP_SHARE)) / threads),
+    http: Math.floor(available * HTTP_SHARE),
+  }
+}

@@ -1,0 +1,102 @@
+/**
+ * Logs pino's JSON lines to standard output. Workers send their lines to the main thread, which has
+ * the only writer, so lines never interleave and a stalled log volume blocks at most one pool
+ * thread.
+ */
+
+import {
+  BroadcastChannel,
+  getEnvironmentData,
+  isMainThread,
+  type MessagePort,
+  receiveMessageOnPort,
+  setEnvironmentData,
+} from 'node:worker_threads'
+import { type DestinationStream, pino, stdSerializers } from 'pino'
+import type { Log, LogLevel, Meter } from '../../base/ports.ts'
+import { LOG_BUFFER_BYTES, openStandardOutput } from './log-writer.ts'
+
+export interface LoggerOptions {
+  readonly level: LogLevel
+  readonly node: string
+  /** Added to every line. Absent on the main thread. */
+  readonly shard?: number
+  readonly meter: Meter
+}
+
+const DROPPED = 'plasma_log_lines_dropped_total'
+/** Names the channel, and the counters that all threads share. */
+const CHANNEL = 'plasma log'
+/** Indexes of the shared counters: bytes that the main thread has not received yet, and lines dropped because of them. */
+const IN_TRANSIT = 0
+const OVERFLOWED = 1
+
+/** Call once per thread, on the main thread before any worker starts. Logging never blocks and never throws. */
+export function openLogger({ level, node, shard, meter }: LoggerOptions): Log {
+  const base = shard === undefined ? { node } : { node, shard }
+  const log = pino(
+    {
+      level,
+      base,
+      timestamp: pino.stdTimeFunctions.isoTime,
+      serializers: { error: stdSerializers.err },
+    },
+    isMainThread ? mainDestination(node, meter) : workerDestination(),
+  )
+  // Node's own listener prints to standard error, which blocks on a stopped terminal or a stalled volume.
+  process.removeAllListeners('warning')
+  process.on('warning', ({ name, message }) => log.warn({ name, message }, 'Node.js warning'))
+  return log
+}
+
+function mainDestination(node: string, meter: Meter): DestinationStream {
+  meter.count(DROPPED, 0)
+  const writer = openStandardOutput({
+    base: { node },
+    onDrop: (lines) => meter.count(DROPPED, lines),
+  })
+  // Dependencies may still print there. An unhandled stream error would end the process.
+  process.stderr.on('error', () => {})
+  const shared = new Int32Array(new SharedArrayBuffer(8))
+  setEnvironmentData(CHANNEL, shared)
+  const receive = (line: string): void => {
+    Atomics.sub(shared, IN_TRANSIT, Buffer.byteLength(line))
+    const overflowed = Atomics.exchange(shared, OVERFLOWED, 0)
+    if (overflowed > 0) writer.countDropped(overflowed)
+    writer.write(line)
+  }
+  const channel = openChannel(receive)
+  // A worker's last lines may not have been delivered yet.
+  process.prependListener('exit', () => {
+    // Node documents a BroadcastChannel as an argument; its types lag behind.
+    const port = channel as unknown as MessagePort
+    for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port)) {
+      receive(next.message as string)
+    }
+  })
+  return writer
+}
+
+function workerDestination(): DestinationStream {
+  const shared = getEnvironmentData(CHANNEL) as Int32Array
+  // Without a listener the lines of other workers would pile up here.
+  const channel = openChannel(() => {})
+  return {
+    write(line) {
+      const bytes = Buffer.byteLength(line)
+      if (Atomics.load(shared, IN_TRANSIT) + bytes > LOG_BUFFER_BYTES) {
+        Atomics.add(shared, OVERFLOWED, 1)
+        return
+      }
+      Atomics.add(shared, IN_TRANSIT, bytes)
+      channel.postMessage(line)
+    },
+  }
+}
+
+function openChannel(receive: (line: string) => void): BroadcastChannel {
+  const channel = new BroadcastChannel(CHANNEL)
+  channel.onmessage = (event) => receive((event as MessageEvent).data as string)
+  channel.unref()
+  return channel
+}

@@ -1,0 +1,65 @@
+/** The JSON format of `/status`, and the token with which the CLI reads it. */
+
+import type { AccessStats } from '../../api/admin/metrics.ts'
+import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
+import { createMonitoringToken } from '../../api/iam/rest/monitoring.ts'
+import type { Member } from '../../core/membership/roster.ts'
+import type { LinkPeer, NetworkReport } from '../../net/link.ts'
+import type { NodeConfig } from '../config/schema.ts'
+
+export type { ClusterReport } from '../../api/admin/cluster-report.ts'
+
+export interface ShardReport {
+  /** 0 is the main thread. */
+  readonly shard: number
+  readonly turns: number
+  /** Messages, timers and completions that its actors have processed. */
+  readonly inputs: number
+  readonly batches: number
+  readonly actors: number
+  /** Inputs waiting in the fullest mailbox. */
+  readonly deepestMailbox: number
+  /** Failed actors: one description, with the reason, for each actor that is not running. */
+  readonly fallen: readonly string[]
+  /** Client connections on this thread. */
+  readonly connections: number
+  readonly groups: readonly GroupReport[]
+  /** The FlareDB peers on this thread, and how many of them are leaders. */
+  readonly regions: { readonly peers: number; readonly leaders: number }
+  /** Present on threads that serve clients with `access: iam`. */
+  readonly guard?: AccessStats | undefined
+}
+
+export interface GroupReport extends GroupStatus {
+  readonly group: string
+}
+
+export interface StatusReport {
+  readonly cluster: string
+  /** In hex. All zeros until the node has bootstrapped or joined a cluster. */
+  readonly clusterId: string
+  readonly node: string
+  readonly version: string
+  readonly pid: number
+  readonly uptimeSeconds: number
+  readonly memoryBytes: number
+  /** The advertised `host:port` of each listener. */
+  readonly client: string
+  readonly http: string
+  /** Acknowledged writes may be lost if the machine fails. */
+  readonly noSync: boolean
+  /** From this node's copy of the roster. Empty until it has a cluster. */
+  readonly members: readonly Pick<Member, 'id' | 'name' | 'role' | 'state'>[]
+  readonly shards: readonly ShardReport[]
+  readonly links: readonly LinkPeer[]
+  readonly network: NetworkReport
+}
+
+/**
+ * Creates a monitoring token from a node's config, so that the CLI can read its status and metrics
+ * without a login.
+ */
+export function monitoringTokenFor({ cluster }: NodeConfig): string {
+  const [secret] = [cluster.secret].flat()
+  return createMonitoringToken(secret as string, Date.now())
+}
