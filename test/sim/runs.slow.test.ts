@@ -27,8 +27,8 @@ it('the trace is determined by the seed across processes', async () => {
   assert.notEqual(one.split(' ')[2], other.split(' ')[2])
 })
 
-it('four seeds pass, each with a fault during a call', async () => {
-  for (let seed = 1; seed <= 4; seed++) {
+it('eight seeds pass, each with a fault during a call', async () => {
+  for (let seed = 1; seed <= 8; seed++) {
     const report = await runSchedule(generateSchedule(seed))
     assert.equal(report.verdict, 'pass', formatFailure(report))
     assert.ok(isEffective(report), formatSummary(report))
