@@ -20,7 +20,7 @@ import { type HostKind, Lab, NEEDS_LAB } from '../support/lab.ts'
 import { Machine } from '../support/machine.ts'
 
 const WAIT_MS = 60_000
-const [UNIT = ''] = codeBlocks('systemd.md', 'ini')
+const [UNIT = ''] = codeBlocks('running-a-cluster.md#three-machines-with-systemd', 'ini')
 const NEEDS_SYSTEMD = {
   skip:
     spawnSync('systemd-analyze', ['--version']).status !== 0 &&
@@ -78,7 +78,7 @@ describe('the guides', { ...NEEDS_LAB, timeout: 400_000 }, () => {
 
   it('peer to peer behind NAT', async (t) => {
     const steps = stepsOf(
-      'behind-nat.md',
+      'networking.md#peer-to-peer-behind-nat',
       'up',
       'admin',
       'invite',
@@ -119,7 +119,7 @@ describe('the guides', { ...NEEDS_LAB, timeout: 400_000 }, () => {
 
   describe('under systemd', () => {
     const setUp = stepsOf(
-      'systemd.md',
+      'running-a-cluster.md#three-machines-with-systemd',
       'install',
       'init',
       'admin',
@@ -163,7 +163,7 @@ describe('the guides', { ...NEEDS_LAB, timeout: 400_000 }, () => {
     })
 
     it('a rolling upgrade', async () => {
-      const steps = stepsOf('rolling-upgrade.md', 'list', 'upgrade', 'wait')
+      const steps = stepsOf('running-a-cluster.md#rolling-upgrade', 'list', 'upgrade', 'wait')
       for (const [name, machine] of Object.entries({ n1, n2, n3 })) {
         await waitForVoters(n1, steps.list, HEALTHY)
         const readPid = () => machine.run(`cat ~/plasma@${name}.pid`)
@@ -175,7 +175,13 @@ describe('the guides', { ...NEEDS_LAB, timeout: 400_000 }, () => {
     })
 
     it('replacing a dead machine', async () => {
-      const steps = stepsOf('replacing-a-machine.md', 'list', 'replace', 'join', 'check')
+      const steps = stepsOf(
+        'membership.md#replacing-a-dead-machine',
+        'list',
+        'replace',
+        'join',
+        'check',
+      )
       await n3.powerOff()
       const n4 = await prepare('n4')
       await waitForVoters(n1, steps.list, { ...HEALTHY, n3: false })

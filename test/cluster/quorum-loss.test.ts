@@ -1,4 +1,4 @@
-/** Runs the commands of docs/guides/quorum-loss.md, in order, on real processes. */
+/** Runs the commands of docs/guides/recovery.md#quorum-loss, in order, on real processes. */
 
 import assert from 'node:assert/strict'
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
@@ -16,7 +16,9 @@ const WAIT_MS = 60_000
 
 /** Runs command lines as the operator of the guide would. */
 class Operator {
-  readonly #remaining = codeBlocks('quorum-loss.md', 'sh').flatMap((block) => block.split('\n'))
+  readonly #remaining = codeBlocks('recovery.md#quorum-loss', 'sh').flatMap((block) =>
+    block.split('\n'),
+  )
   readonly #options: { cwd: string; env: Record<string, string>; timeoutMs: number }
   readonly #children: Child[] = []
 

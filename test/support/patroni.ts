@@ -1,4 +1,4 @@
-/** Runs Debian's Patroni and PostgreSQL with the config of docs/guides/patroni.md, on loopback. */
+/** Runs Debian's Patroni and PostgreSQL with the config of docs/guides/migration.md#patroni, on loopback. */
 
 import { execFileSync } from 'node:child_process'
 import { globSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -24,7 +24,7 @@ export class Patroni {
 
   private constructor(name: string, etcd3: object, [port = 0, restPort]: readonly number[]) {
     const directory = this.#directory
-    const config = parse(codeBlocks('patroni.md', 'yaml')[0] ?? '')
+    const config = parse(codeBlocks('migration.md#patroni', 'yaml')[0] ?? '')
     const at = (listen: string) => ({ listen, connect_address: listen })
     Object.assign(config, { name, etcd3, restapi: at(`127.0.0.1:${restPort}`) })
     Object.assign(config.bootstrap, { dcs: TIMING, initdb: ['no-sync'] })

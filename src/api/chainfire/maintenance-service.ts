@@ -1,4 +1,4 @@
-/** etcd's Maintenance service. docs/guides/maintenance.md describes it for operators. */
+/** etcd's Maintenance service. docs/guides/chainfire.md describes it for operators. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Alarm, AlarmType } from '../../core/chainfire/kv/types.ts'

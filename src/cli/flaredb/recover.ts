@@ -28,7 +28,7 @@ const COLUMNS = [
 export function addRecoverCommand(flare: Command): void {
   flare
     .command('recover')
-    .description('Recover regions that have lost their quorum (see docs/guides/quorum-loss.md)')
+    .description('Recover regions that have lost their quorum (see docs/guides/recovery.md)')
     .argument('[stores...]', 'the stores that are permanently lost')
     .option('--dry-run', 'only list the regions and key ranges that are affected')
     .option('--recreate', 'put key ranges without any replica back into service, empty')

@@ -1,4 +1,4 @@
-/** `plasma recover`: creates a new cluster after the loss of a majority. See docs/guides/quorum-loss.md. */
+/** `plasma recover`: creates a new cluster after the loss of a majority. See docs/guides/recovery.md. */
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
@@ -21,7 +21,7 @@ export function addRecoverCommand(program: Command): void {
   const command = program
     .command('recover')
     .description(
-      'Create a new cluster from a stopped node after the loss of a majority (see docs/guides/quorum-loss.md)',
+      'Create a new cluster from a stopped node after the loss of a majority (see docs/guides/recovery.md)',
     )
     .requiredOption('--force-new-cluster', 'make this node the only voter of a new cluster')
     .requiredOption('-c, --config <file>', "the stopped node's config file")

@@ -96,7 +96,7 @@ function alarmLines(statuses: readonly NodeStatus[]): string[] {
   const lines = alarms.map(({ type, member, node }) => {
     const name = node ?? (member === '0' ? 'every member' : `member ${member}`)
     return colors.red(
-      ` ${name}: alarm ${type}: ${ALARM_EFFECTS[type]}; see docs/guides/maintenance.md`,
+      ` ${name}: alarm ${type}: ${ALARM_EFFECTS[type]}; see docs/guides/chainfire.md`,
     )
   })
   return [...new Set(lines)]

@@ -1,6 +1,6 @@
 /**
  * Decides which peers a node links with, bootstraps or joins the cluster, and detects when this
- * node itself is misconfigured. See docs/guides/cluster-identity.md.
+ * node itself is misconfigured. See docs/guides/membership.md.
  *
  * Two nodes are linked only if both have the same cluster ID and settings, and each has the other's
  * key in its roster. A peer can make a node exit only while that node is starting: an established
@@ -267,7 +267,7 @@ export class PeerAdmission {
     const [ours, theirs] = [this.confirmedRoster, peer.roster]
     if (!this.#running || rejoin || !ours || !theirs || peer.name === self.name) return undefined
     if (votersOf(ours).join() !== self.name) return undefined
-    const fix = `set data to the directory that ${self.name} last ran on, or if it is lost, see docs/guides/cluster-identity.md`
+    const fix = `set data to the directory that ${self.name} last ran on, or if it is lost, see docs/guides/membership.md`
     const stop = (problem: string): Decision => ({
       type: 'exit',
       reason: `${problem}; ${fix}`,
@@ -543,7 +543,7 @@ export function rejoinObstacle(voters: readonly string[], node: string): string 
   if (voters.filter((name) => name !== node).length >= majorityOf(voters)) return undefined
   return (
     `--rejoin needs a majority of the members besides this node, which a cluster of ${voters.length} does not have; ` +
-    'restore the data directory, or see docs/guides/quorum-loss.md'
+    'restore the data directory, or see docs/guides/recovery.md'
   )
 }
 

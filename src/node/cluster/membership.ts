@@ -1,6 +1,6 @@
 /**
  * This node's cluster membership: reconciles the config file with the data directory, and persists the
- * decisions of `PeerAdmission`. See docs/guides/cluster-identity.md.
+ * decisions of `PeerAdmission`. See docs/guides/membership.md.
  */
 
 import { randomBytes } from 'node:crypto'

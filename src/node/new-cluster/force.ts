@@ -1,4 +1,4 @@
-/** Creates a new cluster from the data directory of a stopped survivor. See docs/guides/quorum-loss.md. */
+/** Creates a new cluster from the data directory of a stopped survivor. See docs/guides/recovery.md. */
 
 import { randomBytes } from 'node:crypto'
 import { rmSync } from 'node:fs'

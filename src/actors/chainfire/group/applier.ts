@@ -146,7 +146,7 @@ export class Applier {
     if (result.op !== 'alarm' || result.affected.length === 0) return
     const { log } = this.#replica.context
     const fields = { alarm: alarm.type, member: alarm.member.toString(16) }
-    if (action === 'activate') log.warn(fields, 'alarm raised; see docs/guides/maintenance.md')
+    if (action === 'activate') log.warn(fields, 'alarm raised; see docs/guides/chainfire.md')
     else log.info(fields, 'alarm disarmed')
   }
 

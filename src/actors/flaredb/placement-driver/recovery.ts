@@ -158,7 +158,7 @@ export class Recovery {
       if (recreate) {
         const region = recreateRange(cluster, ids, range, stores).id
         context.log.warn({ ...keys, region }, 'lost key range replaced by an empty region')
-      } else context.log.error(keys, 'key range has no replica; see docs/guides/quorum-loss.md')
+      } else context.log.error(keys, 'key range has no replica; see docs/guides/recovery.md')
     }
     cluster.put({ type: 'recovery', value: undefined })
     context.log.info({}, 'region recovery finished')
