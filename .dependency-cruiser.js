@@ -100,7 +100,7 @@ const LAYERS = {
 }
 
 /** Shared code inside layers that also contain services. It may not import any of them. */
-const SERVICE_INDEPENDENT = ['src/core/raft', 'src/actors/raft-host']
+const SERVICE_INDEPENDENT = ['src/core/raft', 'src/actors/raft-peer']
 
 /** Implementations that use real disks, sockets or threads, and who may choose them. */
 const ADAPTERS = {

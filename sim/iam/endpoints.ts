@@ -82,14 +82,14 @@ export class Endpoints {
     const policy = new PolicyCache(external, { ...group, ...timeouts })
     const audit = new AuditClient({ ...group, external, buffer: AUDIT_BUFFER })
     const secrets = randomness.stream('secrets', name)
-    const host = {
+    const common = {
       clock: node.setup.clock,
       randomBytes: (length: number) => Uint8Array.from({ length }, () => secrets.below(256)),
       fetch: () => Promise.reject(new Error('the simulator has no external issuers')),
       meter: NOOP_METER,
     }
-    const bootstrap = new Bootstrap({ ...host, policy })
-    const tokens = createTokenComponents({ ...TOKENS, ...host, policy, bootstrap, audit })
+    const bootstrap = new Bootstrap({ ...common, policy })
+    const tokens = createTokenComponents({ ...TOKENS, ...common, policy, bootstrap, audit })
     return { name, node, shard, policy, audit, bootstrap, tokens }
   }
 }

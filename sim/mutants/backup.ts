@@ -24,7 +24,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
       edit(
         'actors/chainfire/group/backups.ts',
         "'open-backup': (_, caller) => {",
-        "'open-backup': (_, caller) => {\nif (this.#replica.host.intact) return this.#open(caller)",
+        "'open-backup': (_, caller) => {\nif (this.#replica.raftPeer.intact) return this.#open(caller)",
       ),
     ],
     schedule,

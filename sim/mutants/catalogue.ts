@@ -86,7 +86,7 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     breaks: 'a read waits until its index is applied locally',
     edits: [
       edit(
-        'actors/raft-host/host.ts',
+        'actors/raft-peer/peer.ts',
         'this.#reads.onApplied(this.raft.core.applied)',
         'this.#reads.onApplied(Number.MAX_SAFE_INTEGER)',
       ),
@@ -184,8 +184,8 @@ const CHAINFIRE_MUTANTS: readonly Mutant[] = [
     edits: [
       edit(
         'actors/chainfire/group/reads.ts',
-        'if (!host.isLeader) {\n      reply(0)\n',
-        'if (true) {\n      reply(host.isLeader ? host.term : 0)\n',
+        'if (!raftPeer.isLeader) {\n      reply(0)\n',
+        'if (true) {\n      reply(raftPeer.isLeader ? raftPeer.term : 0)\n',
       ),
     ],
   },

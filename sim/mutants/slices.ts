@@ -40,7 +40,7 @@ export const SLICE_MUTANTS: readonly Mutant[] = [
     name: 'log-compacted-at-once',
     breaks: 'a compaction deletes a bounded number of log rows per input',
     edits: [
-      edit('actors/raft-host/log-store.ts', 'compact(base, this.#sliceRows)', 'compact(base)'),
+      edit('actors/raft-peer/log-store.ts', 'compact(base, this.#sliceRows)', 'compact(base)'),
     ],
   },
 ]

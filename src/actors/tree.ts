@@ -28,7 +28,7 @@ import { defineAudit } from './iam/audit/actor.ts'
 import { AUDIT_DEFAULTS } from './iam/audit/protocol.ts'
 import { defineMembership } from './membership/actor.ts'
 import { GROUP_LIMITS, type NodeActorDeps, type NodeActorOptions } from './options.ts'
-import { defineSnapshotLimiter } from './raft-host/snapshot-limiter/actor.ts'
+import { defineSnapshotLimiter } from './raft-peer/snapshot-limiter/actor.ts'
 import { defineLocalActors } from './user/local-actor.ts'
 import { stuckHandlersActor } from './user/protocol.ts'
 

@@ -50,10 +50,10 @@ export function createAccessControl(
   { external, meter, clock, roster, durableActors }: AccessControlDeps,
 ): AccessControl {
   const policy = policyCache(spec, external, roster)
-  const host = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
-  const bootstrap = new Bootstrap({ ...host, policy })
+  const common = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
+  const bootstrap = new Bootstrap({ ...common, policy })
   const audit = createAuditClient(spec, external, roster)
-  const tokens = createTokenComponents({ ...spec.tokens, ...host, policy, bootstrap, audit })
+  const tokens = createTokenComponents({ ...spec.tokens, ...common, policy, bootstrap, audit })
   const { authenticator } = tokens
   const { callsPerSecond } = spec
   const gate =

@@ -103,12 +103,12 @@ export async function startClientServer(
 ): Promise<NodeClientServer> {
   const { roster } = thread
   const { tree, client } = spec
-  const { log, meter, host } = ready
+  const { log, meter, platform } = ready
   const chainfire = chainfireRouter(spec, shard, ready.external)
-  const access = createAccessControl(spec, { ...ready, ...actors, clock: host.clock, roster })
+  const access = createAccessControl(spec, { ...ready, ...actors, clock: platform.clock, roster })
   const { policy, tokens, audit } = access
   const flare = flareRouter(spec, ready.external)
-  const health = nodeChecks(spec, () => host.store.stats(), flare)
+  const health = nodeChecks(spec, () => platform.store.stats(), flare)
   const server = await openClientServer({
     host: spec.clientAddress,
     port: client.port,
@@ -134,7 +134,7 @@ export async function startClientServer(
       invites: new InviteStore(policy.store),
     }),
     backup: { ...backupDeps(spec, ready.external, thread), audit: audit && policy.store, log },
-    random: host.random,
+    random: platform.random,
     ...startGate(spec, shard, access, ready, roster),
     Transport: Http2Transport,
     limits: spec.clientLimits,
@@ -148,7 +148,7 @@ export async function startClientServer(
       log,
       metrics: () => requestMetrics(spec),
       ...health,
-      checks: accessChecks(access, host.clock),
+      checks: accessChecks(access, platform.clock),
       protect: access.protect,
     }),
   })

@@ -28,7 +28,7 @@ const RETRY_MS = 1_000
 export function startEtcdAuth(
   spec: NodeSpec,
   shard: number,
-  { external, host, meter, log }: ReadyShard,
+  { external, platform, meter, log }: ReadyShard,
   roster: () => Roster | undefined,
 ): EtcdAuth {
   const { tls } = spec.inviter
@@ -44,7 +44,7 @@ export function startEtcdAuth(
     isRemote: isLoopback(spec.clientAddress)
       ? () => false
       : ({ address }) => !LOOPBACK.test(address),
-    clock: host.clock,
+    clock: platform.clock,
     randomBytes: secureRandomBytes,
     meter,
   })

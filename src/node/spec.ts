@@ -111,7 +111,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     tree: {
       node: nodeName(config.node),
       initialMembers: config.cluster.nodes.map(nodeName),
-      groups: hostedGroups(config, confirmed),
+      groups: replicatedGroups(config, confirmed),
       workers: config.shards,
       incarnation: identity.incarnation,
       publicKey: identity.publicKey,
@@ -183,7 +183,7 @@ export function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
 }
 
 /** A store hosts none of these groups. A node without a roster is an initial member, and so a voter. */
-export function hostedGroups(
+export function replicatedGroups(
   { node, debug }: NodeConfig,
   roster: Roster | undefined,
 ): readonly GroupId[] {

@@ -23,7 +23,7 @@ import type { Compactions } from './compactions.ts'
 import type { Deadlines, TimerDeadline } from './deadlines.ts'
 import type { DiskQueue } from './disk-queue.ts'
 import type { DurabilityQueue } from './durability-queue.ts'
-import type { Host } from './host.ts'
+import type { Platform } from './platform.ts'
 import {
   type ActorKind,
   type ActorRef,
@@ -39,7 +39,7 @@ import type { TurnClock } from './turn.ts'
 
 /** The dependencies that all contexts of a shard share. */
 export interface ShardServices {
-  readonly host: Host
+  readonly platform: Platform
   readonly clock: TurnClock
   readonly router: Router
   readonly disk: DiskQueue
@@ -124,20 +124,20 @@ export class ActorContext implements Context<Protocol> {
   }
 
   get log(): Log {
-    this.#log ??= withActorField(this.#shard.host.log, formatAddress(this.self))
+    this.#log ??= withActorField(this.#shard.platform.log, formatAddress(this.self))
     return this.#log
   }
 
   get meter(): Meter {
-    return this.#shard.host.meter
+    return this.#shard.platform.meter
   }
 
   stopwatchUs(): number {
-    return this.#shard.host.stopwatchUs()
+    return this.#shard.platform.stopwatchUs()
   }
 
   random(bound: number): number {
-    return this.#shard.host.random.below(bound)
+    return this.#shard.platform.random.below(bound)
   }
 
   setWallMs(wallMs: number, verified: boolean): void {
@@ -194,7 +194,7 @@ export class ActorContext implements Context<Protocol> {
 
   read(key: Bytes): Bytes | undefined {
     this.#assertInInput()
-    const { disk, host } = this.#shard
+    const { disk, platform } = this.#shard
     if (this.#unindexedWrites.length > 0) {
       for (const ops of this.#unindexedWrites.splice(0)) {
         for (const op of ops) this.#writesByKey.set(keyToString(op.key), op)
@@ -202,14 +202,14 @@ export class ActorContext implements Context<Protocol> {
     }
     const ownWrite =
       this.#writesByKey.size === 0 ? undefined : this.#writesByKey.get(keyToString(key))
-    if (ownWrite === undefined) return disk.overlay.read(host.store, key)
+    if (ownWrite === undefined) return disk.overlay.read(platform.store, key)
     return ownWrite.type === 'put' ? ownWrite.value : undefined
   }
 
   fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void {
     this.#defer(() => {
-      const { disk, host } = this.#shard
-      disk.overlay.fetch(host.store, keys, (error, values = []) => {
+      const { disk, platform } = this.#shard
+      disk.overlay.fetch(platform.store, keys, (error, values = []) => {
         if (error !== undefined) this.fatal(`failed to read from the store: ${error.message}`)
         this.#resume(() => onValues(values))
       })
@@ -219,10 +219,10 @@ export class ActorContext implements Context<Protocol> {
   scan(range: KeyRange, limit: PageLimit, onPage: (page: Page) => void): void {
     assert(limit.rows > 0, 'a page holds at least one row')
     this.#defer(() => {
-      const { disk, host, maxPage } = this.#shard
+      const { disk, platform, maxPage } = this.#shard
       const rows = Math.min(limit.rows, maxPage.rows)
       const bytes = Math.min(limit.bytes, maxPage.bytes)
-      disk.overlay.scan(host.store, range, { rows, bytes }, (error, page) => {
+      disk.overlay.scan(platform.store, range, { rows, bytes }, (error, page) => {
         if (error !== undefined) this.fatal(`failed to scan the store: ${error.message}`)
         this.#resume(() => onPage(page ?? { rows: [], more: false }))
       })
@@ -291,7 +291,7 @@ export class ActorContext implements Context<Protocol> {
   }
 
   mark(name: Mark): void {
-    this.#shard.host.mark(name)
+    this.#shard.platform.mark(name)
   }
 
   fatal(reason: string): never {

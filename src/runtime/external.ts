@@ -7,8 +7,8 @@ import { assert } from '../base/assert.ts'
 import type { NodeName } from '../base/ids.ts'
 import type { MessageEnvelope } from './codec.ts'
 import type { Deadlines, TimerDeadline } from './deadlines.ts'
-import type { Host } from './host.ts'
 import { EXTERNAL, type Registry } from './placement.ts'
+import type { Platform } from './platform.ts'
 import type {
   ActorKind,
   ActorRef,
@@ -70,7 +70,7 @@ export function askAsync<P extends Protocol, K extends RequestKind<P>>(
 }
 
 export interface ShardCallerOptions {
-  readonly host: Host
+  readonly platform: Platform
   readonly router: Router
   readonly registry: Registry
   readonly timers: Deadlines<TimerDeadline>
@@ -88,9 +88,13 @@ export class ShardCaller implements ExternalCaller {
   #pending = 0
 
   constructor(options: ShardCallerOptions) {
-    const { host, run } = options
+    const { platform, run } = options
     this.#options = options
-    this.#address = { node: host.node, kind: EXTERNAL, key: `${host.shard}.${run.toString(36)}` }
+    this.#address = {
+      node: platform.node,
+      kind: EXTERNAL,
+      key: `${platform.shard}.${run.toString(36)}`,
+    }
   }
 
   get openPorts(): number {
@@ -102,7 +106,7 @@ export class ShardCaller implements ExternalCaller {
   }
 
   ask(to: Address, message: Message, timeoutMs: number, onResult: OnResult): void {
-    const { router, host } = this.#options
+    const { router, platform } = this.#options
     const reason = this.#rejection()
     if (reason !== undefined) {
       onResult({ ok: false, reason })
@@ -110,7 +114,7 @@ export class ShardCaller implements ExternalCaller {
     }
     const route = { to, from: this.#address, message }
     router.route(router.createRequest(this, route, this.nowMs() + timeoutMs, this.#track(onResult)))
-    host.wake()
+    platform.wake()
   }
 
   openPort<P extends Protocol>(kind: ActorKind<P>, handlers: Handlers<P>): Port<P> {
@@ -125,19 +129,19 @@ export class ShardCaller implements ExternalCaller {
   }
 
   nowMs(): number {
-    return this.#options.host.clock.monotonicMs()
+    return this.#options.platform.clock.monotonicMs()
   }
 
   isConnected(node: NodeName): boolean {
-    const { host } = this.#options
-    return node === host.node || host.shardsOf(node) !== undefined
+    const { platform } = this.#options
+    return node === platform.node || platform.shardsOf(node) !== undefined
   }
 
   after(afterMs: number, callback: () => void): boolean {
     if (this.#rejection() !== undefined) return false
     const fire = this.#track<void>(callback)
     this.#options.timers.add({ atMs: this.nowMs() + afterMs, live: true, fire })
-    this.#options.host.wake()
+    this.#options.platform.wake()
     return true
   }
 
@@ -153,7 +157,7 @@ export class ShardCaller implements ExternalCaller {
   #send(from: Address, to: Address, message: Message): void {
     if (!this.#options.isAccepting()) return
     this.#options.router.route({ type: 'message', to, from, message })
-    this.#options.host.wake()
+    this.#options.platform.wake()
   }
 
   #rejection(): 'unreachable' | 'overloaded' | undefined {
@@ -175,7 +179,7 @@ export class ShardCaller implements ExternalCaller {
       callback()
     } catch (error) {
       const stack = error instanceof Error ? error.stack : String(error)
-      this.#options.host.log.error({ error: stack }, 'external callback threw')
+      this.#options.platform.log.error({ error: stack }, 'external callback threw')
     }
   }
 }

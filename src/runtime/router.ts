@@ -1,6 +1,6 @@
 /**
  * Routes a shard's envelopes: into local mailboxes, to pending requests, and out to other shards and
- * nodes. Outgoing envelopes are batched per destination and handed to the host by `flush`.
+ * nodes. Outgoing envelopes are batched per destination and handed to the platform by `flush`.
  */
 
 import { must } from '../base/assert.ts'
@@ -18,9 +18,9 @@ import {
 } from './codec.ts'
 import { type DeadLetterReason, DeadLetters } from './dead-letters.ts'
 import { type Deadline, Deadlines } from './deadlines.ts'
-import type { Host, LinkMessages } from './host.ts'
 import { estimateSize } from './mailbox.ts'
 import type { Registry } from './placement.ts'
+import type { LinkMessages, Platform } from './platform.ts'
 import {
   type Address,
   type AskFailure,
@@ -51,7 +51,7 @@ interface PendingRequest {
 }
 
 export interface RouterOptions {
-  readonly host: Host
+  readonly platform: Platform
   readonly codec: Codec
   readonly registry: Registry
   readonly local: LocalMode
@@ -90,7 +90,7 @@ type LinkBatch = LinkMessages & { readonly envelopes: unknown[] }
 export class Router {
   readonly deadLetters: DeadLetters
   readonly #options: RouterOptions
-  readonly #host: Host
+  readonly #platform: Platform
   readonly #pending = new NumberMap<PendingRequest>()
   readonly #deadlines = new Deadlines<RequestDeadline>()
   #lastRequestId = 0
@@ -100,7 +100,7 @@ export class Router {
 
   constructor(options: RouterOptions) {
     this.#options = options
-    this.#host = options.host
+    this.#platform = options.platform
     this.deadLetters = new DeadLetters(options.maxDeadLetters)
   }
 
@@ -160,7 +160,7 @@ export class Router {
    * `ForeignEnvelope` before delivering any of it.
    */
   receive(tuples: readonly unknown[], peer: NodeName | undefined, accepting: boolean): void {
-    const { node } = this.#host
+    const { node } = this.#platform
     const envelopes = tuples.map((tuple) => this.#options.codec.decode(tuple))
     for (const { from, to } of envelopes) {
       if (peer !== undefined && from.node !== peer) throw new ForeignEnvelope(`from ${peer}`, from)
@@ -177,7 +177,7 @@ export class Router {
     for (const tuple of tuples) {
       const request = this.#options.codec.peekRequest(tuple as readonly unknown[])
       if (request === undefined) continue
-      const isConnected = this.#host.shardsOf(request.to.node) !== undefined
+      const isConnected = this.#platform.shardsOf(request.to.node) !== undefined
       this.drop(request, isConnected ? 'overloaded' : 'unreachable')
     }
   }
@@ -185,7 +185,7 @@ export class Router {
   /** Records a dead letter. If it is a request, its caller gets a failure at once. */
   drop(envelope: Envelope, reason: DeadLetterReason, thrown?: Thrown): void {
     const { to, from } = envelope
-    const atMs = this.#host.clock.monotonicMs()
+    const atMs = this.#platform.clock.monotonicMs()
     this.deadLetters.add({ reason, kind: kindOf(envelope), to, from, atMs })
     if (envelope.type !== 'request') return
     this.route(
@@ -203,12 +203,12 @@ export class Router {
     const linkBatches = [...this.#linkBatches.values()].flatMap((batches) => [...batches.values()])
     this.#shardBatches = new Map()
     this.#linkBatches = new Map()
-    for (const [shard, tuples] of shardBatches) this.#host.post(shard, tuples)
-    if (linkBatches.length > 0) this.#host.transmit(linkBatches)
+    for (const [shard, tuples] of shardBatches) this.#platform.post(shard, tuples)
+    if (linkBatches.length > 0) this.#platform.transmit(linkBatches)
   }
 
   #isLocal(address: Address): boolean {
-    const { node, shard, workers } = this.#host
+    const { node, shard, workers } = this.#platform
     return address.node === node && this.#options.registry.shardOf(address, workers) === shard
   }
 
@@ -283,8 +283,8 @@ export class Router {
 
   #enqueue(envelope: Envelope): void {
     const { to } = envelope
-    const sameNode = to.node === this.#host.node
-    const workers = sameNode ? this.#host.workers : this.#host.shardsOf(to.node)
+    const sameNode = to.node === this.#platform.node
+    const workers = sameNode ? this.#platform.workers : this.#platform.shardsOf(to.node)
     if (workers === undefined) {
       this.drop(envelope, 'unreachable')
       return
@@ -299,7 +299,7 @@ export class Router {
       tuple = this.#options.codec.encode(envelope)
     } catch (error) {
       const fields = { kind: kindOf(envelope), error: (error as Error).message }
-      this.#host.log.error(fields, 'failed to encode message')
+      this.#platform.log.error(fields, 'failed to encode message')
       this.drop(envelope, 'malformed')
       return
     }

@@ -1,6 +1,6 @@
 /**
- * A shard runs the actors of one thread. It gets time, randomness and I/O from its `Host`, so the
- * same host behaviour always gives the same run.
+ * A shard runs the actors of one thread. It gets time, randomness and I/O from its `Platform`, so the
+ * same platform behaviour always gives the same run.
  *
  * It works in turns. A turn handles queued inputs until its budget is spent. All writes of the turn
  * go to disk as one synced batch, and outgoing messages wait until that batch is durable.
@@ -15,10 +15,10 @@ import { Deadlines, type TimerDeadline } from './deadlines.ts'
 import { type BatchStats, DiskQueue } from './disk-queue.ts'
 import { DurabilityQueue } from './durability-queue.ts'
 import { type ExternalCaller, ShardCaller } from './external.ts'
-import type { Host } from './host.ts'
 import { inspectCell, type ShardInfo } from './inspect.ts'
 import { SHARD_LIMITS, type ShardLimits } from './limits.ts'
 import { Registry } from './placement.ts'
+import type { Platform } from './platform.ts'
 import type { ActorKind } from './protocol.ts'
 import { type LocalMode, Router } from './router.ts'
 import { Supervisor } from './supervisor.ts'
@@ -42,7 +42,7 @@ const GENERATIONS_PER_RUN = 2 ** 20
 const INPUTS_PER_CLOCK_CHECK = 4
 
 export class Shard {
-  readonly #host: Host
+  readonly #platform: Platform
   readonly #limits: ShardLimits
   readonly #registry: Registry
   readonly #clock: TurnClock
@@ -60,21 +60,21 @@ export class Shard {
   #onDrained: () => void = () => {}
 
   /** Nothing runs before `start`. */
-  constructor(host: Host, program: ShardProgram) {
+  constructor(platform: Platform, program: ShardProgram) {
     const { actors, ports = [], local = 'plain' } = program
     const limits = { ...SHARD_LIMITS, ...program.limits }
     const registry = new Registry(actors, ports)
-    const run = host.random.below(RUNS)
+    const run = platform.random.below(RUNS)
     const schedule = (cell: Cell): void => this.#schedule(cell)
-    this.#host = host
+    this.#platform = platform
     this.#limits = limits
     this.#registry = registry
-    this.#clock = new TurnClock(host.clock)
-    this.#metrics = new TurnMetrics(host, limits.slowTurnMs)
+    this.#clock = new TurnClock(platform.clock)
+    this.#metrics = new TurnMetrics(platform, limits.slowTurnMs)
     this.#disk = this.#createDiskQueue()
     this.#durability = new DurabilityQueue(this.#disk)
     this.#router = new Router({
-      host,
+      platform,
       codec: new Codec([...actors, ...ports]),
       registry,
       local,
@@ -86,7 +86,7 @@ export class Shard {
       deliverToPort: (envelope) => this.#external.deliverToPort(envelope),
     })
     this.#external = new ShardCaller({
-      host,
+      platform,
       router: this.#router,
       registry,
       timers: this.#timers,
@@ -101,13 +101,13 @@ export class Shard {
       firstGeneration: run * GENERATIONS_PER_RUN,
       hasEnded: () => this.ended,
       services: {
-        host,
+        platform,
         clock: this.#clock,
         router: this.#router,
         disk: this.#disk,
         durability: this.#durability,
         compactions: new Compactions({
-          compact: (range, done) => host.store.compact(range, done),
+          compact: (range, done) => platform.store.compact(range, done),
           onError: ({ message }) => this.#fatal(`failed to compact the store: ${message}`),
         }),
         timers: this.#timers,
@@ -136,16 +136,16 @@ export class Shard {
 
   /** Starts the actors placed on this shard. */
   start(): void {
-    const { shard, workers } = this.#host
+    const { shard, workers } = this.#platform
     this.#state = 'running'
     this.#clock.update()
     for (const { kind, key } of this.#registry.initialActors(shard, workers)) {
       this.#supervisor.start(kind, key)
     }
-    this.#host.wake()
+    this.#platform.wake()
   }
 
-  /** Runs one turn. The host calls it after `Host.wake`, and at the time given to `Host.wakeAt`. */
+  /** Runs one turn. The platform calls it after `Platform.wake`, and at the time given to `Platform.wakeAt`. */
   turn(): void {
     if (this.#state === 'ended' || this.#state === 'new') return
     this.#metrics.beginTurn()
@@ -165,14 +165,14 @@ export class Shard {
   receive(tuples: readonly unknown[], peer?: NodeName): void {
     if (this.#state === 'ended' || this.#state === 'new') return
     this.#router.receive(tuples, peer, this.#state === 'running')
-    this.#host.wake()
+    this.#platform.wake()
   }
 
-  /** Takes back envelopes from `Host.transmit` that a link has refused. Call it between turns. */
+  /** Takes back envelopes from `Platform.transmit` that a link has refused. Call it between turns. */
   onUnsent(tuples: readonly unknown[]): void {
     if (this.#state === 'ended' || this.#state === 'new') return
     this.#router.onUnsent(tuples)
-    this.#host.wake()
+    this.#platform.wake()
   }
 
   /** Stops gracefully: handles the queued inputs, flushes all writes, then stops the actors. */
@@ -183,7 +183,7 @@ export class Shard {
     }
     this.#state = 'draining'
     this.#onDrained = done
-    this.#host.wake()
+    this.#platform.wake()
   }
 
   /** Stops at once, as a crash would. */
@@ -212,8 +212,8 @@ export class Shard {
   inspect(): ShardInfo {
     const { deadLetters, pendingRequests } = this.#router
     return {
-      node: this.#host.node,
-      shard: this.#host.shard,
+      node: this.#platform.node,
+      shard: this.#platform.shard,
       turns: this.#metrics.turns,
       inputs: this.#metrics.inputs,
       batch: this.#disk.batch,
@@ -261,7 +261,7 @@ export class Shard {
   }
 
   #isOutOfTime(): boolean {
-    return this.#host.clock.monotonicMs() - this.#clock.nowMs >= this.#limits.turnMs
+    return this.#platform.clock.monotonicMs() - this.#clock.nowMs >= this.#limits.turnMs
   }
 
   #endTurn(): void {
@@ -276,7 +276,7 @@ export class Shard {
 
   #scheduleNextTurn(): void {
     if (this.#runQueue.size > 0 || this.#router.needsFlush) {
-      this.#host.wake()
+      this.#platform.wake()
       return
     }
     if (this.#state === 'draining') return
@@ -285,19 +285,19 @@ export class Shard {
       this.#router.nextDeadline(),
       this.#supervisor.nextRestartMs(this.#clock.nowMs),
     ].filter((time) => time !== undefined)
-    if (times.length > 0) this.#host.wakeAt(Math.min(...times))
+    if (times.length > 0) this.#platform.wakeAt(Math.min(...times))
   }
 
   #onBatchDurable({ bytes, durationUs }: BatchStats): void {
     if (this.#state === 'ended') return
-    const { meter } = this.#host
+    const { meter } = this.#platform
     meter.count('plasma_batches_total')
     meter.observe('plasma_batch_bytes', bytes)
     meter.observe('plasma_batch_seconds', durationUs / 1e6)
     this.#durability.release()
     if (!this.#inTurn) this.#router.flush()
     this.#disk.submitNextBatch()
-    this.#host.wake()
+    this.#platform.wake()
   }
 
   #continueDrain(): void {
@@ -315,16 +315,16 @@ export class Shard {
   #schedule(cell: Cell): void {
     if (this.#state === 'ended') return
     this.#runQueue.add(cell)
-    if (!this.#inTurn) this.#host.wake()
+    if (!this.#inTurn) this.#platform.wake()
   }
 
   #fatal(reason: string): never {
     this.#state = 'ended'
-    return this.#host.fatal(reason)
+    return this.#platform.fatal(reason)
   }
 
   #createDiskQueue(): DiskQueue {
-    const { store, shard, clock } = this.#host
+    const { store, shard, clock } = this.#platform
     return new DiskQueue({
       store,
       shard,
@@ -332,7 +332,7 @@ export class Shard {
       lazyBytes: this.#limits.lazyBytes,
       lazyMs: this.#limits.lazyMs,
       nowMs: () => clock.monotonicMs(),
-      stopwatchUs: () => this.#host.stopwatchUs(),
+      stopwatchUs: () => this.#platform.stopwatchUs(),
       onDurable: (stats) => this.#onBatchDurable(stats),
       onError: (reason) => {
         if (this.#state !== 'ended') this.#fatal(reason)

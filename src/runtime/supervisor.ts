@@ -63,17 +63,17 @@ export class Supervisor {
   }
 
   start(kind: string, key: string): void {
-    const { host } = this.#services
+    const { platform } = this.#services
     const { registry, limits } = this.#options
     const existing = this.find(kind, key)
     if (existing !== undefined) {
       this.#reuseCell(existing)
       return
     }
-    const address = { node: host.node, kind, key }
+    const address = { node: platform.node, kind, key }
     const definition = registry.definition(kind)
-    const shard = registry.shardOf(address, host.workers)
-    assert(shard === host.shard, `${formatAddress(address)} is placed on shard ${shard}`)
+    const shard = registry.shardOf(address, platform.workers)
+    assert(shard === platform.shard, `${formatAddress(address)} is placed on shard ${shard}`)
     const cell = new Cell(address, definition, limits.lanes)
     this.#cells.set(kind, (this.#cells.get(kind) ?? new Map<string, Cell>()).set(key, cell))
     this.#beginGeneration(cell)
@@ -83,7 +83,7 @@ export class Supervisor {
   startOnDemand(address: Address): boolean {
     const { kind, key } = address
     const { registry } = this.#options
-    const { shard, workers } = this.#services.host
+    const { shard, workers } = this.#services.platform
     const onDemand = registry.onDemand(kind)
     if (onDemand === undefined || registry.shardOf(address, workers) !== shard) return true
     const cells = this.#cells.get(kind)
@@ -118,15 +118,15 @@ export class Supervisor {
     this.#cancelRestarts([cell])
     this.#stopped.push(cell)
     this.#removeStopped()
-    this.#services.host.report({ type: 'stopped', address, generation })
+    this.#services.platform.report({ type: 'stopped', address, generation })
     if (cell.startAfterStop) this.start(address.kind, address.key)
   }
 
   /** Runs one input, and then performs its effects or restarts the actor. */
   run(cell: Cell, input: Input): void {
-    const { host } = this.#services
+    const { platform } = this.#services
     const context = must(this.#contexts.get(cell), 'a running cell has a context')
-    const startUs = host.stopwatchUs()
+    const startUs = platform.stopwatchUs()
     context.beginInput()
     try {
       invoke(cell, context, input)
@@ -134,14 +134,14 @@ export class Supervisor {
         throw new InjectedFault(`fault injected into ${formatAddress(cell.address)}`)
       }
     } catch (error) {
-      // A host may stop the node by throwing.
+      // A platform may stop the node by throwing.
       if (this.#options.hasEnded()) throw error
       const fatalReason = cell.definition.escalate?.(error, cell.address.key)
       if (fatalReason !== undefined) this.#services.fatal(fatalReason)
       this.#crash(cell, input, error)
       return
     }
-    this.#options.metrics.recordInput(cell, host.stopwatchUs() - startUs)
+    this.#options.metrics.recordInput(cell, platform.stopwatchUs() - startUs)
     context.commit()
   }
 
@@ -165,12 +165,12 @@ export class Supervisor {
   }
 
   #crash(cell: Cell, input: Input, error: unknown): void {
-    const { host } = this.#services
+    const { platform } = this.#services
     const { address, generation } = cell
     const reason = error instanceof Error ? error.message : String(error)
     const stack = error instanceof Error ? error.stack : undefined
-    host.log.error({ actor: formatAddress(address), generation, stack }, 'actor crashed')
-    host.meter.count('plasma_actor_throws_total')
+    platform.log.error({ actor: formatAddress(address), generation, stack }, 'actor crashed')
+    platform.meter.count('plasma_actor_throws_total')
     cell.throwNext = false
     cell.failure = reason
     const thrown = cell.definition.userDefined ? describeThrown(error) : undefined
@@ -181,20 +181,20 @@ export class Supervisor {
       this.terminate(cell)
       return
     }
-    const nowMs = host.clock.monotonicMs()
+    const nowMs = platform.clock.monotonicMs()
     if (cell.definition.onDemand !== undefined) {
       // Every restart consumes a message, so it cannot loop.
       if (!wasCreated) this.#clearMailbox(cell, 'threw', thrown)
       if (cell.mailbox.size === 0) this.terminate(cell)
       else this.#scheduleRestart(cell, 0)
-      host.wake()
+      platform.wake()
       return
     }
     const delayMs = cell.restarts.next(nowMs)
     if (delayMs === 'failed') {
       cell.state = 'failed'
       this.#clearMailbox(cell, 'failed')
-      host.report({ type: 'failed', address, generation, reason })
+      platform.report({ type: 'failed', address, generation, reason })
     } else {
       this.#scheduleRestart(cell, nowMs + delayMs)
     }
@@ -216,7 +216,7 @@ export class Supervisor {
       cell.state = 'restarting'
       const { address, generation } = cell
       const reason = crashed.failure
-      this.#services.host.report({ type: 'restarting', address, generation, reason })
+      this.#services.platform.report({ type: 'restarting', address, generation, reason })
     }
     this.#cancelRestarts(cells)
     this.#restarts.push({ atMs, cells })
@@ -239,7 +239,7 @@ export class Supervisor {
     this.#restarts.push({ atMs: 0, cells: [cell] })
     // Its last writes may be lazy, and nothing else may force a batch.
     this.#services.disk.flush()
-    this.#services.host.wake()
+    this.#services.platform.wake()
   }
 
   #beginGeneration(cell: Cell): void {
@@ -254,7 +254,7 @@ export class Supervisor {
     })
     this.#services.schedule(cell)
     const { address, generation } = cell
-    this.#services.host.report({ type: 'started', address, generation })
+    this.#services.platform.report({ type: 'started', address, generation })
   }
 
   #endGeneration(cell: Cell): void {

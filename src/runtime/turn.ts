@@ -2,10 +2,10 @@
 
 import type { Clock } from '../base/ports.ts'
 import type { Cell } from './cell.ts'
-import type { Host } from './host.ts'
+import type { Platform } from './platform.ts'
 import { formatAddress } from './protocol.ts'
 
-/** The host's clocks, read once per turn. See `Context` for the meaning of each. */
+/** The platform's clocks, read once per turn. See `Context` for the meaning of each. */
 export class TurnClock {
   nowMs = 0
   wallMs = 0
@@ -35,20 +35,20 @@ export class TurnClock {
 export class TurnMetrics {
   turns = 0
   inputs = 0
-  readonly #host: Host
+  readonly #platform: Platform
   readonly #slowUs: number
   #startUs = 0
   #slowest: Cell | undefined
   #slowestUs = 0
 
-  constructor(host: Host, slowTurnMs: number) {
-    this.#host = host
+  constructor(platform: Platform, slowTurnMs: number) {
+    this.#platform = platform
     this.#slowUs = slowTurnMs * 1000
   }
 
   beginTurn(): void {
     this.turns++
-    this.#startUs = this.#host.stopwatchUs()
+    this.#startUs = this.#platform.stopwatchUs()
     this.#slowest = undefined
     this.#slowestUs = 0
   }
@@ -64,8 +64,8 @@ export class TurnMetrics {
   }
 
   endTurn(inputs: number): void {
-    const { meter, log } = this.#host
-    const us = this.#host.stopwatchUs() - this.#startUs
+    const { meter, log } = this.#platform
+    const us = this.#platform.stopwatchUs() - this.#startUs
     this.inputs += inputs
     meter.count('plasma_turns_total')
     if (inputs > 0) meter.count('plasma_inputs_total', inputs)

@@ -403,7 +403,7 @@ async function randomRun(local: LocalMode): Promise<string[]> {
   return trace
 }
 
-test('R-23 the same host gives the same run in every local mode', async () => {
+test('R-23 the same platform gives the same run in every local mode', async () => {
   const expected = await randomRun('plain')
   assert.ok(expected.length > 200)
   for (const mode of ['plain', 'encode', 'freeze'] as const) {

@@ -13,7 +13,7 @@ import { build } from 'esbuild'
 const ROOT = join(import.meta.dirname, '../..')
 
 const SHARED = ['src/core', 'src/actors', 'src/storage', 'src/runtime']
-/** Host adapters that the simulator replaces, and code that its workloads do not call. */
+/** Platform adapters that the simulator replaces, and code that its workloads do not call. */
 const REPLACED = [
   'src/storage/level/',
   'src/runtime/threads/',

@@ -1,4 +1,4 @@
-/** Tests that simulated nodes provide the host guarantees that actors rely on. */
+/** Tests that simulated nodes provide the platform guarantees that actors rely on. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

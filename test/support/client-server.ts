@@ -142,13 +142,13 @@ export function openServerOn(
   overrides: Partial<ClientServerOptions> = {},
 ): Promise<ClientServer> {
   const policy = new PolicyCache(UNREACHABLE_CALLER, SINGLE_NODE)
-  const host = {
+  const common = {
     clock: SYSTEM_CLOCK,
     randomBytes: secureRandomBytes,
     fetch: fetchJson,
     meter: NOOP_METER,
   }
-  const bootstrap = new Bootstrap({ ...host, policy })
+  const bootstrap = new Bootstrap({ ...common, policy })
   return openClientServer({
     host: '127.0.0.1',
     port: 0,
@@ -163,7 +163,7 @@ export function openServerOn(
       hasFlare: false,
     }),
     policy,
-    tokens: createTokenComponents({ ...identity, ...host, policy, bootstrap, audit: undefined }),
+    tokens: createTokenComponents({ ...identity, ...common, policy, bootstrap, audit: undefined }),
     etcdAuth: undefined,
     membership: MEMBERSHIP,
     backup: backupOf(overrides.membership ?? MEMBERSHIP),

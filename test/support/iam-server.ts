@@ -95,15 +95,15 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     callsPerSecond: 0,
     durableActors: BANK_ACTORS.durableActors,
   })
-  const host = {
+  const common = {
     clock: clock ?? SYSTEM_CLOCK,
     randomBytes: secureRandomBytes,
     fetch: fetchJson,
     meter: NOOP_METER,
   }
-  const bootstrap = new Bootstrap({ ...host, policy })
+  const bootstrap = new Bootstrap({ ...common, policy })
   const identity = { issuer: 'urn:plasma:demo', secrets: ['a secret for tests'] }
-  const tokens = createTokenComponents({ ...identity, ...host, policy, bootstrap, audit })
+  const tokens = createTokenComponents({ ...identity, ...common, policy, bootstrap, audit })
   const note = {
     atMs: 1,
     actor: 'a test',

@@ -67,9 +67,9 @@ export class RaftChecker {
    * must be ignored. A peer that no other node has pinned never took part and may start over.
    */
   onWipe(node: string, isPinned: (group: string, peer: PeerId) => boolean): void {
-    for (const [name, host] of this.#nodeOfPeer) {
+    for (const [name, owner] of this.#nodeOfPeer) {
       const machine = this.#machines.get(name)
-      if (host !== node || machine === undefined || this.#wipedPeers.has(name)) continue
+      if (owner !== node || machine === undefined || this.#wipedPeers.has(name)) continue
       if (!isPinned(groupOf(name), machine.core.self)) {
         this.#forget(name, machine.core.self)
         continue

@@ -28,7 +28,7 @@ export function unsettledMembership(world: World): string[] {
     ...nodes
       .filter((node) => node.up && !isListed(roster, node) && canLearn(world, node, roster))
       .map(({ name }) => `${name} runs with a key that is not in the roster`),
-    ...world.hostedGroups.flatMap((group) => checkGroup(world, roster, group)),
+    ...world.replicatedGroups.flatMap((group) => checkGroup(world, roster, group)),
   ]
 }
 

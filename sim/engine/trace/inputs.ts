@@ -4,7 +4,6 @@
  */
 
 import type { NodeName } from '../../../src/base/ids.ts'
-import type { Host } from '../../../src/runtime/host.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -19,6 +18,7 @@ import {
   ScopedContext,
 } from '../../../src/runtime/index.ts'
 import { EXTERNAL } from '../../../src/runtime/placement.ts'
+import type { Platform } from '../../../src/runtime/platform.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import { describe, toJson } from './describe.ts'
 import type { Cause, EventLog, RecordedEvent } from './event-log.ts'
@@ -47,10 +47,10 @@ export class InputRecorder {
     this.#log = log
   }
 
-  createShard(host: Host, program: ShardProgram): Shard {
+  createShard(platform: Platform, program: ShardProgram): Shard {
     this.#inFlight.register([...program.actors, ...(program.ports ?? [])])
     const actors = program.actors.map((definition) => this.#wrapActor(definition))
-    const wrap = (external: ExternalCaller) => this.#wrapExternal(host.node, external)
+    const wrap = (external: ExternalCaller) => this.#wrapExternal(platform.node, external)
     class RecordedShard extends Shard {
       readonly #external = wrap(super.external)
 
@@ -58,7 +58,7 @@ export class InputRecorder {
         return this.#external
       }
     }
-    return new RecordedShard(host, { ...program, actors })
+    return new RecordedShard(platform, { ...program, actors })
   }
 
   #wrapActor(definition: ActorDefinition): ActorDefinition {

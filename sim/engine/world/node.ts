@@ -19,7 +19,7 @@ import { memberNamed, type Roster } from '../../../src/core/membership/roster.ts
 import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../../src/net/frame.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../../src/net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
-import type { ActorEvent } from '../../../src/runtime/host.ts'
+import type { ActorEvent } from '../../../src/runtime/platform.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import { CorruptRecord, DamagedStore } from '../../../src/storage/record.ts'
 import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
@@ -29,9 +29,9 @@ import type { NodeClock } from './clock.ts'
 import type { OpenShardStore, ShardStoreSetup, SimDisk } from './disk.ts'
 import { emptyFiles, type IdentityFiles, startAdmission } from './identity-files.ts'
 import type { Network } from './network.ts'
+import { type ProcessServices, SimulatedPlatform } from './platform.ts'
 import type { Randomness, RandomStream } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
-import { type ProcessServices, ShardHost } from './shard-host.ts'
 
 interface NodeSetup {
   readonly name: NodeName
@@ -64,7 +64,7 @@ interface NodeEvents {
   onViolation(invariant: string, message: string): void
   /** The process exited with a fatal error. */
   onExit(node: SimNode, reason: string): void
-  /** An unexpected exception reached the host. */
+  /** An unexpected exception reached the platform. */
   onError(node: SimNode, error: unknown): void
 }
 
@@ -354,12 +354,12 @@ export class SimNode {
     const entity = `${this.name}/${number}/${shard}${start === 0 ? '' : `/${start}`}`
     const opened = this.#openShard(running, shard)
     running.shardStores[shard] = opened
-    const host = new ShardHost(this.#services(number), shard, opened.store, {
+    const platform = new SimulatedPlatform(this.#services(number), shard, opened.store, {
       random: this.setup.randomness.stream('random', entity),
       delays: this.setup.randomness.stream('turns', entity),
     })
     const instance =
-      this.setup.recorder?.inputs.createShard(host, program) ?? new Shard(host, program)
+      this.setup.recorder?.inputs.createShard(platform, program) ?? new Shard(platform, program)
     running.shards[shard] = instance
     instance.start()
   }

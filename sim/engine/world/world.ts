@@ -96,7 +96,7 @@ export class World {
   readonly microtasks = new MicrotaskDrain()
   /** The Raft group under test: Chainfire's group, or the system group in FlareDB runs. */
   readonly group: GroupId
-  readonly hostedGroups = GROUPS
+  readonly replicatedGroups = GROUPS
   /** Observes the group under test. */
   readonly observer: KvObserver
   /** Observes the system group, which stores the roster and IAM's records. */

@@ -18,7 +18,7 @@ import { encodeChecked, MalformedMessage, type Schema, struct, text } from '../.
 import { Slab } from '../../base/slab.ts'
 import type { Command } from '../../core/chainfire/kv/types.ts'
 import { MAX_ENTRY_BYTES, nodeNameSchema as node } from '../../runtime/index.ts'
-import { peer } from '../raft-host/schemas.ts'
+import { peer } from '../raft-peer/schemas.ts'
 import { command as shape } from './schemas.ts'
 
 const VERSION = 1

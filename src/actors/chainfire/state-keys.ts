@@ -10,7 +10,7 @@ import { type GroupId, groupId } from '../../base/ids.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
 import { openRecord, sealInPlace, sealRecord } from '../../storage/record.ts'
 import type { KeyRange, PutOp, Row } from '../../storage/store.ts'
-import type { InstallPlan, Staging } from '../raft-host/state-machine.ts'
+import type { InstallPlan, Staging } from '../raft-peer/state-machine.ts'
 
 type ReadValue = (key: Bytes) => Bytes | undefined
 

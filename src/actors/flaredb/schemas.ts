@@ -43,7 +43,7 @@ import type {
   Timestamp,
 } from '../../core/flaredb/region/types.ts'
 import { nodeNameSchema as node } from '../../runtime/index.ts'
-import { peer } from '../raft-host/schemas.ts'
+import { peer } from '../raft-peer/schemas.ts'
 import { packedRows, packedWrites } from './packed-list.ts'
 
 // Decoding limits for single fields. The API enforces its own, lower limits with clear errors.

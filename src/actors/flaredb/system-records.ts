@@ -27,7 +27,7 @@ import type {
 } from '../../core/flaredb/placement/records.ts'
 import { type RegionDescriptor, regionId } from '../../core/flaredb/region/types.ts'
 import { nodeNameSchema as node } from '../../runtime/index.ts'
-import { peer } from '../raft-host/schemas.ts'
+import { peer } from '../raft-peer/schemas.ts'
 import {
   description,
   mode,

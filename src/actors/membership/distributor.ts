@@ -26,10 +26,10 @@ export class Distributor {
   readonly #versions = new Map<string, number>()
   #isReading = false
 
-  constructor(context: Context, nodeDeps: NodeActorDeps, hostsSystem: boolean) {
+  constructor(context: Context, nodeDeps: NodeActorDeps, runsSystem: boolean) {
     this.#context = context
     this.#nodeDeps = nodeDeps
-    this.#system = hostsSystem ? systemClient(context, TIMEOUT_MS) : undefined
+    this.#system = runsSystem ? systemClient(context, TIMEOUT_MS) : undefined
     this.#timer = context.createTimer(() => this.#tick())
     this.#scheduleTick()
   }

@@ -1,5 +1,5 @@
 /**
- * Log compaction and snapshots (chapter 5). The machine handles only snapshot metadata; its host
+ * Log compaction and snapshots (chapter 5). The machine handles only snapshot metadata; its caller
  * transfers the data.
  */
 

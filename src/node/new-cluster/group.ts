@@ -18,8 +18,8 @@ import {
   readMeta,
 } from '../../actors/chainfire/rows.ts'
 import { currentStateKeys, spareKeys, switchPlan } from '../../actors/chainfire/state-keys.ts'
-import { entryChecksum } from '../../actors/raft-host/apply-failure.ts'
-import { interruptedInstall } from '../../actors/raft-host/snapshot-install.ts'
+import { entryChecksum } from '../../actors/raft-peer/apply-failure.ts'
+import { interruptedInstall } from '../../actors/raft-peer/snapshot-install.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { type GroupId, type NodeName, peerId } from '../../base/ids.ts'
 import { type ApplyIo, KvMachine, KvRestore } from '../../core/chainfire/kv/machine.ts'

@@ -14,7 +14,7 @@ import {
 } from '../../actors/flaredb/system-records.ts'
 import { HEAD_KEY, metadataRows, type RowWrite } from '../../actors/iam/rows.ts'
 import { ROSTER_KEY, rosterRecord } from '../../actors/membership/rows.ts'
-import { readStaged } from '../../actors/raft-host/snapshot-install.ts'
+import { readStaged } from '../../actors/raft-peer/snapshot-install.ts'
 import { type Bytes, ownBytes } from '../../base/bytes.ts'
 import { type GroupId, groupId, type NodeName } from '../../base/ids.ts'
 import type { Command } from '../../core/chainfire/kv/types.ts'

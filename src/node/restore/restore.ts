@@ -21,7 +21,7 @@ import { createPrivateFiles } from '../disk/permissions.ts'
 import { NodeError } from '../error.ts'
 import { checkReason, type ForceOptions } from '../new-cluster/force.ts'
 import { withStore } from '../offline/stopped-node.ts'
-import { flareOptions, hostedGroups } from '../spec.ts'
+import { flareOptions, replicatedGroups } from '../spec.ts'
 import { RestoredContents } from './contents.ts'
 
 /** Reads and verifies the entire backup. Throws `NodeError`, and passes on the errors of `onRecord`. */
@@ -62,7 +62,7 @@ export async function restoreBackup(
     const contents = new RestoredContents({
       node,
       incarnation: identity.incarnation,
-      groups: hostedGroups(config, undefined),
+      groups: replicatedGroups(config, undefined),
       flare: flareOptions(config),
     })
     await withStore(config, async (store) => {

@@ -16,8 +16,8 @@ import {
 } from '../../base/ports.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ExternalCaller } from '../external.ts'
-import type { ActorEvent, Host } from '../host.ts'
 import { hashKey } from '../placement.ts'
+import type { ActorEvent, Platform } from '../platform.ts'
 import { Shard, type ShardProgram } from '../shard.ts'
 
 /** Deterministic random numbers (splitmix32). */
@@ -53,7 +53,7 @@ class NodeExited extends Error {
   override readonly name = 'NodeExited'
 }
 
-/** One node of an `InlineWorld`. Each of its shards has its own host. */
+/** One node of an `InlineWorld`. Each of its shards has its own platform. */
 export class InlineNode {
   readonly name: NodeName
   readonly workers: number
@@ -146,7 +146,7 @@ export class InlineNode {
     for (const entry of this.#shards) {
       if (entry.wakeAt === undefined || entry.wakeAt > nowMs) continue
       entry.wakeAt = undefined
-      entry.host.wake()
+      entry.platform.wake()
     }
   }
 
@@ -167,14 +167,14 @@ export class InlineNode {
         this.#guard(() => shard.turn())
       })
     }
-    const host = this.#createHost(number, wake, (timeMs) => {
+    const platform = this.#createPlatform(number, wake, (timeMs) => {
       timer.wakeAt = timeMs
     })
-    const shard = new Shard(host, this.#program)
-    return Object.assign(timer, { host, shard })
+    const shard = new Shard(platform, this.#program)
+    return Object.assign(timer, { platform, shard })
   }
 
-  #createHost(number: number, wake: () => void, wakeAt: (ms: number) => void): Host {
+  #createPlatform(number: number, wake: () => void, wakeAt: (ms: number) => void): Platform {
     const world = this.#world
     const { name, workers, store } = this
     return {
@@ -222,7 +222,7 @@ export class InlineNode {
 }
 
 interface InlineShard {
-  readonly host: Host
+  readonly platform: Platform
   readonly shard: Shard
   wakeAt: number | undefined
 }

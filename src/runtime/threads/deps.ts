@@ -10,7 +10,7 @@ import type { Log, Meter } from '../../base/ports.ts'
 import type { LinkLane } from '../../net/link.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ExternalCaller } from '../external.ts'
-import type { Host } from '../host.ts'
+import type { Platform } from '../platform.ts'
 import type { Shard, ShardProgram } from '../shard.ts'
 
 /** See net/frame.ts. Decoding throws on malformed input. */
@@ -59,7 +59,7 @@ export type CloseServers = () => Promise<void>
 export interface ReadyShard {
   readonly shard: Shard
   readonly external: ExternalCaller
-  readonly host: Host
+  readonly platform: Platform
   readonly log: Log
   readonly meter: Meter
   /** Registers a control request handler. */

@@ -12,7 +12,7 @@ import type { NodeName } from '../../base/ids.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../net/link.ts'
 import type { RestartPolicy } from '../actor.ts'
 import type { ExternalCaller } from '../external.ts'
-import type { ActorEvent } from '../host.ts'
+import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
 import type { MeshChannel, ShardDeps, StoreHandle, WorkerTask } from './deps.ts'
 import {
@@ -29,7 +29,7 @@ import {
   ShardSupervisor,
   type WorkerModule,
 } from './shard-supervisor.ts'
-import { Mesh, ShardRunner } from './thread-host.ts'
+import { Mesh, ShardRunner } from './thread-platform.ts'
 
 export interface NodeShardsOptions {
   readonly node: NodeName
@@ -78,7 +78,7 @@ export class NodeShards implements LinkEvents {
   constructor(options: NodeShardsOptions, store: StoreHandle) {
     this.#options = options
     this.#mesh = new Mesh(options.deps.frames, (tuples) => this.#main.shard.receive(tuples))
-    this.#main = new ShardRunner(options.deps, this.#hostOptions(), store, this.#mesh)
+    this.#main = new ShardRunner(options.deps, this.#platformOptions(), store, this.#mesh)
     serveShard(this.#control, this.#main.shard, options.faults)
     for (let shard = 1; shard <= options.workers; shard++) {
       this.#supervisors.set(shard, this.#supervise(shard))
@@ -212,7 +212,7 @@ export class NodeShards implements LinkEvents {
     }
   }
 
-  #hostOptions() {
+  #platformOptions() {
     const { node, workers } = this.#options
     return {
       node,

@@ -6,7 +6,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { LinkLane } from '../../net/link.ts'
-import type { ActorEvent } from '../host.ts'
+import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
 import type { ControlHandler } from './deps.ts'
 

@@ -8,7 +8,7 @@
 import type { MessagePort } from 'node:worker_threads'
 import { type Bytes, exactBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import type { ActorEvent } from '../host.ts'
+import type { ActorEvent } from '../platform.ts'
 import type { ShardDeps, WorkerTask } from './deps.ts'
 import {
   ControlServer,
@@ -20,7 +20,7 @@ import {
   type ToWorker,
   TRANSFER_BYTES,
 } from './protocol.ts'
-import { Mesh, ShardRunner } from './thread-host.ts'
+import { Mesh, ShardRunner } from './thread-platform.ts'
 
 type CreateDeps = (task: WorkerTask) => ShardDeps | Promise<ShardDeps>
 
@@ -58,7 +58,7 @@ class WorkerShard {
     this.#frames = deps.frames
     const mesh = new Mesh(deps.frames, (tuples) => this.#runner?.shard.receive(tuples))
     this.#mesh = mesh
-    const runner = new ShardRunner(deps, this.#hostOptions(), store, mesh)
+    const runner = new ShardRunner(deps, this.#platformOptions(), store, mesh)
     this.#runner = runner
     serveShard(this.#control, runner.shard, this.#task.faults)
     if (this.#task.faults) serveCrash(this.#control)
@@ -78,7 +78,7 @@ class WorkerShard {
     process.exit(FATAL_EXIT)
   }
 
-  #hostOptions() {
+  #platformOptions() {
     const { node, shard, workers } = this.#task
     return {
       node,

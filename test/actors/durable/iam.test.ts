@@ -15,8 +15,8 @@ const codeOf = (outcome: ActorOutcome<unknown>): string =>
   outcome.ok ? 'ok' : outcome.problem.code
 
 test('a node without the option cannot reach actors that have it', async () => {
-  let hosted: DurableActor = machine
-  const world = new DurableWorld({ actors: () => [hosted] })
+  let current: DurableActor = machine
+  const world = new DurableWorld({ actors: () => [current] })
   const newCall = async (handler: string) => ({
     ...(await world.newCall('machine/x', handler)),
     actor: ACTOR,
@@ -32,7 +32,7 @@ test('a node without the option cannot reach actors that have it', async () => {
     return outcomes.map(codeOf).join(' ')
   }
   const deploy = async (definition: DurableActor): Promise<void> => {
-    hosted = definition
+    current = definition
     for (const name of world.cluster.names) world.cluster.crash(name)
     await world.cluster.world.advance(100)
     for (const name of world.cluster.names) world.cluster.start(name)

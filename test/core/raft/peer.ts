@@ -1,5 +1,5 @@
 /**
- * A test host for one Raft machine: a disk that syncs on request, messages that wait for their
+ * A test driver for one Raft machine: a disk that syncs on request, messages that wait for their
  * batch, and a state machine. A crash keeps only synced batches.
  */
 

@@ -21,7 +21,7 @@ import {
 import { GroupKeys } from '../../../storage/keyspace.ts'
 import { baseOp } from '../../../storage/raft-log.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
-import { escalateCorruption, recoverRaft } from '../../raft-host/log-store.ts'
+import { escalateCorruption, recoverRaft } from '../../raft-peer/log-store.ts'
 import { type KvFailure, refused } from '../schemas.ts'
 import { switchPlan } from '../state-keys.ts'
 import { bootstrap } from './bootstrap.ts'

@@ -67,7 +67,7 @@ export class Applier {
       budget: new Budget(replica.options.limits.sliceWork),
       onVersion: (write, event) => this.#onVersion(write, event),
     }
-    this.#resumeTask = replica.context.createTask('normal', () => replica.host.resumeApply())
+    this.#resumeTask = replica.context.createTask('normal', () => replica.raftPeer.resumeApply())
   }
 
   /**

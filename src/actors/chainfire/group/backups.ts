@@ -39,7 +39,7 @@ export class Backups {
   readonly handlers: GroupHandlers<'open-backup' | 'backup-page' | 'close-backup'> = {
     'open-backup': (_, caller) => {
       const deadlineMs = this.#replica.deadlineMs()
-      this.#replica.host.readIndex({
+      this.#replica.raftPeer.readIndex({
         deadlineMs,
         canRetry: () => true,
         onReady: () => this.#open(caller),
@@ -79,7 +79,7 @@ export class Backups {
   }
 
   #open(caller: SenderOf<GroupProtocol, 'open-backup'>): void {
-    const { context, host, isFenced, kv, revisions } = this.#replica
+    const { context, raftPeer, isFenced, kv, revisions } = this.#replica
     if (isFenced || this.#cursors.size >= MAX_CURSORS) {
       caller.rejectNow(isFenced ? 'corrupt' : 'overloaded')
       return
@@ -95,7 +95,7 @@ export class Backups {
       caller: undefined,
       deadlineMs: this.#idleDeadlineMs(),
     })
-    host.keepTicking()
+    raftPeer.keepTicking()
     caller.replyNow({ cursor: id, revision: backup.revision, keys: kv.keyCount })
   }
 

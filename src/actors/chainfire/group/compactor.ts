@@ -99,8 +99,8 @@ export class Compactor {
 
   /** Schedules the next step, if a physical compaction is due. */
   schedule(): void {
-    const { host, kv, options } = this.#replica
-    if (!kv.compacting || !host.intact || this.#timer.pending || this.#fetchingRows) return
+    const { raftPeer, kv, options } = this.#replica
+    if (!kv.compacting || !raftPeer.intact || this.#timer.pending || this.#fetchingRows) return
     this.#timer.start(options.limits.compactionPauseMs)
   }
 
@@ -123,7 +123,7 @@ export class Compactor {
   #wait(waiter: Waiter): void {
     this.#waiters.push(waiter)
     this.#replyToWaiters()
-    this.#replica.host.keepTicking()
+    this.#replica.raftPeer.keepTicking()
   }
 
   #defragment(onDone: () => void): void {
@@ -135,8 +135,8 @@ export class Compactor {
   }
 
   #step(): void {
-    const { host, kv } = this.#replica
-    if (host.admission.admitsBulk()) {
+    const { raftPeer, kv } = this.#replica
+    if (raftPeer.admission.admitsBulk()) {
       if (kv.canDeleteRows) this.#compactRows()
       else this.#compactIndex()
     }

@@ -64,19 +64,19 @@ export class CorruptionCheck {
   }
 
   #onDue(): void {
-    const { host } = this.#replica
+    const { raftPeer } = this.#replica
     this.#restartTimer()
-    if (host.isLeader && this.#scan === undefined) this.#replica.propose({ op: 'hash-check' })
+    if (raftPeer.isLeader && this.#scan === undefined) this.#replica.propose({ op: 'hash-check' })
   }
 
   #onReport(sender: PeerId, report: Report): void {
-    const { context, directory, host } = this.#replica
+    const { context, directory, raftPeer } = this.#replica
     const members = this.#replica.members().map(({ peer }) => peer)
     this.#reports.set(sender, report)
     for (const peer of this.#reports.keys()) if (!members.includes(peer)) this.#reports.delete(peer)
-    if (!host.isLeader || !this.#reports.has(sender)) return
+    if (!raftPeer.isLeader || !this.#reports.has(sender)) return
     const reports = [...this.#reports].filter(([, { index }]) => index === report.index)
-    const agreed = majorityHash(new Map(reports), host.raft.core.configuration.voters)
+    const agreed = majorityHash(new Map(reports), raftPeer.raft.core.configuration.voters)
     if (reports.some(([, { hash }]) => hash !== report.hash)) {
       const hashes = reports.map(([peer, { hash }]) => ({ node: directory.nodeOf(peer), hash }))
       context.log.error({ index: report.index, hashes }, 'the data of the members differs')

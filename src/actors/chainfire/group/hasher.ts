@@ -25,10 +25,10 @@ export class Hasher {
 
   readonly handlers: GroupHandlers<'hash'> = {
     hash: (request, caller) => {
-      const { host, kv } = this.#replica
+      const { raftPeer, kv } = this.#replica
       const header = this.#replica.header()
       const revision = request.revision > 0 ? request.revision : kv.revision
-      if (!host.intact) caller.rejectNow(refused('no-leader'))
+      if (!raftPeer.intact) caller.rejectNow(refused('no-leader'))
       else if (this.#scans.size >= MAX_SCANS) caller.rejectNow(refused('overloaded'))
       else if (revision > kv.revision || revision < kv.compactRevision) {
         const error = revision > kv.revision ? 'future-revision' : 'compacted'

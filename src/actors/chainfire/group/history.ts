@@ -47,14 +47,14 @@ export class History {
   // After a restart, the store may be behind revisions that its watchers have seen. They retry.
   readonly handlers: GroupHandlers<'history' | 'previous-values'> = {
     history: (request, caller) => {
-      const { host, kv } = this.#replica
-      if (!host.intact || request.from.main > kv.revision) caller.rejectNow('no-leader')
+      const { raftPeer, kv } = this.#replica
+      if (!raftPeer.intact || request.from.main > kv.revision) caller.rejectNow('no-leader')
       else if (request.from.main < kv.compactRevision) caller.replyNow(this.#compacted())
       else this.#startScan(request, caller)
     },
     'previous-values': ({ pairs }, caller) => {
-      const { host, kv } = this.#replica
-      const versions = host.intact ? this.#locate(pairs) : []
+      const { raftPeer, kv } = this.#replica
+      const versions = raftPeer.intact ? this.#locate(pairs) : []
       if (versions.length === 0) {
         caller.rejectNow('no-leader')
         return

@@ -1,5 +1,5 @@
 /**
- * A running member of a Chainfire group: the key-value state machine on the Raft host, and the
+ * A running member of a Chainfire group: the key-value state machine on the Raft peer, and the
  * components that serve its requests. G-2: clients are answered from applied state only.
  */
 
@@ -20,7 +20,7 @@ import type {
   Snapshots,
   Staging,
   StateMachine,
-} from '../../raft-host/state-machine.ts'
+} from '../../raft-peer/state-machine.ts'
 import { kvOp, revisionKey } from '../rows.ts'
 import { spareKeys, spareStaging, statePrefixes, stateRanges, switchPlan } from '../state-keys.ts'
 import { Applier } from './applier.ts'
@@ -100,7 +100,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       corruptionCheck,
     })
     this.handlers = {
-      ...replica.host.handlers,
+      ...replica.raftPeer.handlers,
       ...this.#writes.handlers,
       ...this.#reads.handlers,
       ...this.#responses.handlers,
@@ -114,7 +114,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       ...this.#notifier.handlers,
       status: (_, caller) => caller.replyNow(this.#status()),
       liveness: (message, from) => {
-        replica.host.handlers.liveness(message, from)
+        replica.raftPeer.handlers.liveness(message, from)
         if (message.state === 'delayed') return
         for (const { peer, node } of replica.members()) {
           if (node !== message.node) continue
@@ -125,17 +125,17 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     }
     this.#notifier.sendState()
     this.#compactor.schedule()
-    replica.host.start()
-    replica.host.campaignIfFirstCandidate()
+    replica.raftPeer.start()
+    replica.raftPeer.campaignIfFirstCandidate()
   }
 
   inspect(): GroupInspection {
-    return { status: this.#status(), raft: this.#replica.host.raft, kv: this.#replica.kv }
+    return { status: this.#status(), raft: this.#replica.raftPeer.raft, kv: this.#replica.kv }
   }
 
   #status(): GroupStatus {
-    const { host, directory, kv } = this.#replica
-    const status = host.raft.status()
+    const { raftPeer, directory, kv } = this.#replica
+    const status = raftPeer.raft.status()
     const roster = this.#replica.roster()
     const nameOf = (peer: PeerId): string => directory.nodeOf(peer) ?? `peer ${peer}`
     return {
@@ -176,12 +176,12 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   }
 
   onLeaderChange(): void {
-    const { context, group, host, connectivity } = this.#replica
-    if (host.leader !== undefined && host.leader !== this.#lastLeader) {
+    const { context, group, raftPeer, connectivity } = this.#replica
+    if (raftPeer.leader !== undefined && raftPeer.leader !== this.#lastLeader) {
       connectivity.onElected(context.nowMs)
       context.meter.count(`plasma_leader_changes_total{group="${group}"}`)
     }
-    this.#lastLeader = host.leader
+    this.#lastLeader = raftPeer.leader
     this.#writes.onLeaderChange()
     this.#notifier.onLeaderChange()
   }
@@ -211,7 +211,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
 
   /** It hands over leadership, because it cannot send snapshots. */
   get #isCorruptLeader(): boolean {
-    return this.#replica.host.isLeader && this.#replica.isCorrupt(this.#replica.self)
+    return this.#replica.raftPeer.isLeader && this.#replica.isCorrupt(this.#replica.self)
   }
 
   get needsTicks(): boolean {
@@ -285,7 +285,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     resume()
     this.#notifier.sendState()
     this.#compactor.schedule()
-    replica.host.monitorPeers()
+    replica.raftPeer.monitorPeers()
   }
 }
 

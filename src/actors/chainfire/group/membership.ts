@@ -58,29 +58,29 @@ export class Membership {
 
   /** Undefined while a snapshot replaces the applied state. */
   #appliedMembers(): PeerId[] | undefined {
-    const { host, kv } = this.#replica
-    const { configurations, log } = host.raft.core
-    if (!host.intact || kv.appliedIndex < log.baseIndex) return undefined
+    const { raftPeer, kv } = this.#replica
+    const { configurations, log } = raftPeer.raft.core
+    if (!raftPeer.intact || kv.appliedIndex < log.baseIndex) return undefined
     return membersOf(configurations.at(kv.appliedIndex))
   }
 
   /** Records a member that a committed entry or a snapshot announces. */
   onAnnounced(member: MemberAnnouncement): void {
-    const { context, directory, host } = this.#replica
+    const { context, directory, raftPeer } = this.#replica
     if (!directory.add(member)) return
     context.write([directory.saveOp()])
     // A configuration takes effect when it is appended, which may be before this is applied.
-    host.monitorPeers()
+    raftPeer.monitorPeers()
   }
 
   #isMember(peer: PeerId): boolean {
-    return isMember(this.#replica.host.raft.core.configuration, peer)
+    return isMember(this.#replica.raftPeer.raft.core.configuration, peer)
   }
 
   // Fencing
 
   #onRaftMessage(message: RaftMessage, node: NodeName, incarnation: string): void {
-    const { directory, self, host } = this.#replica
+    const { directory, self, raftPeer } = this.#replica
     const peer = message.from
     if (message.to !== self || !directory.admits(peer, node)) return
     const pinned = directory.pinOf(peer)
@@ -92,28 +92,28 @@ export class Membership {
     if (pinned === undefined) this.#pin(peer, incarnation)
     const buffered = this.#buffered.get(peer)
     if (buffered === undefined) {
-      host.raft.step({ type: 'message', message })
-      host.scheduleProcess()
+      raftPeer.raft.step({ type: 'message', message })
+      raftPeer.scheduleProcess()
     } else if (buffered.length < MAX_BUFFERED_MESSAGES) buffered.push(message)
   }
 
   #pin(peer: PeerId, incarnation: string): void {
-    const { context, directory, host } = this.#replica
+    const { context, directory, raftPeer } = this.#replica
     const buffered: RaftMessage[] = []
     this.#buffered.set(peer, buffered)
     directory.pin(peer, incarnation)
     context.write([directory.saveOp()])
     context.whenDurable(() => {
       this.#buffered.delete(peer)
-      for (const message of buffered) host.raft.step({ type: 'message', message })
-      host.process()
+      for (const message of buffered) raftPeer.raft.step({ type: 'message', message })
+      raftPeer.process()
     })
   }
 
   /** The node has rejoined from another data directory, and the removal of `peer` is committed. */
   #wasReplaced(peer: PeerId, node: NodeName): boolean {
-    const { directory, host } = this.#replica
-    const { configurations, commit } = host.raft.core
+    const { directory, raftPeer } = this.#replica
+    const { configurations, commit } = raftPeer.raft.core
     if (this.#isMember(peer) || configurations.current.index > commit) return false
     const newest = directory.newestOn(node)?.peer
     return newest !== undefined && newest > peer && this.#isMember(newest)

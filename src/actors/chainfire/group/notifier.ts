@@ -69,20 +69,20 @@ export class Notifier {
   }
 
   onApplied(): void {
-    if (this.#isReadyLeader() && this.#announcedTerm !== this.#replica.host.term)
+    if (this.#isReadyLeader() && this.#announcedTerm !== this.#replica.raftPeer.term)
       this.#sendLeadership()
   }
 
   /** A leader has applied all entries of earlier terms once it has applied one of its own. */
   #isReadyLeader(): boolean {
-    const { host, kv } = this.#replica
-    return host.isLeader && kv.appliedTerm === host.term
+    const { raftPeer, kv } = this.#replica
+    return raftPeer.isLeader && kv.appliedTerm === raftPeer.term
   }
 
   #leadership(): Leadership {
-    const { host, directory } = this.#replica
-    const leader = host.leader === undefined ? undefined : directory.nodeOf(host.leader)
-    return { kind: 'leadership', term: host.term, isReadyLeader: this.#isReadyLeader(), leader }
+    const { raftPeer, directory } = this.#replica
+    const leader = raftPeer.leader === undefined ? undefined : directory.nodeOf(raftPeer.leader)
+    return { kind: 'leadership', term: raftPeer.term, isReadyLeader: this.#isReadyLeader(), leader }
   }
 
   #sendLeadership(): void {
@@ -114,8 +114,12 @@ export class Notifier {
   }
 
   #sendRevisions(revisions: readonly AppliedRevision[], compacted: boolean): void {
-    const { context, kv, host } = this.#replica
-    const status = { revision: kv.revision, compactRevision: kv.compactRevision, term: host.term }
+    const { context, kv, raftPeer } = this.#replica
+    const status = {
+      revision: kv.revision,
+      compactRevision: kv.compactRevision,
+      term: raftPeer.term,
+    }
     context.sendNow(this.#hub, { kind: 'applied', revisions, status, compacted })
   }
 }

@@ -26,8 +26,8 @@ import {
   request,
 } from '../../../runtime/index.ts'
 import { livenessProtocol } from '../../failure-detector/protocol.ts'
-import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
-import { peer } from '../../raft-host/schemas.ts'
+import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
+import { peer } from '../../raft-peer/schemas.ts'
 import {
   alarms,
   alarmType,

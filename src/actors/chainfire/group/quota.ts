@@ -31,15 +31,16 @@ export class Quota {
   /** Call it on the leader, just before it proposes an entry with this data. */
   beforeProposal(data: Bytes): void {
     const replica = this.#replica
-    const { host, kv, self } = replica
+    const { raftPeer, kv, self } = replica
     // Every step of an import starts a compaction, which frees next to nothing.
     const isFreeing = kv.finishedCompactRevision < kv.compactRevision && !kv.isImporting
     const factor = isFreeing ? COMPACTING_FACTOR : 1
     if (this.bytes === 0 || replica.usedBytes + data.length <= factor * this.bytes) return
-    const isPending = this.#proposed.term === host.term && this.#proposed.index > kv.appliedIndex
+    const isPending =
+      this.#proposed.term === raftPeer.term && this.#proposed.index > kv.appliedIndex
     if (isPending || hasAlarm(kv.alarms, 'NOSPACE') || !needsSpace(commandOf(data))) return
     const alarm = { type: 'NOSPACE', member: replica.memberIdOf(self) ?? 0n } as const
     if (!replica.propose({ op: 'alarm', action: 'activate', alarm })) return
-    this.#proposed = { term: host.term, index: host.raft.status().lastIndex }
+    this.#proposed = { term: raftPeer.term, index: raftPeer.raft.status().lastIndex }
   }
 }

@@ -46,7 +46,7 @@ export class Reads {
       this.#confirmLeader(caller, false, (header) => caller.replyNow(header)),
     'confirm-leases': (_, caller) =>
       this.#confirmLeader(caller, true, (header) => {
-        const isBehind = header.term > 0 && this.#replica.host.applyLag > 0
+        const isBehind = header.term > 0 && this.#replica.raftPeer.applyLag > 0
         caller.replyNow({ header, isBehind, revoking: isBehind ? this.#unappliedRevokes() : [] })
       }),
     'lease-keys': ({ id }, caller) =>
@@ -62,8 +62,8 @@ export class Reads {
   }
 
   get #isOverloaded(): boolean {
-    const { host, options } = this.#replica
-    const waiting = host.pendingReads + this.#responses.size + this.#leaseReads.length
+    const { raftPeer, options } = this.#replica
+    const waiting = raftPeer.pendingReads + this.#responses.size + this.#leaseReads.length
     return waiting >= options.limits.maxWaiting
   }
 
@@ -76,15 +76,15 @@ export class Reads {
   }
 
   #readState(serializable: boolean, caller: Caller<never, KvFailure>, serve: () => void): void {
-    const { host } = this.#replica
+    const { raftPeer } = this.#replica
     if (this.#isOverloaded) {
       caller.rejectNow(refused('overloaded'))
     } else if (serializable) {
-      if (host.intact) serve()
+      if (raftPeer.intact) serve()
       else caller.rejectNow(refused('no-leader'))
     } else {
       const deadlineMs = this.#replica.deadlineMs()
-      host.readIndex({
+      raftPeer.readIndex({
         deadlineMs,
         canRetry: () => true,
         onReady: serve,
@@ -112,17 +112,17 @@ export class Reads {
     skipsApply: boolean,
     onHeader: (header: RevisionHeader) => void,
   ): void {
-    const { host } = this.#replica
+    const { raftPeer } = this.#replica
     const reply = (term: number) => onHeader({ term, revision: this.#replica.kv.revision })
-    if (!host.isLeader) {
+    if (!raftPeer.isLeader) {
       reply(0)
     } else {
       const deadlineMs = this.#replica.deadlineMs()
-      host.readIndex({
+      raftPeer.readIndex({
         deadlineMs,
         skipsApply,
         canRetry: () => false,
-        onReady: () => reply(host.isLeader ? host.term : 0),
+        onReady: () => reply(raftPeer.isLeader ? raftPeer.term : 0),
         onFailure: (cause) => {
           if (cause === 'aborted') reply(0)
           else caller.rejectNow(this.#replica.timeoutReason(deadlineMs))
@@ -133,7 +133,7 @@ export class Reads {
 
   /** Admission keeps the number of unapplied entries near `maxApplyLag`. */
   #unappliedRevokes(): bigint[] {
-    const { log, applied, commit } = this.#replica.host.raft.core
+    const { log, applied, commit } = this.#replica.raftPeer.raft.core
     const ids: bigint[] = []
     for (let index = applied + 1; index <= commit; index++) {
       const { kind, data } = must(log.get(index), 'unapplied entries are in memory')

@@ -18,14 +18,14 @@ export const reconfigurationHandlers = (
   replica: Replica,
 ): GroupHandlers<'get-view' | 'reconfigure' | 'transfer-leader'> => ({
   'get-view': (request, caller) => {
-    const { context, host } = replica
+    const { context, raftPeer } = replica
     const leader = replica.remoteLeader()
     const refuse = (): void => caller.rejectNow('no-leader')
-    if (host.isLeader) {
-      host.readIndex({
+    if (raftPeer.isLeader) {
+      raftPeer.readIndex({
         deadlineMs: context.nowMs + VIEW_TIMEOUT_MS,
         canRetry: () => false,
-        onReady: () => (host.raft.core.leadership ? caller.reply(viewOf(replica)) : refuse()),
+        onReady: () => (raftPeer.raft.core.leadership ? caller.reply(viewOf(replica)) : refuse()),
         onFailure: refuse,
       })
     } else if (leader !== undefined && caller.address.kind !== groupActor.kind) {
@@ -35,22 +35,22 @@ export const reconfigurationHandlers = (
     } else refuse()
   },
   reconfigure: ({ step, configurationIndex }, caller) => {
-    const { raft } = replica.host
+    const { raft } = replica.raftPeer
     // A delayed step could undo a later one.
     if (raft.core.configurations.current.index !== configurationIndex) {
       caller.reply({ rejection: 'configuration-changed' })
       return
     }
     const outcome = takeStep(raft, step)
-    replica.host.scheduleFlush()
+    replica.raftPeer.scheduleFlush()
     caller.reply({ rejection: outcome.ok ? undefined : outcome.reason })
   },
   'transfer-leader': ({ node }, caller) => caller.reply({ rejection: transfer(replica, node) }),
 })
 
-function viewOf({ host, directory, self }: Replica): GroupView {
-  const { configuration, followers, commit } = host.raft.status()
-  const configurationIndex = host.raft.core.configurations.current.index
+function viewOf({ raftPeer, directory, self }: Replica): GroupView {
+  const { configuration, followers, commit } = raftPeer.raft.status()
+  const configurationIndex = raftPeer.raft.core.configurations.current.index
   const roleOf = (peer: PeerId): PeerView['role'] => {
     if (isVoter(configuration, peer)) return 'voter'
     return isMember(configuration, peer) ? 'learner' : 'none'
@@ -59,7 +59,7 @@ function viewOf({ host, directory, self }: Replica): GroupView {
     const role = roleOf(member.peer)
     if (member.peer === self) return { ...member, role, replication: 'current', match: commit }
     const follower = followers.find(({ peer }) => peer === member.peer)
-    const replication = replicationOf(host.raft, follower)
+    const replication = replicationOf(raftPeer.raft, follower)
     return { ...member, role, replication, match: follower?.match ?? 0 }
   })
   const isChanging = configurationIndex > commit || isJoint(configuration)
@@ -98,17 +98,17 @@ function takeStep(raft: RaftMachine, step: GroupStep) {
 
 /** Returns the reason if the transfer is refused. */
 export function transfer(replica: Replica, node: NodeName | undefined): string | undefined {
-  const { host, directory } = replica
+  const { raftPeer, directory } = replica
   const peer = node === undefined ? bestSuccessor(replica) : directory.newestOn(node)?.peer
   if (peer === undefined) return 'no other voter'
-  const outcome = host.raft.transfer(peer)
-  host.scheduleFlush()
+  const outcome = raftPeer.raft.transfer(peer)
+  raftPeer.scheduleFlush()
   return outcome.ok ? undefined : outcome.reason
 }
 
 /** The most up-to-date voter that is reachable and replicating, as a leader transfer requires. */
 function bestSuccessor(replica: Replica): PeerId | undefined {
-  const { followers, configuration } = replica.host.raft.status()
+  const { followers, configuration } = replica.raftPeer.raft.status()
   return followers
     .filter(({ active, down, state }) => active && !down && state === 'replicate')
     .filter(({ peer }) => configuration.voters.includes(peer) && !replica.isCorrupt(peer))

@@ -1,4 +1,4 @@
-/** The state that a member's components share: its Raft host, its key-value store and its peers. */
+/** The state that a member's components share: its Raft peer, its key-value store and its peers. */
 
 import type { GroupId, PeerId } from '../../../base/ids.ts'
 import { hasAlarm } from '../../../core/chainfire/kv/alarms.ts'
@@ -10,9 +10,9 @@ import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
 import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import type { GroupLimits, NodeActorDeps, NodeActorOptions } from '../../options.ts'
-import { type HostLimits, RaftHost } from '../../raft-host/host.ts'
-import type { RecoveredRaft } from '../../raft-host/log-store.ts'
-import type { Peers, Snapshots, StateMachine } from '../../raft-host/state-machine.ts'
+import type { RecoveredRaft } from '../../raft-peer/log-store.ts'
+import { type RaftLimits, RaftPeer } from '../../raft-peer/peer.ts'
+import type { Peers, Snapshots, StateMachine } from '../../raft-peer/state-machine.ts'
 import { encodeCommand, entryData, type MemberAnnouncement } from '../command.ts'
 import type { RevisionRows } from '../rows.ts'
 import type { RejectionReason, RevisionHeader } from '../schemas.ts'
@@ -45,7 +45,7 @@ export interface ReplicaOptions {
   readonly store: KvStore
 }
 
-export const hostLimits = (limits: GroupLimits): HostLimits => ({
+export const raftLimits = (limits: GroupLimits): RaftLimits => ({
   ...limits,
   reservedBytes: limits.minFreeBytes / 4,
   // A longer log is costly, because the store rewrites it with each of its flushes.
@@ -59,7 +59,7 @@ export class Replica implements Peers<SnapshotHeader> {
   readonly self: PeerId
   readonly options: NodeActorOptions
   readonly directory: Directory
-  readonly host: RaftHost<SnapshotHeader>
+  readonly raftPeer: RaftPeer<SnapshotHeader>
   /** The cached roster. It may be stale. */
   readonly roster: () => Roster | undefined
   readonly connectivity = new Connectivity()
@@ -80,13 +80,13 @@ export class Replica implements Peers<SnapshotHeader> {
     this.roster = () => nodeDeps.roster()
     this.kv = store.kv
     this.revisions = store.revisions
-    this.host = new RaftHost({
+    this.raftPeer = new RaftPeer({
       context,
       group,
       self: this.self,
       recovered,
       appliedIndex: store.kv.appliedIndex,
-      limits: hostLimits(options.limits),
+      limits: raftLimits(options.limits),
       workers: options.workers,
       diskStats: () => nodeDeps.disk(),
       logLevel: 'info',
@@ -100,7 +100,7 @@ export class Replica implements Peers<SnapshotHeader> {
 
   /** The peers in the current configuration. The directory also has those that were removed. */
   members(): readonly MemberAnnouncement[] {
-    const { configuration } = this.host.raft.core
+    const { configuration } = this.raftPeer.raft.core
     return this.directory.members().filter(({ peer }) => isMember(configuration, peer))
   }
 
@@ -115,7 +115,7 @@ export class Replica implements Peers<SnapshotHeader> {
 
   /** Undefined if this member leads or knows no leader. */
   remoteLeader(): ActorRef<GroupProtocol> | undefined {
-    const { leader } = this.host
+    const { leader } = this.raftPeer
     return leader === undefined || leader === this.self ? undefined : this.refOf(leader)
   }
 
@@ -149,13 +149,13 @@ export class Replica implements Peers<SnapshotHeader> {
   /** Proposes a command for which no client waits. Returns false if Raft refuses it. */
   propose(command: Command): boolean {
     const origin = { peer: this.self, generation: this.context.generation, sequence: NO_CLIENT }
-    const { ok } = this.host.raft.propose(entryData(origin, encodeCommand(command)))
-    this.host.scheduleFlush()
+    const { ok } = this.raftPeer.raft.propose(entryData(origin, encodeCommand(command)))
+    this.raftPeer.scheduleFlush()
     return ok
   }
 
   header(): RevisionHeader {
-    return { revision: this.kv.revision, term: this.host.term }
+    return { revision: this.kv.revision, term: this.raftPeer.term }
   }
 
   /** The deadline of a request that arrives now. */
@@ -167,8 +167,8 @@ export class Replica implements Peers<SnapshotHeader> {
     const { electionTicks, tickMs, requestTimeoutMs } = this.options.limits
     return this.connectivity.timeoutReason(deadlineMs - requestTimeoutMs, {
       self: this.self,
-      leader: this.host.leader,
-      voters: this.host.raft.core.configuration.voters,
+      leader: this.raftPeer.leader,
+      voters: this.raftPeer.raft.core.configuration.voters,
       electionMs: electionTicks * tickMs,
     })
   }

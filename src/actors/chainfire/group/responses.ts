@@ -289,7 +289,7 @@ export class Responses {
   #keep(id: string, cursor: Cursor): void {
     cursor.response.deadlineMs = this.#replica.deadlineMs()
     this.#cursors.set(id, cursor)
-    this.#replica.host.keepTicking()
+    this.#replica.raftPeer.keepTicking()
   }
 
   #sendPage(id: string, cursor: Cursor, caller: SenderOf<GroupProtocol, 'next-page'>): void {

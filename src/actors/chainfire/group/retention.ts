@@ -37,8 +37,8 @@ export class Retention {
 
   /** A duplicate proposal is harmless. */
   #compact(revision: number): void {
-    const { context, host, kv } = this.#replica
-    if (!host.isLeader || revision <= kv.compactRevision) return
+    const { context, raftPeer, kv } = this.#replica
+    if (!raftPeer.isLeader || revision <= kv.compactRevision) return
     if (this.#replica.propose({ op: 'compact', revision })) context.mark('history.auto-compacted')
   }
 }

@@ -72,7 +72,7 @@ export class Writes {
       }),
     'write-batch': ({ command }, caller) =>
       this.#submit(command, caller, (results) =>
-        caller.replyNow({ term: this.#replica.host.term, results }),
+        caller.replyNow({ term: this.#replica.raftPeer.term, results }),
       ),
     forward: ({ entries }, caller) => caller.replyNow(this.#proposeForwarded(entries)),
   }
@@ -85,7 +85,7 @@ export class Writes {
   flush(): void {
     if (this.#unsent.length === 0) return
     const leader = this.#replica.remoteLeader()
-    if (leader === undefined && !this.#replica.host.isLeader) return
+    if (leader === undefined && !this.#replica.raftPeer.isLeader) return
     const writes = this.#unsent.filter(({ sequence }) => this.#pending.has(sequence))
     this.#unsent = []
     if (leader === undefined) {
@@ -127,10 +127,10 @@ export class Writes {
   }
 
   #submit(command: Bytes, caller: PendingWrite['caller'], reply: Reply): void {
-    const { context, host, self } = this.#replica
+    const { context, raftPeer, self } = this.#replica
     const rejection =
       this.#checkFence(command) ??
-      host.admission.checkWrite(() => needsSpace(command)) ??
+      raftPeer.admission.checkWrite(() => needsSpace(command)) ??
       this.#checkLoad()
     if (rejection !== undefined) {
       caller.rejectNow(refused(rejection))
@@ -141,9 +141,9 @@ export class Writes {
     const deadlineMs = this.#replica.deadlineMs()
     const write = { sequence, data, deadlineMs, caller, reply, sentTerm: undefined }
     this.#pending.set(sequence, write)
-    if (host.isLeader) this.#propose(write)
+    if (raftPeer.isLeader) this.#propose(write)
     else this.#unsent.push(write)
-    host.scheduleFlush()
+    raftPeer.scheduleFlush()
   }
 
   #checkFence(command: Bytes): RejectionReason | undefined {
@@ -152,45 +152,45 @@ export class Writes {
   }
 
   #checkLoad(): RejectionReason | undefined {
-    const { options, host } = this.#replica
+    const { options, raftPeer } = this.#replica
     const { maxWaiting, maxApplyLag } = options.limits
-    const overloaded = this.#pending.size >= maxWaiting || host.applyLag > maxApplyLag
+    const overloaded = this.#pending.size >= maxWaiting || raftPeer.applyLag > maxApplyLag
     return overloaded ? 'overloaded' : undefined
   }
 
   #propose(write: PendingWrite): void {
-    const { host } = this.#replica
+    const { raftPeer } = this.#replica
     this.#quota.beforeProposal(write.data)
-    const outcome = host.raft.propose(write.data)
-    if (outcome.ok) write.sentTerm = host.term
+    const outcome = raftPeer.raft.propose(write.data)
+    if (outcome.ok) write.sentTerm = raftPeer.term
     else if (outcome.reason === 'overloaded') this.#fail(write, 'overloaded')
     else this.#unsent.push(write)
   }
 
   /** Proposes a follower's entries in order, until one is refused. */
   #proposeForwarded(entries: readonly Bytes[]): ReplyOf<GroupProtocol, 'forward'> {
-    const { host } = this.#replica
+    const { raftPeer } = this.#replica
     let proposed = 0
-    let reason = host.isLeader ? this.#checkLoad() : 'no-leader'
+    let reason = raftPeer.isLeader ? this.#checkLoad() : 'no-leader'
     for (const data of entries) {
       if (reason !== undefined) break
       this.#quota.beforeProposal(data)
-      const outcome = host.raft.propose(data)
+      const outcome = raftPeer.raft.propose(data)
       if (outcome.ok) proposed += 1
       else reason = outcome.reason === 'overloaded' ? 'overloaded' : 'no-leader'
     }
-    if (proposed > 0) host.scheduleFlush()
+    if (proposed > 0) raftPeer.scheduleFlush()
     return { proposed, reason }
   }
 
   #forward(leader: ActorRef<GroupProtocol>, writes: readonly PendingWrite[]): void {
-    const { context, host, options } = this.#replica
+    const { context, raftPeer, options } = this.#replica
     const id = ++this.#lastForward
     const entries = writes.map(({ data }) => data)
     const bytes = entries.reduce((sum, data) => sum + data.length, 0)
     const forward = { writes, bytes, sentMs: context.nowMs, leaderChanged: false }
     this.#forwards.set(id, forward)
-    for (const write of writes) write.sentTerm = host.term
+    for (const write of writes) write.sentTerm = raftPeer.term
     const timeoutMs = options.limits.requestTimeoutMs
     context.ask(leader, { kind: 'forward', entries }, { timeoutMs }, (result) => {
       this.#forwards.delete(id)

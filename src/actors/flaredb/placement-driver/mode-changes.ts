@@ -19,7 +19,7 @@ import type {
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import { regionActor } from '../region/protocol.ts'
-import { type HostedPeer, storeActor } from '../store/protocol.ts'
+import { type StorePeer, storeActor } from '../store/protocol.ts'
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
 
 const MAX_CONCURRENT_REGIONS = 64
@@ -201,7 +201,7 @@ class StrayPeerBarrier implements Barrier {
     return isClear
   }
 
-  #describeStray(peers: readonly HostedPeer[]): string | undefined {
+  #describeStray(peers: readonly StorePeer[]): string | undefined {
     const { regions } = this.#state.cluster
     const stray = peers.find(
       ({ region, peer }) =>

@@ -16,7 +16,7 @@ import {
 } from '../../../base/schema.ts'
 import { declareActor, nodeNameSchema as node, request } from '../../../runtime/index.ts'
 import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
-import { peer } from '../../raft-host/schemas.ts'
+import { peer } from '../../raft-peer/schemas.ts'
 import {
   descriptor,
   epoch,

@@ -20,7 +20,7 @@ import {
 } from '../../../runtime/index.ts'
 import { durableRequests } from '../../durable/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
-import { escalateCorruption, type RecoveredRaft, recoverRaft } from '../../raft-host/log-store.ts'
+import { escalateCorruption, type RecoveredRaft, recoverRaft } from '../../raft-peer/log-store.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
 import { peerMarkerKey, readPeerMarker } from '../rows/store.ts'
 import { destroyPeer, resumeDestroy } from './destroy.ts'
@@ -126,7 +126,7 @@ class RegionActor implements Actor<RegionProtocol> {
       const diskStats = () => this.#nodeDeps.disk()
       const peer = new Peer({ context, options, self, recovered, state, diskStats })
       this.#run(peer)
-      if (campaign !== undefined) peer.replica.host[campaign]()
+      if (campaign !== undefined) peer.replica.raftPeer[campaign]()
     })
   }
 

@@ -4,7 +4,7 @@ import type { EventualOp } from '../../../core/flaredb/eventual/types.ts'
 import type { Size } from '../../../core/flaredb/region/entry.ts'
 import { checkQuota, containsPut, type Quota } from '../../../core/flaredb/region/limits.ts'
 import type { RegionCommand, RegionError } from '../../../core/flaredb/region/types.ts'
-import type { DiskAdmission } from '../../raft-host/admission.ts'
+import type { DiskAdmission } from '../../raft-peer/admission.ts'
 
 const BUSY_RETRY_MS = 200
 

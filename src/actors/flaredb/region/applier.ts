@@ -88,7 +88,7 @@ export class Applier {
   }
 
   #loadMergeSource(source: RegionDescriptor): void {
-    const { context, host } = this.#replica
+    const { context, raftPeer } = this.#replica
     const meta = must(
       readSealedSource(context, source),
       `region ${source.id} is sealed on this store`,
@@ -96,7 +96,7 @@ export class Applier {
     context.mark('region.loading-merge-source')
     loadPeerState(context, meta, (state) => {
       this.#mergeSource = state
-      host.resumeApply()
+      raftPeer.resumeApply()
     })
   }
 }

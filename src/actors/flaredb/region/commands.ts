@@ -178,13 +178,13 @@ export class Commands {
   }
 
   #expireWaits(): void {
-    const { context, host } = this.#replica
+    const { context, raftPeer } = this.#replica
     const expired = this.#leadership.evaluator?.expireWaits(context.nowMs) ?? 0
     if (expired > 0) {
       context.mark('region.reservation-expired')
       context.meter.count('plasma_region_reservations_expired_total', expired)
     }
-    host.scheduleFlush()
+    raftPeer.scheduleFlush()
   }
 
   #check(epoch: RegionEpoch): RegionError | undefined {
@@ -193,7 +193,7 @@ export class Commands {
     const { maxWaiting, maxApplyLag } = this.#replica.options.limits
     // Lock waiters have a limit of their own. Counting them would keep out the commits they wait for.
     const running = this.#pending.size - (this.#leadership.evaluator?.lockWaiters ?? 0)
-    if (running >= maxWaiting || this.#replica.host.applyLag > maxApplyLag) return BUSY
+    if (running >= maxWaiting || this.#replica.raftPeer.applyLag > maxApplyLag) return BUSY
     return this.#replica.checkEpoch(epoch, 'data')
   }
 
@@ -222,7 +222,7 @@ export class Commands {
       if (timestamp !== undefined) this.#leadership.observeTimestamp(timestamp)
       this.#leadership.evaluator?.submit(taskId, command, timestamp, wait)
     }
-    this.#replica.host.scheduleFlush()
+    this.#replica.raftPeer.scheduleFlush()
   }
 
   #onTimestamp(request: TimestampRequest, timestamp: Timestamp | undefined): void {
@@ -262,7 +262,7 @@ export class Commands {
         context.scan(data.versionSpan(effect.span), limit, ({ rows, more }) => {
           if (evaluator !== this.#leadership.evaluator) return
           evaluator.onRead(effect.readId, rows.map(readVersionRow), more)
-          this.#replica.host.scheduleFlush()
+          this.#replica.raftPeer.scheduleFlush()
         })
         return
       }

@@ -11,7 +11,7 @@ import type { RegionError, Timestamp } from '../../../core/flaredb/region/types.
 import type { Caller } from '../../../runtime/index.ts'
 import { CorruptRecord } from '../../../storage/record.ts'
 import type { KeyRange, Row } from '../../../storage/store.ts'
-import { scanRanges } from '../../raft-host/io.ts'
+import { scanRanges } from '../../raft-peer/io.ts'
 import { readLockRow, readVersionRow } from '../rows/region.ts'
 import type { Commands } from './commands.ts'
 import type { EventualReplica } from './eventual/replica.ts'
@@ -73,7 +73,7 @@ export class ConsistencyCheck {
     const outcome = this.#replica.propose({ type: 'digest', version: epoch.version, ts: readTs })
     if (outcome.ok) caller.reply(outcome.index)
     else caller.rejectNow({ reason: 'not-ready' })
-    this.#replica.host.scheduleProcess()
+    this.#replica.raftPeer.scheduleProcess()
   }
 
   /** Replies once the entry at `index` is applied and the rows are hashed, which may be never. */

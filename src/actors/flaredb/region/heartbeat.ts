@@ -52,8 +52,8 @@ export class Heartbeat {
   }
 
   #checkLeader(): void {
-    const { context, host } = this.#replica
-    if (host.leader !== undefined) this.#leaderSeenMs = context.nowMs
+    const { context, raftPeer } = this.#replica
+    if (raftPeer.leader !== undefined) this.#leaderSeenMs = context.nowMs
     const orphan = context.nowMs - this.#leaderSeenMs >= ORPHAN_AFTER_MS
     this.#due ||= orphan !== this.#orphan
     this.#orphan = orphan

@@ -49,9 +49,9 @@ export class Leadership {
 
   /** Returns the error for clients, or undefined if this peer serves. */
   checkServing(): RegionError | undefined {
-    const { isLeader, self, host, leaderNode } = this.#replica
+    const { isLeader, self, raftPeer, leaderNode } = this.#replica
     if (!isLeader)
-      return { reason: 'not-leader', leader: host.leader === self ? undefined : leaderNode }
+      return { reason: 'not-leader', leader: raftPeer.leader === self ? undefined : leaderNode }
     return this.#evaluator === undefined ? { reason: 'not-ready' } : undefined
   }
 

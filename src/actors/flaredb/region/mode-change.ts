@@ -74,7 +74,7 @@ export class ModeChange {
     this.#replica.requestTimestamps(1, (timestamp) => {
       if (request !== this.#timestampRequest || timestamp === undefined) return
       if (this.#mayConvert(order, timestamp)) this.#propose(order, driverEpoch, timestamp)
-      this.#replica.host.flush()
+      this.#replica.raftPeer.flush()
     })
     return undefined
   }
@@ -108,7 +108,7 @@ export class ModeChange {
         if (result.ok && result.value.mode.sealed && result.value.clean) {
           this.#confirmedEpochs.set(peer, result.value.mode.epoch)
         }
-        replica.host.flush()
+        replica.raftPeer.flush()
       })
     }
     this.#eventual()?.repairSealed()

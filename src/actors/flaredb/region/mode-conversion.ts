@@ -5,7 +5,7 @@ import { convertToVersions, EventualConverter } from '../../../core/flaredb/regi
 import { type RegionWrite, versionBytes } from '../../../core/flaredb/region/rows.ts'
 import type { Timestamp } from '../../../core/flaredb/region/types.ts'
 import { type KeyRange, rangeAfter } from '../../../storage/store.ts'
-import { deleteRanges, type RewriteDisk } from '../../raft-host/io.ts'
+import { deleteRanges, type RewriteDisk } from '../../raft-peer/io.ts'
 import { EventualKeys, readEventualRow } from '../rows/eventual.ts'
 import { eventualStateKey } from '../rows/group-keys.ts'
 import { readVersionRow } from '../rows/region.ts'
@@ -82,7 +82,7 @@ export class RowConverter {
     const { unread } = conversion
     if (unread === undefined) {
       this.#proposeSwitch(conversion)
-      replica.host.scheduleProcess()
+      replica.raftPeer.scheduleProcess()
       return
     }
     replica.context.scan(unread, CONVERSION_PAGE, ({ rows, more }) => {
@@ -94,7 +94,7 @@ export class RowConverter {
         : conversion.converter.convert(rows.map(readVersionRow), wallMs)
       if (conversion.pending.length > 0) this.#proposePage(conversion)
       else this.#continue(conversion)
-      replica.host.process()
+      replica.raftPeer.process()
     })
   }
 
@@ -113,7 +113,7 @@ export class RowConverter {
     size.rows += pending.length
     conversion.pending = []
     conversion.proposedIndex = outcome.index
-    this.#replica.host.scheduleProcess()
+    this.#replica.raftPeer.scheduleProcess()
   }
 
   #proposeSwitch({ timestamp, size, proposedIndex }: Conversion): void {
@@ -198,7 +198,7 @@ export class RowCleaner {
     // The leader relies on `clean`, so a crash must not undo the deletions.
     context.whenAllDurable(() => {
       if (runId === this.#run) this.clean = true
-      this.#replica.host.process()
+      this.#replica.raftPeer.process()
     })
   }
 }

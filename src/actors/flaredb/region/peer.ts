@@ -1,5 +1,5 @@
 /**
- * A running region peer: the Raft host's state machine. It owns the region's components, and passes
+ * A running region peer: the Raft peer's state machine. It owns the region's components, and passes
  * messages, applied entries, ticks and leader changes on to them.
  */
 
@@ -15,7 +15,7 @@ import {
   shardOfKey,
 } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import type { StateMachine } from '../../raft-host/state-machine.ts'
+import type { StateMachine } from '../../raft-peer/state-machine.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
 import { Admission } from './admission.ts'
 import { Applier, type ApplyObserver } from './applier.ts'
@@ -85,7 +85,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     const leadership = new Leadership(replica)
     this.replica = replica
     this.leadership = leadership
-    this.#admission = new Admission(replica.host.admission)
+    this.#admission = new Admission(replica.raftPeer.admission)
     const commands = new Commands(replica, leadership, this.#admission)
     this.#commands = commands
     this.#reads = new Reads(replica, leadership, commands)
@@ -115,19 +115,19 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   start(): void {
     this.#onStateLoaded()
     this.#children.advance()
-    this.replica.host.start()
+    this.replica.raftPeer.start()
   }
 
   /** Call it at the end of every input, until `stop`. */
   afterInput(): void {
     this.#heartbeat.advance()
     this.#durableHost.advance()
-    this.replica.host.keepTicking()
+    this.replica.raftPeer.keepTicking()
   }
 
   /** Stops Raft and fails all pending requests. */
   stop(): void {
-    this.replica.host.stop()
+    this.replica.raftPeer.stop()
     this.#stopServing()
     this.#durableHost.advance()
     this.modeChange.stop()
@@ -136,9 +136,9 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   }
 
   #createHandlers(): Handlers<RegionProtocol> {
-    const { host, raft } = this.replica
+    const { raftPeer, raft } = this.replica
     return {
-      ...host.handlers,
+      ...raftPeer.handlers,
       ...this.#durableHost.handlers,
       ...handleAll(eventualProtocol, (message, sender) =>
         dispatch(this.eventual?.handlers ?? STRONG_MODE, message, sender),
@@ -146,10 +146,10 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       raft: (envelope, sender) => {
         if (!this.membership.accepts(envelope, sender)) return
         raft.step({ type: 'message', message: envelope.message })
-        host.process()
+        raftPeer.process()
       },
       liveness: (message, sender) => {
-        host.handlers.liveness(message, sender)
+        raftPeer.handlers.liveness(message, sender)
         if (message.state === 'delayed') return
         this.eventual?.onLiveness(message.node, message.state === 'silent')
       },
@@ -160,7 +160,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
         const error = executeStep(this, step)
         if (error === undefined) caller.reply()
         else caller.reject(error)
-        host.scheduleProcess()
+        raftPeer.scheduleProcess()
       },
       status: (_, caller) => caller.replyNow(regionStatus(this)),
       'compute-digest': (request, caller) => this.#consistency.propose(request, caller),
@@ -191,14 +191,14 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       report: () => this.#heartbeat.markDue(),
       'hand-over': () => {
         this.membership.resign()
-        host.scheduleProcess()
+        raftPeer.scheduleProcess()
       },
-      campaign: () => host.campaign(),
-      'campaign-in-turn': () => host.campaignIfFirstCandidate(),
+      campaign: () => raftPeer.campaign(),
+      'campaign-in-turn': () => raftPeer.campaignIfFirstCandidate(),
     }
   }
 
-  // Raft host callbacks
+  // Raft peer callbacks
 
   get needsTicks(): boolean {
     return (
@@ -274,7 +274,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   }
 
   onStructureChange(change: AdminResult): readonly StoreOp[] {
-    const { context, host, options } = this.replica
+    const { context, raftPeer, options } = this.replica
     this.#heartbeat.markDue()
     switch (change.type) {
       case 'split': {
@@ -286,7 +286,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       }
       case 'peers':
         this.membership.onPeersChanged()
-        host.monitorPeers()
+        raftPeer.monitorPeers()
         this.eventual?.onPeersChanged()
         return []
       case 'merged':
@@ -330,7 +330,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   afterInstall(): void {
     this.replica.recentChildren = []
     this.membership.onPeersChanged()
-    this.replica.host.monitorPeers()
+    this.replica.raftPeer.monitorPeers()
     this.#onStateLoaded()
     this.#heartbeat.markDue()
   }
@@ -367,8 +367,8 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
 
   /** The supervisor paces the start of regions by this message. */
   #reportLeaderKnown(): void {
-    const { context, host, id, options } = this.replica
-    if (this.#leaderReported || host.leader === undefined) return
+    const { context, raftPeer, id, options } = this.replica
+    if (this.#leaderReported || raftPeer.leader === undefined) return
     this.#leaderReported = true
     const shard = shardOfKey(String(id), options.workers)
     const supervisor = regionSupervisorActor.ref(options.node, String(shard))

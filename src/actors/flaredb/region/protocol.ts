@@ -28,8 +28,8 @@ import {
 } from '../../../runtime/index.ts'
 import { durableRequests } from '../../durable/protocol.ts'
 import { livenessProtocol } from '../../failure-detector/protocol.ts'
-import { raftEnvelope, snapshotProtocol } from '../../raft-host/protocol.ts'
-import { peer } from '../../raft-host/schemas.ts'
+import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
+import { peer } from '../../raft-peer/schemas.ts'
 import {
   changesRequest,
   commandResult,

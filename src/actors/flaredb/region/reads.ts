@@ -27,7 +27,7 @@ import type {
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Caller } from '../../../runtime/index.ts'
-import type { PendingRead } from '../../raft-host/read-index.ts'
+import type { PendingRead } from '../../raft-peer/read-index.ts'
 import { readVersionRow } from '../rows/region.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
@@ -78,13 +78,13 @@ export class Reads {
   }
 
   onRead({ query, epoch }: RegionMessage<'read'>, caller: ReadCaller): void {
-    const { context, host, load, options } = this.#replica
+    const { context, raftPeer, load, options } = this.#replica
     const error = this.check(epoch)
     if (error !== undefined) {
       caller.rejectNow(error)
       return
     }
-    if (host.pendingReads + this.#scans.size >= options.limits.maxWaiting) {
+    if (raftPeer.pendingReads + this.#scans.size >= options.limits.maxWaiting) {
       caller.rejectNow({ reason: 'busy', retryMs: BUSY_RETRY_MS })
       return
     }
@@ -92,12 +92,12 @@ export class Reads {
     load.sampleKey(query.op === 'get' ? (query.keys[0] ?? EMPTY) : query.from)
     const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
     const request = { query, epoch, caller, deadlineMs }
-    host.readIndex(this.#toPendingRead(request, () => this.#begin(request)))
+    raftPeer.readIndex(this.#toPendingRead(request, () => this.#begin(request)))
   }
 
   /** Fails the waiting reads. Those that are scanning may finish unless the rows are replaced. */
   abort(): void {
-    this.#replica.host.abortReads()
+    this.#replica.raftPeer.abortReads()
     if (this.#replica.intact) return
     for (const { request } of this.#scans) this.#fail(request)
     this.#scans.clear()
@@ -119,7 +119,7 @@ export class Reads {
       return
     }
     if (!this.#verifyEpoch(request)) return
-    const { state, descriptor, host, raft } = this.#replica
+    const { state, descriptor, raftPeer, raft } = this.#replica
     const { query, caller } = request
     if (query.op === 'locks') {
       caller.replyNow(scanLocks(state.locks, query, descriptor))
@@ -135,7 +135,7 @@ export class Reads {
     }
     const scan = { request, query, readTs, reader: opened.reader }
     if (wait)
-      host.awaitApplied(
+      raftPeer.awaitApplied(
         raft.core.log.lastIndex,
         this.#toPendingRead(request, () => this.#recheckLocks(scan)),
       )

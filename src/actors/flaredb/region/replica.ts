@@ -26,8 +26,8 @@ import type { ActorRef, Context } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import type { NodeActorOptions } from '../../options.ts'
-import { type HostOptions, RaftHost } from '../../raft-host/host.ts'
-import type { Peers } from '../../raft-host/state-machine.ts'
+import { RaftPeer, type RaftPeerOptions } from '../../raft-peer/peer.ts'
+import type { Peers } from '../../raft-peer/state-machine.ts'
 import type { FlareOptions } from '../options.ts'
 import { regionGroup, regionKeys } from '../peer-bootstrap.ts'
 import { type DriverProtocol, driverActor } from '../placement-driver/protocol.ts'
@@ -44,7 +44,7 @@ const MAX_CACHED_PEERS = 16
 
 export interface ReplicaOptions
   extends Pick<
-    HostOptions<RegionDescriptor>,
+    RaftPeerOptions<RegionDescriptor>,
     'self' | 'recovered' | 'diskStats' | 'machine' | 'snapshots'
   > {
   readonly context: Context<RegionProtocol>
@@ -70,7 +70,7 @@ export class Replica implements Peers<RegionDescriptor> {
   readonly keys: GroupKeys
   /** The keys of the namespace's versions and locks. */
   readonly data: NamespaceKeys
-  readonly host: RaftHost<RegionDescriptor>
+  readonly raftPeer: RaftPeer<RegionDescriptor>
   readonly raft: RaftMachine
   readonly store: ActorRef<StoreProtocol>
   readonly driver: ActorRef<DriverProtocol>
@@ -92,12 +92,12 @@ export class Replica implements Peers<RegionDescriptor> {
   /** The nodes of peers from a configuration that is not applied here yet. */
   readonly #peerCache = new Map<PeerId, NodeName>()
 
-  constructor({ options, state, ...hostOptions }: ReplicaOptions) {
+  constructor({ options, state, ...raftOptions }: ReplicaOptions) {
     const { id, namespace } = state.descriptor
     const { node, limits, workers } = options
-    this.context = hostOptions.context
+    this.context = raftOptions.context
     this.id = id
-    this.self = hostOptions.self
+    this.self = raftOptions.self
     this.options = options
     this.flare = must(options.flare, 'a node with regions runs FlareDB')
     this.keys = regionKeys(id)
@@ -107,8 +107,8 @@ export class Replica implements Peers<RegionDescriptor> {
     this.driver = driverActor.ref(node, SYSTEM)
     const { region } = this.flare
     this.load = new RegionLoad(this.context, region.splitOps)
-    this.host = new RaftHost({
-      ...hostOptions,
+    this.raftPeer = new RaftPeer({
+      ...raftOptions,
       group: regionGroup(id),
       appliedIndex: state.appliedIndex,
       limits: {
@@ -127,25 +127,25 @@ export class Replica implements Peers<RegionDescriptor> {
       fastFailover: true,
       peers: this,
     })
-    this.raft = this.host.raft
+    this.raft = this.raftPeer.raft
   }
 
   get isLeader(): boolean {
-    return this.host.isLeader
+    return this.raftPeer.isLeader
   }
 
   get term(): number {
-    return this.host.term
+    return this.raftPeer.term
   }
 
   get leaderNode(): NodeName | undefined {
-    const { leader } = this.host
+    const { leader } = this.raftPeer
     return leader === undefined ? undefined : this.#nodeOf(leader)
   }
 
   /** False while a snapshot is being installed, and once the peer has stopped. */
   get intact(): boolean {
-    return this.host.intact
+    return this.raftPeer.intact
   }
 
   /** Whether rows may be written outside the log. A merge target may be reading a sealed source. */
@@ -170,7 +170,7 @@ export class Replica implements Peers<RegionDescriptor> {
     return this.state.mode.mode === 'eventual'
   }
 
-  /** The caller must have the host process the proposal. */
+  /** The caller must have the Raft peer process the proposal. */
   propose(entry: RegionEntry): ReturnType<RaftMachine['propose']> {
     return this.raft.propose(encodeRegionEntry(entry))
   }

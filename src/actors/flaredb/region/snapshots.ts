@@ -1,5 +1,5 @@
 /**
- * The contents of a region's snapshots. The Raft host transfers and installs them.
+ * The contents of a region's snapshots. The Raft peer transfers and installs them.
  *
  * Metadata and sessions are exactly those of the snapshot's index. Data rows may be newer. That is
  * safe because entries contain the resulting rows, and the receiver applies them before it can lead.
@@ -10,14 +10,14 @@ import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/ty
 import type { Context } from '../../../runtime/index.ts'
 import type { KeyRange, StoreOp } from '../../../storage/store.ts'
 import type { NodeActorOptions } from '../../options.ts'
-import { readStaged, stagingForCopy } from '../../raft-host/snapshot-install.ts'
+import { readStaged, stagingForCopy } from '../../raft-peer/snapshot-install.ts'
 import type {
   InstallPlan,
   OutgoingSnapshot,
   SnapshotLoader,
   Snapshots,
   Staging,
-} from '../../raft-host/state-machine.ts'
+} from '../../raft-peer/state-machine.ts'
 import { regionGroup, regionKeys, stateOps } from '../peer-bootstrap.ts'
 import { NamespaceKeys } from '../rows/keyspace.ts'
 import type { EventualReplica } from './eventual/replica.ts'

@@ -14,7 +14,7 @@ import {
   validateSplit,
 } from '../../../core/flaredb/region/split.ts'
 import type { OperatorStep, SplitIds } from '../../../core/flaredb/region/types.ts'
-import { scanRanges } from '../../raft-host/io.ts'
+import { scanRanges } from '../../raft-peer/io.ts'
 import { EventualKeys, eventualKeyOf } from '../rows/eventual.ts'
 import { versionOf } from '../rows/keyspace.ts'
 import type { Leadership } from './leadership.ts'
@@ -185,7 +185,7 @@ export class Splits {
       (ready ? this.#leadership.proposeAdmin(entry) : 'not-ready')
     if (error === undefined) this.#attempt = undefined
     else this.#abort(error)
-    this.#replica.host.process()
+    this.#replica.raftPeer.process()
   }
 
   #abort(reason: string): void {

@@ -11,7 +11,7 @@ import type {
 import type { LockRow } from '../../../core/flaredb/region/rows.ts'
 import type { RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { scanRanges } from '../../raft-host/io.ts'
+import { scanRanges } from '../../raft-peer/io.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
 import { descriptorKey } from '../rows/group-keys.ts'
 import { NamespaceKeys } from '../rows/keyspace.ts'

@@ -50,7 +50,7 @@ export class TimestampBatcher<Item> {
       for (const [offset, item] of batch.entries()) {
         this.#onResult(item, first && timestamp(first + BigInt(offset)))
       }
-      this.#replica.host.scheduleFlush()
+      this.#replica.raftPeer.scheduleFlush()
     })
   }
 

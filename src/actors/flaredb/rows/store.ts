@@ -8,7 +8,7 @@ import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/ty
 import { nodeKey, nodeRange } from '../../../storage/keyspace.ts'
 import { openRecord, sealRecord } from '../../../storage/record.ts'
 import type { KeyRange, Row, StoreOp } from '../../../storage/store.ts'
-import { peer } from '../../raft-host/schemas.ts'
+import { peer } from '../../raft-peer/schemas.ts'
 import { descriptor, region } from '../schemas.ts'
 import { decodeOrCorrupt } from './payloads.ts'
 

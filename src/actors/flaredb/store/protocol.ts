@@ -11,7 +11,7 @@ import {
   text,
 } from '../../../base/schema.ts'
 import { declareActor, type MessageOf, message, request } from '../../../runtime/index.ts'
-import { peer } from '../../raft-host/schemas.ts'
+import { peer } from '../../raft-peer/schemas.ts'
 import {
   descriptor,
   MAX_SPLIT_PARTS,
@@ -30,8 +30,8 @@ export const SURVEY_PAGE_PEERS = 512
 const error = text(200)
 const emptyReply = { reply: nothing, error }
 
-const hostedPeer = struct({ region, peer })
-export type HostedPeer = Infer<typeof hostedPeer>
+const storePeer = struct({ region, peer })
+export type StorePeer = Infer<typeof storePeer>
 
 export const storeRequests = {
   /** From the placement driver: creates this store's peer of a namespace's first region. */
@@ -56,7 +56,7 @@ export const storeRequests = {
    */
   'destroy-merge-source': request({ source: descriptor, target: region }, emptyReply),
   /** Lists a namespace's peers on this store, including those that are being destroyed. */
-  'list-peers': request({ namespace }, { reply: list(hostedPeer, MAX_STORE_REGIONS), error }),
+  'list-peers': request({ namespace }, { reply: list(storePeer, MAX_STORE_REGIONS), error }),
   /** Lists the peers that are not being destroyed, by region id. `next` is the next page's `from`. */
   survey: request(
     { from: region },

@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { encodeBatch, encodeCommand } from '../../../../src/actors/chainfire/command.ts'
 import { needsSpace } from '../../../../src/actors/chainfire/group/quota.ts'
-import { hostLimits } from '../../../../src/actors/chainfire/group/replica.ts'
+import { raftLimits } from '../../../../src/actors/chainfire/group/replica.ts'
 import { GROUP_LIMITS } from '../../../../src/actors/options.ts'
-import { DiskAdmission } from '../../../../src/actors/raft-host/admission.ts'
+import { DiskAdmission } from '../../../../src/actors/raft-peer/admission.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
 import type { Command, RequestOp } from '../../../../src/core/chainfire/kv/types.ts'
 import type { StoreStats } from '../../../../src/storage/store.ts'
@@ -16,7 +16,7 @@ const MIB = 2 ** 20
 
 function admissionWith(disk: Partial<StoreStats>) {
   const stats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 1024 * MIB, ...disk }
-  const admission = new DiskAdmission({ nowMs: 1000 }, hostLimits(GROUP_LIMITS), () => stats)
+  const admission = new DiskAdmission({ nowMs: 1000 }, raftLimits(GROUP_LIMITS), () => stats)
   const checkEncoded = (command: Bytes) => admission.checkWrite(() => needsSpace(command))
   return {
     check: (command: Command) => checkEncoded(encodeCommand(command)),

@@ -17,7 +17,7 @@ function createLeader() {
   }
   const replica = {
     context,
-    host: { leader: 1 },
+    raftPeer: { leader: 1 },
     isLeader: true,
     get term() {
       return fixture.replica.appliedTerm

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { regionGroup } from '../../../../src/actors/flaredb/peer-bootstrap.ts'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
 import { storeActor } from '../../../../src/actors/flaredb/store/protocol.ts'
-import { stagingRange } from '../../../../src/actors/raft-host/snapshot-install.ts'
+import { stagingRange } from '../../../../src/actors/raft-peer/snapshot-install.ts'
 import { type NodeName, nodeName, peerId } from '../../../../src/base/ids.ts'
 import { FIRST, RegionCluster, rejectionOf, rowsOf } from '../../../support/region-cluster.ts'
 

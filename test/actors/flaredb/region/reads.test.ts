@@ -6,7 +6,7 @@ import type { Commands } from '../../../../src/actors/flaredb/region/commands.ts
 import type { Leadership } from '../../../../src/actors/flaredb/region/leadership.ts'
 import { type ReadCaller, Reads } from '../../../../src/actors/flaredb/region/reads.ts'
 import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
-import { type PendingRead, ReadIndexQueue } from '../../../../src/actors/raft-host/read-index.ts'
+import { type PendingRead, ReadIndexQueue } from '../../../../src/actors/raft-peer/read-index.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
 import { physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
@@ -46,7 +46,7 @@ class ReadHarness {
         scan: (range: KeyRange, _limit: object, onPage: (page: Page) => void) =>
           this.#scans.push(() => onPage({ rows: fixture.disk.range(range), more: false })),
       },
-      host: {
+      raftPeer: {
         pendingReads: 0,
         readIndex: (read: PendingRead) => this.#queue.add(read),
         awaitApplied: (index: number, read: PendingRead) => this.#queue.addAt(index, read),

@@ -52,7 +52,7 @@ function fakeLeader() {
     data: fixture.disk.keys,
     flare: { region: { splitBytes: 1, splitRows: 1 } },
     load: { pollSplitKey() {} },
-    host: { process() {} },
+    raftPeer: { process() {} },
     requestTimestamps: (count: number, reply: () => void) =>
       requests.push({ message: { count }, reply }),
   } as unknown as Replica

@@ -12,7 +12,7 @@ function setUp() {
   const context = { nowMs: 1000, stopwatchUs: () => 0, meter: { observe() {} } }
   const replica = {
     context,
-    host: { scheduleFlush() {} },
+    raftPeer: { scheduleFlush() {} },
     requestTimestamps: (count: number, reply: () => void) => requests.push({ count, reply }),
   } as unknown as Replica
   const batcher = new TimestampBatcher<number>(replica, (item, timestamp) =>

@@ -1,5 +1,5 @@
 /**
- * The simulator's implementation of the runtime's `Host` interface. The production one is in
+ * The simulator's implementation of the runtime's `Platform` interface. The production one is in
  * `src/runtime/threads`.
  */
 
@@ -13,7 +13,7 @@ import {
   type Random,
 } from '../../../src/base/ports.ts'
 import type { LinkLane } from '../../../src/net/link.ts'
-import type { ActorEvent, Host, LinkMessages } from '../../../src/runtime/host.ts'
+import type { ActorEvent, LinkMessages, Platform } from '../../../src/runtime/platform.ts'
 import type { Store } from '../../../src/storage/store.ts'
 import type { NodeClock } from './clock.ts'
 import type { RandomStream } from './random.ts'
@@ -43,7 +43,7 @@ export interface ProcessServices {
   fatal(reason: string): never
 }
 
-export class ShardHost implements Host {
+export class SimulatedPlatform implements Platform {
   readonly shard: number
   readonly random: Random
   readonly store: Store

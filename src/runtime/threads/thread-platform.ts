@@ -1,5 +1,5 @@
 /**
- * The production `Host`, and the lifecycle of a shard on a thread. Consecutive turns are separated
+ * The production `Platform`, and the lifecycle of a shard on a thread. Consecutive turns are separated
  * by `setImmediate`, so that I/O callbacks run in between.
  */
 
@@ -9,13 +9,13 @@ import type { NodeName } from '../../base/ids.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import { MalformedMessage } from '../../base/schema.ts'
 import type { Store } from '../../storage/store.ts'
-import type { ActorEvent, Host, LinkMessages } from '../host.ts'
+import type { ActorEvent, LinkMessages, Platform } from '../platform.ts'
 import { Shard } from '../shard.ts'
 import type { CloseServers, FrameCodec, ShardDeps, StoreHandle } from './deps.ts'
 import type { ControlServer, LinkFrame } from './protocol.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './system.ts'
 
-interface ThreadHostOptions {
+interface ThreadPlatformOptions {
   readonly node: NodeName
   readonly shard: number
   readonly workers: number
@@ -38,7 +38,7 @@ interface ThreadHostOptions {
  */
 const IDLE_THRESHOLD_MS = 0.1
 
-class ThreadHost implements Host {
+class ThreadPlatform implements Platform {
   readonly node: NodeName
   readonly shard: number
   readonly workers: number
@@ -47,7 +47,7 @@ class ThreadHost implements Host {
   readonly store: Store
   readonly log: Log
   readonly meter: Meter
-  readonly #options: ThreadHostOptions
+  readonly #options: ThreadPlatformOptions
   #turn: () => void = () => {}
   #turnScheduled = false
   /** The event loop's total idle time at the start of the last turn. */
@@ -55,7 +55,7 @@ class ThreadHost implements Host {
   #timer: NodeJS.Timeout | undefined
   #timerAtMs = Number.POSITIVE_INFINITY
 
-  constructor(options: ThreadHostOptions) {
+  constructor(options: ThreadPlatformOptions) {
     this.node = options.node
     this.shard = options.shard
     this.workers = options.workers
@@ -187,18 +187,18 @@ export class Mesh {
 }
 
 type RunnerOptions = Pick<
-  ThreadHostOptions,
+  ThreadPlatformOptions,
   'node' | 'shard' | 'workers' | 'peers' | 'sendFrames' | 'report' | 'fatal'
 >
 
 /**
- * A shard on the current thread with its store handle, host and servers, which it starts and stops
+ * A shard on the current thread with its store handle, platform and servers, which it starts and stops
  * in order.
  */
 export class ShardRunner {
   readonly shard: Shard
   readonly #deps: ShardDeps
-  readonly #host: ThreadHost
+  readonly #platform: ThreadPlatform
   readonly #store: StoreHandle
   readonly #mesh: Mesh
   #closeServers: CloseServers | undefined
@@ -209,9 +209,16 @@ export class ShardRunner {
     this.#store = store
     this.#mesh = mesh
     const { log, meter, frames } = deps
-    this.#host = new ThreadHost({ ...options, store: store.store, log, meter, frames, mesh })
-    this.shard = new Shard(this.#host, deps.program)
-    this.#host.attach(() => this.shard.turn())
+    this.#platform = new ThreadPlatform({
+      ...options,
+      store: store.store,
+      log,
+      meter,
+      frames,
+      mesh,
+    })
+    this.shard = new Shard(this.#platform, deps.program)
+    this.#platform.attach(() => this.shard.turn())
   }
 
   start(): void {
@@ -238,7 +245,7 @@ export class ShardRunner {
     this.#closeServers = await this.#deps.onReady?.({
       shard,
       external: shard.external,
-      host: this.#host,
+      platform: this.#platform,
       log,
       meter,
       serve: (name, handler) => control.serve(name, handler),
@@ -255,7 +262,7 @@ export class ShardRunner {
   async drain(): Promise<void> {
     await this.closeServers()
     await new Promise<void>((resolve) => this.shard.drain(resolve))
-    this.#host.close()
+    this.#platform.close()
     this.#mesh.close()
   }
 

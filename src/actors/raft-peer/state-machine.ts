@@ -1,6 +1,6 @@
 /**
- * The interfaces that a service implements to run on the Raft host: a state machine, its peers and
- * its snapshots. The host calls them during the actor's inputs, so they may use the actor's
+ * The interfaces that a service implements to run on the Raft peer: a state machine, its peers and
+ * its snapshots. The Raft peer calls them during the actor's inputs, so they may use the actor's
  * context.
  */
 
@@ -8,18 +8,18 @@ import type { NodeName, PeerId } from '../../base/ids.ts'
 import type { Entry, RaftMessage } from '../../core/raft/types.ts'
 import type { ActorRef } from '../../runtime/index.ts'
 import type { KeyRange, PutOp, Row, StoreOp } from '../../storage/store.ts'
-import type { HostProtocol } from './protocol.ts'
+import type { RaftPeerProtocol } from './protocol.ts'
 
 export interface StateMachine {
   /**
    * Applies committed entries in order and returns how many it applied. Their effects and the
    * applied index must be written together, and may be written lazily. Returning fewer than all
-   * pauses the apply loop until `RaftHost.resumeApply`. An exception restarts the actor.
+   * pauses the apply loop until `RaftPeer.resumeApply`. An exception restarts the actor.
    */
   apply(entries: readonly Entry[]): number
   /** Called once Raft's applied index includes the entries of the last `apply`. It may propose. */
   onApplied(): void
-  /** The leader or the term has changed. The host already reports the new values. */
+  /** The leader or the term has changed. The Raft peer already reports the new values. */
   onLeaderChange(): void
   /** Proposes the requests that were batched since the last flush. */
   onFlush(): void
@@ -34,13 +34,13 @@ export interface Peers<Header> {
   /** The peers whose nodes the failure detector monitors. Call `monitorPeers` after a change. */
   members(): readonly { readonly peer: PeerId; readonly node: NodeName }[]
   /** Undefined if the peer's node is unknown; messages to it are then dropped. */
-  refOf(peer: PeerId): ActorRef<HostProtocol<Header>> | undefined
+  refOf(peer: PeerId): ActorRef<RaftPeerProtocol<Header>> | undefined
   /** Adds the fields by which the receiver fences off stale senders. */
   envelope(message: RaftMessage): { readonly kind: 'raft'; readonly message: RaftMessage }
 }
 
 /**
- * A snapshot is a header and a set of stored rows. The host streams the rows, stages them on the
+ * A snapshot is a header and a set of stored rows. The Raft peer streams the rows, stages them on the
  * follower, and then executes the service's plan to install them.
  */
 export interface Snapshots<Header> {
@@ -76,7 +76,7 @@ export interface OutgoingSnapshot<Header> {
 }
 
 export interface Staging {
-  /** The state machine never reads them. The host empties them before and after each transfer. */
+  /** The state machine never reads them. The Raft peer empties them before and after each transfer. */
   readonly ranges: readonly KeyRange[]
   /** Returns the puts that stage a chunk. Its rows are verified and within `Snapshots.rangesOf`. */
   puts(rows: readonly Row[]): PutOp[]
@@ -94,7 +94,7 @@ export interface SnapshotLoader {
 }
 
 export interface InstallPlan {
-  /** The state machine's rows that are deleted first. The host deletes the log. */
+  /** The state machine's rows that are deleted first. The Raft peer deletes the log. */
   readonly clear: readonly KeyRange[]
   /**
    * Whether the rows of `stagingForCopy` are then copied to their keys. A service that can switch to

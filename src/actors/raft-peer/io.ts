@@ -1,4 +1,4 @@
-/** The disk access of the Raft host's components, and scans of complete ranges. */
+/** The disk access of the Raft peer's components, and scans of complete ranges. */
 
 import type { Context } from '../../runtime/index.ts'
 import {

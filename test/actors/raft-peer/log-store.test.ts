@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Disk } from '../../../src/actors/raft-host/io.ts'
-import { LogStore } from '../../../src/actors/raft-host/log-store.ts'
+import type { Disk } from '../../../src/actors/raft-peer/io.ts'
+import { LogStore } from '../../../src/actors/raft-peer/log-store.ts'
 import { groupId } from '../../../src/base/ids.ts'
 import type { RaftMachine } from '../../../src/core/raft/machine.ts'
 import type { SnapshotMeta } from '../../../src/core/raft/types.ts'

@@ -1,10 +1,10 @@
 /**
  * Runs one peer of a Raft group inside an actor, like TiKV's raftstore or etcd's `raftNode`.
  *
- * The host steps `core/raft` and executes its effects. It owns ticks and quiescence, the log on
- * disk, the apply loop, log compaction, ReadIndex, disk admission and snapshots. A service supplies
- * the interfaces of state-machine.ts. Its actor calls `recoverRaft`, loads its state, creates a
- * host, adds `handlers` to its own and calls `start`.
+ * It steps `core/raft` and executes its effects. It owns ticks and quiescence, the log on disk, the
+ * apply loop, log compaction, ReadIndex, disk admission and snapshots. A service supplies the
+ * interfaces of state-machine.ts. Its actor calls `recoverRaft`, loads its state, creates a
+ * `RaftPeer`, adds `handlers` to its own and calls `start`.
  *
  * Stepping `raft` only collects effects. The caller must then call one of these:
  *
@@ -47,7 +47,7 @@ import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
 import type { Peers, Snapshots, StateMachine } from './state-machine.ts'
 
-export interface HostLimits extends DiskLimits {
+export interface RaftLimits extends DiskLimits {
   readonly tickMs: number
   readonly electionTicks: number
   /** Idle ticks after which a leader quiesces its group; 0 for never. */
@@ -69,14 +69,14 @@ export interface HostLimits extends DiskLimits {
   readonly maxInflightBytes: number
 }
 
-export interface HostOptions<Header> {
+export interface RaftPeerOptions<Header> {
   readonly context: Context<LivenessProtocol>
   readonly group: GroupId
   readonly self: PeerId
   readonly recovered: RecoveredRaft
   /** The applied index of the state that was loaded from disk. */
   readonly appliedIndex: number
-  readonly limits: HostLimits
+  readonly limits: RaftLimits
   /** The number of worker shards on this node. */
   readonly workers: number
   readonly diskStats: () => StoreStats
@@ -109,13 +109,13 @@ const WARNINGS: Partial<Record<RaftMark, string>> = {
   'raft.log-lost': 'acknowledged entries are missing from the log; fetching them from the leader',
 }
 
-export class RaftHost<Header> {
-  /** For proposals, membership changes, received messages and status. Only the host takes effects. */
+export class RaftPeer<Header> {
+  /** For proposals, membership changes, received messages and status. Only this class takes effects. */
   readonly raft: RaftMachine
   readonly admission: DiskAdmission
-  readonly #options: HostOptions<Header>
+  readonly #options: RaftPeerOptions<Header>
   readonly #context: Context<LivenessProtocol>
-  /** The context of the host's components. Each of their continuations ends with `process`. */
+  /** The context of the Raft peer's components. Each of their continuations ends with `process`. */
   readonly #scope: ScopedContext
   readonly #log: LogStore
   readonly #reads = new ReadIndexQueue()
@@ -139,7 +139,7 @@ export class RaftHost<Header> {
   #campaignUntilMs = 0
 
   /** Does not call the service yet. Throws `CorruptRecord` if the log ends before `appliedIndex`. */
-  constructor(options: HostOptions<Header>) {
+  constructor(options: RaftPeerOptions<Header>) {
     const { context, group, self, limits, recovered, appliedIndex, peers, snapshots } = options
     const { hardState, base } = recovered
     const { entries, rows } = recovered.log.finish(appliedIndex)
@@ -256,7 +256,7 @@ export class RaftHost<Header> {
     this.process()
   }
 
-  /** Executes the effects that Raft has collected. Must not be called from a callback of the host. */
+  /** Executes the effects that Raft has collected. Must not be called from one of its callbacks. */
   process(): void {
     if (this.#stopped) return
     const token = this.#reads.startBatch()

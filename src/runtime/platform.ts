@@ -18,7 +18,7 @@ export interface LinkMessages {
   readonly envelopes: readonly unknown[]
 }
 
-export interface Host {
+export interface Platform {
   readonly node: NodeName
   /** This shard's number: 0 is the main thread. */
   readonly shard: number

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { defineSnapshotLimiter } from '../../../src/actors/raft-host/snapshot-limiter/actor.ts'
+import { defineSnapshotLimiter } from '../../../src/actors/raft-peer/snapshot-limiter/actor.ts'
 import type { Context, Protocol } from '../../../src/runtime/index.ts'
 
 function createLimiter() {

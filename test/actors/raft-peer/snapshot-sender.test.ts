@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { MAX_WINDOW_BYTES } from '../../../src/actors/raft-host/protocol.ts'
-import { SnapshotSender } from '../../../src/actors/raft-host/snapshot-sender.ts'
+import { MAX_WINDOW_BYTES } from '../../../src/actors/raft-peer/protocol.ts'
+import { SnapshotSender } from '../../../src/actors/raft-peer/snapshot-sender.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import type { Page, StoreOp } from '../../../src/storage/store.ts'
 

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { stagingForCopy } from '../../../src/actors/raft-host/snapshot-install.ts'
-import { SnapshotReceiver } from '../../../src/actors/raft-host/snapshot-receiver.ts'
-import type { SnapshotLoader } from '../../../src/actors/raft-host/state-machine.ts'
+import { stagingForCopy } from '../../../src/actors/raft-peer/snapshot-install.ts'
+import { SnapshotReceiver } from '../../../src/actors/raft-peer/snapshot-receiver.ts'
+import type { SnapshotLoader } from '../../../src/actors/raft-peer/state-machine.ts'
 import { groupId, peerId } from '../../../src/base/ids.ts'
 import { RaftMachine } from '../../../src/core/raft/machine.ts'
 import { RAFT_DEFAULTS } from '../../../src/core/raft/types.ts'
@@ -76,7 +76,7 @@ test('a new offer does not replace a staged snapshot that Raft has accepted', ()
   assert.equal(offer('first', 10), 0)
   sendLastChunk('first')
   sync()
-  // The host has not started the installation yet, as when applying is paused.
+  // The Raft peer has not started the installation yet, as when applying is paused.
   assert.equal(raft.core.installing?.index, 10)
   assert.equal(offer('second', 20), 'unwanted')
   assert.equal(receiver.incoming?.offer.id, 'first')

@@ -1,5 +1,5 @@
 /**
- * The messages that every actor with a Raft host accepts. Each service adds its own fields to the
+ * The messages that every actor with a Raft peer accepts. Each service adds its own fields to the
  * Raft envelope, to fence senders, and its own header to a snapshot.
  */
 
@@ -84,7 +84,7 @@ export function chunkSize({ rows }: SnapshotChunk): number {
   return bytes
 }
 
-/** The part of a service's protocol that the host sends to other peers. */
-export type HostProtocol<Header> = SnapshotProtocol<Header> & {
+/** The part of a service's protocol that the Raft peer sends to other peers. */
+export type RaftPeerProtocol<Header> = SnapshotProtocol<Header> & {
   readonly raft: ReturnType<typeof raftEnvelope<object>>
 }
