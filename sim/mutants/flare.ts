@@ -27,7 +27,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
   ),
   onBusyRegions(
     'stale-epoch-served',
-    'a region rejects requests with a stale epoch (G4)',
+    'a region rejects requests with a stale epoch',
     edit(
       'actors/flaredb/region/commands.ts',
       "return this.#replica.checkEpoch(epoch, 'data')",

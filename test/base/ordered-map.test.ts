@@ -14,7 +14,7 @@ function keysInRange(map: OrderedMap<number>, from: string, to: string | undefin
   return keys
 }
 
-test('ORDERED-I1 and ORDERED-I2 hold under insertions and deletions, and walks are sorted', () => {
+test('the invariants hold under insertions and deletions, and walks are sorted', () => {
   const key = fc.nat(3000).map((n) => n.toString(36))
   const step = fc.tuple(fc.boolean(), key)
   const steps = fc.array(step, { minLength: 500, maxLength: 2000 })

@@ -82,22 +82,22 @@ describe('nodes in a failing environment', { skip }, () => {
     await cluster.stop()
   })
 
-  it('E1 serve with a full log volume, and count the dropped lines', async () => {
+  it('serve with a full log volume, and count the dropped lines', async () => {
     await client.kv.put('key', 'value')
     assert.match((await page(0, '/metrics')).body, /^plasma_log_lines_dropped_total [1-9]/m)
   })
 
-  it('E2 warn about files that cannot be written', async () => {
+  it('warn about files that cannot be written', async () => {
     for (const file of ['ready', 'members', 'peers']) {
       await store.waitForLine(new RegExp(`${file}\\.json".*cannot update a file`), WAIT_MS)
     }
   })
 
-  it('E3 warn about a bootstrap name that does not resolve', async () => {
+  it('warn about a bootstrap name that does not resolve', async () => {
     await store.waitForLine(/"host":"a\.\.invalid".*cannot resolve a bootstrap host/, WAIT_MS)
   })
 
-  it('E4 serve and store while both ports have more clients than descriptors', async (context) => {
+  it('serve and store while both ports have more clients than descriptors', async (context) => {
     const sockets: Socket[] = []
     context.after(() => {
       for (const socket of sockets) socket.destroy()
@@ -129,7 +129,7 @@ describe('nodes in a failing environment', { skip }, () => {
   })
 
   for (const [i, role] of ['an initial member', 'a store'].entries()) {
-    it(`E5 ${role} without disk space is not ready, and recovers`, async (context) => {
+    it(`${role} without disk space is not ready, and recovers`, async (context) => {
       const { endpoint } = cluster.node(i)
       const caller = new RawGrpc(Number(endpoint.split(':')[1]))
       context.after(() => caller.close())
@@ -170,7 +170,7 @@ describe('nodes in a failing environment', { skip }, () => {
     })
   }
 
-  it('E6 keep every file private, whatever the umask', async () => {
+  it('keep every file private, whatever the umask', async () => {
     assert.deepEqual(await store.stop(), { code: 0, signal: null })
     assert.deepEqual(await member.stop(), { code: 0, signal: null })
     for (const { data } of cluster.nodes) {
@@ -181,7 +181,7 @@ describe('nodes in a failing environment', { skip }, () => {
   })
 })
 
-it('E2 the bootstrap credential is written once its file is writable', async (context) => {
+it('the bootstrap credential is written once its file is writable', async (context) => {
   const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
   context.after(() => cluster.stop())
   const { data } = cluster.node(0)
@@ -196,7 +196,7 @@ it('E2 the bootstrap credential is written once its file is writable', async (co
   )
 })
 
-it('E4 a node with too few file descriptors reports how many it needs', async (context) => {
+it('a node with too few file descriptors reports how many it needs', async (context) => {
   const cluster = await TestCluster.create({ nodes: 1 })
   context.after(() => cluster.stop())
   const node = launch(cluster.node(0).file, 'ulimit -n 64', ['shards=0'])

@@ -146,7 +146,7 @@ describe('the audit log', { timeout: 240_000 }, () => {
     assert.ok(refused.some(({ details }) => details?.method === 'iam.v1.IamAdmin/Get'))
   })
 
-  it('security 28, 30: survives kill -9 of all nodes and passes offline verification', async () => {
+  it('survives kill -9 of all nodes and passes offline verification', async () => {
     const before = await exportRecords()
     await Promise.all([0, 1, 2].map((node) => cluster.kill(node)))
     await Promise.all([0, 1, 2].map((node) => cluster.startNode(node)))

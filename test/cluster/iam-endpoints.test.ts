@@ -190,7 +190,7 @@ describe('the endpoints of a node with IAM', { timeout: 240_000 }, () => {
     )
   })
 
-  it('security 25: repeated failed etcd logins are rate-limited', async () => {
+  it('repeated failed etcd logins are rate-limited', async () => {
     // AuthenticateRequest: a name and a password.
     const request = Buffer.from('\n\x03ada\x12\x05guess')
     const messages: (string | undefined)[] = []

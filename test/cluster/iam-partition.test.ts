@@ -51,7 +51,7 @@ describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
   const page = async (path: string): Promise<string> =>
     (await fetchPage({ address: iamCluster.cluster.node(PARTITIONED).http, path })).body
 
-  it('security 18: keeps authorizing, then reports unavailable, and recovers after the partition', async () => {
+  it('keeps authorizing, then reports unavailable, and recovers after the partition', async () => {
     await setPartitioned(true)
     assert.equal(await read(), 1)
     await until(

@@ -50,7 +50,7 @@ describe('plasma iam recover', { timeout: 240_000 }, () => {
     await assert.rejects(principalOf(wrong.stdout.trim()), /invalid auth token/)
   })
 
-  it('security 21: creates an administrator key and audits the recovery', async () => {
+  it('creates an administrator key and audits the recovery', async () => {
     const { cluster } = iamCluster
     await cluster.child(0).stop()
     const { code, stdout, stderr } = await recover()

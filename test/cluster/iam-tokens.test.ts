@@ -148,7 +148,7 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
     assert.match((await etcdctl('get', 'greeting')).stderr, /user name is empty/)
   })
 
-  it('security 6: valid and revoked tokens keep their state after all nodes are killed', async () => {
+  it('valid and revoked tokens keep their state after all nodes are killed', async () => {
     const grant = { grant_type: 'client_credentials', client_id: 'ada', client_secret: apiKey }
     const [kept, revoked] = [await postForm(0, 'token', grant), await postForm(1, 'token', grant)]
     await postForm(2, 'revoke', { token: String(revoked.access_token) })

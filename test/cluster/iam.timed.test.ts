@@ -46,7 +46,7 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
     await cluster.stop()
   })
 
-  it('security 24: writes one bootstrap credential, readable only by its owner', async () => {
+  it('writes one bootstrap credential, readable only by its owner', async () => {
     await first.iam.list({ kind: 'user', within: '', pageSize: 0, pageToken: '' })
     assert.equal(files().length, 1)
     assert.equal(statSync(files()[0] as string).mode & 0o777, 0o600)
@@ -68,7 +68,7 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
     }
   })
 
-  it('security 24: creating an administrator invalidates the bootstrap credential and ends its watches', async () => {
+  it('creating an administrator invalidates the bootstrap credential and ends its watches', async () => {
     await first.kv.put('greeting', 'hello')
     await first.iam.change(
       changeOf(createOp(org('acme')), createOp(project('acme/shop', 'key/shop/*'))),

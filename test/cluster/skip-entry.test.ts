@@ -13,7 +13,7 @@ import { TestCluster } from '../support/cluster.ts'
 import { GARBAGE, injectEntry } from '../support/inject-entry.ts'
 import { PLASMA } from '../support/program.ts'
 
-test('P4 the logged command restores service', { timeout: 240_000 }, async (t) => {
+test('the logged command restores service', { timeout: 240_000 }, async (t) => {
   const cluster = await TestCluster.start()
   const client = connect({ endpoints: cluster.endpoints, timeoutMs: 30_000 })
   t.after(() => {

@@ -7,7 +7,7 @@ import { connect } from '../../src/client/connect.ts'
 import { until } from '../support/cluster.ts'
 import { startIamCluster } from '../support/iam-cluster.ts'
 
-it('R4 the member list, /status and ready.json of wildcard listeners', {
+it('the member list, /status and ready.json of wildcard listeners', {
   timeout: 300_000,
 }, async (t) => {
   const sets = [

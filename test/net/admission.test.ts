@@ -1,4 +1,4 @@
-/** Link admission: docs/internals/links.md, section 2. */
+/** Link admission: docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -42,7 +42,7 @@ async function bothRejected(a: SwarmNode, b: SwarmNode): Promise<void> {
 }
 
 describe('link admission', () => {
-  it('2.3 both ends reject a wrong secret, and no frame is sent or delivered', () =>
+  it('both ends reject a wrong secret, and no frame is sent or delivered', () =>
     withNodes(
       () => pair({}, { secrets: ['another secret'] }),
       async (right, wrong) => {
@@ -55,7 +55,7 @@ describe('link admission', () => {
       },
     ))
 
-  it('2.3 reports every rejection to the node but rate-limits the log', () => {
+  it('reports every rejection to the node but rate-limits the log', () => {
     let lines = 0
     const log = { ...NOOP_LOG, warn: () => lines++ }
     return withNodes(
@@ -65,7 +65,7 @@ describe('link admission', () => {
     )
   })
 
-  it('2.8 admits a node once its secret is corrected', async () => {
+  it('admits a node once its secret is corrected', async () => {
     const ports = await freePorts(2)
     await withNodes(
       async () => [await openNode('n1', ports[0] as number, ports)],
@@ -87,13 +87,13 @@ describe('link admission', () => {
     )
   })
 
-  it('2.3 connects nodes during secret rotation', () =>
+  it('connects nodes during secret rotation', () =>
     withNodes(
       () => pair({ secrets: ['the old secret', SECRET] }, { secrets: [SECRET, 'the next one'] }),
       async (...nodes) => allConnected(nodes),
     ))
 
-  it('2.5 rejects a node of another cluster and names that cluster', () =>
+  it('rejects a node of another cluster and names that cluster', () =>
     withNodes(
       () => pair({}, { cluster: 'other' }),
       async (a, b) => {
@@ -105,7 +105,7 @@ describe('link admission', () => {
       },
     ))
 
-  it('2.4 rejects a node without a common wire version', () =>
+  it('rejects a node without a common wire version', () =>
     withNodes(
       () => pair({}, { versions: { min: WIRE_VERSIONS.max + 1, max: 99 } }),
       async (a, b) => {
@@ -116,7 +116,7 @@ describe('link admission', () => {
       },
     ))
 
-  it('2.4 negotiates the highest common version', () =>
+  it('negotiates the highest common version', () =>
     withNodes(
       () => pair({}, { versions: { min: 1, max: WIRE_VERSIONS.max + 1 } }),
       async (...nodes) => {
@@ -126,7 +126,7 @@ describe('link admission', () => {
       },
     ))
 
-  it('2.6 calls admit and sends the reason for a rejection to the peer', () =>
+  it('calls admit and sends the reason for a rejection to the peer', () =>
     withNodes(
       () => pair({ admit: () => ({ type: 'reject', reason: 'n2 is pinned to another key' }) }, {}),
       async (a, b) => {
@@ -139,7 +139,7 @@ describe('link admission', () => {
       },
     ))
 
-  it("2.5 rejects a node that claims another node's public key", () =>
+  it("rejects a node that claims another node's public key", () =>
     withNodes(
       () =>
         pair(
@@ -156,7 +156,7 @@ describe('link admission', () => {
       },
     ))
 
-  it('1.4 dials the members that it is given, and forgets other nodes', async () => {
+  it('dials the members that it is given, and forgets other nodes', async () => {
     const [port = 0, memberPort = 0, formerPort = 0] = await freePorts(3)
     const former = {
       name: 'n3' as NodeName,
@@ -189,7 +189,7 @@ describe('link admission', () => {
     )
   })
 
-  it('1.4 drops a cached peer that is no longer admitted', async () => {
+  it('drops a cached peer that is no longer admitted', async () => {
     const ports = await freePorts(2)
     const identity = createIdentity()
     const row = {
@@ -215,7 +215,7 @@ describe('link admission', () => {
     )
   })
 
-  it('2.2 sends no proofs to an unauthenticated peer', () =>
+  it('sends no proofs to an unauthenticated peer', () =>
     withNodes(
       () => openCluster(1),
       async (node) => {
@@ -243,7 +243,7 @@ describe('link admission', () => {
       },
     ))
 
-  it('2.2 closes the connection on a malformed hello', () =>
+  it('closes the connection on a malformed hello', () =>
     withNodes(
       () => openCluster(1),
       async (node) => {

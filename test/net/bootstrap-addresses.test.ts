@@ -1,4 +1,4 @@
-/** E3: bootstrap names that fail, hang, have several addresses or change. See docs/internals/links.md 1.5. */
+/** Bootstrap names that fail, hang, have several addresses or change. See docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { it, type TestContext } from 'node:test'
@@ -84,7 +84,7 @@ it('slow names delay neither the start nor other names, and retry one at a time'
   assert.equal(slowLookups + fastLookups, before)
 })
 
-it('1.5 nodes connect once a name resolves to the right address', { timeout: 60_000 }, async () => {
+it('nodes connect once a name resolves to the right address', { timeout: 60_000 }, async () => {
   const [port = 0] = await freePorts(1)
   const resolvers = [notFound, async () => ['127.0.0.2']]
   const extra = {
@@ -102,7 +102,7 @@ it('1.5 nodes connect once a name resolves to the right address', { timeout: 60_
   )
 })
 
-it('1.1 reports a links.host that has no IPv4 address', async () => {
+it('reports a links.host that has no IPv4 address', async () => {
   // An empty label fails without asking a DNS server.
   await assert.rejects(openNode('n1', 0, [], { host: 'a..invalid' }), /cannot resolve links\.host/)
   await assert.rejects(openNode('n1', 0, [], { host: '::1' }), /links need IPv4/)

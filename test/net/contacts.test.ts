@@ -1,4 +1,4 @@
-/** The redial schedule: docs/internals/links.md 1.4 and 2.8. */
+/** The redial schedule: docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,7 +6,7 @@ import { type Contact, Contacts } from '../../src/net/swarm/contacts.ts'
 
 const UNLINKED = { connected: () => false, detoured: () => false }
 
-test('1.4 a removed contact is not dialed until it is added again', async () => {
+test('a removed contact is not dialed until it is added again', async () => {
   const dialed: string[] = []
   let onDial = () => {}
   const dial = async ({ publicKey }: Contact) => {
@@ -30,7 +30,7 @@ test('1.4 a removed contact is not dialed until it is added again', async () => 
   contacts.close()
 })
 
-test('1.3 a dial has the last three addresses and the suggested one', async () => {
+test('a dial has the last three addresses and the suggested one', async () => {
   const dialed = Promise.withResolvers<string[]>()
   const dial = async ({ addresses }: Contact) => {
     dialed.resolve(addresses.map(({ host }) => host))

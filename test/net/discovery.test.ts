@@ -1,4 +1,4 @@
-/** Discovery, failure detection and reconnection: docs/internals/links.md, sections 1 and 4. */
+/** Discovery, failure detection and reconnection: docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
@@ -22,13 +22,13 @@ const N1 = 'n1' as NodeName
 const N2 = 'n2' as NodeName
 
 describe('discovery', () => {
-  it('1.2 builds a full mesh from bootstrap addresses alone', () =>
+  it('builds a full mesh from bootstrap addresses alone', () =>
     withNodes(
       () => openCluster(3),
       async (...nodes) => allConnected(nodes),
     ))
 
-  it('1.3 finds members that are not in the bootstrap list', async () => {
+  it('finds members that are not in the bootstrap list', async () => {
     const [port = 0] = await freePorts(1)
     await withNodes(
       () => Promise.all(['n1', 'n2', 'n3'].map((n, i) => openNode(n, i ? 0 : port, [port]))),
@@ -36,7 +36,7 @@ describe('discovery', () => {
     )
   })
 
-  it('1.3 finds members on wildcard addresses through a name that resolves late', {
+  it('finds members on wildcard addresses through a name that resolves late', {
     timeout: 60_000,
   }, async () => {
     const [port = 0] = await freePorts(1)
@@ -57,7 +57,7 @@ describe('discovery', () => {
     )
   })
 
-  it('1.4 reconnects from the peer cache without a bootstrap address', async () => {
+  it('reconnects from the peer cache without a bootstrap address', async () => {
     let remembered: readonly CachedPeer[] = []
     const identity = createIdentity()
     const [ownPort = 0, peerPort = 0] = await freePorts(2)
@@ -85,7 +85,7 @@ describe('discovery', () => {
     )
   })
 
-  it('1.1 reports a port that is in use', async () => {
+  it('reports a port that is in use', async () => {
     await withNodes(
       () => openCluster(1),
       async (holder) => {
@@ -97,14 +97,14 @@ describe('discovery', () => {
     )
   })
 
-  it('1.1 reports a host that is not local', async () => {
+  it('reports a host that is not local', async () => {
     await assert.rejects(
       openNode('n1', 1234, [], { host: '192.0.2.1' }),
       /192\.0\.2\.1 is not an address of this machine/,
     )
   })
 
-  it('4.2 immediately replaces the link of a restarted peer', async () => {
+  it('immediately replaces the link of a restarted peer', async () => {
     const ports = await freePorts(2)
     const identity = createIdentity()
     const open = () => openNode('n2', ports[1] as number, ports, { identity })
@@ -123,7 +123,7 @@ describe('discovery', () => {
 })
 
 describe('disconnection and reconnection', { concurrency: true }, () => {
-  it('4.3 reconnects within five seconds of a healed partition', () =>
+  it('reconnects within five seconds of a healed partition', () =>
     withNodes(
       () => openCluster(2),
       async (a, b) => {
@@ -135,7 +135,7 @@ describe('disconnection and reconnection', { concurrency: true }, () => {
       },
     ))
 
-  it('4.2 backs off from a peer that is rejected repeatedly', () =>
+  it('backs off from a peer that is rejected repeatedly', () =>
     withNodes(
       () => openCluster(2),
       async (a, b) => {
@@ -151,7 +151,7 @@ describe('disconnection and reconnection', { concurrency: true }, () => {
       },
     ))
 
-  it('4.1 disconnects a suspended peer and reconnects when it resumes', () =>
+  it('disconnects a suspended peer and reconnects when it resumes', () =>
     withChild(async (node, child) => {
       child.kill('SIGSTOP')
       const stoppedMs = performance.now()
@@ -163,7 +163,7 @@ describe('disconnection and reconnection', { concurrency: true }, () => {
       assert.ok(performance.now() - resumedMs <= 5_000)
     }))
 
-  it('4.1 detects a killed peer within three seconds', () =>
+  it('detects a killed peer within three seconds', () =>
     withChild(async (node, child) => {
       child.kill('SIGKILL')
       const killedMs = performance.now()
@@ -174,7 +174,7 @@ describe('disconnection and reconnection', { concurrency: true }, () => {
 })
 
 describe('lanes', () => {
-  it('3.6 queued bulk frames do not delay the raft lane', () =>
+  it('queued bulk frames do not delay the raft lane', () =>
     withNodes(
       () => openCluster(2),
       async (a, b) => {

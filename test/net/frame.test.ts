@@ -29,8 +29,8 @@ function singleFrame(tuples: readonly unknown[], shard = 1): Bytes {
   return frame as Bytes
 }
 
-describe('frames (docs/internals/links.md 3)', () => {
-  it('3.1 has a fixed wire format', () => {
+describe('frames', () => {
+  it('has a fixed wire format', () => {
     const tuples = [
       ['n1', 7, null, true],
       [Uint8Array.of(1, 2), 5n, -1, 1.5],
@@ -41,7 +41,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     )
   })
 
-  it('3.1 compresses a large frame that shrinks, unless compression is off', () => {
+  it('compresses a large frame that shrinks, unless compression is off', () => {
     const tuples = [['x'.repeat(40_000), 7]]
     const [short] = encodeFrames(2, 'bulk', tuples) as [Bytes]
     assert.ok(short.length < 1000)
@@ -54,7 +54,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     assert.equal(encodeFrames(2, 'raft', noise)[0]?.[3], 0)
   })
 
-  it('3.1 tries compression on JSON, but not on a body that looks random', () => {
+  it('tries compression on JSON, but not on a body that looks random', () => {
     const isCompressed = (body: Bytes) => encodeFrames(0, 'raft', [[body]])[0]?.[3] === 128
     const pods = Array.from({ length: 300 }, (_, i) => ({ name: `pod-${i}`, uid: randomUUID() }))
     assert.ok(isCompressed(Buffer.from(JSON.stringify(pods))))
@@ -62,7 +62,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     assert.ok(!isCompressed(Buffer.concat([noise, noise, noise])))
   })
 
-  it('3.5 rejects a compressed body that is invalid or expands beyond the limit', () => {
+  it('rejects a compressed body that is invalid or expands beyond the limit', () => {
     const [short] = encodeFrames(0, 'raft', [['x'.repeat(40_000)]]) as [Bytes]
     const bomb = concatBytes(
       short.subarray(0, 8),
@@ -74,11 +74,11 @@ describe('frames (docs/internals/links.md 3)', () => {
     assert.throws(() => decodeFrame(notZstd, 0), MalformedMessage)
   })
 
-  it('3.1 records its lane', () => {
+  it('records its lane', () => {
     assert.equal(encodeFrames(0, 'bulk', [[1]])[0]?.[3], 1)
   })
 
-  it('3.2 round-trips every tuple', () => {
+  it('round-trips every tuple', () => {
     const scalar = fc.oneof(
       fc.maxSafeInteger(),
       fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n),
@@ -96,7 +96,7 @@ describe('frames (docs/internals/links.md 3)', () => {
     )
   })
 
-  it('3.3 splits at the target size of its lane, in order', () => {
+  it('splits at the target size of its lane, in order', () => {
     const tuples = Array.from({ length: 300 }, (_, i) => [i, new Uint8Array(1000)])
     const frames = encodeFrames(3, 'raft', tuples)
     assert.ok(frames.length > 4)
@@ -108,18 +108,18 @@ describe('frames (docs/internals/links.md 3)', () => {
     )
   })
 
-  it('3.3 gives an oversized tuple its own frame', () => {
+  it('gives an oversized tuple its own frame', () => {
     const long = [0, new Uint8Array(1_500_000)]
     const frames = encodeFrames(1, 'raft', [[1], long, [2]])
     assert.equal(frames.length, 3)
     assert.ok(frames.every((frame) => decodeFrame(frame, 1).tuples.length === 1))
   })
 
-  it('3.3 throws on a tuple that exceeds the frame limit', () => {
+  it('throws on a tuple that exceeds the frame limit', () => {
     assert.throws(() => encodeFrames(1, 'bulk', [[new Uint8Array(MAX_FRAME_BYTES)]]), /too long/)
   })
 
-  it('3.4 exposes its shard without decoding, and checks that the shard exists', () => {
+  it('exposes its shard without decoding, and checks that the shard exists', () => {
     const frame = singleFrame([[1]], 2)
     frame[frame.length - 1] = 0xc1
     assert.equal(peekShard(frame, 2), 2)
@@ -127,7 +127,7 @@ describe('frames (docs/internals/links.md 3)', () => {
   })
 })
 
-describe('malformed frames (docs/internals/links.md 3.5)', () => {
+describe('malformed frames', () => {
   const edited = (edit: (frame: Bytes) => void): Bytes => {
     const frame = singleFrame([[1, 'two'], [3]])
     edit(frame)

@@ -1,4 +1,4 @@
-/** Handshake proofs are bound to one connection and role: docs/internals/links.md 2.3. */
+/** Handshake proofs are bound to one connection and role: docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

@@ -1,4 +1,4 @@
-/** What unauthenticated packets can do at the UDP ports: docs/internals/links.md 5.1. */
+/** What unauthenticated packets can do at the UDP ports: docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { createSocket, type Socket } from 'node:dgram'
@@ -78,7 +78,7 @@ async function reflectedBy(t: TestContext, { port }: Endpoint): Promise<number> 
   return marker()
 }
 
-it('5.1 forwards none of the packets that a DHT node would', async (t) => {
+it('forwards none of the packets that a DHT node would', async (t) => {
   const [port = 0] = await freePorts(1)
   const plain = new DHT({ host: HOST, port, bootstrap: [], ephemeral: true, firewalled: false })
   t.after(() => plain.destroy())
@@ -94,7 +94,7 @@ const CLIENTS = {
 }
 
 for (const [name, open] of Object.entries(CLIENTS)) {
-  it(`5.1 forwards nothing at the ports of ${name}`, async (t) => {
+  it(`forwards nothing at the ports of ${name}`, async (t) => {
     const created = t.mock.method(UDX.prototype, 'createSocket')
     const client = open()
     t.after(() => client.close())
@@ -112,7 +112,7 @@ for (const [name, open] of Object.entries(CLIENTS)) {
   })
 }
 
-it('5.5 accepts a handshake through the outside DHT only from a node that knows a secret', (t) => {
+it('accepts a handshake through the outside DHT only from a node that knows a secret', (t) => {
   const keys = { raft: createDialKeys(), bulk: createDialKeys() }
   const member = new OutsideDht([], HOST, ['current', 'next'])
   t.after(() => member.close())
@@ -126,7 +126,7 @@ it('5.5 accepts a handshake through the outside DHT only from a node that knows 
   assert.equal(firewall(outsideDialKeys('current').publicKey, { relayThrough: {} }), true)
 })
 
-it('5.1 limits the rate of requests, with a reserve for known hosts', async (t) => {
+it('limits the rate of requests, with a reserve for known hosts', async (t) => {
   const { dht, port, address: target } = await openEndpoint(HOST, 0)
   t.after(() => dht.destroy({ force: true }))
   t.mock.method(performance, 'now', () => 0)
@@ -148,7 +148,7 @@ it('5.1 limits the rate of requests, with a reserve for known hosts', async (t) 
   assert.equal(flooder.got.length, MAX_REQUESTS_PER_HOST)
 })
 
-it('5.1 does not let one host use up the requests of all', () => {
+it('does not let one host use up the requests of all', () => {
   const budget = new RequestBudget()
   const granted = (nowMs: number, hostOf: (i: number) => string): number =>
     Array.from({ length: 500 }, (_, i) => budget.take(nowMs, hostOf(i))).filter(Boolean).length
@@ -163,7 +163,7 @@ it('5.1 does not let one host use up the requests of all', () => {
   )
 })
 
-it('5.1 does not dial the relay that a reply names', async (t) => {
+it('does not dial the relay that a reply names', async (t) => {
   const [rogue, node] = [await openEndpoint(HOST, 0), await openEndpoint(HOST, 0)]
   const keys = createDialKeys()
   let connections = 0
@@ -190,7 +190,7 @@ it('does not dial a malformed key that a peer reported', async (t) => {
   assert.equal(await new Dialer(dht).dial(Buffer.alloc(3), createDialKeys(), [own]), undefined)
 })
 
-it('2.3 does not let an unauthenticated client fill the log', async (t) => {
+it('does not let an unauthenticated client fill the log', async (t) => {
   let warnings = 0
   const { links, rejections } = await openNode('n1', 0, [], {
     clock: { monotonicMs: () => 0, wallMs: Date.now },
@@ -219,7 +219,7 @@ it('2.3 does not let an unauthenticated client fill the log', async (t) => {
   )
 })
 
-it('5.4 closes the port although a circuit is open', { timeout: 20_000 }, async () => {
+it('closes the port although a circuit is open', { timeout: 20_000 }, async () => {
   const { dht, port, address: own } = await openEndpoint(HOST, 0)
   port.connect(port.createStream({ framed: false }), 1, own)
   port.destroyStreams()
@@ -250,19 +250,19 @@ async function sendLongMessage(t: TestContext, authenticated: boolean): Promise<
   return [await closed.promise, received]
 }
 
-it('2.2 does not collect a long message before authentication', async (t) => {
+it('does not collect a long message before authentication', async (t) => {
   const [reason, received] = await sendLongMessage(t, false)
   assert.equal(reason, 'too much data before authentication')
   assert.ok(received < 8 * 2 ** 20, `received ${received} bytes`)
 })
 
-it('2.6 does not collect a long message before admission', { timeout: 20_000 }, async (t) => {
+it('does not collect a long message before admission', { timeout: 20_000 }, async (t) => {
   const [reason, received] = await sendLongMessage(t, true)
   assert.equal(reason, 'too much data before admission')
   assert.ok(received < 15 * 2 ** 20, `received ${received} bytes`)
 })
 
-it('2.2 counts packets that follow a gap', { timeout: 20_000 }, async (t) => {
+it('counts packets that follow a gap', { timeout: 20_000 }, async (t) => {
   const { dht, port } = await openEndpoint(HOST, 0)
   const stream = port.createStream({ framed: true })
   t.after(() => {
@@ -283,7 +283,7 @@ it('2.2 counts packets that follow a gap', { timeout: 20_000 }, async (t) => {
   assert.deepEqual(await closed, new Error('too much data before authentication'))
 })
 
-it('2.2 ends the oldest of too many unauthenticated connections', async (t) => {
+it('ends the oldest of too many unauthenticated connections', async (t) => {
   const udx = new GuardedUdx(() => false)
   const streams: RawStream[] = []
   const closed: number[] = []

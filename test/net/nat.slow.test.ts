@@ -1,4 +1,4 @@
-/** Links across real NATs and firewalls: docs/internals/links.md, section 5. */
+/** Links across real NATs and firewalls: docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { describe, it, type TestContext } from 'node:test'
@@ -16,7 +16,7 @@ const detects = (node: LabNode, nat: NatType): Promise<void> =>
   node.until(`NAT type ${nat}`, ({ network }) => network.nat === nat)
 
 describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
-  it('5.2, 5.3 punches through NATs and firewalls, and then needs no helper', async (t) => {
+  it('punches through NATs and firewalls, and then needs no helper', async (t) => {
     const kinds = ['public', 'port-changing', 'port-preserving', 'firewall'] as const
     const [server, a, b, c] = await startLabNodes(await openLab(t), kinds)
     await Promise.all([linked(a, b, 'punched'), linked(a, c, 'punched'), linked(b, c, 'punched')])
@@ -30,13 +30,13 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
     await linked(a, b, 'punched')
   })
 
-  it('5.3 connects nodes behind the same NAT at their inside addresses', async (t) => {
+  it('connects nodes behind the same NAT at their inside addresses', async (t) => {
     const [server, a] = await startLabNodes(await openLab(t), ['public', 'symmetric'])
     const bootstrap = [`${server.host.address}:${PORT}`]
     await linked(a, new LabNode('n3', a.host, { port: PORT + 1, bootstrap }), 'direct')
   })
 
-  it('5.4 relays between symmetric NATs, and moves to another relay', async (t) => {
+  it('relays between symmetric NATs, and moves to another relay', async (t) => {
     const kinds = ['public', 'public', 'symmetric', 'symmetric'] as const
     const [first, second, a, b] = await startLabNodes(await openLab(t), kinds)
     await linked(a, b, 'relayed')
@@ -46,7 +46,7 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
     await linked(a, b, 'relayed', spare)
   })
 
-  it('5.4 relays only for admitted peers, and only until a direct route opens', async (t) => {
+  it('relays only for admitted peers, and only until a direct route opens', async (t) => {
     const lab = await openLab(t)
     const [relay, a, b] = await startLabNodes(lab, ['public', 'public', 'public'])
     await linked(a, b, 'direct')
@@ -60,7 +60,7 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
     await a.until('a failure', () => a.linkTo(b)?.failure?.cause === 'no-answer')
   })
 
-  it('5.4 a full bulk lane does not hold up heartbeats at a slow relay', async (t) => {
+  it('a full bulk lane does not hold up heartbeats at a slow relay', async (t) => {
     const lab = await openLab(t)
     const [relay, a, b] = await startLabNodes(lab, ['public', 'symmetric', 'symmetric'])
     await lab.shape({ rttMs: 50, loss: 0.005, mbit: 8 })
@@ -73,7 +73,7 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
     assert.ok((b.linkTo(a)?.rttMs ?? 0) >= 100, 'the round trip covers both legs')
   })
 
-  it('5.6 reconnects after an address changes', async (t) => {
+  it('reconnects after an address changes', async (t) => {
     const kinds = ['public', 'public', 'port-changing', 'port-changing'] as const
     const [fixed, server, a, b] = await startLabNodes(await openLab(t), kinds)
     await Promise.all([linked(a, b, 'punched'), linked(a, server, 'direct')])
@@ -87,7 +87,7 @@ describe('NAT traversal', { ...NEEDS_LAB, concurrency: 2 }, () => {
     await Promise.all([linked(a, b, 'punched'), linked(a, server, 'direct')])
   })
 
-  it('5.5 connects through an outside DHT when no member is reachable', async (t) => {
+  it('connects through an outside DHT when no member is reachable', async (t) => {
     const lab = await openLab(t)
     const dht = [await startLabDht(lab)]
     const [a, b] = await startLabNodes(lab, ['port-changing', 'port-changing'], { dht })

@@ -1,4 +1,4 @@
-/** The peer cache file: docs/internals/links.md 1.4. */
+/** The peer cache file: docs/internals/links.md. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'

@@ -60,7 +60,7 @@ const keyAs = (type: 'pkcs1' | 'sec1', pair: Pair, prefix = ''): Pair => ({
 const EC_PARAMETERS =
   '-----BEGIN EC PARAMETERS-----\nBggqhkjOPQMBBw==\n-----END EC PARAMETERS-----\n'
 
-describe('R6 certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }, () => {
+describe('certificates', { timeout: 300_000, skip: unlessInstalled(OPENSSL) }, () => {
   let inline: RunningInline
   let root: Pair
   let intermediate: Pair

@@ -1,4 +1,4 @@
-/** E4: eviction at the connection limit, in isolation and behind a real client port. */
+/** Eviction at the connection limit, in isolation and behind a real client port. */
 
 import assert from 'node:assert/strict'
 import { EventEmitter, once } from 'node:events'

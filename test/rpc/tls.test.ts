@@ -197,7 +197,7 @@ describe('a client port with client certificates', () => {
     }
   })
 
-  it('R2 closes a connection when its client certificate expires', async () => {
+  it('closes a connection when its client certificate expires', async () => {
     const running = await runSecure('required')
     try {
       const shortLived = await certificates.authority.issue({

@@ -34,7 +34,7 @@ const logKey = (suffix: string | number): string => `g1\0l${suffix}`
 
 const big = (key: string, bytes: number): StoreOp => put(key, 'x'.repeat(bytes))
 
-test('R-8 a durable batch reports its number, size and duration', () => {
+test('a durable batch reports its number, size and duration', () => {
   const store = new SlowStore()
   let nowUs = 100
   const batches: BatchStats[] = []
@@ -58,7 +58,7 @@ test('R-8 a durable batch reports its number, size and duration', () => {
   assert.deepEqual([batch, ops, durationUs], [1, 1, 750])
 })
 
-test('R-8 one batch is in flight at a time, and the next contains the writes queued meanwhile', () => {
+test('one batch is in flight at a time, and the next contains the writes queued meanwhile', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('a', '1')], false)
@@ -74,7 +74,7 @@ test('R-8 one batch is in flight at a time, and the next contains the writes que
   assert.deepEqual(keysOf(store), [['a'], ['b', 'c']])
 })
 
-test('R-8 a batch respects its size limit, but never splits the writes of one input', () => {
+test('a batch respects its size limit, but never splits the writes of one input', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([big('a', 400)], false)
@@ -92,7 +92,7 @@ test('R-8 a batch respects its size limit, but never splits the writes of one in
   ])
 })
 
-test('R-9 only appends to the log overtake lazy writes', () => {
+test('only appends to the log overtake lazy writes', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   const submit = (): void => {
@@ -113,7 +113,7 @@ test('R-9 only appends to the log overtake lazy writes', () => {
   assert.deepEqual(keysOf(store), [[logKey('a')], ['lazy', 'data'], ['x'], ['y'], ['z', 'data']])
 })
 
-test('R-9 lazy writes are due when an append finds them old enough', () => {
+test('lazy writes are due when an append finds them old enough', () => {
   const store = new SlowStore()
   let nowMs = 0
   const queue = queueOver(store, () => nowMs)
@@ -130,7 +130,7 @@ test('R-9 lazy writes are due when an append finds them old enough', () => {
   )
 })
 
-test('R-9 a lazy batch waits for older synced writes, delays no later one, and counts as a wait', () => {
+test('a lazy batch waits for older synced writes, delays no later one, and counts as a wait', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put(logKey(1), '1')], false)
@@ -147,7 +147,7 @@ test('R-9 a lazy batch waits for older synced writes, delays no later one, and c
   assert.deepEqual(keysOf(store), [[logKey(1)], ['lazy'], [logKey(2)]])
 })
 
-test('R-9 lazy writes cause a batch only at their size limit or on a flush', () => {
+test('lazy writes cause a batch only at their size limit or on a flush', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('a', '1')], true)
@@ -170,7 +170,7 @@ test('R-9 lazy writes cause a batch only at their size limit or on a flush', () 
   assert.ok(queue.idle)
 })
 
-test('R-9 a synced write that overtakes a lazy write of the same key removes it', () => {
+test('a synced write that overtakes a lazy write of the same key removes it', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put(logKey(1), 'old'), big('other', 800)], true)
@@ -186,7 +186,7 @@ test('R-9 a synced write that overtakes a lazy write of the same key removes it'
   assert.equal(textOf(store.get(bytes(logKey(1))))?.length, 500)
 })
 
-test('R-9 a synced write wins over an older lazy write of the same input', () => {
+test('a synced write wins over an older lazy write of the same input', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([put('k', 'first')], false)
@@ -199,7 +199,7 @@ test('R-9 a synced write wins over an older lazy write of the same input', () =>
   assert.equal(textOf(store.get(bytes('k'))), 'new')
 })
 
-test('R-9 synced writes do not starve lazy writes that are due', () => {
+test('synced writes do not starve lazy writes that are due', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   queue.write([big('lazy', 1000)], true)
@@ -211,7 +211,7 @@ test('R-9 synced writes do not starve lazy writes that are due', () => {
   assert.deepEqual(keysOf(store), [['lazy'], ['u0']])
 })
 
-test('R-13 a sequence number is durable once every write up to it is', () => {
+test('a sequence number is durable once every write up to it is', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   const lazy = queue.write([put('a', '1')], true)
@@ -269,7 +269,7 @@ function scanAll(queue: DiskQueue, store: SlowStore, rows: number, reverse: bool
   return assert.fail('a scan never ended')
 }
 
-test('R-10 reads, fetches and scans match a plain map, whichever writes are durable', () => {
+test('reads, fetches and scans match a plain map, whichever writes are durable', () => {
   fc.assert(
     fc.property(
       fc.array(step, { maxLength: 40 }),
@@ -328,7 +328,7 @@ test('R-10 reads, fetches and scans match a plain map, whichever writes are dura
   )
 })
 
-test('R-10 a scan skips pages whose rows all have pending deletes', async () => {
+test('a scan skips pages whose rows all have pending deletes', async () => {
   const store = new SlowStore()
   store.commit(
     KEYS.map((key) => put(key, '1')),
@@ -343,7 +343,7 @@ test('R-10 a scan skips pages whose rows all have pending deletes', async () => 
   assert.deepEqual(scanAll(queue, store, 2, false), ['kf=1'])
 })
 
-test('R-10 a page reads no further than its share of the pending rows', () => {
+test('a page reads no further than its share of the pending rows', () => {
   const store = new SlowStore()
   const ranges: string[] = []
   store.scan = ({ from, to }) => void ranges.push(`${textOf(from)}..${textOf(to)}`)
@@ -359,7 +359,7 @@ test('R-10 a page reads no further than its share of the pending rows', () => {
   assert.deepEqual(ranges, ['a..d\0', 'f..z'])
 })
 
-test('R-9 lazy writes do not pile up while synced writes fill the batches', () => {
+test('lazy writes do not pile up while synced writes fill the batches', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   // Like a client that writes again once its last write is durable.
@@ -386,7 +386,7 @@ test('keyToString preserves byte order', () => {
   )
 })
 
-test('R-11 a batch that fails is reported with its number and shard', () => {
+test('a batch that fails is reported with its number and shard', () => {
   const store = new MemoryStore()
   store.commit = (_ops, done) => done(new Error('the disk is full'))
   let reason = ''
@@ -409,7 +409,7 @@ test('R-11 a batch that fails is reported with its number and shard', () => {
 })
 
 for (const lazy of [false, true]) {
-  test(`R-8 a ${lazy ? 'lazy' : 'synced'} batch of small writes is limited by their number`, () => {
+  test(`a ${lazy ? 'lazy' : 'synced'} batch of small writes is limited by their number`, () => {
     const store = new SlowStore()
     const queue = queueOver(store, () => 0, Number.POSITIVE_INFINITY)
     const half = MAX_BATCH_OPS / 2

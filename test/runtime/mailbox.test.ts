@@ -27,7 +27,7 @@ function takeAll(mailbox: Mailbox): string[] {
   return kinds
 }
 
-test('R-2 lanes are served by priority, each in order', () => {
+test('lanes are served by priority, each in order', () => {
   const mailbox = new Mailbox(LIMITS)
   mailbox.offer('normal', envelope('n1'))
   mailbox.offer('consensus', envelope('c1'))
@@ -37,7 +37,7 @@ test('R-2 lanes are served by priority, each in order', () => {
   assert.deepEqual(takeAll(mailbox), ['s1', 'c1', 'c2', 'n1', 'n2'])
 })
 
-test('R-2 a busy system lane starves neither of the others', () => {
+test('a busy system lane starves neither of the others', () => {
   const mailbox = new Mailbox(LIMITS)
   for (let i = 0; i < 40; i++) mailbox.push('system', { type: 'continuation', run() {} })
   for (const kind of ['c1', 'c2']) mailbox.offer('consensus', envelope(kind))
@@ -49,7 +49,7 @@ test('R-2 a busy system lane starves neither of the others', () => {
   )
 })
 
-test('R-1 the first input of a generation precedes a lane whose turn it is', () => {
+test('the first input of a generation precedes a lane whose turn it is', () => {
   const mailbox = new Mailbox(LIMITS)
   mailbox.offer('consensus', envelope('queued'))
   for (let i = 0; i < 3; i++) {
@@ -60,7 +60,7 @@ test('R-1 the first input of a generation precedes a lane whose turn it is', () 
   assert.deepEqual(takeAll(mailbox), ['continuation', 'queued'])
 })
 
-test('R-3 a lane at its message limit rejects, and the other lanes still accept', () => {
+test('a lane at its message limit rejects, and the other lanes still accept', () => {
   const mailbox = new Mailbox(LIMITS)
   const accepted = ['1', '2', '3'].map((kind) => mailbox.offer('consensus', envelope(kind)))
   assert.deepEqual(accepted, [true, true, false])
@@ -70,7 +70,7 @@ test('R-3 a lane at its message limit rejects, and the other lanes still accept'
   assert.deepEqual(takeAll(mailbox), ['2', '5', '4'])
 })
 
-test('R-3 a lane at its byte limit rejects, but an empty lane accepts any size', () => {
+test('a lane at its byte limit rejects, but an empty lane accepts any size', () => {
   const mailbox = new Mailbox(LIMITS)
   assert.ok(mailbox.offer('normal', envelope('huge', 5000)))
   assert.equal(mailbox.offer('normal', envelope('small')), false)
@@ -79,7 +79,7 @@ test('R-3 a lane at its byte limit rejects, but an empty lane accepts any size',
   assert.deepEqual(accepted, [true, false, true])
 })
 
-test('R-5 continuations enter a full lane and do not count against its limits', () => {
+test('continuations enter a full lane and do not count against its limits', () => {
   const mailbox = new Mailbox(LIMITS)
   mailbox.offer('system', envelope('1'))
   mailbox.offer('system', envelope('2'))
@@ -89,7 +89,7 @@ test('R-5 continuations enter a full lane and do not count against its limits', 
   assert.ok(mailbox.offer('system', envelope('3')))
 })
 
-test('R-1 the first input of a generation precedes the queued messages', () => {
+test('the first input of a generation precedes the queued messages', () => {
   const mailbox = new Mailbox(LIMITS)
   mailbox.offer('system', envelope('queued'))
   mailbox.pushFront(() => {})

@@ -42,7 +42,7 @@ type Result = AskResult<string, 'denied'>
 const lane = { messages: 2, bytes: 10_000 }
 const SMALL_LANES = { lanes: { system: lane, consensus: lane, normal: lane } }
 
-test('R-4 a request to a full lane fails at once, and the accepted ones get replies', async () => {
+test('a request to a full lane fails at once, and the accepted ones get replies', async () => {
   const { world, external } = singleNode([echo], { limits: SMALL_LANES })
   await world.settled()
   const results: string[] = []
@@ -56,7 +56,7 @@ test('R-4 a request to a full lane fails at once, and the accepted ones get repl
   assert.deepEqual(results, ['overloaded', 'overloaded', '0', '1'])
 })
 
-test('R-4 overflow is silent with drop, and reported once after the queue with notify', async () => {
+test('overflow is silent with drop, and reported once after the queue with notify', async () => {
   const seen: string[] = []
   const { world, node, external } = singleNode([recorder('probe', seen)], { limits: SMALL_LANES })
   await world.settled()
@@ -70,7 +70,7 @@ test('R-4 overflow is silent with drop, and reported once after the queue with n
   assert.equal(node.shard(0).inspect().deadLetters.counts.overloaded, 7)
 })
 
-test('R-4 an overflow notice names every sender, and survives a restart', async () => {
+test('an overflow notice names every sender, and survives a restart', async () => {
   const senders: (Address | undefined)[] = []
   const probe = scripted('probe', (text, { from }) => {
     if (text === 'bad') throw new Error('bad')
@@ -95,7 +95,7 @@ const requester = (results: Result[], to = refOf('other'), count = 1) =>
     }
   })
 
-test('R-4 overflow is reported again after a stop has discarded a notice', async () => {
+test('overflow is reported again after a stop has discarded a notice', async () => {
   const seen: string[] = []
   const child = scripted('child', (text, { context }) => {
     seen.push(text)
@@ -118,7 +118,7 @@ test('R-4 overflow is reported again after a stop has discarded a notice', async
   assert.deepEqual(seen, ['event', 'event', 'overflow event'])
 })
 
-test('R-16 a completed request is not retained until its deadline', async () => {
+test('a completed request is not retained until its deadline', async () => {
   let sent: WeakRef<object> | undefined
   const caller = scripted('caller', (_, { context }) => {
     // The deadline of this unanswered request stays at the top of the heap.
@@ -135,7 +135,7 @@ test('R-16 a completed request is not retained until its deadline', async () => 
   assert.ok(sent !== undefined && sent.deref() === undefined)
 })
 
-test('R-16 only the first reply to a request counts', async () => {
+test('only the first reply to a request counts', async () => {
   const results: Result[] = []
   const other = scripted('other', (_, { caller }) => {
     caller?.reply('first')
@@ -147,14 +147,14 @@ test('R-16 only the first reply to a request counts', async () => {
   assert.equal(node.shard(0).inspect().deadLetters.counts['stale-reply'], 1)
 })
 
-test('R-16 a rejection carries its typed error', async () => {
+test('a rejection carries its typed error', async () => {
   const results: Result[] = []
   const other = scripted('other', (_, { caller }) => caller?.reject('denied'))
   await singleNode([other, requester(results)], { local: 'encode' }).world.settled()
   assert.deepEqual(results, [{ ok: false, reason: 'rejected', error: 'denied' }])
 })
 
-test('R-16 a request times out exactly at its deadline, and a late reply is dropped', async () => {
+test('a request times out exactly at its deadline, and a late reply is dropped', async () => {
   const results: Result[] = []
   const other = scripted('other', (_, { context, caller }) => {
     context.createTimer(() => caller?.reply('late')).start(150)
@@ -169,7 +169,7 @@ test('R-16 a request times out exactly at its deadline, and a late reply is drop
   assert.equal(node.shard(0).inspect().deadLetters.counts['stale-reply'], 1)
 })
 
-test('R-16 a request to a missing actor, kind or node fails as unreachable', async () => {
+test('a request to a missing actor, kind or node fails as unreachable', async () => {
   for (const to of [refOf('asker', 'missing'), refOf('unknown'), refOf('asker', 'a', N2)]) {
     const results: Result[] = []
     await singleNode([requester(results, to)]).world.settled()
@@ -177,7 +177,7 @@ test('R-16 a request to a missing actor, kind or node fails as unreachable', asy
   }
 })
 
-test('R-16 requests beyond the pending limit fail at once', async () => {
+test('requests beyond the pending limit fail at once', async () => {
   const results: Result[] = []
   const actors = [recorder('other', []), requester(results, refOf('other'), 5)]
   const { world } = singleNode(actors, { limits: { maxPendingRequests: 3 } })
@@ -187,7 +187,7 @@ test('R-16 requests beyond the pending limit fail at once', async () => {
   assert.equal(results.length, 5)
 })
 
-test('R-16 a reply from an earlier run, or of another type, does not complete a request', async () => {
+test('a reply from an earlier run, or of another type, does not complete a request', async () => {
   const results: Result[] = []
   const actors = [recorder('other', []), requester(results), defineCounter()]
   const { world, node } = singleNode(actors)
@@ -238,7 +238,7 @@ async function twoNodes(seen: string[] = []) {
   return { world, n1, ask }
 }
 
-test("R-18 messages reach their actor's shard on another node, in order", async () => {
+test("messages reach their actor's shard on another node, in order", async () => {
   const seen: string[] = []
   const { world, n1 } = await twoNodes(seen)
   n1.external(0).send(refOf('relay', '1'), normal('forward'))
@@ -246,7 +246,7 @@ test("R-18 messages reach their actor's shard on another node, in order", async 
   assert.deepEqual(seen, ['n1/1 forward', 'n2/1 now', 'n2/2 1', 'n2/2 2', 'n2/2 3'])
 })
 
-test('R-18 replies and failures travel between nodes', async () => {
+test('replies and failures travel between nodes', async () => {
   const { world, ask } = await twoNodes()
   const results = Promise.all([ask('2'), ask('9')])
   await world.settled()
@@ -256,7 +256,7 @@ test('R-18 replies and failures travel between nodes', async () => {
   ])
 })
 
-test('R-18 a broken link loses messages in flight, and the request times out', async () => {
+test('a broken link loses messages in flight, and the request times out', async () => {
   const { world, ask } = await twoNodes()
   const lost = ask('2')
   world.step()
@@ -269,7 +269,7 @@ test('R-18 a broken link loses messages in flight, and the request times out', a
   assert.ok((await retry).ok)
 })
 
-test('R-18 a batch with a malformed or misaddressed envelope is rejected entirely', async () => {
+test('a batch with a malformed or misaddressed envelope is rejected entirely', async () => {
   const seen: string[] = []
   const probe = recorder('probe', seen)
   const { world, node } = singleNode([probe])
@@ -290,7 +290,7 @@ test('R-18 a batch with a malformed or misaddressed envelope is rejected entirel
   assert.deepEqual(seen, ['start', 'text'])
 })
 
-test('R-18 a message for an actor kind that this node lacks is only a dead letter', async () => {
+test('a message for an actor kind that this node lacks is only a dead letter', async () => {
   const { world, node } = singleNode([echo])
   const envelope = { to: refOf('probe'), from: refOf('probe', 'a', N2), message: normal('') }
   const tuple = new Codec([recorder('probe', [])]).encode({ type: 'message', ...envelope })
@@ -299,7 +299,7 @@ test('R-18 a message for an actor kind that this node lacks is only a dead lette
   assert.deepEqual(node.shard(0).inspect().deadLetters.counts, { 'no-actor': 1 })
 })
 
-test('R-18 the mapping from keys to shards is fixed', () => {
+test('the mapping from keys to shards is fixed', () => {
   assert.equal(hashKey(''), 0x811c9dc5)
   assert.equal(hashKey('a'), 0xe40c292c)
   assert.equal(shardOfKey('a', 0), 0)
@@ -309,7 +309,7 @@ test('R-18 the mapping from keys to shards is fixed', () => {
   )
 })
 
-test('R-18 numeric keys spread evenly over shards for any stride', () => {
+test('numeric keys spread evenly over shards for any stride', () => {
   for (const stride of [1, 2, 3, 4, 6]) {
     for (const workers of [2, 3, 4, 8]) {
       const counts = new Array<number>(workers).fill(0)
@@ -324,7 +324,7 @@ test('R-18 numeric keys spread evenly over shards for any stride', () => {
   }
 })
 
-test('R-20 all dead letters are counted, and the most recent are kept', async () => {
+test('all dead letters are counted, and the most recent are kept', async () => {
   const { world, node, external } = singleNode([echo], { limits: { deadLetters: 3 } })
   for (let i = 0; i < 5; i++) external.send(refOf('echo', `missing${i}`), normal('x'))
   await world.settled()
@@ -336,7 +336,7 @@ test('R-20 all dead letters are counted, and the most recent are kept', async ()
   )
 })
 
-test('R-22 a port receives its own messages until it is closed', async () => {
+test('a port receives its own messages until it is closed', async () => {
   const mirror = scripted('mirror', (text, { context, from }) => {
     if (from !== undefined) context.send(textPort.ref(from.node, from.key), normal(text))
   })
@@ -353,7 +353,7 @@ test('R-22 a port receives its own messages until it is closed', async () => {
   assert.equal(node.shard(0).inspect().openPorts, 1)
 })
 
-test('R-22 external timers fire on time and count against the pending limit', async () => {
+test('external timers fire on time and count against the pending limit', async () => {
   const { world, external } = singleNode([echo], { limits: { maxPendingRequests: 2 } })
   await world.settled()
   const fired: number[] = []
@@ -367,7 +367,7 @@ test('R-22 external timers fire on time and count against the pending limit', as
   assert.deepEqual(fired, [10, 30])
 })
 
-test('R-22 an external callback that throws does not affect others', async () => {
+test('an external callback that throws does not affect others', async () => {
   const { world, external } = singleNode([echo])
   external.ask(refOf('echo'), query('x'), 1000, () => assert.fail('a bug in the caller'))
   const result = askAsync(external, refOf('echo'), query('y'), 1000)
@@ -403,7 +403,7 @@ async function randomRun(local: LocalMode): Promise<string[]> {
   return trace
 }
 
-test('R-23 the same platform gives the same run in every local mode', async () => {
+test('the same platform gives the same run in every local mode', async () => {
   const expected = await randomRun('plain')
   assert.ok(expected.length > 200)
   for (const mode of ['plain', 'encode', 'freeze'] as const) {
@@ -411,7 +411,7 @@ test('R-23 the same platform gives the same run in every local mode', async () =
   }
 })
 
-test('R-23 a receiver cannot mutate a frozen message, and gets a copy of an encoded one', async () => {
+test('a receiver cannot mutate a frozen message, and gets a copy of an encoded one', async () => {
   const mutated: boolean[] = []
   const mutator = defineActor({
     ...textPort,

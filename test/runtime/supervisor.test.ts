@@ -41,7 +41,7 @@ function busy(seen: string[]): Script {
   }
 }
 
-test('R-12 a throw discards the effects of that input and of no earlier one', async () => {
+test('a throw discards the effects of that input and of no earlier one', async () => {
   const watched: string[] = []
   const { world, node, store, external } = singleNode([
     recorder('watcher', watched),
@@ -58,7 +58,7 @@ test('R-12 a throw discards the effects of that input and of no earlier one', as
   assert.equal(node.shard(0).inspect().deadLetters.counts.threw, 1)
 })
 
-test('R-12 an injected fault throws after the input has run', async () => {
+test('an injected fault throws after the input has run', async () => {
   const { world, node, external } = singleNode([defineCounter()])
   await world.settled()
   assert.equal(node.shard(0).throwNext('counter', 'missing'), false)
@@ -71,7 +71,7 @@ test('R-12 an injected fault throws after the input has run', async () => {
   assert.deepEqual(totals, ['failed', 1])
 })
 
-test('R-12 a throw in create or in a continuation restarts the actor too', async () => {
+test('a throw in create or in a continuation restarts the actor too', async () => {
   let starts = 0
   const actor = scripted('actor', (_, { context }) => {
     if (++starts === 1) throw new Error('in create')
@@ -83,7 +83,7 @@ test('R-12 a throw in create or in a continuation restarts the actor too', async
   assert.equal(node.shard(0).inspect().actors[0]?.failure, 'in a timer')
 })
 
-test('R-12 an escalated error stops the node', async () => {
+test('an escalated error stops the node', async () => {
   const actor = scripted('actor', (text) => assert.equal(text, 'start', 'corrupt'), {
     escalate: (_, key) => `actor ${key} is corrupt`,
   })
@@ -93,7 +93,7 @@ test('R-12 an escalated error stops the node', async () => {
   assert.equal(node.fatalReason, 'actor a is corrupt')
 })
 
-test('R-13 an actor restarts after its delay, and then handles the queued messages', async () => {
+test('an actor restarts after its delay, and then handles the queued messages', async () => {
   const seen: string[] = []
   const { world, external } = singleNode([recorder('watcher', []), scripted('busy', busy(seen))])
   await world.settled()
@@ -105,7 +105,7 @@ test('R-13 an actor restarts after its delay, and then handles the queued messag
   assert.deepEqual(seen, ['start', 'bad', 'start', 'queued'])
 })
 
-test('R-13 an actor restarts only after all its writes, including lazy writes, are durable', () => {
+test('an actor restarts only after all its writes, including lazy writes, are durable', () => {
   const seen: string[] = []
   const store = new SlowStore()
   const writer = scripted('writer', (text, { context }) => {
@@ -131,7 +131,7 @@ test('R-13 an actor restarts only after all its writes, including lazy writes, a
   }
 })
 
-test('R-13 dependents restart with an actor, in start order, and lose its messages', async () => {
+test('dependents restart with an actor, in start order, and lose its messages', async () => {
   const seen: string[] = []
   const script: Script = (text, { context }) => {
     seen.push(`${context.self.kind} ${text}`)
@@ -154,7 +154,7 @@ test('R-13 dependents restart with an actor, in start order, and lose its messag
   assert.equal(node.shard(0).inspect().deadLetters.counts['stale-generation'], 1)
 })
 
-test('R-13 the restart delay doubles up to its maximum', () => {
+test('the restart delay doubles up to its maximum', () => {
   const window = new RestartWindow({ delayMs: 10, maxDelayMs: 50, intensity: 5, periodMs: 1000 })
   assert.deepEqual(
     [0, 1, 2, 3, 4].map((nowMs) => window.next(nowMs)),
@@ -162,7 +162,7 @@ test('R-13 the restart delay doubles up to its maximum', () => {
   )
 })
 
-test('R-14 only crashes within one period count towards the restart intensity', () => {
+test('only crashes within one period count towards the restart intensity', () => {
   const policy = { delayMs: 10, maxDelayMs: 50, intensity: 2, periodMs: 1000 }
   const delays = (times: number[]) => {
     const window = new RestartWindow(policy)
@@ -172,7 +172,7 @@ test('R-14 only crashes within one period count towards the restart intensity', 
   assert.deepEqual(delays([0, 500, 1000, 1501]), [10, 20, 20, 20])
 })
 
-test('R-14 an actor that keeps crashing stays down, and requests to it fail', async () => {
+test('an actor that keeps crashing stays down, and requests to it fail', async () => {
   const actor = scripted('actor', (text) => {
     if (text !== 'start') throw new Error('always')
   })
@@ -194,7 +194,7 @@ test('R-14 an actor that keeps crashing stays down, and requests to it fail', as
   })
 })
 
-test('R-15 generations count up, from a new base in each run of the shard', async () => {
+test('generations count up, from a new base in each run of the shard', async () => {
   const generations: number[] = []
   const actor = scripted('actor', (text, { context }) => {
     if (text === 'bad') throw new Error('bad')
@@ -211,7 +211,7 @@ test('R-15 generations count up, from a new base in each run of the shard', asyn
   assert.ok(generations.every(Number.isSafeInteger))
 })
 
-test("R-15 no continuation of a crashed generation runs, and other actors' still do", async () => {
+test("no continuation of a crashed generation runs, and other actors' still do", async () => {
   const seen: string[] = []
   const store = new SlowStore()
   const script: Script = (text, { context }) => {
@@ -238,7 +238,7 @@ test("R-15 no continuation of a crashed generation runs, and other actors' still
   assert.equal(node.shard(0).inspect().pendingRequests, 0)
 })
 
-test('R-21 actors start in program order and stop in reverse', async () => {
+test('actors start in program order and stop in reverse', async () => {
   const started: string[] = []
   const { world, node } = singleNode(
     ['c', 'a', 'b'].map((kind) => scripted(kind, () => void started.push(kind))),
@@ -252,7 +252,7 @@ test('R-21 actors start in program order and stop in reverse', async () => {
   )
 })
 
-test('R-21 a graceful stop handles queued messages and flushes lazy writes', async () => {
+test('a graceful stop handles queued messages and flushes lazy writes', async () => {
   const writer = scripted('writer', (text, { context }) => context.writeLazily([put('k', text)]))
   const { world, node, store, external } = singleNode([writer])
   await world.settled()
@@ -266,7 +266,7 @@ test('R-21 a graceful stop handles queued messages and flushes lazy writes', asy
   assert.ok(node.ended)
 })
 
-test('R-21 a graceful stop sends the buffered messages before it ends', () => {
+test('a graceful stop sends the buffered messages before it ends', () => {
   const store = new SlowStore()
   const { world, node, external } = singleNode([defineCounter()], {}, store)
   world.settle()
@@ -284,7 +284,7 @@ test('R-21 a graceful stop sends the buffered messages before it ends', () => {
   assert.deepEqual(replies, [true])
 })
 
-test('R-21 an actor started while stopping restarts once its writes are durable', async () => {
+test('an actor started while stopping restarts once its writes are durable', async () => {
   const seen: (string | undefined)[] = []
   const script: Script = (text, { context }) => {
     if (text === 'start') seen.push(textOf(context.read(bytes('k'))))
@@ -305,7 +305,7 @@ test('R-21 an actor started while stopping restarts once its writes are durable'
   assert.deepEqual(seen, [undefined, 'last'])
 })
 
-test('R-21 actors start and stop others; a stopping actor handles its queued messages', async () => {
+test('actors start and stop others; a stopping actor handles its queued messages', async () => {
   const seen: string[] = []
   const child = scripted('child', (text) => void seen.push(text), { keys: [] })
   const parent = scripted('parent', (text, { context }) => {
@@ -324,7 +324,7 @@ test('R-21 actors start and stop others; a stopping actor handles its queued mes
   assert.equal(node.shard(0).inspect().deadLetters.counts.stopped, 1)
 })
 
-test("R-24 inspect shows each actor's counters and queue depth as plain data", async () => {
+test("inspect shows each actor's counters and queue depth as plain data", async () => {
   const { world, node, external } = singleNode([defineCounter(['a', 'b'])])
   await world.settled()
   for (let i = 0; i < 5; i++) external.ask(counter.ref(N1, 'b'), add(2), 1000, () => {})

@@ -7,7 +7,7 @@ import { type Deadline, Deadlines } from '../../src/runtime/deadlines.ts'
 import type { Timer } from '../../src/runtime/index.ts'
 import { refOf, scripted, singleNode, system } from './support/actors.ts'
 
-test('R-17 the deadline heap behaves like a sorted list under cancellation', () => {
+test('the deadline heap behaves like a sorted list under cancellation', () => {
   const step = fc.oneof(
     fc.record({ add: fc.nat(50) }),
     fc.record({ cancel: fc.nat(400) }),
@@ -42,7 +42,7 @@ test('R-17 the deadline heap behaves like a sorted list under cancellation', () 
   )
 })
 
-test('R-17 timers fire once, ties in start order, and a restart replaces the deadline', async () => {
+test('timers fire once, ties in start order, and a restart replaces the deadline', async () => {
   const fired: string[] = []
   const actor = scripted('actor', (_, { context }) => {
     const startMs = context.nowMs
@@ -62,7 +62,7 @@ for (const [action, expected] of [
   ['cancel', []],
   ['restart', [40]],
 ] as const) {
-  test(`R-17 ${action} of a timer that is already due suppresses that firing`, async () => {
+  test(`${action} of a timer that is already due suppresses that firing`, async () => {
     const fired: number[] = []
     let timer: Timer
     const actor = scripted('actor', (text, { context }) => {

@@ -22,7 +22,7 @@ import {
 } from './support/actors.ts'
 import { SlowStore } from './support/slow-store.ts'
 
-test('R-1 an actor is created first, and handles one input at a time', () => {
+test('an actor is created first, and handles one input at a time', () => {
   const seen: string[] = []
   const actor = scripted('actor', (text, { context }) => {
     if (text === 'first') context.send(context.self, normal('second'))
@@ -34,7 +34,7 @@ test('R-1 an actor is created first, and handles one input at a time', () => {
   assert.deepEqual(seen, ['start', 'first', 'second'])
 })
 
-test('R-1 a context cannot be used between inputs', () => {
+test('a context cannot be used between inputs', () => {
   const calls: (() => void)[] = []
   const actor = scripted('actor', (_, { context }) => {
     calls.push(() => context.write([put('k', 'v')]))
@@ -43,7 +43,7 @@ test('R-1 a context cannot be used between inputs', () => {
   assert.throws(calls[0] as () => void, /only in a handler or a continuation/)
 })
 
-test('R-2 a turn serves the system lane, then consensus, then normal', () => {
+test('a turn serves the system lane, then consensus, then normal', () => {
   const seen: string[] = []
   const { world, external } = singleNode([recorder('probe', seen)])
   external.send(refOf('probe'), normal('normal'))
@@ -53,7 +53,7 @@ test('R-2 a turn serves the system lane, then consensus, then normal', () => {
   assert.deepEqual(seen, ['start', 'system', 'consensus', 'normal'])
 })
 
-test('R-2 a flood of consensus messages does not starve the normal lane', () => {
+test('a flood of consensus messages does not starve the normal lane', () => {
   const seen: string[] = []
   const { world, external } = singleNode([recorder('probe', seen)])
   world.settle()
@@ -63,7 +63,7 @@ test('R-2 a flood of consensus messages does not starve the normal lane', () => 
   assert.equal(seen.indexOf('normal'), SHARD_LIMITS.inputsPerActor)
 })
 
-test('R-5 a task runs once, after the messages already queued in its lane', () => {
+test('a task runs once, after the messages already queued in its lane', () => {
   const seen: string[] = []
   let task: Task
   const actor = scripted('actor', (text, { context }) => {
@@ -78,7 +78,7 @@ test('R-5 a task runs once, after the messages already queued in its lane', () =
   assert.deepEqual(seen, ['start', 'c1', 'c2', 'task', 'n', 'task'])
 })
 
-test('R-6 a full mailbox does not delay the next actor by more than one visit', () => {
+test('a full mailbox does not delay the next actor by more than one visit', () => {
   const seen: string[] = []
   const { world, external } = singleNode([recorder('busy', seen), recorder('idle', seen)])
   world.settle()
@@ -95,7 +95,7 @@ const looping = (onInput: (nowMs: number) => unknown) =>
     if (onInput(context.nowMs) !== false) context.send(context.self, consensus(''))
   })
 
-test('R-6 an actor flooded with consensus messages does not starve other actors', () => {
+test('an actor flooded with consensus messages does not starve other actors', () => {
   const seen: string[] = []
   const { world, external } = singleNode([looping(() => seen.push('')), recorder('idle', seen)])
   world.step()
@@ -106,7 +106,7 @@ test('R-6 an actor flooded with consensus messages does not starve other actors'
   assert.ok(waited >= 0 && waited <= 5 * SHARD_LIMITS.inputsPerActor)
 })
 
-test('R-6 a turn ends at its input limit even if the clock does not advance', () => {
+test('a turn ends at its input limit even if the clock does not advance', () => {
   let inputs = 0
   const { world } = singleNode([looping(() => inputs++)])
   world.step()
@@ -115,7 +115,7 @@ test('R-6 a turn ends at its input limit even if the clock does not advance', ()
   assert.equal(inputs, 2 * SHARD_LIMITS.turnInputs)
 })
 
-test('R-6 a turn ends at its time limit, sees constant time, and is logged if slow', () => {
+test('a turn ends at its time limit, sees constant time, and is logged if slow', () => {
   const times: number[] = []
   const warnings: object[] = []
   const log = { ...NOOP_LOG, warn: (fields: object) => warnings.push(fields) }
@@ -167,7 +167,7 @@ function slowDiskNode(actor = mirror, limits = {}) {
   return { send, sync, received, store }
 }
 
-test('R-7 an outgoing message waits until the batch of its turn is durable', () => {
+test('an outgoing message waits until the batch of its turn is durable', () => {
   const { send, sync, received } = slowDiskNode()
   send('write 1')
   assert.deepEqual(received, [])
@@ -175,7 +175,7 @@ test('R-7 an outgoing message waits until the batch of its turn is durable', () 
   assert.deepEqual(received, ['write 1'])
 })
 
-test('R-7 all messages of a turn wait, including those of inputs that wrote nothing', () => {
+test('all messages of a turn wait, including those of inputs that wrote nothing', () => {
   const { send, sync, received } = slowDiskNode()
   send('plain 1', 'write', 'plain 2')
   assert.deepEqual(received, [])
@@ -183,7 +183,7 @@ test('R-7 all messages of a turn wait, including those of inputs that wrote noth
   assert.deepEqual(received, ['plain 1', 'write', 'plain 2'])
 })
 
-test('R-7 a turn waits for all earlier batches, and order is preserved', () => {
+test('a turn waits for all earlier batches, and order is preserved', () => {
   const { send, sync, received } = slowDiskNode()
   for (const text of ['write 1', 'plain 2', 'write 3']) send(text)
   assert.deepEqual(received, [])
@@ -193,7 +193,7 @@ test('R-7 a turn waits for all earlier batches, and order is preserved', () => {
   assert.deepEqual(received, ['write 1', 'plain 2', 'write 3'])
 })
 
-test('R-7 sendNow overtakes buffered messages', () => {
+test('sendNow overtakes buffered messages', () => {
   const { send, sync, received } = slowDiskNode()
   send('write 1', 'write now')
   assert.deepEqual(received, ['write now'])
@@ -201,14 +201,14 @@ test('R-7 sendNow overtakes buffered messages', () => {
   assert.deepEqual(received, ['write now', 'write 1'])
 })
 
-test('R-7 without writes, nothing waits', () => {
+test('without writes, nothing waits', () => {
   const { send, received, store } = slowDiskNode()
   send('plain')
   assert.deepEqual(received, ['plain'])
   assert.equal(store.commits.length, 0)
 })
 
-test('R-7 replies and rejections wait for the disk, and their Now variants do not', () => {
+test('replies and rejections wait for the disk, and their Now variants do not', () => {
   const actor = scripted('actor', (text, { context, caller }) => {
     context.write([put('k', text)])
     if (text === 'reply' || text === 'replyNow') caller?.[text]('')
@@ -226,7 +226,7 @@ test('R-7 replies and rejections wait for the disk, and their Now variants do no
   assert.deepEqual(completed.slice(2), ['reply', 'reject'])
 })
 
-test('R-7 messages within a shard do not wait', () => {
+test('messages within a shard do not wait', () => {
   const seen: string[] = []
   const writer = scripted('writer', (_, { context }) => {
     context.write([put('k', 'v')])
@@ -236,7 +236,7 @@ test('R-7 messages within a shard do not wait', () => {
   assert.deepEqual(seen, ['start', 'local'])
 })
 
-test('R-9 a lazy write delays no message and forces no batch', () => {
+test('a lazy write delays no message and forces no batch', () => {
   const { send, sync, received, store } = slowDiskNode()
   send('lazy')
   assert.deepEqual(received, ['lazy'])
@@ -247,7 +247,7 @@ test('R-9 a lazy write delays no message and forces no batch', () => {
   assert.equal(textOf(store.get(bytes('lazy'))), 'lazy')
 })
 
-test('R-25 whenAllDurable flushes lazy writes and waits for the last one', () => {
+test('whenAllDurable flushes lazy writes and waits for the last one', () => {
   const seen: string[] = []
   const writer = scripted('writer', (text, { context }) => {
     if (text === 'early' || text === 'late') context.writeLazily([put(text, 'there')])
@@ -265,7 +265,7 @@ test('R-25 whenAllDurable flushes lazy writes and waits for the last one', () =>
   assert.deepEqual(seen, ['all there', 'none there'])
 })
 
-test("R-5 whenDurable waits for the turn's batch, and not at all if there is none", () => {
+test("whenDurable waits for the turn's batch, and not at all if there is none", () => {
   const seen: string[] = []
   const writer = scripted('writer', (text, { context }) => {
     if (text === 'write') context.write([put('k', 'v')])
@@ -278,7 +278,7 @@ test("R-5 whenDurable waits for the turn's batch, and not at all if there is non
   assert.deepEqual(seen, ['start', 'write'])
 })
 
-test("R-8 a batch may end between two inputs, but never within one input's writes", () => {
+test("a batch may end between two inputs, but never within one input's writes", () => {
   const writer = scripted('writer', (text, { context }) => {
     if (text === 'start') return
     context.write([put(`${text}1`, 'x'.repeat(400))])
@@ -294,7 +294,7 @@ test("R-8 a batch may end between two inputs, but never within one input's write
   ])
 })
 
-test('R-10 an actor reads its own writes, in the same input and later', () => {
+test('an actor reads its own writes, in the same input and later', () => {
   const seen: (string | undefined)[] = []
   const reader = scripted('reader', (text, { context }) => {
     if (text === 'start') return
@@ -325,7 +325,7 @@ test('R-10 an actor reads its own writes, in the same input and later', () => {
   }
 })
 
-test('R-11 a disk error stops the node, and no buffered message is sent', () => {
+test('a disk error stops the node, and no buffered message is sent', () => {
   const store = new SlowStore()
   store.commit = (_ops, done) => done(new Error('no space'))
   const { world, node } = singleNode([mirror], {}, store)

@@ -105,14 +105,14 @@ describe('the linearizability checker', () => {
     assert.deepEqual(history.violations(), [])
   })
 
-  it('1: flags a stale read', () => {
+  it('flags a stale read', () => {
     assertViolation(
       new HistoryBuilder().write(put('a', '1')).write(put('a', '2')).read('a', '', 2),
       /was invoked after/,
     )
   })
 
-  it('2: flags a lost update', () => {
+  it('flags a lost update', () => {
     const history = new HistoryBuilder().write(put('a', '1'))
     history.write(put('a', '2'), { outcome: putOutcome(2) } as Partial<Call>)
     const lost = { ...(history.calls[0] as Call), invokeUs: 30, returnUs: 35 }
@@ -120,14 +120,14 @@ describe('the linearizability checker', () => {
     assertViolation(history, /does not contain this write|belongs to/)
   })
 
-  it('3: flags a write that was applied twice', () => {
+  it('flags a write that was applied twice', () => {
     const history = new HistoryBuilder().write(put('a', '1'))
     history.write(put('a', '1'))
     history.calls.pop()
     assertViolation(history, /matches no client write/)
   })
 
-  it('4: flags a value that was never written', () => {
+  it('flags a value that was never written', () => {
     const outcome = { ok: true, header: { revision: 2, term: 1 }, value: oneRow(pair('ghost', 2)) }
     assertViolation(
       new HistoryBuilder().write(put('a', '1')).read('a', '', 2, { outcome }),
@@ -135,7 +135,7 @@ describe('the linearizability checker', () => {
     )
   })
 
-  it('5: flags a comparison that should have failed', () => {
+  it('flags a comparison that should have failed', () => {
     const history = new HistoryBuilder().write(put('a', '1')).write(put('a', '2'))
     const outcome = {
       ok: true,
@@ -146,7 +146,7 @@ describe('the linearizability checker', () => {
     assertViolation(history, /returned .*, expected |revision 4, but the last revision is 3/)
   })
 
-  it('6: flags revisions that contradict real-time order', () => {
+  it('flags revisions that contradict real-time order', () => {
     const history = new HistoryBuilder().write(put('a', '1')).write(put('a', '2'))
     const [first, second] = history.calls as [Call, Call]
     history.calls.splice(0, 2, { ...first, invokeUs: 10, returnUs: 15 } as Call)
@@ -154,7 +154,7 @@ describe('the linearizability checker', () => {
     assertViolation(history, /was invoked after/)
   })
 
-  it('7: flags a read that saw a write before it was invoked', () => {
+  it('flags a read that saw a write before it was invoked', () => {
     const history = new HistoryBuilder().read('a').write(put('a', '1'))
     const early = history.calls[0] as Call
     const value = expectedRange(history.timeline, 2, rangeOf('a'))
@@ -163,7 +163,7 @@ describe('the linearizability checker', () => {
     assertViolation(history, /before its write was invoked/)
   })
 
-  it('8: flags an acknowledged write that was lost', () => {
+  it('flags an acknowledged write that was lost', () => {
     const history = new HistoryBuilder().write(put('a', '1'))
     const lost = history.calls[0] as Call
     history.calls.push({ ...lost, command: put('b', '1'), outcome: putOutcome(3) } as Call)
@@ -245,7 +245,7 @@ describe('the watch checker', () => {
     assert.match(check(true, [part([a, b], false)], true), /between/)
   })
 
-  it('9: flags a gap', () => {
+  it('flags a gap', () => {
     assert.match(violations(created, responseOf([two!, four!])).join(), /, expected /)
   })
 
@@ -278,7 +278,7 @@ describe('the lease checker', () => {
     assert.deepEqual(checkLeases([keepAlive(900_000, 5), keepAlive(6_000_001, 0)], [lifetime]), [])
   })
 
-  it('10: flags a lease that expired early', () => {
+  it('flags a lease that expired early', () => {
     const violations = checkLeases([keepAlive(2_000_000, 5)], [lifetime])
     assert.match(violations[0]?.message ?? '', /expired \d+ms early/)
   })

@@ -9,7 +9,7 @@ import { runOracle } from './oracle-run.ts'
 /** Seeds 4 and 12 catch an oracle that does not persist its window or confirm its leadership. */
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
 
-it('T1 T2 T4: timestamps stay unique and ordered under faults, and the oracle recovers', () => {
+it('timestamps stay unique and ordered under faults, and the oracle recovers', () => {
   for (const seed of SEEDS) {
     const { violations, completed, faults } = runOracle(generateSchedule(seed))
     assert.deepEqual(violations, [], `seed ${seed}`)
@@ -32,13 +32,13 @@ const call = (invokeUs: number, returnUs: number, first: bigint, count = 1): Tim
   count,
 })
 
-it('T1 the checker reports overlapping timestamp ranges', () => {
+it('the checker reports overlapping timestamp ranges', () => {
   const [violation] = checkTimestamps([call(0, 9, 100n, 5), call(1, 8, 104n)])
   assert.equal(violation?.invariant, 'T1')
   assert.deepEqual(checkTimestamps([call(0, 9, 100n, 5), call(1, 8, 105n)]), [])
 })
 
-it('T2 the checker reports a lower timestamp for a later call, but not for a concurrent one', () => {
+it('the checker reports a lower timestamp for a later call, but not for a concurrent one', () => {
   const [violation] = checkTimestamps([call(0, 5, 100n), call(6, 9, 50n)])
   assert.equal(violation?.invariant, 'T2')
   assert.deepEqual(checkTimestamps([call(0, 7, 100n), call(6, 9, 50n)]), [])

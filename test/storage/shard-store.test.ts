@@ -250,7 +250,7 @@ describe('on a simulated disk', () => {
     assert.ok(machine.disk.files(1).list().length <= LIMITS.segments)
   })
 
-  it('R-8 numbers its LevelDB batches in a ring, where a corrupt record counts as a gap', () => {
+  it('numbers its LevelDB batches in a ring, where a corrupt record counts as a gap', () => {
     const machine = new Machine(4)
     for (let n = 0; n < 20; n++) machine.commit(put(`k${n}`, '1'))
     assert.deepEqual(readRing(machine.store, 1), { ok: true, last: 20 })

@@ -129,7 +129,7 @@ export class RaftChecker {
     const { persisted } = raft.core.unstable
     const durableIndex = this.#lastDurableIndex(node, group)
     if (persisted > durableIndex) {
-      const message = `R7: considers entry ${persisted} durable, but its disk ends at ${durableIndex}`
+      const message = `considers entry ${persisted} durable, but its disk ends at ${durableIndex}`
       this.#report(node, [message], nowUs)
     }
     const states = this.#states.get(group) ?? []
@@ -138,14 +138,14 @@ export class RaftChecker {
     const hash = kv.stateHash()
     if (seen === undefined) states[kv.appliedIndex] = { hash, node }
     else if (seen.hash !== hash) {
-      const message = `R5: ${node} and ${seen.node} have different states of ${group} at index ${kv.appliedIndex}`
+      const message = `${node} and ${seen.node} have different states of ${group} at index ${kv.appliedIndex}`
       this.#report(node, [message], nowUs)
     }
   }
 
   /**
    * Raft dissertation 3.6.2: a leader commits by counting replicas only for entries of its own
-   * term. R7: a committed entry is durable on a quorum.
+   * term. A committed entry is durable on a quorum.
    */
   #checkCommit(group: string, { core }: RaftMachine): string[] {
     if (core.leadership === undefined) return []
@@ -174,12 +174,10 @@ export class RaftChecker {
     // The leader may have committed and then changed its configuration in the same turn.
     if (isQuorum(core.configuration, isDurable) || isQuorum(previousConfiguration, isDurable))
       return []
-    return [
-      `R7: leader ${core.self} committed entry ${core.commit}, which is not durable on a quorum`,
-    ]
+    return [`leader ${core.self} committed entry ${core.commit}, which is not durable on a quorum`]
   }
 
-  /** R6: a peer must not vote or acknowledge entries after its disk was wiped. */
+  /** A peer must not vote or acknowledge entries after its disk was wiped. */
   #checkWipedPeers(group: string, { core }: RaftMachine): string[] {
     const messages: string[] = []
     const { campaign, leadership, term } = core
@@ -193,10 +191,10 @@ export class RaftChecker {
       if (match > beforeWipe.entry)
         messages.push(`peer ${peer} acknowledged entry ${match} after its disk was wiped`)
     }
-    return messages.map((message) => `R6: ${message}`)
+    return messages
   }
 
-  /** R7: entries that a peer acknowledged must survive its crash. */
+  /** Entries that a peer acknowledged must survive its crash. */
   #checkAcknowledged(group: string, { core }: RaftMachine): string[] {
     const messages: string[] = []
     for (const [name, { core: leader }] of this.#machines) {
@@ -204,7 +202,7 @@ export class RaftChecker {
       const match = leader.leadership?.progress.get(core.self)?.match ?? 0
       if (match <= core.log.lastIndex) continue
       messages.push(
-        `R7: peer ${core.self} acknowledged entry ${match} but restarted with last index ${core.log.lastIndex}`,
+        `peer ${core.self} acknowledged entry ${match} but restarted with last index ${core.log.lastIndex}`,
       )
     }
     return messages

@@ -1,6 +1,6 @@
 /**
- * Checks Raft's invariants, as numbered in docs/internals/raft.md: RAFT-I1 to RAFT-I12 for one peer, and the
- * safety properties R1 to R6 for a group. The checks are cheap enough to run after every step.
+ * Checks the invariants of one Raft peer, and Raft's safety properties for a group. The checks are
+ * cheap enough to run after every step.
  */
 
 import type { Bytes } from '../../../src/base/bytes.ts'
@@ -10,7 +10,7 @@ import type { RaftMachine } from '../../../src/core/raft/machine.ts'
 import type { Configuration, Entry } from '../../../src/core/raft/types.ts'
 import { quorumsIntersect } from './quorums.ts'
 
-/** Returns the violated invariants of one peer, each starting with its number. */
+/** Returns the violated invariants of one peer. */
 export function checkPeerInvariants(machine: RaftMachine): string[] {
   const violations: string[] = []
   const check = (holds: boolean, invariant: string): void => {
@@ -29,56 +29,44 @@ function checkIndexes(core: RaftCore, check: Check): void {
   const { log, unstable, commit, applied, applying } = core
   check(
     log.baseIndex <= applied && applied <= applying && applying <= commit,
-    'RAFT-I1: base <= applied <= applying <= commit',
+    'base <= applied <= applying <= commit',
   )
-  check(commit <= log.lastIndex, 'RAFT-I1: commit <= last')
+  check(commit <= log.lastIndex, 'commit <= last')
   check(
     unstable.persisted <= unstable.submitted && unstable.submitted <= log.lastIndex,
-    'RAFT-I2: persisted <= submitted <= last',
+    'persisted <= submitted <= last',
   )
-  check(applying <= unstable.persisted, 'RAFT-I3: only persisted entries are applied')
-  check(log.lastTerm <= core.term, 'RAFT-I4: no entry has a term above the current term')
+  check(applying <= unstable.persisted, 'only persisted entries are applied')
+  check(log.lastTerm <= core.term, 'no entry has a term above the current term')
   check(
     log.tailFirst <= Math.min(applied, unstable.persisted) + 1,
-    'RAFT-I5: unapplied and unstable entries are in memory',
+    'unapplied and unstable entries are in memory',
   )
 }
 
 function checkRole(core: RaftCore, check: Check): void {
   const isLeader = core.role === 'leader'
   const isCandidate = core.role === 'candidate' || core.role === 'pre-candidate'
-  check(
-    isLeader === (core.leadership !== undefined),
-    'RAFT-I6: exactly the leader has leader state',
-  )
-  check(
-    isCandidate === (core.campaign !== undefined),
-    'RAFT-I6: exactly the candidates have campaign state',
-  )
-  check(
-    isLeader === (core.leader === core.self),
-    'RAFT-I6: exactly the leader names itself as leader',
-  )
+  check(isLeader === (core.leadership !== undefined), 'exactly the leader has leader state')
+  check(isCandidate === (core.campaign !== undefined), 'exactly the candidates have campaign state')
+  check(isLeader === (core.leader === core.self), 'exactly the leader names itself as leader')
   const votedSelf = core.vote === core.self
-  check(!isLeader || votedSelf, 'RAFT-I7: a leader voted for itself in its term')
-  check(core.role !== 'candidate' || votedSelf, 'RAFT-I7: a candidate votes for itself')
-  check(
-    !isLeader || core.unstable.term === core.term,
-    'RAFT-I7: a leader has its term and vote on disk',
-  )
+  check(!isLeader || votedSelf, 'a leader voted for itself in its term')
+  check(core.role !== 'candidate' || votedSelf, 'a candidate votes for itself')
+  check(!isLeader || core.unstable.term === core.term, 'a leader has its term and vote on disk')
 }
 
 function checkConfigurations(core: RaftCore, check: Check): void {
   const history = core.configurations.all
   const pending = history.filter(({ index }) => index > core.commit).length
-  check(pending <= 1, 'RAFT-I8: at most one configuration change is uncommitted')
+  check(pending <= 1, 'at most one configuration change is uncommitted')
   for (let i = 1; i < history.length; i++) {
     const before = history[i - 1] as (typeof history)[number]
     const after = history[i] as (typeof history)[number]
-    check(before.index < after.index, 'RAFT-I8: configurations ascend')
+    check(before.index < after.index, 'configurations ascend')
     check(
       intersect(before.configuration, after.configuration),
-      'RAFT-I8: the quorums of consecutive configurations intersect',
+      'the quorums of consecutive configurations intersect',
     )
   }
 }
@@ -101,33 +89,33 @@ function checkLeader(core: RaftCore, leadership: Leadership, check: Check): void
     !leadership.progress.has(self) &&
       members.every((peer) => peer === self || leadership.progress.has(peer)) &&
       [...leadership.progress.keys()].every((peer) => members.includes(peer)),
-    'RAFT-I9: a leader tracks the progress of exactly the other members',
+    'a leader tracks the progress of exactly the other members',
   )
   for (const progress of leadership.progress.values()) {
     const { match, next, inflight, sentCommit } = progress
-    check(match < next && next <= log.lastIndex + 1, 'RAFT-I10: match < next <= last + 1')
-    check(inflight <= config.maxInflight, 'RAFT-I10: inflight appends are within the limit')
-    check(sentCommit <= core.commit, 'RAFT-I10: the commit index sent is at most the commit index')
+    check(match < next && next <= log.lastIndex + 1, 'match < next <= last + 1')
+    check(inflight <= config.maxInflight, 'inflight appends are within the limit')
+    check(sentCommit <= core.commit, 'the commit index sent is at most the commit index')
   }
   for (const round of leadership.reads.unconfirmed) {
     check(
       round.index >= leadership.noopIndex && round.index <= core.commit,
-      'RAFT-I11: reads wait at an index committed in this term',
+      'reads wait at an index committed in this term',
     )
   }
   check(
     !core.quiescent || (core.commit === log.lastIndex && leadership.reads.isIdle),
-    'RAFT-I12: a quiescent leader is idle',
+    'a quiescent leader is idle',
   )
   check(
     voters.includes(self) ||
       outgoing.includes(self) ||
       core.configurations.current.index > core.commit,
-    'RAFT-I12: a removed leader steps down once its removal is committed',
+    'a removed leader steps down once its removal is committed',
   )
   check(
     leadership.transferee === undefined || members.includes(leadership.transferee),
-    'RAFT-I12: the transferee is a member',
+    'the transferee is a member',
   )
 }
 
@@ -152,7 +140,7 @@ interface ObservedPeer {
 }
 
 /**
- * Checks R1 to R6 over all peers and the group's entire history. Call `observe` after each step; it
+ * Checks safety over all peers and the group's entire history. Call `observe` after each step; it
  * examines only new entries. Logs are compared by a running hash per index.
  */
 export class RaftSafetyChecker {
@@ -189,9 +177,9 @@ export class RaftSafetyChecker {
     const { core } = machine
     const observed = this.#peers.get(core.self)
     if (observed) {
-      this.#check(core.term >= observed.durableTerm, `R6: peer ${core.self} forgot its term`)
+      this.#check(core.term >= observed.durableTerm, `peer ${core.self} forgot its term`)
       const kept = core.term > observed.durableTerm || core.vote === observed.durableVote
-      this.#check(kept, `R6: peer ${core.self} forgot its vote`)
+      this.#check(kept, `peer ${core.self} forgot its vote`)
       observed.term = core.term
       observed.vote = core.vote
       observed.commit = core.log.baseIndex
@@ -229,18 +217,17 @@ export class RaftSafetyChecker {
   }
 
   #checkTerms({ core }: RaftMachine, observed: ObservedPeer): void {
-    if (core.term < observed.term)
-      this.#violations.push(`R6: the term of peer ${core.self} decreased`)
+    if (core.term < observed.term) this.#violations.push(`the term of peer ${core.self} decreased`)
     const hadVoted = core.term === observed.term && observed.vote !== undefined
     if (hadVoted && core.vote !== observed.vote)
-      this.#violations.push(`R6: peer ${core.self} changed its vote`)
+      this.#violations.push(`peer ${core.self} changed its vote`)
     observed.term = core.term
     observed.vote = core.vote
     observed.durableTerm = core.unstable.term
     observed.durableVote = core.unstable.vote
   }
 
-  /** R3 (Log Matching) and R2 (Leader Append-Only). */
+  /** Log Matching and Leader Append-Only. */
   #checkLog({ core }: RaftMachine, observed: ObservedPeer): void {
     const { log } = core
     this.#checkBase(core, observed)
@@ -255,7 +242,7 @@ export class RaftSafetyChecker {
       observed.leaderTerm === core.term &&
       core.role === 'leader'
     )
-      this.#violations.push(`R2: leader ${core.self} of term ${core.term} changed its own log`)
+      this.#violations.push(`leader ${core.self} of term ${core.term} changed its own log`)
     let { hash } = observed.log.get(matchIndex) as ObservedEntry
     for (let index = matchIndex + 1; index <= log.lastIndex; index++) {
       const term = log.termAt(index) as number
@@ -270,7 +257,7 @@ export class RaftSafetyChecker {
   }
 
   /**
-   * R5: a log base must be an entry that some peer had in its log. Its hash is taken from that
+   * A log base must be an entry that some peer had in its log. Its hash is taken from that
    * peer.
    */
   #checkBase({ self, log }: RaftCore, observed: ObservedPeer): void {
@@ -282,7 +269,7 @@ export class RaftSafetyChecker {
     const hash = index === 0 ? term : this.#prefixes.get(`${term} ${index}`)
     this.#check(
       hash !== undefined,
-      `R5: no log contained the base of peer ${self} at index ${index}, term ${term}`,
+      `no log contained the base of peer ${self} at index ${index}, term ${term}`,
     )
     observed.log.set(index, { term, hash: hash ?? term })
   }
@@ -300,15 +287,15 @@ export class RaftSafetyChecker {
     else {
       this.#check(
         known === hash,
-        `R3: peer ${self} has a different log up to index ${index}, term ${term}`,
+        `peer ${self} has a different log up to index ${index}, term ${term}`,
       )
     }
   }
 
-  /** R5 (State Machine Safety). */
+  /** State Machine Safety. */
   #checkCommit({ core }: RaftMachine, observed: ObservedPeer): void {
     if (core.commit < observed.commit)
-      this.#violations.push(`R6: the commit index of peer ${core.self} decreased`)
+      this.#violations.push(`the commit index of peer ${core.self} decreased`)
     for (let index = observed.commit + 1; index <= core.commit; index++) {
       const seen = observed.log.get(index)
       const known = this.#committed.get(index)
@@ -316,7 +303,7 @@ export class RaftSafetyChecker {
       if (!known) this.#committed.set(index, seen)
       this.#check(
         !known || known.hash === seen.hash,
-        `R5: peer ${core.self} committed a different log up to index ${index}`,
+        `peer ${core.self} committed a different log up to index ${index}`,
       )
     }
     observed.commit = core.commit
@@ -324,7 +311,7 @@ export class RaftSafetyChecker {
     if (core.commit > highest) this.#committedIn.set(core.term, core.commit)
   }
 
-  /** R1 (Election Safety) and R4 (Leader Completeness). */
+  /** Election Safety and Leader Completeness. */
   #checkLeadership({ core }: RaftMachine, observed: ObservedPeer): void {
     if (core.role !== 'leader' || observed.leaderTerm === core.term) return
     observed.leaderTerm = core.term
@@ -332,7 +319,7 @@ export class RaftSafetyChecker {
     this.#leaders.set(core.term, core.self)
     this.#check(
       other === undefined || other === core.self,
-      `R1: peers ${other} and ${core.self} both led term ${core.term}`,
+      `peers ${other} and ${core.self} both led term ${core.term}`,
     )
     let committed = 0
     for (const [term, index] of this.#committedIn) {
@@ -348,7 +335,7 @@ export class RaftSafetyChecker {
   }
 
   #missingEntriesMessage(self: PeerId, index: number): string {
-    return `R4: leader ${self} lacks committed entries up to index ${index}`
+    return `leader ${self} lacks committed entries up to index ${index}`
   }
 }
 

@@ -1,8 +1,8 @@
 /**
  * Damages durable bytes of a node that is down. The production checksums must notice it.
  *
- * The last record of a shard's log is spared: damage there looks like a torn write, and is the
- * documented limit of guarantee G7.
+ * The last record of a shard's log is spared: damage there looks like a torn write, and is a
+ * documented limit (GUARANTEES.md).
  */
 
 import { ByteReader } from '../../../src/base/binary.ts'

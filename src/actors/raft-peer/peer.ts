@@ -8,7 +8,7 @@
  *
  * Stepping `raft` only collects effects. The caller must then call one of these:
  *
- * - `scheduleFlush`, for client requests. G-1: it runs after all queued requests, so that they share one
+ * - `scheduleFlush`, for client requests. It runs after all queued requests, so that they share one
  *   log write and one append per follower.
  * - `scheduleProcess`, which runs after the queued Raft messages but before client requests.
  * - `process` or `flush`, which do the same immediately.

@@ -1,5 +1,5 @@
 /**
- * The lane handshake (docs/internals/links.md, section 2). Both sides exchange a hello, an introduction and a decision. A peer
+ * The lane handshake (docs/internals/links.md). Both sides exchange a hello, an introduction and a decision. A peer
  * learns nothing until it has proved a cluster secret, and no frame is sent before both sides accept.
  *
  * Each proof is an HMAC, keyed by a cluster secret, over the connection's Noise handshake hash and the sender's

@@ -1,6 +1,6 @@
 /**
  * Neighbors are the admitted peers whose connection runs from link port to link port. They exchange signals: small
- * encrypted datagrams beside the raft lane, which no queue delays (docs/internals/links.md, section 5). A signal may
+ * encrypted datagrams beside the raft lane, which no queue delays (docs/internals/links.md). A signal may
  * be lost, so every procedure that uses one times out and starts again.
  */
 

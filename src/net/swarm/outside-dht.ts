@@ -1,6 +1,6 @@
 /**
  * Finds and connects members through a DHT outside the cluster, for clusters without a reachable member
- * (docs/internals/links.md 5.5). It has sockets of its own, and hyperdht punches the holes. It stores no records.
+ * (docs/internals/links.md). It has sockets of its own, and hyperdht punches the holes. It stores no records.
  */
 
 import { must } from '../../base/assert.ts'

@@ -1,5 +1,5 @@
 /**
- * Decides which datagrams reach hyperdht (docs/internals/links.md 5.1).
+ * Decides which datagrams reach hyperdht (docs/internals/links.md).
  *
  * A DHT node forwards packets, stores records and dials out for anyone who asks (hyperdht issue 296), and has no
  * option to stop that. Each port therefore passes only the kinds of packet that it needs.

@@ -1,5 +1,5 @@
 /**
- * Finds out whether this node is behind NAT (docs/internals/links.md 5.2). Each neighbor reports the address that it
+ * Finds out whether this node is behind NAT (docs/internals/links.md). Each neighbor reports the address that it
  * sees, and sends a probe there from another port. A node counts as reachable only once such a probe has arrived.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Bounds what UDX holds for connections that are not admitted yet (docs/internals/links.md 2.2).
+ * Bounds what UDX holds for connections that are not admitted yet (docs/internals/links.md).
  *
  * UDX keeps every packet that follows a gap, whatever its receive window, and emits no event for it. Only a stream's
  * byte counter shows such packets, so it is polled.

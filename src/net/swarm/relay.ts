@@ -1,5 +1,5 @@
 /**
- * Relays lanes between two neighbors (docs/internals/links.md 5.4). A circuit is a pair of UDX streams that forward
+ * Relays lanes between two neighbors (docs/internals/links.md). A circuit is a pair of UDX streams that forward
  * packets to each other. Encryption, retransmission and congestion control stay with the two ends, so the relay
  * holds no stream data, and one lane cannot delay another here.
  */

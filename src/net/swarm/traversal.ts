@@ -1,5 +1,5 @@
 /**
- * Opens lanes to a peer by the best route (docs/internals/links.md, section 5): between the link ports, else through a
+ * Opens lanes to a peer by the best route (docs/internals/links.md): between the link ports, else through a
  * neighbor, else through the outside DHT. It also does a neighbor's part for other nodes.
  *
  * Hole punching needs no step of its own. Both ends dial from their link ports, and a common neighbor tells each the

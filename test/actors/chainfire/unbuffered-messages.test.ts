@@ -60,7 +60,7 @@ async function runWorkload(cluster: InlineCluster): Promise<void> {
   await cluster.resolve(cluster.router(cluster.names[0] as NodeName).write(put('b', '1')))
 }
 
-test('R-7 Chainfire sends only the documented messages without waiting for the disk', async () => {
+test('Chainfire sends only the documented messages without waiting for the disk', async () => {
   const seen = new Set<string>()
   const cluster = new InlineCluster({
     nodes: 3,

@@ -99,7 +99,7 @@ for (const mode of ['strong', 'eventual'] as const) {
   for (const skewMs of [DAY_MS, -DAY_MS]) {
     const variant = `${mode}, a day ${skewMs > 0 ? 'ahead' : 'behind'}`
 
-    test(`K3 a short step of every clock has no effect (${variant})`, async () => {
+    test(`a short step of every clock has no effect (${variant})`, async () => {
       const scenario = new Scenario(mode, 1)
       await scenario.start()
       scenario.skew(scenario.cluster.names, skewMs)
@@ -108,7 +108,7 @@ for (const mode of ['strong', 'eventual'] as const) {
       await scenario.checkUnaffected()
     })
 
-    test(`K3 one wrong clock of three has no effect, across restarts (${variant})`, async () => {
+    test(`one wrong clock of three has no effect, across restarts (${variant})`, async () => {
       const scenario = new Scenario(mode, 3)
       const { cluster } = scenario
       await scenario.start()
@@ -119,7 +119,7 @@ for (const mode of ['strong', 'eventual'] as const) {
       await scenario.checkUnaffected()
     })
 
-    test(`K3 TTLs keep expiring after all clocks were wrong at start (${variant})`, async () => {
+    test(`TTLs keep expiring after all clocks were wrong at start (${variant})`, async () => {
       const scenario = new Scenario(mode, 3)
       const { names } = scenario.cluster
       await scenario.start()
@@ -132,7 +132,7 @@ for (const mode of ['strong', 'eventual'] as const) {
     })
   }
 
-  test(`K3 a lasting step is followed, and TTLs keep expiring after its correction (${mode})`, async () => {
+  test(`a lasting step is followed, and TTLs keep expiring after its correction (${mode})`, async () => {
     const scenario = new Scenario(mode, 1)
     const { names, world } = scenario.cluster
     await scenario.start()

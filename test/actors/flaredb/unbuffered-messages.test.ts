@@ -50,7 +50,7 @@ async function crashFollowersDuringWrite(cluster: RegionCluster, leader: NodeNam
   assert.deepEqual(result, { ok: false, reason: 'rejected', error: { reason: 'undetermined' } })
 }
 
-test('R-7 regions and stores send only the documented messages without waiting for the disk', async () => {
+test('regions and stores send only the documented messages without waiting for the disk', async () => {
   const seen = new Set<string>()
   const record = recordUnbuffered(seen, WORKERS)
   const wrapActor = (kind: ActorDefinition): ActorDefinition =>

@@ -123,7 +123,7 @@ const faultsOf = ({ findings }: ChainReport): string[] =>
   findings.map(({ fault, seq, to }) => `${fault} ${seq}${to === seq ? '' : `-${to}`}`)
 
 describe("a node's audit log", () => {
-  it('K4 finds records by time after a record with a wrong timestamp', async () => {
+  it('finds records by time after a record with a wrong timestamp', async () => {
     const audit = new AuditCluster()
     const [day, now] = [86_400_000, audit.cluster.world.clock.wallMs()]
     await audit.append(
@@ -189,7 +189,7 @@ describe("a node's audit log", () => {
     assert.deepEqual(faultsOf(await audit.verify()), ['missing 4-6'])
   })
 
-  describe('security 28: the chain of administrative changes', () => {
+  describe('the chain of administrative changes', () => {
     let audit: AuditCluster
     const signedCount = (): unknown => {
       const state = audit.cluster.node(N1).shard(1).inspectActor(auditActor, N1)

@@ -56,7 +56,7 @@ async function isHeld(cluster: InlineCluster, node: NodeName): Promise<boolean> 
 
 for (const workers of [0, 2]) {
   for (const via of ['leader', 'follower']) {
-    test(`K1 a leader whose disk stalls is replaced, and a lease renewed through the ${via} survives (${workers} workers)`, async () => {
+    test(`a leader whose disk stalls is replaced, and a lease renewed through the ${via} survives (${workers} workers)`, async () => {
       const { cluster, leader, others } = await startCluster(3, workers)
       const node = via === 'leader' ? leader : others[0]
       await grant(cluster, node)
@@ -72,7 +72,7 @@ for (const workers of [0, 2]) {
   }
 }
 
-test('K1 a lease renewed through a follower whose disk stalls survives', async () => {
+test('a lease renewed through a follower whose disk stalls survives', async () => {
   const { cluster, leader, others } = await startCluster()
   await grant(cluster, leader)
   cluster.stallDisk(others[0])
@@ -82,7 +82,7 @@ test('K1 a lease renewed through a follower whose disk stalls survives', async (
   assert.equal((await cluster.status(leader)).role, 'leader')
 })
 
-test('K1 a short stall changes no leader and expires no lease', async () => {
+test('a short stall changes no leader and expires no lease', async () => {
   const { cluster, leader } = await startCluster()
   const { term } = await cluster.status(leader)
   await grant(cluster, leader)
@@ -97,7 +97,7 @@ test('K1 a short stall changes no leader and expires no lease', async () => {
 })
 
 for (const nodes of [1, 3]) {
-  test(`K1 when every disk stalls the leader stays and keeps its leases (${nodes} nodes)`, async () => {
+  test(`when every disk stalls the leader stays and keeps its leases (${nodes} nodes)`, async () => {
     const { cluster, leader } = await startCluster(nodes)
     const { term } = await cluster.status(leader)
     await grant(cluster, leader)
@@ -110,7 +110,7 @@ for (const nodes of [1, 3]) {
   })
 }
 
-test('K1 a pause of the process does not count against a lease', async () => {
+test('a pause of the process does not count against a lease', async () => {
   const { cluster, leader } = await startCluster(1)
   await grant(cluster, leader)
   cluster.world.clock.advanceTo(cluster.world.clock.monotonicMs() + 30_000)
@@ -118,7 +118,7 @@ test('K1 a pause of the process does not count against a lease', async () => {
   assert.ok(await isHeld(cluster, leader))
 })
 
-test('K1 a renewal forwarded to a leader that no longer answers goes to its successor', async () => {
+test('a renewal forwarded to a leader that no longer answers goes to its successor', async () => {
   const { cluster, leader, others } = await startCluster()
   await grant(cluster, leader)
   const renewed = cluster.router(others[0]).keepAlive(7n)
@@ -130,7 +130,7 @@ test('K1 a renewal forwarded to a leader that no longer answers goes to its succ
   assert.ok(outcome.ok && outcome.value.ttl === TTL, inspect(outcome))
 })
 
-test('K1 a leader without a quorum proposes no revoke that could commit later', async () => {
+test('a leader without a quorum proposes no revoke that could commit later', async () => {
   const { cluster, leader, others } = await startCluster()
   await grant(cluster, leader)
   await cluster.world.advance(1400)
@@ -140,7 +140,7 @@ test('K1 a leader without a quorum proposes no revoke that could commit later', 
   assert.equal((await cluster.status(leader)).lastIndex, lastIndex)
 })
 
-test('K1 an idle leader is replaced when a write of another group stalls its shard', async () => {
+test('an idle leader is replaced when a write of another group stalls its shard', async () => {
   const cluster = new InlineCluster({ nodes: 3, workers: 0, flare: FLARE_OPTIONS })
   const leader = await cluster.leader()
   const other = cluster.names.find((name) => name !== leader) as NodeName
@@ -153,7 +153,7 @@ test('K1 an idle leader is replaced when a write of another group stalls its sha
 })
 
 for (const stalled of ['region', 'oracle']) {
-  test(`K1 FlareDB serves writes while the disk of the ${stalled}'s leader stalls`, async () => {
+  test(`FlareDB serves writes while the disk of the ${stalled}'s leader stalls`, async () => {
     const cluster = new RegionCluster({ nodes: 3, workers: 0 })
     await cluster.bootstrap()
     const region = await cluster.waitForServing()
@@ -169,7 +169,7 @@ for (const stalled of ['region', 'oracle']) {
 }
 
 for (const nodes of [3, 5]) {
-  test(`K2 an idle leader that loses its quorum steps down (${nodes} nodes)`, async () => {
+  test(`an idle leader that loses its quorum steps down (${nodes} nodes)`, async () => {
     const { cluster, leader, others } = await startCluster(nodes)
     await cluster.world.advance(5000)
     for (const name of others.slice(0, Math.ceil(nodes / 2))) {
@@ -185,7 +185,7 @@ for (const nodes of [3, 5]) {
 }
 
 for (const role of ['follower', 'learner']) {
-  test(`K2 an idle ${role} that is cut off reports no leader, and finds it again`, async () => {
+  test(`an idle ${role} that is cut off reports no leader, and finds it again`, async () => {
     const { cluster, leader, others } = await startCluster()
     const alone = role === 'learner' ? nodeName('n4') : others[0]
     if (role === 'learner') await cluster.join(alone, 'learner')
@@ -200,7 +200,7 @@ for (const role of ['follower', 'learner']) {
   })
 }
 
-test('K2 the leader of an idle region steps down when it loses its quorum', async () => {
+test('the leader of an idle region steps down when it loses its quorum', async () => {
   const cluster = new RegionCluster({ nodes: 3 })
   await cluster.bootstrap()
   const leader = await cluster.waitForServing()

@@ -82,7 +82,7 @@ describe('etcd services other than KV on one node', { timeout: 30_000 }, () => {
     )
   })
 
-  it('K1 a keep-alive stream survives an election', async (context: TestContext) => {
+  it('a keep-alive stream survives an election', async (context: TestContext) => {
     const failures = ['leader-changed', 'no-leader', 'no-leader'] as const
     let calls = 0
     const keepAlive: Chainfire['keepAlive'] = async (id) => {

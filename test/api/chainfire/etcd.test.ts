@@ -130,7 +130,7 @@ describe('etcd services on one node', { timeout: 30_000 }, () => {
     )
   })
 
-  it('X11 a read-only transaction bypasses the log', async () => {
+  it('a read-only transaction bypasses the log', async () => {
     await caller.call(KV, kv.put, putOf('seen', '1'))
     const before = await server.chainfire.status()
     const read: RequestOp = { request: { $case: 'requestRange', value: rangeOf('seen') } }
@@ -163,7 +163,7 @@ describe('etcd services on one node', { timeout: 30_000 }, () => {
     )
   })
 
-  it('K16 a physical compaction responds only when it has finished, without a timeout', async (context: TestContext) => {
+  it('a physical compaction responds only when it has finished, without a timeout', async (context: TestContext) => {
     const requested: number[] = []
     const slow = await openServerOn({
       ...server.chainfire,
@@ -187,7 +187,7 @@ describe('etcd services on one node', { timeout: 30_000 }, () => {
     assert.equal(requested.length, 3)
   })
 
-  it('T9 N2 requests that cannot be served fail with etcd’s messages', async () => {
+  it('requests that cannot be served fail with etcd’s messages', async () => {
     const cases: readonly (readonly [Unavailable, number, string])[] = [
       ['timeout', status.UNAVAILABLE, 'request timed out'],
       [

@@ -73,7 +73,7 @@ async function perform(flare: AsyncFlareRouter, request: Call): Promise<unknown>
   }
 }
 
-test('P1 no mix of writes, splits, merges and mode changes makes an actor throw', async () => {
+test('no mix of writes, splits, merges and mode changes makes an actor throw', async () => {
   const rounds = fc.array(fc.array(fc.tuple(node, call), { minLength: 2, maxLength: 5 }), {
     minLength: 8,
   })
@@ -100,7 +100,7 @@ test('P1 no mix of writes, splits, merges and mode changes makes an actor throw'
 
 const longKey = (name: string): string => name.padEnd(MAX_KEY_BYTES, '\0')
 
-test('P2 a transaction with a long primary key is locked in entries that fit in a frame', async () => {
+test('a transaction with a long primary key is locked in entries that fit in a frame', async () => {
   const world = new FlareWorld()
   await world.put('a', '1')
   await world.split('m')
@@ -113,7 +113,7 @@ test('P2 a transaction with a long primary key is locked in entries that fit in 
   assert.deepEqual(await world.read(['z599']), ['v'])
 })
 
-test('P2 a region rejects a command whose entry would not fit in a frame', async () => {
+test('a region rejects a command whose entry would not fit in a frame', async () => {
   const cluster = new RegionCluster({ nodes: 3 })
   await cluster.bootstrap()
   const written = await cluster.put('a', '1')
@@ -125,7 +125,7 @@ test('P2 a region rejects a command whose entry would not fit in a frame', async
   await cluster.put('z0', 'not locked')
 })
 
-test('P2 garbage collection of long keys proceeds in entries that fit in a frame', () => {
+test('garbage collection of long keys proceeds in entries that fit in a frame', () => {
   const fixture = new RegionFixture()
   for (let i = 0; i < 300; i++) {
     for (const op of [put(longKey(`${i}`), 'v'), del(longKey(`${i}`))]) fixture.result(write([op]))
@@ -143,7 +143,7 @@ test('P2 garbage collection of long keys proceeds in entries that fit in a frame
   assert.deepEqual(fixture.disk.versions(), [])
 })
 
-test('P1 a peer is not added while announcements that would displace its own are in the log', async () => {
+test('a peer is not added while announcements that would displace its own are in the log', async () => {
   const log = new ErrorLog()
   const cluster = new RegionCluster({ nodes: 3, log })
   await cluster.bootstrap()

@@ -151,7 +151,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     )
   })
 
-  it('R1 continues on every streaming method after its token expires, until its API key is removed', async () => {
+  it('continues on every streaming method after its token expires, until its API key is removed', async () => {
     const id = await newUser()
     const key = await credential(id)
     const token = await login(id, key.secret)
@@ -230,7 +230,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     },
   }
   for (const [cause, setUp] of Object.entries(TERMINATIONS)) {
-    it(`R2 outlives its token and ends when ${cause}`, async () => {
+    it(`outlives its token and ends when ${cause}`, async () => {
       const [token, end] = await setUp(await newUser())
       const watch = await openWatch(token)
       await advanceAndRecheck(2 * HOUR_MS)
@@ -240,7 +240,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     })
   }
 
-  it('R2 ends with a delegated token', async () => {
+  it('ends with a delegated token', async () => {
     const [id, actor] = [await newUser(), await newUser()]
     const token = await login(id, (await credential(id)).secret)
     const client = unwrap(
@@ -254,7 +254,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     await assert.rejects(watch.end(), INVALID)
   })
 
-  it('R2 is not authenticated by a certificate that expired after the handshake', async () => {
+  it('is not authenticated by a certificate that expired after the handshake', async () => {
     const certificates = await TestCertificates.create()
     certificates.remove()
     const certificate = new X509Certificate(
@@ -270,7 +270,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     assert.deepEqual(accepted, [true, false])
   })
 
-  it('R3 rejects a denied watch alone and in order, and ends only for the permission of an active one', async () => {
+  it('rejects a denied watch alone and in order, and ends only for the permission of an active one', async () => {
     const id = await newUser()
     await deny(id, 'secret')
     const watch = await openWatch(await login(id, (await credential(id)).secret), 'first')
@@ -292,7 +292,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     await assert.rejects(watch.end(), DENIED)
   })
 
-  it('R1 the TypeScript client renews its token through a function, and reports denied watches', async () => {
+  it('the TypeScript client renews its token through a function, and reports denied watches', async () => {
     const id = await newUser()
     await deny(id, 'secret')
     let { secret } = await credential(id)
@@ -313,7 +313,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     }
   })
 
-  it('R1 a command renews its login once while it runs', async (t) => {
+  it('a command renews its login once while it runs', async (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'plasma-login-'))
     t.after(() => rmSync(directory, { recursive: true }))
     process.env.XDG_CONFIG_HOME = directory

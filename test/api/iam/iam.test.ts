@@ -94,7 +94,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     )
   })
 
-  it('security 16: answers requests about the caller, and about others only with iam:decision:ask', async () => {
+  it('answers requests about the caller, and about others only with iam:decision:ask', async () => {
     const shop = { kind: 'key', id: 'shop/1', orgId: 'acme', projectId: 'shop' }
     const own = await ada?.iam.authorize(authorizeRequestOf(undefined, 'chainfire:kv:write', shop))
     assert.deepEqual([own?.allowed, own?.matchedRole], [true, 'ProjectMember'])
@@ -107,7 +107,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     assert.equal(response?.decision?.reason, 'no-permission')
   })
 
-  it('security 4: trusts a client-supplied context only with iam:decision:ask', async () => {
+  it('trusts a client-supplied context only with iam:decision:ask', async () => {
     const condition = { key: 'request.ip', is: 'ip-in', of: ['203.0.113.0/24'] } as const
     const { record, of } = binding('office', user('eve'), 'ProjectViewer') as BindingOf
     await root?.iam.create({ of, record: { ...record, condition } })
@@ -119,7 +119,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     await root?.iam.remove('binding', 'office')
   })
 
-  it("security 17: gives the same error for another tenant's record and a missing one", async () => {
+  it("gives the same error for another tenant's record and a missing one", async () => {
     const errorFor = async (id: string): Promise<string> => {
       const request = eve?.iam.get({ kind: 'project', id }) as Promise<unknown>
       const [outcome] = await Promise.allSettled([request])
@@ -150,7 +150,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     await assert.rejects(policyOf(eve?.iam as Iam), /may not iam:org:list/)
   })
 
-  it('security 23: limits batch and page sizes, and requires iam:decision:ask for whoCan', async () => {
+  it('limits batch and page sizes, and requires iam:decision:ask for whoCan', async () => {
     const key = { kind: 'key', id: 'shop/1', orgId: 'acme', projectId: 'shop' }
     const request = authorizeRequestOf(undefined, 'chainfire:kv:read', key)
     const oversizedBatch = new Array(1_001).fill(request)
@@ -177,7 +177,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     )
   })
 
-  it("security 29: hides IAM's records from key-value clients", async () => {
+  it("hides IAM's records from key-value clients", async () => {
     await root?.kv.put('mine', '1')
     const all = await root?.kv.get('', { prefix: true })
     const keys = all?.kvs.map(({ key }) => new TextDecoder().decode(key)) ?? []
@@ -188,7 +188,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     )
   })
 
-  it('security 17: takes key ownership from the policy, not from the request', async () => {
+  it('takes key ownership from the policy, not from the request', async () => {
     const read = (id: string, overrides = {}) =>
       authorizeRequestOf(undefined, 'chainfire:kv:read', { kind: 'key', id, ...overrides })
     assert.equal((await ada?.iam.authorize(read('shop/1')))?.allowed, true)
@@ -209,7 +209,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     )
   })
 
-  it("security 17: reveals nothing to a caller who claims other tenants' keys for its project", async () => {
+  it("reveals nothing to a caller who claims other tenants' keys for its project", async () => {
     const own = { org: 'stall', project: 'own' }
     await root?.iam.change(
       changeOf(
@@ -239,7 +239,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     await root?.iam.remove('binding', 'stall/own/eve')
   })
 
-  it('security 17: explains a range only with iam:decision:ask on all of it', async () => {
+  it('explains a range only with iam:decision:ask on all of it', async () => {
     const otherRequest = authorizeRequestOf(user('bob'), 'chainfire:kv:read', {
       kind: 'key',
       id: '',
@@ -329,7 +329,7 @@ describe('a client port with IAM', { timeout: 600_000 }, () => {
     await root?.iam.change(changeOf(deleteOp('binding', 'acme/shop/blind')))
   })
 
-  it('security 31: ends a watch when its permission is revoked', async () => {
+  it('ends a watch when its permission is revoked', async () => {
     const batches = (ada as PlasmaClient).watch('shop/', { prefix: true })
     assert.equal((await batches.next()).value?.created, true)
     await ada?.kv.put('shop/1', 'seen')

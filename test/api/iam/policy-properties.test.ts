@@ -85,7 +85,7 @@ const INITIAL_RECORDS = [
 
 const recordsOf = ({ records }: PolicyCache) => RECORD_KINDS.map((kind) => records.all(kind))
 
-test('P1 no change of the policy throws, a rejected one changes nothing, and a new node loads the same', async () => {
+test('no change of the policy throws, a rejected one changes nothing, and a new node loads the same', async () => {
   const changes = fc.array(fc.array(operation, { minLength: 1, maxLength: 3 }), {
     minLength: 40,
     maxLength: 60,
@@ -114,7 +114,7 @@ test('P1 no change of the policy throws, a rejected one changes nothing, and a n
   )
 })
 
-test('P2 a change that nodes could not read back is rejected, and later ones proceed', async () => {
+test('a change that nodes could not read back is rejected, and later ones proceed', async () => {
   const { cluster, cache, change, revision } = await start()
   assert.ok((await change(INITIAL_RECORDS.map(create))).ok)
   const before = await revision()

@@ -64,7 +64,7 @@ describe('the IAM record store', () => {
       if (!cluster.node(name).ended) cluster.crash(name)
   })
 
-  it('security 27: a change on any node is visible on all nodes and is audited', async () => {
+  it('a change on any node is visible on all nodes and is audited', async () => {
     for (const [index, node] of [...cluster.names, nonMember].entries()) {
       const { value, revision } = await expectOk(
         storeAt(node).change(['iam/a'], increment('iam/a')),

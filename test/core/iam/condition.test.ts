@@ -59,7 +59,7 @@ describe('conditions', () => {
     assert.equal(truth({ not: unknown }), 'unknown')
   })
 
-  it('security 18: are bounded, and malformed ones are rejected with a reason', () => {
+  it('are bounded, and malformed ones are rejected with a reason', () => {
     const wrong: readonly [Condition, RegExp][] = [
       [
         { key: 'principal.shoe', is: 'exists', of: true },
@@ -86,7 +86,7 @@ describe('conditions', () => {
 })
 
 describe('glob patterns', () => {
-  it('security 20: match with * and ? without exponential backtracking', () => {
+  it('match with * and ? without exponential backtracking', () => {
     for (const pattern of ['*', 'a*', '*c', 'a?c', 'a*c', '***', 'abc'])
       assert.ok(matchesGlob('abc', pattern))
     for (const pattern of ['', 'b*', '*b', 'a?', 'abcd', '?'])

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { ACCOUNT_LIMIT, ADDRESS_LIMIT, FailedLogins } from '../../../src/core/iam/rate-limiter.ts'
 
-describe('security 25: failed logins', () => {
+describe('failed logins', () => {
   it('are limited per account and address, and expire one by one', () => {
     const failures = new FailedLogins()
     const fail = (times: number, nowMs: number): void => {

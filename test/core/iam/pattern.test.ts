@@ -9,7 +9,7 @@ import {
   ResourcePattern,
 } from '../../../src/core/iam/pattern.ts'
 
-describe('security 20: actions', () => {
+describe('actions', () => {
   it('have three lowercase segments', () => {
     for (const right of ['a:b:c', 'compute:vm-1:start', 'x.y:z_0:9']) assert.ok(isAction(right))
     const wrong = [
@@ -47,7 +47,7 @@ describe('security 20: actions', () => {
   })
 })
 
-describe('security 20: resources', () => {
+describe('resources', () => {
   const matches = (pattern: string, id: string, end?: string): boolean =>
     new ResourcePattern(pattern).matches({ kind: 'key', id, ...(end !== undefined && { end }) })
 

@@ -40,7 +40,7 @@ describe('a key ID', () => {
   })
 })
 
-describe('security 20: a policy about non-ASCII keys', () => {
+describe('a policy about non-ASCII keys', () => {
   const binding = (effect: Binding['effect'], role: string, more = {}): Binding => ({
     id: `${effect} ${role}`,
     principal: { kind: 'user', id: 'ada' },

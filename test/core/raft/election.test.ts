@@ -43,7 +43,7 @@ test('a follower without a leader campaigns after a randomized timeout', () => {
   assert.ok(timeouts.size >= 6, 'timeouts are spread')
 })
 
-test('a pre-candidate does not increase its term (9.6)', () => {
+test('a pre-candidate does not increase its term (dissertation 9.6)', () => {
   const network = new Network([1, 2, 3])
   network.isolate(1)
   network.tick(1, 100)
@@ -102,7 +102,7 @@ test('a candidate does not win before its own vote is durable', () => {
   assert.equal(only.status.role, 'leader')
 })
 
-test('a peer does not vote for a less up-to-date log (3.6.1)', () => {
+test('a peer does not vote for a less up-to-date log (dissertation 3.6.1)', () => {
   const network = new Network([1, 2, 3])
   network.elect(1)
   network.propose(1, 'a')
@@ -121,7 +121,7 @@ test('a peer does not vote for a less up-to-date log (3.6.1)', () => {
   }
 })
 
-test('a follower with a live leader ignores vote requests, except in a transfer (4.2.3)', () => {
+test('a follower with a live leader ignores vote requests, except in a transfer (dissertation 4.2.3)', () => {
   const network = new Network([1, 2, 3])
   network.elect(1)
   const follower = network.peer(2)
@@ -149,7 +149,7 @@ test('competing candidates end with exactly one leader', () => {
   assert.equal(leaders.length, 1)
 })
 
-test('a leader without a quorum steps down within two election timeouts (6.2)', () => {
+test('a leader without a quorum steps down within two election timeouts (dissertation 6.2)', () => {
   const network = new Network([1, 2, 3])
   const leader = network.elect(1)
   network.isolate(1)

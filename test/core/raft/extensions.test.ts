@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { peerId } from '../../../src/base/ids.ts'
 import { Network } from './network.ts'
 
-test('leadership moves to the transferee once it is up to date (3.10)', () => {
+test('leadership moves to the transferee once it is up to date (dissertation 3.10)', () => {
   const network = new Network([1, 2, 3])
   network.elect(1)
   network.propose(1, 'a')
@@ -32,7 +32,7 @@ test('invalid transfers are rejected with a reason', () => {
   assert.equal(reasonAt(1, 2), 'unreachable')
 })
 
-test('writes are not blocked by a transferee that is far behind or down (3.10)', () => {
+test('writes are not blocked by a transferee that is far behind or down (dissertation 3.10)', () => {
   const network = new Network([1, 2, 3], { promoteLag: 5 })
   const leader = network.elect(1)
   network.isolate(3)
@@ -201,7 +201,7 @@ test('a failed snapshot is retried', () => {
   assert.ok(network.hasMark('raft.snapshot-installed'))
 })
 
-test('the reads of a turn share one heartbeat round (6.4)', () => {
+test('the reads of a turn share one heartbeat round (dissertation 6.4)', () => {
   const network = new Network([1, 2, 3])
   const leader = network.elect(1)
   for (const token of [1, 2, 3]) leader.machine.step({ type: 'read-index', token })

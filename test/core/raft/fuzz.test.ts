@@ -125,16 +125,13 @@ class Fuzz {
     peer.step({ type: 'read-index', token })
   }
 
-  /** R9: a read sees everything that was committed before it started. */
+  /** A read sees everything that was committed before it started. */
   #checkReads(): void {
     for (const peer of this.network.all) {
       for (const { token, index } of peer.reads.splice(0)) {
         if (index === undefined) continue
         const floor = this.#floors.get(token) as number
-        assert.ok(
-          index >= floor,
-          `R9: read index ${index} is below the earlier commit index ${floor}`,
-        )
+        assert.ok(index >= floor, `read index ${index} is below the earlier commit index ${floor}`)
       }
     }
   }

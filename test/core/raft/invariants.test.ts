@@ -19,55 +19,55 @@ function healthyGroup(): Network {
 }
 
 const CORRUPTIONS: Record<string, (core: RaftCore) => void> = {
-  'RAFT-I1': (core) => {
+  'base <= applied <= applying <= commit': (core) => {
     core.applied = core.commit + 1
   },
-  'RAFT-I2': (core) => {
+  'persisted <= submitted <= last': (core) => {
     core.unstable.persisted = core.log.lastIndex + 1
   },
-  'RAFT-I3': (core) => {
+  'only persisted entries are applied': (core) => {
     core.unstable.persisted = 1
   },
-  'RAFT-I4': (core) => {
+  'no entry has a term above the current term': (core) => {
     core.term = 0
   },
-  'RAFT-I5': (core) => {
+  'unapplied and unstable entries are in memory': (core) => {
     core.applied = 0
     core.log.evict(4, 0)
   },
-  'RAFT-I6': (core) => {
+  'exactly the leader has leader state': (core) => {
     core.role = 'follower'
   },
-  'RAFT-I7': (core) => {
+  'a leader voted for itself in its term': (core) => {
     core.vote = peerId(2)
   },
-  'RAFT-I8': (core) => {
+  'the quorums of consecutive configurations intersect': (core) => {
     core.configurations.append(3, configurationOf([7, 8, 9]))
   },
-  'RAFT-I9': (core) => {
+  'a leader tracks the progress of exactly the other members': (core) => {
     core.leadership?.progress.delete(peerId(2))
   },
-  'RAFT-I10': (core) => {
+  'match < next <= last + 1': (core) => {
     const progress = core.leadership?.progress.get(peerId(2))
     if (progress) progress.match = 99
   },
-  'RAFT-I11': (core) => {
+  'reads wait at an index committed in this term': (core) => {
     core.leadership?.reads.begin(core.commit + 5)
   },
-  'RAFT-I12': (core) => {
+  'a quiescent leader is idle': (core) => {
     core.quiescent = true
     core.leadership?.reads.wait({ origin: 'local', token: 1 })
   },
 }
 
-for (const [number, corrupt] of Object.entries(CORRUPTIONS)) {
-  test(`a violation of ${number} is detected`, () => {
+for (const [invariant, corrupt] of Object.entries(CORRUPTIONS)) {
+  test(`a violation of "${invariant}" is detected`, () => {
     const { machine } = healthyGroup().peer(1)
     assert.deepEqual(checkPeerInvariants(machine), [])
     corrupt(machine.core)
     const violations = checkPeerInvariants(machine)
     assert.ok(
-      violations.some((line) => line.startsWith(`${number}:`)),
+      violations.some((line) => line.startsWith(invariant)),
       violations.join('\n'),
     )
   })
@@ -82,22 +82,22 @@ function violationsAfter(corrupt: (network: Network) => number): string {
   return checker.observe(network.peer(id).machine).join('\n')
 }
 
-test('R1: detects two leaders in one term', () => {
+test('detects two leaders in one term', () => {
   const violations = violationsAfter((network) => {
     const { core } = network.peer(2).machine
     core.role = 'leader'
     return 2
   })
-  assert.match(violations, /R1: peers 1 and 2 both led term 1/)
+  assert.match(violations, /peers 1 and 2 both led term 1/)
 })
 
-test('R2: detects a leader that overwrites its own log', () => {
+test('detects a leader that overwrites its own log', () => {
   const violations = violationsAfter((network) => {
     const { log } = network.peer(1).machine.core
     log.truncateFrom(log.lastIndex)
     return 1
   })
-  assert.match(violations, /R2: leader 1/)
+  assert.match(violations, /leader 1/)
 })
 
 const entry = (index: number, term: number, text: string) =>
@@ -115,11 +115,11 @@ function divergentPeer(): string {
   return checker.observe(network.peer(2).machine).join('\n')
 }
 
-test('R3: detects logs that match at an entry but differ before it', () => {
-  assert.match(divergentPeer(), /R3: peer 2 has a different log up to index 4, term 1/)
+test('detects logs that match at an entry but differ before it', () => {
+  assert.match(divergentPeer(), /peer 2 has a different log up to index 4, term 1/)
 })
 
-test('R3: accepts entries that were committed and compacted between two observations', () => {
+test('accepts entries that were committed and compacted between two observations', () => {
   const network = new Network([1, 2, 3], { catchUpEntries: 0 })
   const leader = network.elect(1)
   const checker = new RaftSafetyChecker()
@@ -132,19 +132,19 @@ test('R3: accepts entries that were committed and compacted between two observat
   for (const peer of network.all) assert.deepEqual(checker.observe(peer.machine), [])
 })
 
-test('R5: detects a log base that no log contained', () => {
+test('detects a log base that no log contained', () => {
   const violations = violationsAfter((network) => {
     network.peer(2).machine.core.log.reset(9, 1)
     return 2
   })
-  assert.match(violations, /R5: no log contained the base of peer 2 at index 9, term 1/)
+  assert.match(violations, /no log contained the base of peer 2 at index 9, term 1/)
 })
 
-test('R5: detects peers that commit different entries', () => {
-  assert.match(divergentPeer(), /R5: peer 2 committed a different log up to index 2/)
+test('detects peers that commit different entries', () => {
+  assert.match(divergentPeer(), /peer 2 committed a different log up to index 2/)
 })
 
-test('R4: detects a leader that lacks committed entries', () => {
+test('detects a leader that lacks committed entries', () => {
   const violations = violationsAfter((network) => {
     const { core } = network.peer(2).machine
     core.log.truncateFrom(3)
@@ -152,18 +152,18 @@ test('R4: detects a leader that lacks committed entries', () => {
     core.role = 'leader'
     return 2
   })
-  assert.match(violations, /R4: leader 2 lacks/)
+  assert.match(violations, /leader 2 lacks/)
 })
 
-test('R6: detects a decreased commit index and a changed vote', () => {
+test('detects a decreased commit index and a changed vote', () => {
   const regressed = violationsAfter((network) => {
     network.peer(2).machine.core.commit = 1
     return 2
   })
-  assert.match(regressed, /R6: the commit index of peer 2 decreased/)
+  assert.match(regressed, /the commit index of peer 2 decreased/)
   const revoted = violationsAfter((network) => {
     network.peer(2).machine.core.vote = peerId(3)
     return 2
   })
-  assert.match(revoted, /R6: peer 2 changed its vote/)
+  assert.match(revoted, /peer 2 changed its vote/)
 })

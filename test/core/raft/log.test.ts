@@ -79,7 +79,7 @@ test('a slice respects the byte limit, except for a single larger entry', () => 
   assert.deepEqual(indexes(5, 1e9), [])
 })
 
-test('the conflict hint skips one term at a time (3.5)', () => {
+test('the conflict hint skips one term at a time (dissertation 3.5)', () => {
   const log = new RaftLog(0, 0)
   for (const term of [1, 1, 1, 4, 4, 5]) log.append(entryAt(log.lastIndex + 1, term))
   assert.equal(log.findConflictByTerm(6, 4), 5)

@@ -83,7 +83,7 @@ test('the quorums before and after any change intersect', () => {
   )
 })
 
-test('a leader rejects changes until it has committed an entry of its term (4.1)', () => {
+test('a leader rejects changes until it has committed an entry of its term (dissertation 4.1)', () => {
   const network = new Network([1, 2, 3])
   const leader = network.peer(1)
   leader.step({ type: 'campaign' })
@@ -97,7 +97,7 @@ test('a leader rejects changes until it has committed an entry of its term (4.1)
   assert.ok(leader.machine.change(change(step('add-learner', 4))).ok)
 })
 
-test('a leader rejects a change while another is uncommitted (4.1)', () => {
+test('a leader rejects a change while another is uncommitted (dissertation 4.1)', () => {
   const network = new Network([1, 2, 3])
   const leader = network.elect(1)
   network.isolate(1)
@@ -133,7 +133,7 @@ test('a learner that is far behind is not promoted', () => {
   assert.ok(leader.machine.change(change(step('add-voter', 2))).ok)
 })
 
-test('a removed leader may still be needed to commit its own removal (4.2.2)', () => {
+test('a removed leader may still be needed to commit its own removal (dissertation 4.2.2)', () => {
   const network = new Network([1, 2])
   network.elect(1)
   network.isolate(1)

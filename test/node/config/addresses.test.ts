@@ -48,7 +48,7 @@ const ADVERTISED: readonly (readonly [sets: string, address: string, machine?: s
   ['client.advertise=[2001:db8::1]:80', '[2001:db8::1]:80'],
 ]
 
-it('R4 advertises a valid address for every kind of host', () => {
+it('advertises a valid address for every kind of host', () => {
   for (const [sets, address, machine = MACHINE] of ADVERTISED) {
     const { client, links } = configWith(sets)
     assert.equal(
@@ -62,7 +62,7 @@ it('R4 advertises a valid address for every kind of host', () => {
   assert.equal(advertisedAddress(configWith('', environment).client, ''), '[::1]:2379')
 })
 
-it('R4 commands dial a listener at an address that this machine reaches', () => {
+it('commands dial a listener at an address that this machine reaches', () => {
   const dialed = { '0.0.0.0': '127.0.0.1', '::': '127.0.0.1', '::1': '[::1]' }
   for (const [host, expected] of Object.entries(dialed)) {
     const config = configWith(`http.host=${host} http.advertise=lb.example`)
@@ -70,7 +70,7 @@ it('R4 commands dial a listener at an address that this machine reaches', () => 
   }
 })
 
-it('R4 rejects addresses that cannot work, and names the key', () => {
+it('rejects addresses that cannot work, and names the key', () => {
   const advertised = ['0.0.0.0', '[::]:1', 'a:0', 'a:65536', 'http://a', 'fe80::1%eth0', '']
   for (const set of [
     ...advertised.map((value) => `client.advertise=${value}`),
@@ -87,7 +87,7 @@ it('R4 rejects addresses that cannot work, and names the key', () => {
 const directory = mkdtempSync(join(tmpdir(), 'plasma-addresses-'))
 after(() => rmSync(directory, { recursive: true }))
 
-it('R4 init writes dialable bootstrap addresses, and certificates for the advertised host', async () => {
+it('init writes dialable bootstrap addresses, and certificates for the advertised host', async () => {
   const base = { nodes: 'n1', name: 'demo', port: '2379', access: 'iam', tls: true } as const
   const hosts = ['0.0.0.0', '::', '[2001:db8::1]', 'fe80::1%eth0', 'db.example']
   const cases = [...hosts.map((host) => ({ host })), { host: '::', advertise: 'lb.example' }]

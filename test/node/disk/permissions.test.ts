@@ -1,4 +1,4 @@
-/** E6: overly permissive modes of existing directories and files are tightened. */
+/** Overly permissive modes of existing directories and files are tightened. */
 
 import assert from 'node:assert/strict'
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'

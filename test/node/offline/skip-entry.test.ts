@@ -52,7 +52,7 @@ async function keysAt(cluster: InlineCluster, name: NodeName): Promise<string[]>
   return outcome.value.kvs.map(({ key }) => text(key))
 }
 
-test('P4 a batch that throws is skipped entirely, and a lagging member needs no action', async (t) => {
+test('a batch that throws is skipped entirely, and a lagging member needs no action', async (t) => {
   poison(t.mock, new Error('injected'))
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 3, log })
@@ -82,7 +82,7 @@ test('P4 a batch that throws is skipped entirely, and a lagging member needs no 
   assert.equal(log.text, '')
 })
 
-test('P4 the failing entry is identified among others, and a member that has not skipped it stays stuck', async (t) => {
+test('the failing entry is identified among others, and a member that has not skipped it stays stuck', async (t) => {
   poison(t.mock, new Error('injected'))
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 3, log })
@@ -108,7 +108,7 @@ test('P4 the failing entry is identified among others, and a member that has not
   assert.deepEqual(await keysAt(cluster, forgotten), ['first', 'last'])
 })
 
-test('P4 wrong arguments and applied entries are rejected', async (t) => {
+test('wrong arguments and applied entries are rejected', async (t) => {
   poison(t.mock, new Error('injected'))
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 1, log })
@@ -123,7 +123,7 @@ test('P4 wrong arguments and applied entries are rejected', async (t) => {
   await assertRejected({ index: request.index - 1 }, /is past entry/)
 })
 
-test('P4 damage on the disk of one member is not offered for skipping', async (t) => {
+test('damage on the disk of one member is not offered for skipping', async (t) => {
   poison(t.mock, new CorruptRecord('injected'))
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 1, log })
@@ -134,7 +134,7 @@ test('P4 damage on the disk of one member is not offered for skipping', async (t
   assert.deepEqual(failures(log), [])
 })
 
-test('P4 an entry of a region is skipped in the same way', async (t) => {
+test('an entry of a region is skipped in the same way', async (t) => {
   const log = new ErrorLog()
   const cluster = new RegionCluster({ nodes: 3, log })
   await cluster.bootstrap()

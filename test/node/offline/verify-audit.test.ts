@@ -72,7 +72,7 @@ function linksFrom(start: ChainHead, length: number, reason = ''): Bytes[] {
   return links
 }
 
-describe('security 28: audit chains in the data directories of stopped nodes', () => {
+describe('audit chains in the data directories of stopped nodes', () => {
   let root: string
   let first: DataDirectory
   let second: DataDirectory

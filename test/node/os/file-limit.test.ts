@@ -1,4 +1,4 @@
-/** E4: the connection limits that are derived from the open file limit. */
+/** The connection limits that are derived from the open file limit. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'

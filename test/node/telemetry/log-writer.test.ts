@@ -1,4 +1,4 @@
-/** E1: the log writer over destinations that fail, stall and recover. */
+/** The log writer over destinations that fail, stall and recover. */
 
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'

@@ -1,4 +1,4 @@
-/** E1: the state of standard output never blocks or crashes a process that logs, on any thread. */
+/** The state of standard output never blocks or crashes a process that logs, on any thread. */
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'

@@ -60,7 +60,7 @@ afterEach(async () => {
   for (const directory of directories) await rm(directory, { recursive: true, force: true })
 })
 
-test('R-18 a request reaches a worker of another node, and the reply returns', async () => {
+test('a request reaches a worker of another node, and the reply returns', async () => {
   const network = new LoopbackNetwork()
   const n1 = await joinNode(network, N1)
   await joinNode(network, N2)
@@ -76,7 +76,7 @@ test('R-18 a request reaches a worker of another node, and the reply returns', a
   assert.equal(total, 4)
 })
 
-test('R-18 a large reply takes the bulk lane, and a small one the raft lane', async () => {
+test('a large reply takes the bulk lane, and a small one the raft lane', async () => {
   const node = await joinNode(new LoopbackNetwork(), N1)
   const codec = new Codec([echo])
   node.up(identityOf(N2))
@@ -99,7 +99,7 @@ test('R-18 a large reply takes the bulk lane, and a small one the raft lane', as
   assert.equal(await laneOfReply(5000), 'bulk')
 })
 
-test('R-16 a request that a full link refuses fails at once', async () => {
+test('a request that a full link refuses fails at once', async () => {
   const node = await joinNode(new LoopbackNetwork(), N1)
   node.attach({ send: () => false, reject: assert.fail, peers: () => [], close: async () => {} })
   node.up({ ...identityOf(N2), shards: 8 })
@@ -128,11 +128,11 @@ async function rejectionFor(frame: Uint8Array): Promise<string> {
 const frameOf = (shard: number, ...tuples: unknown[]): Uint8Array =>
   encodeFrames(shard, 'raft', tuples)[0] as Uint8Array
 
-test('R-18 an invalid frame header closes the link', async () => {
+test('an invalid frame header closes the link', async () => {
   assert.match(await rejectionFor(new Uint8Array(100)), /^n2: malformed message: frame.magic/)
 })
 
-test('R-18 a frame that a worker cannot decode closes the link', async () => {
+test('a frame that a worker cannot decode closes the link', async () => {
   const tuple = new Codec([counter]).encode({
     type: 'request',
     id: 1,
@@ -145,7 +145,7 @@ test('R-18 a frame that a worker cannot decode closes the link', async () => {
   assert.equal(reason, 'n2: malformed message: add.amount must be an integer')
 })
 
-test('R-18 a forged sender address closes the link', async () => {
+test('a forged sender address closes the link', async () => {
   const forged = new Codec([echo]).encode({
     type: 'message',
     to: refOf('echo'),

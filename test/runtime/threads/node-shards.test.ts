@@ -158,7 +158,7 @@ const keyOn = (shard: number): string => {
   return key
 }
 
-test('R-19 a worker that crashes under load restarts with all acknowledged writes, while the other keeps running', async () => {
+test('a worker that crashes under load restarts with all acknowledged writes, while the other keeps running', async () => {
   const node = await start()
   const crashing = new Load(node, keyOn(1), SHORT_TIMEOUT_MS)
   const steady = new Load(node, keyOn(2), TIMEOUT_MS)
@@ -178,7 +178,7 @@ test('R-19 a worker that crashes under load restarts with all acknowledged write
   assert.ok(total <= crashing.acknowledged + crashing.failures)
 })
 
-test('R-19 an exception outside any actor crashes only its shard', async () => {
+test('an exception outside any actor crashes only its shard', async () => {
   const node = await start()
   await addTo(node, keyOn(1), 7)
   await node.request(1, 'throw-outside')
@@ -189,7 +189,7 @@ test('R-19 an exception outside any actor crashes only its shard', async () => {
   assert.deepEqual(fatalErrors, [])
 })
 
-test('R-19 a shard that crashes too often stops the node with one message', async () => {
+test('a shard that crashes too often stops the node with one message', async () => {
   const node = await start({
     restart: { delayMs: 1, maxDelayMs: 1, intensity: 1, periodMs: 60_000 },
   })
@@ -203,7 +203,7 @@ test('R-19 a shard that crashes too often stops the node with one message', asyn
   assert.match(fatalErrors[0] ?? '', /^shard 1 crashed too often; last error: /)
 })
 
-test('R-12 a fault injected into an actor fails only one input', async () => {
+test('a fault injected into an actor fails only one input', async () => {
   const node = await start()
   await addTo(node, keyOn(1), 3)
   const response = await node.request(1, 'throw', { kind: 'counter', key: keyOn(1) })
@@ -227,7 +227,7 @@ test('fault injection is rejected unless it is enabled', async () => {
   )
 })
 
-test('R-18 worker threads exchange messages directly', async () => {
+test('worker threads exchange messages directly', async () => {
   const node = await start()
   node.external.send(relay.ref(N1, '1'), { kind: 'bounce', hops: 100 })
   for (;;) {
@@ -243,7 +243,7 @@ test('R-18 worker threads exchange messages directly', async () => {
   }
 })
 
-test('R-19 a hung worker is logged, and so is its recovery', async () => {
+test('a hung worker is logged, and so is its recovery', async () => {
   const lines: string[] = []
   const record = (fields: object, message: string): void => {
     if ('shard' in fields && fields.shard === 1) lines.push(message)
@@ -256,7 +256,7 @@ test('R-19 a hung worker is logged, and so is its recovery', async () => {
   assert.deepEqual(lines.slice(0, 2), ['shard is unresponsive', 'shard is responsive again'])
 })
 
-test('R-8 a gap in the batch ring of a worker stops the node with one message', async () => {
+test('a gap in the batch ring of a worker stops the node with one message', async () => {
   const node = await start()
   // Each addition is its own batch, because the next is sent only after the reply.
   for (let i = 1; i <= 5; i++) assert.equal(await addTo(node, keyOn(1), 1), i)
@@ -272,7 +272,7 @@ test('R-8 a gap in the batch ring of a worker stops the node with one message', 
   })
 })
 
-test('R-19 a worker module that cannot be loaded stops the node with one message', async () => {
+test('a worker module that cannot be loaded stops the node with one message', async () => {
   const missing = fileURLToPath(new URL('../support/no-such-worker.ts', import.meta.url))
   await start({ workers: 1, module: { filename: missing, name: 'runShard' } })
   while (fatalErrors.length === 0) await new Promise((resolve) => setImmediate(resolve))

@@ -2,7 +2,7 @@
  * The write path of a region's leader. A command gets a timestamp, passes through the evaluator, and
  * is acknowledged once its entry is applied here.
  *
- * C-1: a command is proposed at most once. C-2: a rejected command has had no effect. If leadership
+ * A command is proposed at most once, and a rejected command has had no effect. If leadership
  * or time runs out, a command that may be in the log fails as `undetermined`.
  */
 

@@ -63,7 +63,7 @@ export class DueHeap<Field extends string, T extends Record<Field, number>> {
   checkInvariants(): void {
     for (let index = 1; index < this.#times.length; index++) {
       const parent = this.#times[(index - 1) >>> 1] as number
-      assert(parent <= (this.#times[index] as number), 'LEASE-I7: the heap is out of order')
+      assert(parent <= (this.#times[index] as number), 'the heap is out of order')
     }
   }
 

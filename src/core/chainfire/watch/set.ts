@@ -173,7 +173,10 @@ export class WatchSet {
   checkInvariants(): void {
     this.#watchers.checkInvariants()
     const synced = this.watcherCount - this.unsyncedCount
-    assert(this.#requests.size > 0 || synced === this.#watchers.synced.size, 'WATCH-I4: synced')
+    assert(
+      this.#requests.size > 0 || synced === this.#watchers.synced.size,
+      'synced watchers differ',
+    )
   }
 
   #request(streamId: number, handle: (stream: WatchStream) => void): readonly WatchEffect[] {

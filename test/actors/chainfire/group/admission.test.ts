@@ -43,7 +43,7 @@ test('as level 0 files pile up, bulk work is delayed first and then writes are r
   assert.deepEqual(decisions(11), [false, 'overloaded', 'overloaded'])
 })
 
-test('N2 on a nearly full disk only commands that free space are admitted, down to a reserve', () => {
+test('on a nearly full disk only commands that free space are admitted, down to a reserve', () => {
   const lowSpace = admissionWith({ freeBytes: 200 * MIB })
   for (const command of [
     put('k', 'v'),
@@ -64,7 +64,7 @@ test('N2 on a nearly full disk only commands that free space are admitted, down 
   assert.equal(admissionWith({ freeBytes: 100 * MIB }).check(remove), 'no-space')
 })
 
-test('N2 the commands of a batch are checked too', () => {
+test('the commands of a batch are checked too', () => {
   const { checkEncoded } = admissionWith({ freeBytes: 200 * MIB })
   const batchOf = (command: Command): Bytes =>
     encodeBatch(Array.from({ length: 200 }, () => encodeCommand(command)))

@@ -18,7 +18,7 @@ const ALL = { rangeEnd: Uint8Array.of(0) }
 /** Without a cache, apply reads every value from the store. */
 const limits = { valueCacheBytes: 1, compactionBatchLimit: 2, sliceWork: 10, pagePairs: 2 }
 
-test('P1 no sequence of batches makes an actor throw or members diverge', async () => {
+test('no sequence of batches makes an actor throw or members diverge', async () => {
   const batches = fc.array(fc.array(acceptedCommand, { maxLength: 5 }), { minLength: 8 })
   await fc.assert(
     fc.asyncProperty(batches, async (rounds) => {
@@ -48,7 +48,7 @@ test('P1 no sequence of batches makes an actor throw or members diverge', async 
   )
 })
 
-test('P2 a command that members could not decode never reaches the log', async () => {
+test('a command that members could not decode never reaches the log', async () => {
   const log = new ErrorLog()
   const cluster = new InlineCluster({ nodes: 1, log })
   const router = cluster.router(await cluster.leader())
@@ -67,7 +67,7 @@ test('P2 a command that members could not decode never reaches the log', async (
   assert.equal(log.text, '')
 })
 
-test('P1 the events and the result of deleting over a million keys can cross threads', () => {
+test('the events and the result of deleting over a million keys can cross threads', () => {
   const kv = { ...putRequest('k'), createRevision: 2, modRevision: 2, version: 1 }
   const repeated = <T>(value: T): T[] => Array(2 ** 20 + 1).fill(value)
   const events = repeated({ type: 'delete', kv, previousRevision: 2 } as const)

@@ -9,7 +9,7 @@ const [one, two, three] = [peerId(1), peerId(2), peerId(3)]
 const followerView = { self: one, leader: two, voters: [one, two, three], electionMs: 1000 }
 const leaderView = { ...followerView, leader: one }
 
-test('T9 a timeout shortly before an election is attributed to the failed leader', () => {
+test('a timeout shortly before an election is attributed to the failed leader', () => {
   const connectivity = new Connectivity()
   assert.equal(connectivity.timeoutReason(0, followerView), 'timeout')
   connectivity.onElected(10_000)
@@ -18,7 +18,7 @@ test('T9 a timeout shortly before an election is attributed to the failed leader
   assert.equal(connectivity.timeoutReason(10_001, followerView), 'timeout')
 })
 
-test('T9 a follower reports a lost connection if its leader was silent during the request', () => {
+test('a follower reports a lost connection if its leader was silent during the request', () => {
   const connectivity = new Connectivity()
   connectivity.onSilent(three)
   assert.equal(connectivity.timeoutReason(5000, followerView), 'timeout')
@@ -29,7 +29,7 @@ test('T9 a follower reports a lost connection if its leader was silent during th
   assert.equal(connectivity.timeoutReason(6500, followerView), 'timeout')
 })
 
-test('T9 a leader reports a lost connection if it could not reach a majority', () => {
+test('a leader reports a lost connection if it could not reach a majority', () => {
   const connectivity = new Connectivity()
   connectivity.onSilent(two)
   assert.equal(connectivity.timeoutReason(5000, leaderView), 'timeout')

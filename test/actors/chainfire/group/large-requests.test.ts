@@ -72,7 +72,7 @@ test('a watcher gets a revision that exceeds a page, without a further write', a
   assert.deepEqual(keys, KEYS)
 })
 
-test('A-I2 a member that crashes in the middle of a command applies it again', async () => {
+test('a member that crashes in the middle of a command applies it again', async () => {
   const { cluster, leader, write, log } = await start(3)
   const follower = cluster.names.find((name) => name !== leader) as NodeName
   await cluster.world.advance(300)

@@ -23,7 +23,7 @@ const values = async (cluster: InlineCluster, node: NodeName, request: TxnReques
   })
 }
 
-test('X11 every member serves a linearizable read-only transaction without a log entry', async () => {
+test('every member serves a linearizable read-only transaction without a log entry', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
   const leader = await cluster.leader()
   unwrap(await cluster.resolve(cluster.router(leader).write(put('a', '1'))))
@@ -41,7 +41,7 @@ test('X11 every member serves a linearizable read-only transaction without a log
   }
 })
 
-test('X11 without a quorum only a transaction of serializable ranges succeeds', async () => {
+test('without a quorum only a transaction of serializable ranges succeeds', async () => {
   const cluster = new InlineCluster({ nodes: 3 })
   const leader = await cluster.leader()
   unwrap(await cluster.resolve(cluster.router(leader).write(put('a', '1'))))
@@ -51,7 +51,7 @@ test('X11 without a quorum only a transaction of serializable ranges succeeds', 
   assert.deepEqual(await values(cluster, leader, readOnlyTxn(true, 'a')), ['1'])
 })
 
-test('K16 a physical compaction completes once the superseded rows are deleted', async () => {
+test('a physical compaction completes once the superseded rows are deleted', async () => {
   const limits = { compactionBatchLimit: 10, compactionPauseMs: 50 }
   const cluster = new InlineCluster({ nodes: 1, limits })
   const leader = await cluster.leader()

@@ -116,7 +116,7 @@ test('an expired request is not forwarded to another node', async () => {
   assert.equal(fault.dropped, 1)
 })
 
-test('R-7 the oracle and driver send only the documented messages without waiting for the disk', async () => {
+test('the oracle and driver send only the documented messages without waiting for the disk', async () => {
   const seen = new Set<string>()
   const record = recordUnbuffered(seen, 1)
   const wrapActor = (definition: ActorDefinition) =>

@@ -58,7 +58,7 @@ describe('an access token', () => {
     assert.deepEqual(await read(await signAccessToken(claims, signer)), { ok: true, claims })
   })
 
-  it('security 1: cannot choose its algorithm: none, HMAC with the public key, or another key type', async () => {
+  it('cannot choose its algorithm: none, HMAC with the public key, or another key type', async () => {
     const body = encodeSegment(claims)
     for (const alg of ['none', 'None', '']) {
       const token = `${encodeSegment({ alg, typ: 'at+jwt', kid: pair.kid })}.${body}.`
@@ -75,7 +75,7 @@ describe('an access token', () => {
     assert.equal(await faultOf(await signAccessToken(claims, other)), 'forged')
   })
 
-  it('security 2: needs a known key, a well-formed key ID and no critical headers', async () => {
+  it('needs a known key, a well-formed key ID and no critical headers', async () => {
     const attackerPair = await newKeyPair(root, secureRandomBytes)
     const { key } = (await openKeyPair(attackerPair, root)) as SigningKey
     assert.equal(await faultOf(await signAccessToken(claims, { ...signer, key })), 'forged')
@@ -97,7 +97,7 @@ describe('an access token', () => {
     )
   })
 
-  it('security 3: needs the right type, issuer, audience, claims, size and syntax', async () => {
+  it('needs the right type, issuer, audience, claims, size and syntax', async () => {
     assert.equal(await faultOf(await signJwt(claims, 'JWT', signer)), 'invalid-claims')
     for (const name of ['iss', 'aud', 'exp', 'iat', 'jti', 'sub', 'client_id']) {
       const { [name as 'iss']: _, ...rest } = claims
@@ -117,14 +117,14 @@ describe('an access token', () => {
     }
   })
 
-  it('security 4: tolerates 30 s of clock skew and no more', async () => {
+  it('tolerates 30 s of clock skew and no more', async () => {
     const token = await signAccessToken(claims, signer)
     const faultAt = (seconds: number) => faultOf(token, { nowMs: (NOW + seconds) * 1000 })
     assert.deepEqual([await faultAt(929), await faultAt(931)], ['none', 'expired'])
     assert.deepEqual([await faultAt(-29), await faultAt(-31)], ['none', 'invalid-claims'])
   })
 
-  it('security 5: is signed by a key that only the root key decrypts', async () => {
+  it('is signed by a key that only the root key decrypts', async () => {
     assert.equal(await openKeyPair(pair, newRootKey(secureRandomBytes)), undefined)
     assert.equal(await openKeyPair({ ...pair, kid: 'other' }, root), undefined)
   })

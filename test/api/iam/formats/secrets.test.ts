@@ -20,7 +20,7 @@ import { secureRandomBytes } from '../../../../src/runtime/threads/system.ts'
 
 const SESSION = 'ab'.repeat(16)
 
-describe('security 25, 29: an API key', () => {
+describe('an API key', () => {
   const apiKey = newApiKey(secureRandomBytes)
   it('is identified by the hash of its secret', () => {
     const parsed = parseApiKey(apiKey.text)
@@ -60,7 +60,7 @@ describe('a refresh token', () => {
   })
 })
 
-describe('security 5: the root key', () => {
+describe('the root key', () => {
   const root = newRootKey(secureRandomBytes)
   it('decrypts only with the right secret, label and ciphertext', () => {
     const sealed = seal(root, keyOfSecret('current'), 'root', secureRandomBytes)

@@ -160,7 +160,7 @@ describe('the OAuth endpoints', { timeout: 600_000 }, () => {
     await assert.rejects(wide, { error: 'invalid_scope' })
   })
 
-  it('security 14, 26: do not support the password, authorization code and implicit grants', async () => {
+  it('do not support the password, authorization code and implicit grants', async () => {
     for (const grant of ['password', 'authorization_code', 'implicit', '__proto__']) {
       const response = await post('token', { grant_type: grant, username: 'a', password: 'b' })
       assert.deepEqual(await errorOf(response), [400, 'unsupported_grant_type'])
@@ -171,7 +171,7 @@ describe('the OAuth endpoints', { timeout: 600_000 }, () => {
     assert.deepEqual(types, [])
   })
 
-  it('security 9, 25: give the same error for every failed authentication, and audit it', async () => {
+  it('give the same error for every failed authentication, and audit it', async () => {
     const grant = { grant_type: 'client_credentials' }
     const other = await newKey('')
     for (const clientAuth of [
@@ -197,7 +197,7 @@ describe('the OAuth endpoints', { timeout: 600_000 }, () => {
     assert.equal(world.events.at(-1)?.action, 'iam:token:exchange')
   })
 
-  it('security 25: rate limit failed logins and send Retry-After', async () => {
+  it('rate limit failed logins and send Retry-After', async () => {
     const grant = { grant_type: 'client_credentials', client_id: 'mallory', client_secret: 'x' }
     for (let i = 0; i < 10; i++) assert.equal((await post('token', grant)).status, 401)
     const response = await post('token', grant)
@@ -224,7 +224,7 @@ describe('the OAuth endpoints', { timeout: 600_000 }, () => {
     }
   })
 
-  it('security 32: forbid caching, framing and cross-origin access', async () => {
+  it('forbid caching, framing and cross-origin access', async () => {
     const response = await post('token', 'grant_type=a&grant_type=b')
     assert.deepEqual(await errorOf(response), [400, 'invalid_request'])
     assert.equal(response.headers.get('cache-control'), 'no-store')

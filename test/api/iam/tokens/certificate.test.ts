@@ -6,7 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import { certificatePrincipal } from '../../../../src/api/iam/tokens/authenticator.ts'
 import { TestCertificates } from '../../../support/certificates.ts'
 
-describe('security 13: a client certificate', () => {
+describe('a client certificate', () => {
   let certificates: TestCertificates
   before(async () => {
     certificates = await TestCertificates.create()

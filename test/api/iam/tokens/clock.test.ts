@@ -42,7 +42,7 @@ async function skewed<T>(ms: number, run: () => Promise<T>): Promise<T> {
   return result
 }
 
-it('security 4: K4 after a date that was ahead, tokens are issued and those dated ahead are rejected', async () => {
+it('after a date that was ahead, tokens are issued and those dated ahead are rejected', async () => {
   const { issue, accepts } = await setUp()
   const earlier = await issue()
   const ahead = await skewed(DAY_MS, async () => {
@@ -55,7 +55,7 @@ it('security 4: K4 after a date that was ahead, tokens are issued and those date
   assert.ok(await accepts((await issue()).token))
 })
 
-it('K4 a date that is ahead deletes no revocation; elapsed time does', async () => {
+it('a date that is ahead deletes no revocation; elapsed time does', async () => {
   const { node, issue, accepts } = await setUp()
   const revokeAnother = async () => unwrap(await node.service.revoke((await issue()).token))
   const { id, token } = await issue()
@@ -70,7 +70,7 @@ it('K4 a date that is ahead deletes no revocation; elapsed time does', async () 
 })
 
 for (const skewMs of [DAY_MS, -DAY_MS]) {
-  it(`K4 revoke-all with the date off by ${skewMs} ms ends what came before it, and nothing later`, async () => {
+  it(`revoke-all with the date off by ${skewMs} ms ends what came before it, and nothing later`, async () => {
     const { node, issue, accepts, apiKey } = await setUp()
     const credentials = [(await issue()).token, await apiKey(), await skewed(2 * DAY_MS, apiKey)]
     const { refresh } = unwrap(
@@ -87,7 +87,7 @@ for (const skewMs of [DAY_MS, -DAY_MS]) {
 }
 
 for (const skewMs of [DAY_MS, -DAY_MS]) {
-  it(`K4 a change of an issuer and a revoke-all both end logins, after either had a date off by ${skewMs} ms`, async () => {
+  it(`a change of an issuer and a revoke-all both end logins, after either had a date off by ${skewMs} ms`, async () => {
     const { node, accepts } = await setUp()
     const id = skewMs > 0 ? 'ahead' : 'behind'
     const federated = { kind: 'federated', id: `${id}#u1` } as const

@@ -12,7 +12,7 @@ import { TokenCache } from '../../../../src/core/iam/token/cache.ts'
 import type { IssuerRecord } from '../../../../src/core/iam/token/records.ts'
 import { ManualClock, reasonOf, unwrap } from '../../../support/token-cluster.ts'
 
-describe('security 11: fetching from an external issuer', { timeout: 60_000 }, () => {
+describe('fetching from an external issuer', { timeout: 60_000 }, () => {
   let server: Server
   let origin: string
   let respond: RequestListener = (_request, response) => response.end('{"a":1}')
@@ -117,7 +117,7 @@ describe('a token of an external issuer', () => {
     pages.set(keys, { keys: [jwk, { kty: 'oct', k: 'c2VjcmV0', kid: 'k2' }] })
   })
 
-  it('security 12: maps to a principal of that issuer only if its claims match', async () => {
+  it('maps to a principal of that issuer only if its claims match', async () => {
     const principal = { kind: 'federated', id: 'corp#u1' }
     assert.deepEqual(unwrap(await federation.authenticate(await token())), principal)
     const wrong = [{ iss: `${ISSUER}/` }, { aud: 'other' }, { groups: ['guests'] }, { sub: '' }]
@@ -141,7 +141,7 @@ describe('a token of an external issuer', () => {
     })
     assert.equal(unwrap(await staleNode.authenticate(await token())).id, 'corp#u1')
   })
-  it('security 10: with an unknown key causes one fetch per 30 s and evicts no cached key', async () => {
+  it('with an unknown key causes one fetch per 30 s and evicts no cached key', async () => {
     const [unknownKey] = await keyPair('k9', 'RS256')
     for (let i = 0; i < 5; i++)
       assert.ok(!(await federation.authenticate(await token({}, unknownKey))).ok)
@@ -154,7 +154,7 @@ describe('a token of an external issuer', () => {
     assert.deepEqual((await Promise.all(attempts)).map(reasonOf), ['denied', 'denied', 'done'])
     assert.equal(fetched.length, 3)
   })
-  it('security 10: is accepted for a limited time while its issuer is unreachable', async () => {
+  it('is accepted for a limited time while its issuer is unreachable', async () => {
     clock.advance(3_600_000)
     assert.equal(reasonOf(await federation.authenticate(await token())), 'done')
     clock.advance(86_400_000)

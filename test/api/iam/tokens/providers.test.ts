@@ -267,7 +267,7 @@ const REJECTED: Record<string, readonly [ProviderCase, RegExp]> = {
   ],
 }
 
-describe('R5 an ID token', { timeout: 120_000 }, () => {
+describe('an ID token', { timeout: 120_000 }, () => {
   for (const [name, testCase] of Object.entries(ACCEPTED)) {
     it(`is accepted with ${name}`, async () => {
       assert.equal(
@@ -313,7 +313,7 @@ describe('R5 an ID token', { timeout: 120_000 }, () => {
   })
 })
 
-describe('R5 a federated principal', { timeout: 300_000 }, () => {
+describe('a federated principal', { timeout: 300_000 }, () => {
   const world = new TokenCluster()
   before(() => world.open())
   after(() => world.close())

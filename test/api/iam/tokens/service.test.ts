@@ -55,7 +55,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(third.keyring.published.length, 1)
   })
 
-  it('security 5: are signed by a new key only after it has been published in advance', async () => {
+  it('are signed by a new key only after it has been published in advance', async () => {
     const old = first.keyring.published[0]?.kid
     world.clock.advance(KEY_ROTATION.periodMs - KEY_ROTATION.cacheMs)
     const before = accessOf(await first.service.issueForClient(clientAs(CI), ''))
@@ -70,7 +70,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.deepEqual(await principalOf(first, after), CI)
   })
 
-  it('security 5: are issued under a new cluster secret only after a node had both secrets', async () => {
+  it('are issued under a new cluster secret only after a node had both secrets', async () => {
     assert.equal(
       reasonOf(await world.node(1, ['next']).service.issueForClient(clientAs(CI), '')),
       'unavailable',
@@ -84,7 +84,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     )
   })
 
-  it('security 6: are invalid on the revoking node at once, and on others after a poll', async () => {
+  it('are invalid on the revoking node at once, and on others after a poll', async () => {
     const token = accessOf(await first.service.issueForClient(clientAs(CI), ''))
     assert.deepEqual(await principalOf(second, token), CI)
     unwrap(await first.service.revoke(token))
@@ -108,7 +108,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(await principalOf(first, token), INVALID)
   })
 
-  it('security 6, 19: are invalid if their principal is disabled or after a revoke-all', async () => {
+  it('are invalid if their principal is disabled or after a revoke-all', async () => {
     const token = accessOf(await first.service.issueForClient(clientAs(ADA), ''))
     assert.deepEqual(await principalOf(first, token), ADA)
     world.disabled.add('user/ada')
@@ -124,7 +124,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     )
   })
 
-  it('security 7: refreshed concurrently on two nodes get the same successor', async () => {
+  it('refreshed concurrently on two nodes get the same successor', async () => {
     const refreshToken = refreshOf(await first.service.issueForFederated(ADA, ''))
     const outcomes = await Promise.all(
       [first, second].map((node) => node.service.refresh(refreshToken, '')),
@@ -136,7 +136,7 @@ describe('tokens', { timeout: 600_000 }, () => {
       assert.deepEqual(await principalOf(third, accessOf(outcome)), ADA)
   })
 
-  it('security 7: of a session are all revoked when a refresh token is reused', async () => {
+  it('of a session are all revoked when a refresh token is reused', async () => {
     const refreshToken = refreshOf(await first.service.issueForFederated(ADA, ''))
     const next = await second.service.refresh(refreshToken, '')
     world.clock.advance(GRACE_MS)
@@ -183,7 +183,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(await principalOf(first, access.token), INVALID)
   })
 
-  it('security 8: are exchanged only for narrower ones, and delegation needs iam:token:act-for', async () => {
+  it('are exchanged only for narrower ones, and delegation needs iam:token:act-for', async () => {
     const token = accessOf(await first.service.issueForClient(clientAs(ADA), 'kv:*'))
     const options = { scope: 'kv:key:read', audience: '' }
     assert.equal(reasonOf(await first.service.exchange(clientAs(CI), token, options)), 'denied')
@@ -205,7 +205,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.deepEqual([claims?.sub, claims?.act], ['user/ada', { sub: 'service-account/ci' }])
   })
 
-  it('security 8: cannot be extended by using them as client credentials', async () => {
+  it('cannot be extended by using them as client credentials', async () => {
     const token = accessOf(await first.service.issueForClient(clientAs(CI), 'kv:*'))
     world.clock.advance(800_000)
     const client = unwrap(await first.clients.bySecret(token))
@@ -213,7 +213,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.deepEqual([access.seconds, access.scope], [100, 'kv:*'])
   })
 
-  it('security 9: can be introspected only by their subject, client or audience', async () => {
+  it('can be introspected only by their subject, client or audience', async () => {
     const token = accessOf(await first.service.issueForClient(clientAs(CI), ''))
     const eve = clientAs({ kind: 'user', id: 'eve' })
     assert.equal(
@@ -227,7 +227,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(await principalOf(first, eveToken), INVALID)
   })
 
-  it('security 25, 29: come from API keys that are stored hashed and valid on all nodes until deleted', async () => {
+  it('come from API keys that are stored hashed and valid on all nodes until deleted', async () => {
     const nowMs = world.clock.wallMs()
     const rest = {
       label: 'build',
@@ -260,14 +260,14 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(reasonOf(await first.credentials.remove(CI, id, NOTE)), 'not-found')
   })
 
-  it('security 13: cannot be replaced by a forwarded certificate header', async () => {
+  it('cannot be replaced by a forwarded certificate header', async () => {
     const subject = 'URI=spiffe://demo/service-account/ci'
     const fields = { 'x-forwarded-client-cert': subject, 'x-ssl-client-s-dn': subject }
     const caller = await first.authenticator.authenticate({ fields, peer: NO_PEER })
     assert.ok(caller instanceof Status)
   })
 
-  it('security 25: are denied after too many failed logins, except for a valid key', async () => {
+  it('are denied after too many failed logins, except for a valid key', async () => {
     const fields = {
       label: '',
       createdMs: world.clock.wallMs(),
@@ -293,7 +293,7 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(await login(uncached, '10.9.9.9'), 'done')
   })
 
-  it('security 27: are returned only after their audit record is durable', async () => {
+  it('are returned only after their audit record is durable', async () => {
     const service = first.serviceFor('10.0.0.1')
     const { access } = unwrap(await service.issueForClient(clientAs(CI), 'kv:*'))
     const { action, principal, source, details } = world.events.at(-1) as TokenEvent

@@ -21,7 +21,7 @@ function stateOf(store: TestStore) {
   }
 }
 
-test('P1 no accepted command throws, and a rejected one changes nothing', () => {
+test('no accepted command throws, and a rejected one changes nothing', () => {
   const step = fc.tuple(acceptedCommand, fc.constantFrom('', '', '', 'compact', 'restart', 'elect'))
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30, size: 'max' }), (steps) => {
@@ -46,7 +46,7 @@ test('P1 no accepted command throws, and a rejected one changes nothing', () => 
   )
 })
 
-test('P1 ignore_value and ignore_lease fail on a key that the transaction deleted before', () => {
+test('ignore_value and ignore_lease fail on a key that the transaction deleted before', () => {
   for (const flag of [{ ignoreValue: true }, { ignoreLease: true }]) {
     const [remove, keep] = [opDelete('a', '\0'), opPut('k', '', flag)]
     const lists: readonly RequestOp[][] = [
@@ -65,7 +65,7 @@ test('P1 ignore_value and ignore_lease fail on a key that the transaction delete
   }
 })
 
-test('P1 ignore_value is unaffected by a delete that is later, covers other keys or is not executed', () => {
+test('ignore_value is unaffected by a delete that is later, covers other keys or is not executed', () => {
   const store = new TestStore()
   store.put('k', 'v')
   const keep = opPut('k', '', { ignoreValue: true })
@@ -76,7 +76,7 @@ test('P1 ignore_value is unaffected by a delete that is later, covers other keys
   assert.equal(store.get('k'), undefined)
 })
 
-test('P3 a member without a waiting client makes the same changes, in slices of any size', () => {
+test('a member without a waiting client makes the same changes, in slices of any size', () => {
   fc.assert(
     fc.property(fc.array(acceptedCommand, { maxLength: 20, size: 'max' }), (commands) => {
       const store = new TestStore()
@@ -100,7 +100,7 @@ test('P3 a member without a waiting client makes the same changes, in slices of 
   )
 })
 
-test('P3 applying a command reads no values for the response', () => {
+test('applying a command reads no values for the response', () => {
   const store = new TestStore()
   for (const key of ['a', 'b']) store.put(key, 'v')
   const ops = [opRange('a', '\0'), opPut('a', 'w', { prevKv: true }), opDelete('b', '', true)]

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { TestStore, text } from './store.ts'
 
-test('C1 a compaction must be above the previous one and at most the current revision; 0 works once', () => {
+test('a compaction must be above the previous one and at most the current revision; 0 works once', () => {
   const store = new TestStore()
   assert.equal(store.compact(0), undefined)
   assert.equal(store.compact(0), 'compacted')
@@ -16,7 +16,7 @@ test('C1 a compaction must be above the previous one and at most the current rev
   assert.equal(store.machine.compactRevision, 2)
 })
 
-test('C2 reads below the compact revision fail, later reads succeed, and superseded versions are deleted', () => {
+test('reads below the compact revision fail, later reads succeed, and superseded versions are deleted', () => {
   const store = new TestStore()
   store.put('a', '1') // 2
   store.put('a', '2') // 3
@@ -30,7 +30,7 @@ test('C2 reads below the compact revision fail, later reads succeed, and superse
   assert.equal(text(store.get('a', 5)?.value as Uint8Array), '3')
 })
 
-test('C2 a tombstone at the compact revision is kept until the next compaction', () => {
+test('a tombstone at the compact revision is kept until the next compaction', () => {
   const store = new TestStore()
   store.put('a') // 2
   store.del('a') // 3
@@ -47,7 +47,7 @@ test('C2 a tombstone at the compact revision is kept until the next compaction',
   store.machine.checkInvariants()
 })
 
-test('C2 a deleted and recreated key keeps only its new generation', () => {
+test('a deleted and recreated key keeps only its new generation', () => {
   const store = new TestStore()
   store.put('a') // 2
   store.del('a') // 3
@@ -59,7 +59,7 @@ test('C2 a deleted and recreated key keeps only its new generation', () => {
   assert.deepEqual([kv?.createRevision, kv?.version], [4, 2])
 })
 
-test('C3 physical compaction runs in bounded steps, interleaved with writes', () => {
+test('physical compaction runs in bounded steps, interleaved with writes', () => {
   const store = new TestStore()
   for (let round = 0; round < 4; round++) for (const key of 'abcdefgh') store.put(key)
   store.compact(store.machine.revision)
@@ -75,7 +75,7 @@ test('C3 physical compaction runs in bounded steps, interleaved with writes', ()
   store.machine.checkInvariants()
 })
 
-test('C3 physical compaction resumes after a restart, and the revision is preserved', () => {
+test('physical compaction resumes after a restart, and the revision is preserved', () => {
   const store = new TestStore()
   for (let i = 0; i < 50; i++) store.put('a', `${i}`)
   store.del('a')
@@ -92,7 +92,7 @@ test('C3 physical compaction resumes after a restart, and the revision is preser
   assert.equal(restarted.restarted().machine.compacting, false)
 })
 
-test('#17780 the revision survives a restart after all keys were deleted and compacted', () => {
+test('the revision survives a restart after all keys were deleted and compacted (etcd issue #17780)', () => {
   const store = new TestStore()
   store.put('a') // 2
   store.del('a') // 3

@@ -59,7 +59,7 @@ it('keeps the revisions and versions of pairs, and compacts all earlier revision
   store.machine.checkInvariants()
 })
 
-it('IMPORT-I1 starts only in an empty store, and rejects other writes until the end', () => {
+it('starts only in an empty store, and rejects other writes until the end', () => {
   const [withKey, withLease] = [new TestStore(), new TestStore()]
   withKey.put('a')
   withLease.grant(1n)
@@ -80,7 +80,7 @@ it('IMPORT-I1 starts only in an empty store, and rejects other writes until the 
   assert.equal(copy(store, 10), 'import-invalid')
 })
 
-it('IMPORT-I2 applies each step of the last run once', () => {
+it('applies each step of the last run once', () => {
   const store = started()
   copy(store, 4, { changes: [pair('a', 5)] })
   copy(store, 4, { changes: [deletion('a', 5)] })
@@ -95,7 +95,7 @@ it('IMPORT-I2 applies each step of the last run once', () => {
   assert.deepEqual([store.machine.revision, store.keys('a', '\0')], [5, []])
 })
 
-it('IMPORT-I4 shows a revision at once, also after a compaction and a restart', () => {
+it('shows a revision at once, also after a compaction and a restart', () => {
   let store = started()
   copy(store, 7, { changes: [pair('a', 3), pair('b', 3), deletion('a', 8), deletion('x', 8)] })
   store.compactPhysically()

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { LeaseRecord } from '../../../../src/core/chainfire/kv/types.ts'
 import { errorOf, TestStore, text } from './store.ts'
 
-test('L1 granting an existing lease ID fails', () => {
+test('granting an existing lease ID fails', () => {
   const store = new TestStore()
   const applied = store.apply({ op: 'lease-grant', id: 7n, ttl: 60 })
   assert.deepEqual(applied.result, { op: 'lease-grant', id: 7n, ttl: 60 })
@@ -16,7 +16,7 @@ test('L1 granting an existing lease ID fails', () => {
   assert.equal(store.machine.revision, 1)
 })
 
-test('L2 a revoke deletes the keys in order in one revision, and creates no revision without keys', () => {
+test('a revoke deletes the keys in order in one revision, and creates no revision without keys', () => {
   const store = new TestStore()
   store.grant(7n)
   for (const key of ['b', 'c', 'a']) store.put(key, '', { lease: 7n })
@@ -36,7 +36,7 @@ test('L2 a revoke deletes the keys in order in one revision, and creates no revi
   store.machine.checkInvariants()
 })
 
-test('L10 a revoke or checkpoint proposed in another term is rejected', () => {
+test('a revoke or checkpoint proposed in another term is rejected', () => {
   const store = new TestStore()
   store.grant(7n, 600)
   const half = { id: 7n, grantIndex: 1, seconds: 300 }
@@ -48,7 +48,7 @@ test('L10 a revoke or checkpoint proposed in another term is rejected', () => {
   assert.equal(errorOf(store.revoke(7n, 3)), undefined)
 })
 
-test('L9 a checkpoint stores the remaining TTL of existing leases, capped at the granted TTL', () => {
+test('a checkpoint stores the remaining TTL of existing leases, capped at the granted TTL', () => {
   const store = new TestStore()
   store.grant(7n, 600)
   const remaining = [
@@ -66,7 +66,7 @@ test('L9 a checkpoint stores the remaining TTL of existing leases, capped at the
   assert.equal(store.machine.lease(7n)?.remaining, 600)
 })
 
-test('L10 a revoke or checkpoint does not affect a later lease with the same ID', () => {
+test('a revoke or checkpoint does not affect a later lease with the same ID', () => {
   const store = new TestStore()
   store.grant(7n, 600)
   const { grantIndex } = store.machine.lease(7n) as LeaseRecord

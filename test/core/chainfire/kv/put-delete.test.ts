@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { errorOf, resultOf, TestStore, text } from './store.ts'
 
-test('K11 every put creates a revision, and create revision and version follow etcd', () => {
+test('every put creates a revision, and create revision and version follow etcd', () => {
   const store = new TestStore()
   store.put('a', 'x')
   store.put('a', 'x')
@@ -15,7 +15,7 @@ test('K11 every put creates a revision, and create revision and version follow e
   assert.equal(store.get('a')?.value.length, 0)
 })
 
-test('K11 a put with an unknown lease is rejected and changes nothing', () => {
+test('a put with an unknown lease is rejected and changes nothing', () => {
   const store = new TestStore()
   const applied = store.put('a', 'x', { lease: 7n })
   assert.equal(errorOf(applied), 'lease-not-found')
@@ -24,7 +24,7 @@ test('K11 a put with an unknown lease is rejected and changes nothing', () => {
   store.machine.checkInvariants()
 })
 
-test('K11, L10 a put moves the key to its lease, or detaches it if it has none', () => {
+test('a put moves the key to its lease, or detaches it if it has none', () => {
   const store = new TestStore()
   store.grant(7n)
   store.grant(8n)
@@ -38,7 +38,7 @@ test('K11, L10 a put moves the key to its lease, or detaches it if it has none',
   assert.equal(store.get('a')?.lease, 0n)
 })
 
-test('K12 prev_kv is the replaced pair, and absent for a new key', () => {
+test('prev_kv is the replaced pair, and absent for a new key', () => {
   const store = new TestStore()
   const previous = () =>
     resultOf(store.put('a', 'y', { prevKv: true }).result, 'put').response.prevKv
@@ -49,7 +49,7 @@ test('K12 prev_kv is the replaced pair, and absent for a new key', () => {
   assert.equal(previous(), undefined)
 })
 
-test('K13 ignore_value keeps the value, and fails for a missing key', () => {
+test('ignore_value keeps the value, and fails for a missing key', () => {
   const store = new TestStore()
   assert.equal(errorOf(store.put('a', '', { ignoreValue: true })), 'key-not-found')
   store.put('a', 'kept')
@@ -61,7 +61,7 @@ test('K13 ignore_value keeps the value, and fails for a missing key', () => {
   assert.equal(errorOf(store.put('a', '', { ignoreValue: true })), 'key-not-found')
 })
 
-test('K14 ignore_lease keeps the lease, and fails for a missing key', () => {
+test('ignore_lease keeps the lease, and fails for a missing key', () => {
   const store = new TestStore()
   assert.equal(errorOf(store.put('a', 'x', { ignoreLease: true })), 'key-not-found')
   store.grant(7n)
@@ -71,7 +71,7 @@ test('K14 ignore_lease keeps the lease, and fails for a missing key', () => {
   assert.deepEqual(store.leaseKeys(7n).map(text), ['a'])
 })
 
-test('K15 a delete uses one revision with a sub revision per key, and none if nothing matches', () => {
+test('a delete uses one revision with a sub revision per key, and none if nothing matches', () => {
   const store = new TestStore()
   for (const key of ['c', 'a', 'b', 'd']) store.put(key, key)
   const applied = store.del('a', 'd', true)
@@ -96,7 +96,7 @@ test('K15 a delete uses one revision with a sub revision per key, and none if no
   assert.deepEqual(store.keys('\0', '\0'), ['d'])
 })
 
-test('K15 deleted keys are detached from their leases', () => {
+test('deleted keys are detached from their leases', () => {
   const store = new TestStore()
   store.grant(7n)
   store.put('a', 'x', { lease: 7n })
@@ -105,7 +105,7 @@ test('K15 deleted keys are detached from their leases', () => {
   assert.equal(store.revoke(7n).events.length, 0)
 })
 
-test('W9 a put event has the new pair, and a delete event has the key and revision', () => {
+test('a put event has the new pair, and a delete event has the key and revision', () => {
   const store = new TestStore()
   const [created] = store.put('a', 'x').events
   assert.deepEqual([created?.type, created?.kv.version, created?.previousRevision], ['put', 1, 0])

@@ -19,7 +19,7 @@ test('an empty store is at revision 1, and its first write has revision 2', () =
   assert.equal(store.put('a').revision, 2)
 })
 
-test('K1 a range selects one key, a half-open interval, all keys from one on, or all keys', () => {
+test('a range selects one key, a half-open interval, all keys from one on, or all keys', () => {
   const store = sampleStore()
   assert.deepEqual(store.keys('b'), ['b'])
   assert.deepEqual(store.keys('a', 'c'), ['a', 'b'])
@@ -27,19 +27,19 @@ test('K1 a range selects one key, a half-open interval, all keys from one on, or
   assert.deepEqual(store.keys('\0', '\0'), ['a', 'b', 'c'])
 })
 
-test('K1 a range end at or below the key returns no keys and no error', () => {
+test('a range end at or below the key returns no keys and no error', () => {
   const store = sampleStore()
   assert.deepEqual(store.range('c', 'a'), { kvs: [], more: false, count: 0 })
   assert.deepEqual(store.range('b', 'b'), { kvs: [], more: false, count: 0 })
 })
 
-test('K1 keys sort as unsigned bytes', () => {
+test('keys sort as unsigned bytes', () => {
   const store = new TestStore()
   for (const key of ['\xff', 'a\0', 'a', '\x80', 'a\xff', 'b']) store.put(key)
   assert.deepEqual(store.keys('\0', '\0'), ['a', 'a\0', 'a\xff', 'b', '\x80', '\xff'])
 })
 
-test('K2, K7 a positive limit truncates the result and sets more', () => {
+test('a positive limit truncates the result and sets more', () => {
   const store = sampleStore()
   assert.deepEqual(store.keys('a', '\0', { limit: 2 }), ['a', 'b'])
   assert.equal(store.range('a', '\0', { limit: 2 }).more, true)
@@ -47,7 +47,7 @@ test('K2, K7 a positive limit truncates the result and sets more', () => {
   assert.equal(store.range('a', '\0', { limit: -1 }).kvs.length, 3)
 })
 
-test('K3 past revisions are readable, and future or compacted ones are rejected', () => {
+test('past revisions are readable, and future or compacted ones are rejected', () => {
   const store = sampleStore()
   assert.equal(text(store.get('b', 3)?.value as Uint8Array), '1')
   assert.equal(store.get('b', 2), undefined)
@@ -58,7 +58,7 @@ test('K3 past revisions are readable, and future or compacted ones are rejected'
   assert.equal(store.range('b', '', { revision: 4 }).kvs[0]?.version, 1)
 })
 
-test('K4 every sort target and order applies before the limit', () => {
+test('every sort target and order applies before the limit', () => {
   const store = sampleStore()
   const sorted = (sortTarget: 'key' | 'version' | 'create' | 'mod' | 'value', limit = 0) => [
     store.keys('a', '\0', { sortTarget, sortOrder: 'ascend', limit }).join(''),
@@ -74,13 +74,13 @@ test('K4 every sort target and order applies before the limit', () => {
   assert.equal(sorted('version')[1]?.at(0), 'b')
 })
 
-test('K4 a sort target without an order sorts ascending', () => {
+test('a sort target without an order sorts ascending', () => {
   const store = sampleStore()
   assert.deepEqual(store.keys('a', '\0', { sortTarget: 'mod' }), ['a', 'c', 'b'])
   assert.deepEqual(store.keys('a', '\0', { sortTarget: 'value' }), ['c', 'a', 'b'])
 })
 
-test('K5 mod and create revision filters are inclusive and apply before the limit', () => {
+test('mod and create revision filters are inclusive and apply before the limit', () => {
   const store = sampleStore()
   assert.deepEqual(store.keys('a', '\0', { minModRevision: 4 }), ['b', 'c'])
   assert.deepEqual(store.keys('a', '\0', { maxModRevision: 4 }), ['a', 'c'])
@@ -90,14 +90,14 @@ test('K5 mod and create revision filters are inclusive and apply before the limi
   assert.equal(store.range('a', '\0', { minModRevision: 4, limit: 2 }).more, false)
 })
 
-test('K6 count ignores limit and filters', () => {
+test('count ignores limit and filters', () => {
   const store = sampleStore()
   assert.equal(store.range('a', '\0', { limit: 1 }).count, 3)
   assert.equal(store.range('a', '\0', { minModRevision: 5 }).count, 3)
   assert.equal(store.range('a', '\0', { revision: 3 }).count, 2)
 })
 
-test('K8 count_only returns only the count', () => {
+test('count_only returns only the count', () => {
   const store = sampleStore()
   const expected = { kvs: [], more: false, count: 3 }
   assert.deepEqual(store.range('a', '\0', { countOnly: true, limit: 1 }), expected)
@@ -107,7 +107,7 @@ test('K8 count_only returns only the count', () => {
   )
 })
 
-test('K9 keys_only omits values but can still sort by them', () => {
+test('keys_only omits values but can still sort by them', () => {
   const store = sampleStore()
   const { kvs } = store.range('a', '\0', { keysOnly: true, sortTarget: 'value' })
   assert.deepEqual(

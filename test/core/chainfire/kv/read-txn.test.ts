@@ -25,7 +25,7 @@ function populatedStore(): TestStore {
   return store
 }
 
-test('X11 a transaction is read-only if both branches contain only ranges', () => {
+test('a transaction is read-only if both branches contain only ranges', () => {
   const read = opRange('a')
   assert.equal(isReadOnly(txn([])), true)
   assert.equal(isReadOnly(txn([compareOf('a', 'mod', 'equal', 0)], [read], [read])), true)
@@ -39,7 +39,7 @@ test('X11 a transaction is read-only if both branches contain only ranges', () =
   assert.equal(isSerializable(txn([compareOf('a', 'mod', 'equal', 0)])), false)
 })
 
-test('X11 a read-only transaction returns the same result as through the log, and changes nothing', () => {
+test('a read-only transaction returns the same result as through the log, and changes nothing', () => {
   const store = populatedStore()
   const cases = [
     txn(
@@ -63,7 +63,7 @@ test('X11 a read-only transaction returns the same result as through the log, an
     assert.deepEqual(responses[i], store.txn(...args(request)))
 })
 
-test('X11 X10 a read-only transaction fails with the same error as through the log', () => {
+test('a read-only transaction fails with the same error as through the log', () => {
   const store = populatedStore()
   store.compact(10)
   for (const revision of [-1, 9, 99]) {
@@ -74,7 +74,7 @@ test('X11 X10 a read-only transaction fails with the same error as through the l
   }
 })
 
-test('X11 a read-only transaction is isolated from concurrent writes and compactions', () => {
+test('a read-only transaction is isolated from concurrent writes and compactions', () => {
   const store = populatedStore()
   const request = txn([], [opRange('k0', '\0'), opRange('k9')])
   const expected = store.txn(...args(request))

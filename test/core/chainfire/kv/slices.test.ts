@@ -31,7 +31,7 @@ const WIDE_COMMANDS: readonly Command[] = [
   { op: 'txn', request: txn([], [opPut('a'), opDelete('k0003', 'l'), opPut('k0001', 'new')]) },
 ]
 
-test('KV-I4 between the slices of a command, readers see the state before it', () => {
+test('between the slices of a command, readers see the state before it', () => {
   const compares = [
     compareOf('k', 'lease', 'equal', 7n, 'l'),
     compareOf('k', 'version', 'equal', 1, 'l'),
@@ -57,7 +57,7 @@ test('KV-I4 between the slices of a command, readers see the state before it', (
   }
 })
 
-test('KV-I5 a snapshot in the middle of an entry has the state before the entry', () => {
+test('a snapshot in the middle of an entry has the state before the entry', () => {
   const store = storeWith(3)
   const { machine } = store
   const before = [machine.meta(), [...machine.leases()]]

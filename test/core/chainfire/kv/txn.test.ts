@@ -30,7 +30,7 @@ function txnError(store: TestStore, request: TxnRequest) {
   return errorOf(applied)
 }
 
-test('X1 a transaction succeeds if all compares hold, for every target and operator', () => {
+test('a transaction succeeds if all compares hold, for every target and operator', () => {
   const store = new TestStore()
   store.grant(7n)
   store.put('a', 'm', { lease: 7n }) // 2
@@ -58,7 +58,7 @@ test('X1 a transaction succeeds if all compares hold, for every target and opera
   assert.equal(holds(store, compareOf('a', 'value', 'not-equal', 'm')), false)
 })
 
-test('X2 a missing key compares as zero, but value compares fail', () => {
+test('a missing key compares as zero, but value compares fail', () => {
   const store = new TestStore()
   store.put('gone')
   store.del('gone')
@@ -76,7 +76,7 @@ test('X2 a missing key compares as zero, but value compares fail', () => {
   }
 })
 
-test('X3 a range compare must hold for every key, and an empty range counts as a missing key', () => {
+test('a range compare must hold for every key, and an empty range counts as a missing key', () => {
   const store = new TestStore()
   for (const key of ['a', 'b', 'c']) store.put(key, 'x')
   store.put('b', 'y')
@@ -88,7 +88,7 @@ test('X3 a range compare must hold for every key, and an empty range counts as a
   assert.equal(holds(store, compareOf('x', 'value', 'not-equal', 'q', 'z')), false)
 })
 
-test('X4 nested compares do not see the writes of the outer transaction', () => {
+test('nested compares do not see the writes of the outer transaction', () => {
   const store = new TestStore()
   const response = store.txn(
     [],
@@ -104,7 +104,7 @@ test('X4 nested compares do not see the writes of the outer transaction', () => 
   assert.deepEqual(store.keys('\0', '\0'), ['a', 'yes'])
 })
 
-test('X5 operations run in order, and reads see earlier writes or a past revision', () => {
+test('operations run in order, and reads see earlier writes or a past revision', () => {
   const store = new TestStore()
   store.put('a', 'old') // 2
   const { responses } = store.txn(
@@ -132,7 +132,7 @@ test('X5 operations run in order, and reads see earlier writes or a past revisio
   assert.equal(last.response.count, 2)
 })
 
-test('X6 a transaction creates one revision, or none if it changes nothing', () => {
+test('a transaction creates one revision, or none if it changes nothing', () => {
   const store = new TestStore()
   const applied = store.apply({
     op: 'txn',
@@ -156,7 +156,7 @@ test('X6 a transaction creates one revision, or none if it changes nothing', () 
   }
 })
 
-test('X10 nothing is applied if an operation has a missing lease, key or revision', () => {
+test('nothing is applied if an operation has a missing lease, key or revision', () => {
   const store = new TestStore()
   for (const value of ['1', '2', '3']) store.put('a', value)
   store.compact(3)
@@ -184,14 +184,14 @@ test('X10 nothing is applied if an operation has a missing lease, key or revisio
   assert.equal(txnError(store, txn([], [first], [opRange('a', '', { revision: 2 })])), undefined)
 })
 
-test('X10, #18667 a negative revision inside a transaction counts as compacted', () => {
+test('a negative revision inside a transaction counts as compacted (etcd issue #18667)', () => {
   const store = new TestStore()
   store.put('a')
   store.compact(1)
   assert.equal(txnError(store, txn([], [opRange('a', '', { revision: -1 })])), 'compacted')
 })
 
-test('X10 a read at the revision that the transaction creates is rejected', () => {
+test('a read at the revision that the transaction creates is rejected', () => {
   const store = new TestStore()
   store.put('a')
   assert.equal(
@@ -200,7 +200,7 @@ test('X10 a read at the revision that the transaction creates is rejected', () =
   )
 })
 
-test('X12 responses correspond to the operations of the executed branch', () => {
+test('responses correspond to the operations of the executed branch', () => {
   const store = new TestStore()
   const response = store.txn(
     [compareOf('a', 'version', 'greater', 0)],

@@ -8,14 +8,14 @@ import { compareOf, opDelete, opPut, opRange, opTxn, put, txn } from './store.ts
 
 const check = (...ops: RequestOp[]) => checkTxn(txn([], ops), 128)
 
-test('X7 a branch may not put the same key twice', () => {
+test('a branch may not put the same key twice', () => {
   assert.equal(check(opPut('a'), opPut('b')), undefined)
   assert.equal(check(opPut('a'), opPut('a')), 'duplicate-key')
   assert.equal(checkTxn(txn([], [opPut('a')], [opPut('a')]), 128), undefined)
   assert.equal(checkTxn(txn([], [], [opPut('a'), opPut('a')]), 128), 'duplicate-key')
 })
 
-test('X7 a put conflicts with a delete that covers it, in either order', () => {
+test('a put conflicts with a delete that covers it, in either order', () => {
   assert.equal(check(opPut('b'), opDelete('a', 'c')), 'duplicate-key')
   assert.equal(check(opDelete('a', 'c'), opPut('b')), 'duplicate-key')
   assert.equal(check(opDelete('b'), opPut('b')), 'duplicate-key')
@@ -23,18 +23,18 @@ test('X7 a put conflicts with a delete that covers it, in either order', () => {
   assert.equal(check(opDelete('b'), opPut('b\0')), undefined)
 })
 
-test('X7 a delete without an upper bound conflicts with nothing, as in etcd', () => {
+test('a delete without an upper bound conflicts with nothing, as in etcd', () => {
   assert.equal(check(opDelete('a', '\0'), opPut('a')), undefined)
   assert.equal(check(opPut('b'), opDelete('a', '\0')), undefined)
 })
 
-test('X7 deletes may overlap', () => {
+test('deletes may overlap', () => {
   assert.equal(check(opDelete('a', 'd'), opDelete('b', 'e'), opDelete('c')), undefined)
   assert.equal(check(opDelete('a', 'd'), opDelete('b', 'e'), opPut('d')), 'duplicate-key')
   assert.equal(check(opDelete('a', 'd'), opDelete('b', 'e'), opPut('e')), undefined)
 })
 
-test('X7 puts conflict with puts and deletes at other nesting levels', () => {
+test('puts conflict with puts and deletes at other nesting levels', () => {
   assert.equal(check(opPut('a'), opTxn([], [opPut('a')])), 'duplicate-key')
   assert.equal(check(opTxn([], [], [opPut('a')]), opPut('a')), 'duplicate-key')
   assert.equal(check(opDelete('a', 'c'), opTxn([], [opPut('b')])), 'duplicate-key')
@@ -42,19 +42,19 @@ test('X7 puts conflict with puts and deletes at other nesting levels', () => {
   assert.equal(check(opPut('b'), opTxn([], [opTxn([], [opDelete('b')])])), 'duplicate-key')
 })
 
-test('X7 a nested put conflicts with the deletes of earlier siblings only', () => {
+test('a nested put conflicts with the deletes of earlier siblings only', () => {
   assert.equal(check(opTxn([], [opDelete('a')]), opTxn([], [opPut('a')])), 'duplicate-key')
   assert.equal(check(opTxn([], [opPut('a')]), opTxn([], [opDelete('a')])), undefined)
   assert.equal(check(opTxn([], [opPut('a')]), opTxn([], [opPut('a')])), 'duplicate-key')
 })
 
-test('X7 both branches of a nested transaction may put the same key', () => {
+test('both branches of a nested transaction may put the same key', () => {
   assert.equal(check(opTxn([], [opPut('a')], [opPut('a')])), undefined)
   assert.equal(check(opTxn([], [opPut('a')], [opPut('a')]), opPut('a')), 'duplicate-key')
   assert.equal(check(opTxn([], [opPut('a')], [opDelete('a')])), undefined)
 })
 
-test('X8 the limit applies to the longest list, and nested transactions get the remainder', () => {
+test('the limit applies to the longest list, and nested transactions get the remainder', () => {
   const puts = (n: number) => Array.from({ length: n }, (_, i) => opPut(`k${i}`))
   assert.equal(check(...puts(128)), undefined)
   assert.equal(check(...puts(129)), 'too-many-operations')
@@ -66,11 +66,11 @@ test('X8 the limit applies to the longest list, and nested transactions get the 
   assert.equal(check(...puts(100), opTxn([], ranges(28))), 'too-many-operations')
 })
 
-test('X8 the operation limit is checked before duplicate keys', () => {
+test('the operation limit is checked before duplicate keys', () => {
   assert.equal(checkTxn(txn([], [opPut('a'), opPut('a')]), 1), 'too-many-operations')
 })
 
-test('K11, K13, K14 each operation is validated', () => {
+test('each operation is validated', () => {
   assert.equal(checkPut(put('')), 'empty-key')
   assert.equal(checkPut(put('a', 'x', { ignoreValue: true })), 'value-provided')
   assert.equal(checkPut(put('a', '', { ignoreLease: true, lease: 1n })), 'lease-provided')

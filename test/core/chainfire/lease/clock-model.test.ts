@@ -18,7 +18,7 @@ const step = fc.oneof(
 )
 const timed = fc.tuple(fc.constantFrom(0, 100, 500, 1000, 3000, 150_000), step)
 
-test('LEASE-I4..I7: no lease is revoked before its deadline, and every keep-alive gets a reply', () => {
+test('no lease is revoked before its deadline, and every keep-alive gets a reply', () => {
   fc.assert(
     fc.property(fc.array(timed, { maxLength: 120, size: 'max' }), (steps) => {
       const model = new Model()
@@ -33,7 +33,7 @@ test('LEASE-I4..I7: no lease is revoked before its deadline, and every keep-aliv
   )
 })
 
-test('LEASE-I5 a renewal fails if the lease expires before its checkpoint is cleared', () => {
+test('a renewal fails if the lease expires before its checkpoint is cleared', () => {
   const model = new Model()
   model.do({ do: 'grant', id: 3n, ttl: 400 })
   model.advance(300_000)
@@ -105,10 +105,7 @@ class Model {
   handle(effects: readonly LeaseEffect[]): void {
     for (const effect of effects) {
       if (effect.type === 'revoke') {
-        assert(
-          this.now >= (this.guaranteedExpiry.get(effect.id) ?? 0),
-          'LEASE-I4: revoked too early',
-        )
+        assert(this.now >= (this.guaranteedExpiry.get(effect.id) ?? 0), 'revoked too early')
         assert.equal(effect.term, this.clock.term)
         if (!this.revokes.includes(effect.id)) this.revokes.push(effect.id)
       } else if (effect.type === 'checkpoint') {
@@ -139,10 +136,7 @@ class Model {
     assert(ttl !== 0 || !this.granted.has(lease), 'an existing lease was reported missing')
     if (ttl === 0) return
     assert.equal(ttl, this.granted.get(lease))
-    assert(
-      !this.revokes.includes(lease),
-      'LEASE-I5: a lease was renewed after its revoke was proposed',
-    )
+    assert(!this.revokes.includes(lease), 'a lease was renewed after its revoke was proposed')
     if (this.clock.timeToLive(lease, this.now) !== undefined) {
       const remainingMs = (this.clock.timeToLive(lease, this.now)?.ttl ?? 0) * 1000
       this.guaranteedExpiry.set(

@@ -35,7 +35,7 @@ function leasesOf(count: number, ttl: number): LeaseRecord[] {
   return Array.from({ length: count }, (_, i) => lease(BigInt(i + 1), ttl))
 }
 
-test('L3 a keep-alive restarts the TTL, and returns TTL 0 for an unknown lease', () => {
+test('a keep-alive restarts the TTL, and returns TTL 0 for an unknown lease', () => {
   const clock = primary(lease(1n, 10))
   assert.deepEqual(clock.keepAlive(1n, 7, 9000), [{ type: 'renewed', requestId: 7, ttl: 10 }])
   assert.deepEqual(revokes(clock.tick(18_999)), [])
@@ -44,14 +44,14 @@ test('L3 a keep-alive restarts the TTL, and returns TTL 0 for an unknown lease',
   clock.checkInvariants()
 })
 
-test('L4 the remaining TTL is in whole seconds, at least 0, and undefined for an unknown lease', () => {
+test('the remaining TTL is in whole seconds, at least 0, and undefined for an unknown lease', () => {
   const clock = primary(lease(1n, 10))
   assert.deepEqual(clock.timeToLive(1n, 100), { ttl: 9, grantedTtl: 10 })
   assert.deepEqual(clock.timeToLive(1n, 99_999), { ttl: 0, grantedTtl: 10 })
   assert.equal(clock.timeToLive(2n, 0), undefined)
 })
 
-test('L5 leases are listed by expiry', () => {
+test('leases are listed by expiry', () => {
   const clock = primary(lease(1n, 30), lease(2n, 10), lease(3n, 20))
   assert.deepEqual(list(clock), [2n, 3n, 1n])
   clock.keepAlive(2n, 1, 9999)
@@ -59,7 +59,7 @@ test('L5 leases are listed by expiry', () => {
   assert.deepEqual(list(clock), [2n, 1n, 3n])
 })
 
-test('L6 only a primary expires leases, and a new one grants the full TTL plus an election timeout', () => {
+test('only a primary expires leases, and a new one grants the full TTL plus an election timeout', () => {
   const clock = new LeaseClock({ electionTimeoutMs: 1000, sliceLeases: 1000 })
   clock.load([lease(1n, 10)], 0)
   assert.deepEqual(clock.tick(1_000_000), [])
@@ -69,7 +69,7 @@ test('L6 only a primary expires leases, and a new one grants the full TTL plus a
   assert.deepEqual(clock.tick(1_011_000), [{ type: 'revoke', id: 1n, term: 6, grantIndex: 40 }])
 })
 
-test('L6 1000 or more simultaneous deadlines are postponed to 750 per second', () => {
+test('1000 or more simultaneous deadlines are postponed to 750 per second', () => {
   const spreader = new DeadlineSpreader()
   const spread = Array.from({ length: 3000 }, () => spreader.place(5000))
   for (const [i, deadline] of spread.entries()) {
@@ -87,7 +87,7 @@ test('L6 1000 or more simultaneous deadlines are postponed to 750 per second', (
   assert.deepEqual(clock.timeToLive(1500n, 0)?.ttl, 11)
 })
 
-test('L7 at most 16 revokes are in flight, and at most 2500 are proposed per tick', () => {
+test('at most 16 revokes are in flight, and at most 2500 are proposed per tick', () => {
   const clock = primary(...leasesOf(2600, 1))
   let inFlight = revokes(clock.tick(2000))
   let proposed = inFlight.length
@@ -103,7 +103,7 @@ test('L7 at most 16 revokes are in flight, and at most 2500 are proposed per tic
   assert.equal(revokes(clock.tick(2500)).length, 16)
 })
 
-test('L7 a revoke without an outcome is proposed again after 3 s', () => {
+test('a revoke without an outcome is proposed again after 3 s', () => {
   const clock = primary(lease(1n, 1))
   assert.deepEqual(revokes(clock.tick(1000)), [1n])
   assert.deepEqual(revokes(clock.tick(3999)), [])
@@ -111,7 +111,7 @@ test('L7 a revoke without an outcome is proposed again after 3 s', () => {
   clock.checkInvariants()
 })
 
-test('L7 a failed revoke frees its slot and is retried after 3 s', () => {
+test('a failed revoke frees its slot and is retried after 3 s', () => {
   const clock = primary(...leasesOf(17, 1))
   assert.equal(revokes(clock.tick(1000)).length, 16)
   const freed = revokes(clock.onRevokeFailed(1n, 1500))
@@ -123,7 +123,7 @@ test('L7 a failed revoke frees its slot and is retried after 3 s', () => {
   clock.checkInvariants()
 })
 
-test('L8 a keep-alive for an expired lease waits for the revoke and gets TTL 0', () => {
+test('a keep-alive for an expired lease waits for the revoke and gets TTL 0', () => {
   const clock = primary(lease(1n, 1))
   assert.deepEqual(clock.keepAlive(1n, 1, 1000), [])
   clock.tick(1000)
@@ -134,7 +134,7 @@ test('L8 a keep-alive for an expired lease waits for the revoke and gets TTL 0',
   ])
 })
 
-test('L8 demotion fails waiting keep-alives as not primary', () => {
+test('demotion fails waiting keep-alives as not primary', () => {
   const clock = primary(lease(1n, 1))
   clock.keepAlive(1n, 1, 1000)
   assert.deepEqual(clock.demote(), [{ type: 'renewed', requestId: 1, ttl: undefined }])
@@ -142,7 +142,7 @@ test('L8 demotion fails waiting keep-alives as not primary', () => {
   clock.checkInvariants()
 })
 
-test('L9 long leases are checkpointed every 5 minutes, short ones never', () => {
+test('long leases are checkpointed every 5 minutes, short ones never', () => {
   const clock = primary(lease(1n, 600), lease(2n, 300))
   assert.deepEqual(revokes(clock.tick(299_999)), [])
   const effects = clock.tick(300_000)
@@ -156,7 +156,7 @@ test('L9 long leases are checkpointed every 5 minutes, short ones never', () => 
   )
 })
 
-test('L9 a checkpoint contains at most 1000 leases', () => {
+test('a checkpoint contains at most 1000 leases', () => {
   const clock = primary(...leasesOf(2500, 900))
   const slices = [clock.tick(300_000)]
   while (clock.hasBacklog) slices.push(clock.resume(300_000))
@@ -166,7 +166,7 @@ test('L9 a checkpoint contains at most 1000 leases', () => {
   assert.deepEqual(sizes, [[1000], [1000], [500]])
 })
 
-test('L9 a new primary resumes from the checkpoint', () => {
+test('a new primary resumes from the checkpoint', () => {
   const clock = new LeaseClock({ electionTimeoutMs: 1000, sliceLeases: 1000 })
   clock.load([lease(1n, 600, 200)], 0)
   clock.promote(5, 0)
@@ -174,7 +174,7 @@ test('L9 a new primary resumes from the checkpoint', () => {
   assert.deepEqual(revokes(clock.tick(201_000)), [1n])
 })
 
-test("L9 a renewal completes only after the lease's checkpoint is cleared", () => {
+test("a renewal completes only after the lease's checkpoint is cleared", () => {
   const clock = primary(lease(1n, 600))
   clock.tick(300_000)
   const clear = [

@@ -48,7 +48,7 @@ test('compaction removes superseded versions, and tombstones below the compact r
   assert.throws(() => history.removeOldest(1))
 })
 
-test('HISTORY-I1 revisions must increase', () => {
+test('the revisions of a key must increase', () => {
   const history = sampleHistory()
   assert.throws(() => history.push(9, 3, 9, 2))
   assert.throws(() => history.push(8, 0, 9, 2))
@@ -61,7 +61,7 @@ test('KeyText preserves bytes and their order, even for very long keys', () => {
   assert(keyText(Uint8Array.of(1)) < keyText(Uint8Array.of(1, 0)))
 })
 
-test("K1 spans follow etcd's key and range_end rules", () => {
+test("spans follow etcd's key and range_end rules", () => {
   const span = (key: string, end: string) => {
     const bytes = (s: string) => Uint8Array.from(s, (c) => c.charCodeAt(0))
     return spanOf(bytes(key), bytes(end))

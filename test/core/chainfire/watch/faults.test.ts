@@ -1,11 +1,11 @@
-/** Watch streams with slow consumers, lost replies, snapshots and group restarts (W13, W14). */
+/** Watch streams with slow consumers, lost replies, snapshots and group restarts. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { opDelete, opPut, txn } from '../kv/store.ts'
 import { formatEvent, startFixture, WatchFixture, watch } from './fixture.ts'
 
-test('W13 a slow stream stays within its window, loses no event and does not delay other streams', () => {
+test('a slow stream stays within its window, loses no event and does not delay other streams', () => {
   const fixture = new WatchFixture().start()
   fixture.open(1, 250)
   fixture.open(2)
@@ -29,7 +29,7 @@ test('W13 a slow stream stays within its window, loses no event and does not del
   )
 })
 
-test('W14, #15271 after a snapshot, watchers read the missed events once and in order', () => {
+test('after a snapshot, watchers read the missed events once and in order (etcd issue #15271)', () => {
   const fixture = startFixture()
   fixture.create('a', '\0')
   fixture.put('a')
@@ -41,7 +41,7 @@ test('W14, #15271 after a snapshot, watchers read the missed events once and in 
   assert.deepEqual(fixture.events(), ['a@2', 'a@3', 'b@4', 'c@5', 'd@6', 'e@7'])
 })
 
-test('W14 revisions that a restarted group repeats are ignored', () => {
+test('revisions that a restarted group repeats are ignored', () => {
   const fixture = startFixture()
   fixture.create('a')
   fixture.put('a')
@@ -113,7 +113,7 @@ test('a closed stream receives no response from requests in flight', () => {
   assert.equal(fixture.set.watcherCount, 0)
 })
 
-test('W5, W13 a victim watcher receives a deletion at the compact revision', () => {
+test('a victim watcher receives a deletion at the compact revision', () => {
   const fixture = new WatchFixture()
   fixture.store.put('b')
   fixture.start()

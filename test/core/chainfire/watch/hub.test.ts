@@ -7,7 +7,7 @@ import { TestStore } from '../kv/store.ts'
 
 const status = (revision: number) => ({ revision, compactRevision: -1, term: 1 })
 
-test('WATCH-I1 a shard receives the status first, then each revision once', () => {
+test('a shard receives the status first, then each revision once', () => {
   const store = new TestStore()
   const hub = new WatchHub(status(1))
   const { events } = store.put('a')

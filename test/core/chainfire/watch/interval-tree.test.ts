@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { IntervalTree } from '../../../../src/core/chainfire/watch/interval-tree.ts'
 
-test('INTERVAL-TREE-I1..I3: the tree finds exactly the spans that contain a key', () => {
+test('the tree finds exactly the spans that contain a key', () => {
   const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), maxLength: 3 })
   const to = fc.option(key, { nil: undefined, freq: 5 })
   const step = fc.tuple(fc.nat(3), key, to, fc.nat(2))

@@ -1,5 +1,5 @@
 /**
- * W17: checks etcd's nine watch guarantees against a list of all events, under random writes, gaps,
+ * Checks etcd's nine watch guarantees against a list of all events, under random writes, gaps,
  * restarts, compactions, slow consumers and late replies.
  */
 
@@ -59,7 +59,7 @@ const step = fc.oneof(
 const WINDOWS: Readonly<Record<number, number>> = { 1: 1, 2: 400, 3: 1 << 20 }
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
-test('W17 watches are ordered, unique, reliable, atomic, resumable and bookmarkable, with correct prev_kv, creations and filters', () => {
+test('watches are ordered, unique, reliable, atomic, resumable and bookmarkable, with correct prev_kv, creations and filters', () => {
   fc.assert(
     fc.property(
       fc.array(step, { maxLength: 160, size: 'max' }),
@@ -164,8 +164,8 @@ class Model {
       const expected = this.all.filter((event) => matches(watcher, event)).map(formatEvent)
       if (watcher.canceled)
         assert.deepEqual(watcher.events, expected.slice(0, watcher.events.length))
-      else assert.deepEqual(watcher.events, expected, 'W17 reliable: an event is missing')
-      assert(!watcher.partial, 'W17 atomic: a revision was not finished')
+      else assert.deepEqual(watcher.events, expected, 'reliable: an event is missing')
+      assert(!watcher.partial, 'atomic: a revision was not finished')
     }
     assert.equal(fixture.set.unsyncedCount, 0)
   }
@@ -202,10 +202,14 @@ class Model {
         this.#responses++
         const inFlight = this.inFlight.get(id) ?? 0
         const isAllowed = inFlight < (WINDOWS[id] ?? 0) || response.created || response.canceled
-        assert(isAllowed, 'WATCH-I2: the window was exceeded')
+        assert(isAllowed, 'the window was exceeded')
         this.inFlight.set(id, inFlight + response.bytes)
         const { watchId, fragment } = response
-        assert.equal(this.fragmenting.get(id) ?? watchId, watchId, 'WATCH-I3')
+        assert.equal(
+          this.fragmenting.get(id) ?? watchId,
+          watchId,
+          'a response came between the fragments of another',
+        )
         this.fragmenting.set(id, fragment ? watchId : undefined)
         this.#onResponse(id, response)
       }
@@ -221,15 +225,15 @@ class Model {
   #progress(id: number, response: WatchResponse): void {
     for (const [name, watcher] of this.watchers) {
       if (!name.startsWith(`${id}/`) || watcher.canceled) continue
-      assert(!watcher.partial, 'W17 bookmarkable: progress inside a revision')
+      assert(!watcher.partial, 'bookmarkable: progress inside a revision')
       bookmark(watcher, response)
     }
   }
 
   #onWatcherResponse(id: number, response: WatchResponse): void {
     const watcher = this.watchers.get(`${id}/${response.watchId}`)
-    assert(watcher !== undefined, 'W2: a response preceded the created response')
-    assert(!watcher.canceled, 'W6: a response followed the cancellation')
+    assert(watcher !== undefined, 'a response preceded the created response')
+    assert(!watcher.canceled, 'a response followed the cancellation')
     if (response.canceled) watcher.canceled = true
     else if (response.events.length === 0) bookmark(watcher, response)
     for (const [i, event] of response.events.entries()) this.#event(watcher, event, response, i)
@@ -262,23 +266,23 @@ class Model {
     i: number,
   ): void {
     const { modRevision, createRevision } = event.kv
-    assert(!watcher.events.includes(formatEvent(event)), 'W17 unique')
-    assert(matches(watcher, event), 'W17 filter: the event does not match the watcher')
-    assert(modRevision >= watcher.last, 'W17 ordered')
-    assert(modRevision > watcher.bookmark, 'W17 bookmarkable')
+    assert(!watcher.events.includes(formatEvent(event)), 'unique')
+    assert(matches(watcher, event), 'filter: the event does not match the watcher')
+    assert(modRevision >= watcher.last, 'ordered')
+    assert(modRevision > watcher.bookmark, 'bookmarkable')
     if (i === 0 && !watcher.partial)
-      assert(modRevision > watcher.last, 'W17 atomic: a revision was split across responses')
+      assert(modRevision > watcher.last, 'atomic: a revision was split across responses')
     const original = this.all.find((each) => formatEvent(each) === formatEvent(event))
-    assert(original !== undefined, 'W17: the event never happened')
+    assert(original !== undefined, 'the event never happened')
     const created = event.type === 'put' && createRevision === modRevision
-    assert.equal(created, original.type === 'put' && original.kv.version === 1, 'W17 creations')
+    assert.equal(created, original.type === 'put' && original.kv.version === 1, 'creations')
     const { prevKv } = event
     if (!watcher.request.prevKv) assert.equal(prevKv, undefined)
     if (prevKv !== undefined) {
-      assert.equal(prevKv.modRevision, original.previousRevision, 'W17 prev_kv')
+      assert.equal(prevKv.modRevision, original.previousRevision, 'prev_kv')
       assert.equal(text(prevKv.key), text(event.kv.key))
     } else if (watcher.request.prevKv && original.previousRevision > 0) {
-      assert(this.fixture.store.machine.compactRevision >= modRevision, 'W17 prev_kv missing')
+      assert(this.fixture.store.machine.compactRevision >= modRevision, 'prev_kv missing')
     }
     watcher.last = modRevision
     assert(response.header.revision >= modRevision)
@@ -287,10 +291,10 @@ class Model {
 }
 
 function bookmark(watcher: WatcherModel, response: WatchResponse): void {
-  assert(response.header.revision >= watcher.bookmark, 'W17 bookmarkable: progress moved backwards')
+  assert(response.header.revision >= watcher.bookmark, 'bookmarkable: progress moved backwards')
   assert(
     response.header.revision >= watcher.last,
-    'W17 bookmarkable: progress is behind a delivered event',
+    'bookmarkable: progress is behind a delivered event',
   )
   watcher.bookmark = response.header.revision
 }

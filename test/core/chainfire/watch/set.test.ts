@@ -1,11 +1,11 @@
-/** Watch semantics without faults (W1 to W12). */
+/** Watch semantics without faults. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { text } from '../kv/store.ts'
 import { formatEvent, startFixture, WatchFixture, watch } from './fixture.ts'
 
-test('W1 a watch on an empty range is canceled at creation, and an empty key means the lowest key', () => {
+test('a watch on an empty range is canceled at creation, and an empty key means the lowest key', () => {
   const fixture = startFixture()
   fixture.create('b', 'a')
   const [rejected] = fixture.responses()
@@ -18,7 +18,7 @@ test('W1 a watch on an empty range is canceled at creation, and an empty key mea
   assert.deepEqual(fixture.events(), ['a@2'])
 })
 
-test('W1 watchers match single keys, ranges and unbounded ranges, and apply filters', () => {
+test('watchers match single keys, ranges and unbounded ranges, and apply filters', () => {
   const fixture = startFixture()
   fixture.create('a')
   fixture.create('a', 'c', { noPut: true })
@@ -36,7 +36,7 @@ test('W1 watchers match single keys, ranges and unbounded ranges, and apply filt
   ])
 })
 
-test("W2 the created response comes first and has the store's revision", () => {
+test("the created response comes first and has the store's revision", () => {
   const fixture = new WatchFixture()
   fixture.open()
   fixture.store.put('a')
@@ -49,7 +49,7 @@ test("W2 the created response comes first and has the store's revision", () => {
   assert.deepEqual(events?.events.map(formatEvent), ['a@2'])
 })
 
-test('W3 watch IDs count from 0 and skip used ones, explicit IDs are kept, and duplicates are rejected', () => {
+test('watch IDs count from 0 and skip used ones, explicit IDs are kept, and duplicates are rejected', () => {
   const fixture = startFixture()
   fixture.create('a')
   fixture.create('a', '', { watchId: 1 })
@@ -68,7 +68,7 @@ test('W3 watch IDs count from 0 and skip used ones, explicit IDs are kept, and d
   )
 })
 
-test('W4 a watch can start now, in the past or in the future, but not at a negative revision', () => {
+test('a watch can start now, in the past or in the future, but not at a negative revision', () => {
   const fixture = new WatchFixture()
   fixture.store.put('a')
   fixture.store.put('a')
@@ -99,7 +99,7 @@ test('W4 a watch can start now, in the past or in the future, but not at a negat
   assert.equal(received(-1)[0]?.cancelReason, 'mvcc: required revision has been compacted')
 })
 
-test('W5 a watch below the compact revision is created and then canceled, and one at it is valid', () => {
+test('a watch below the compact revision is created and then canceled, and one at it is valid', () => {
   const fixture = new WatchFixture()
   for (let i = 0; i < 5; i++) fixture.store.put('a')
   fixture.store.compact(4)
@@ -124,7 +124,7 @@ test('W5 a watch below the compact revision is created and then canceled, and on
   assert.equal(fixture.set.watcherCount, 1)
 })
 
-test('W5, #19179 a watch from the compact revision receives a deletion at that revision', () => {
+test('a watch from the compact revision receives a deletion at that revision (etcd issue #19179)', () => {
   const fixture = new WatchFixture()
   fixture.store.put('a')
   fixture.store.del('a')
@@ -137,7 +137,7 @@ test('W5, #19179 a watch from the compact revision receives a deletion at that r
   assert.deepEqual(fixture.events(), ['-a@3'])
 })
 
-test('W5 a history read reports a compaction that the hub has not announced yet', () => {
+test('a history read reports a compaction that the hub has not announced yet', () => {
   const fixture = new WatchFixture()
   for (let i = 0; i < 5; i++) fixture.store.put('a')
   fixture.open()
@@ -149,7 +149,7 @@ test('W5 a history read reports a compaction that the hub has not announced yet'
   assert.deepEqual([canceled?.canceled, canceled?.compactRevision], [true, 4])
 })
 
-test('W6 a cancel is acknowledged and stops events, and is ignored for an unknown ID', () => {
+test('a cancel is acknowledged and stops events, and is ignored for an unknown ID', () => {
   const fixture = startFixture()
   fixture.create('a')
   fixture.responses()
@@ -166,7 +166,7 @@ test('W6 a cancel is acknowledged and stops events, and is ignored for an unknow
   assert.deepEqual(fixture.responses(), [])
 })
 
-test('W7 a progress request is ignored unless all watchers are synced', () => {
+test('a progress request is ignored unless all watchers are synced', () => {
   const fixture = startFixture()
   fixture.put('a')
   fixture.handle(fixture.set.progress(1))
@@ -181,7 +181,7 @@ test('W7 a progress request is ignored unless all watchers are synced', () => {
   )
 })
 
-test('W7, #15220 a progress response follows events that wait for their previous values', () => {
+test('a progress response follows events that wait for their previous values (etcd issue #15220)', () => {
   const fixture = startFixture()
   fixture.create('a', '', { prevKv: true })
   fixture.put('a', '1')
@@ -195,7 +195,7 @@ test('W7, #15220 a progress response follows events that wait for their previous
   assert.deepEqual([progress?.watchId, progress?.header.revision], [-1, 3])
 })
 
-test('W7, #20221 a watcher with a future start revision gets no progress notification', () => {
+test('a watcher with a future start revision gets no progress notification (etcd issue #20221)', () => {
   const fixture = startFixture()
   fixture.create('a', '', { startRevision: 9, progressNotify: true })
   fixture.responses()
@@ -205,7 +205,7 @@ test('W7, #20221 a watcher with a future start revision gets no progress notific
   assert.deepEqual(fixture.responses(), [])
 })
 
-test("W8 progress_notify uses the watcher's ID and skips intervals with events", () => {
+test("progress_notify uses the watcher's ID and skips intervals with events", () => {
   const fixture = startFixture()
   fixture.create('a', '', { progressNotify: true })
   fixture.create('b')
@@ -221,7 +221,7 @@ test("W8 progress_notify uses the watcher's ID and skips intervals with events",
   assert.deepEqual([notice?.watchId, notice?.header.revision, more.length], [0, 3, 0])
 })
 
-test('W9 prev_kv is the replaced pair, and absent for new keys and compacted pairs', () => {
+test('prev_kv is the replaced pair, and absent for new keys and compacted pairs', () => {
   const fixture = startFixture()
   fixture.create('a', '\0', { prevKv: true })
   fixture.responses()
@@ -243,7 +243,7 @@ test('W9 prev_kv is the replaced pair, and absent for new keys and compacted pai
   assert.deepEqual([deleted?.events[0]?.type, deleted?.events[0]?.prevKv], ['delete', undefined])
 })
 
-test('W9 a previous value is fetched once for all watchers', () => {
+test('a previous value is fetched once for all watchers', () => {
   const fixture = startFixture()
   for (let i = 0; i < 10; i++) fixture.create('a', '', { prevKv: true })
   fixture.put('a', '1')
@@ -259,7 +259,7 @@ test('W9 a previous value is fetched once for all watchers', () => {
   assert.equal(responses[0]?.events[0], responses[9]?.events[0])
 })
 
-test('W10 a large revision comes in parts, which are fragments only for watchers that enable them', () => {
+test('a large revision comes in parts, which are fragments only for watchers that enable them', () => {
   const fixture = startFixture({ sliceBytes: 90 })
   fixture.open(2)
   fixture.create('a', '\0')
@@ -284,7 +284,7 @@ test('W10 a large revision comes in parts, which are fragments only for watchers
   ])
 })
 
-test("W11 the header has the revision of live events, or the store's revision when catching up", () => {
+test("the header has the revision of live events, or the store's revision when catching up", () => {
   const fixture = startFixture()
   fixture.put('a')
   fixture.put('b')
@@ -303,7 +303,7 @@ test("W11 the header has the revision of live events, or the store's revision wh
   )
 })
 
-test('W12 filtered events produce no response', () => {
+test('filtered events produce no response', () => {
   const fixture = startFixture()
   fixture.create('a', '', { noPut: true })
   fixture.responses()

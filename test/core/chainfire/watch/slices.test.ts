@@ -75,7 +75,7 @@ test('finding the ranges that contain a key takes many slices if there are many'
   )
 })
 
-test('WATCH-I2 the window counts bytes, and a full stream causes no reads', () => {
+test('the window counts bytes, and a full stream causes no reads', () => {
   const fixture = new WatchFixture().start()
   fixture.open(1, 2500)
   fixture.create('a', '', { prevKv: true })
@@ -146,7 +146,7 @@ test('a revision above the response limit cancels only the watchers without frag
   assert.deepEqual(fixture.events(2), DELETED)
 })
 
-test('WATCH-I3 other responses wait for the last fragment, or for the cancellation', () => {
+test('other responses wait for the last fragment, or for the cancellation', () => {
   for (const cancels of [false, true]) {
     const fixture = startWithKeys()
     fixture.create('a', 'z', { fragment: true })
@@ -179,7 +179,7 @@ test('a compaction cancels a watcher inside an earlier revision, but not inside 
   }
 })
 
-test('WATCH-I6 the unfinished revisions of a stream are bounded, however many watchers it has', () => {
+test('the unfinished revisions of a stream are bounded, however many watchers it has', () => {
   const maxResponseBytes = 600
   const fixture = startWithKeys({ maxResponseBytes })
   const ids = [...Array(20).keys()]

@@ -9,7 +9,7 @@ const DATE = 1_700_000_000_000
 const DAY = 86_400_000
 
 for (const step of [DAY, -DAY]) {
-  test(`K3 a step of ${step} ms is followed only once it has lasted`, () => {
+  test(`a step of ${step} ms is followed only once it has lasted`, () => {
     const filter = new StepFilter(1000)
     const errorAt = (nowMs: number, skewMs: number) =>
       filter.read(DATE + nowMs + skewMs, nowMs) - DATE - nowMs
@@ -24,7 +24,7 @@ for (const step of [DAY, -DAY]) {
   })
 }
 
-test('K3 cluster time is the median date, and the earlier of two', () => {
+test('cluster time is the median date, and the earlier of two', () => {
   const time = new ClusterTime('a', 1000)
   time.setVoters(['a', 'b', 'c'])
   assert.equal(time.read(0), undefined)
@@ -36,7 +36,7 @@ test('K3 cluster time is the median date, and the earlier of two', () => {
   assert.equal(time.read(1010), DATE - DAY + 1000, 'old samples are dropped')
 })
 
-test('K3 two of five dates that are ahead have no effect, even if they are sampled first', () => {
+test('two of five dates that are ahead have no effect, even if they are sampled first', () => {
   const time = new ClusterTime('a', DAY)
   time.setVoters(['a', 'b', 'c', 'd', 'e'])
   time.sample('a', DATE + DAY, 0)
@@ -47,7 +47,7 @@ test('K3 two of five dates that are ahead have no effect, even if they are sampl
   }
 })
 
-test('K3 a clock that is ahead has no effect while the other voters are replaced', () => {
+test('a clock that is ahead has no effect while the other voters are replaced', () => {
   const time = new ClusterTime('a', DAY)
   time.setVoters(['a', 'b', 'c'])
   time.sample('a', DATE + DAY, 0)
@@ -62,7 +62,7 @@ test('K3 a clock that is ahead has no effect while the other voters are replaced
   assert.deepEqual([...time.sources], ['a', 'd', 'e'])
 })
 
-test('K3 above the date, cluster time keeps running from the floor', () => {
+test('above the date, cluster time keeps running from the floor', () => {
   const time = new ClusterTime('a', DAY)
   time.sample('a', DATE, 0)
   time.raiseFloor(DATE + DAY, 0)

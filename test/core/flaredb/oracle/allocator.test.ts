@@ -110,18 +110,15 @@ class Model {
       return
     }
     const last = first + BigInt(count) - 1n
-    assert.ok(
-      physicalMs(last as never) < this.endMs,
-      'T3: a timestamp is beyond the durable window',
-    )
+    assert.ok(physicalMs(last as never) < this.endMs, 'a timestamp is beyond the durable window')
     // A deposed leader fails its leadership check, so its timestamps are never returned.
     if (!confirmed) return
-    assert.ok(first > this.highest, `T1, T2: ${first} after ${this.highest}`)
+    assert.ok(first > this.highest, `${first} after ${this.highest}`)
     this.highest = last
   }
 }
 
-test('T1 T2 T3 T4: timestamps increase and stay within the durable window, for any leaders and clocks', () => {
+test('timestamps increase and stay within the durable window, for any leaders and clocks', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
       const model = new Model()
@@ -146,7 +143,7 @@ test('timestamps follow the clock, and overflow into the next millisecond after 
   assert.equal(oracle.allocate(1, START + 20), composeTs(START + 20, 0))
 })
 
-test('T4 allocation continues in order when the clock goes back by an hour', () => {
+test('allocation continues in order when the clock goes back by an hour', () => {
   const oracle = startedAt(START)
   const before = oracle.allocate(10, START) as bigint
   for (let i = 0; i < 100; i++) {

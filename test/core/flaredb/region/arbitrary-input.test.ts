@@ -40,7 +40,7 @@ function stateOf(replica: RegionReplica) {
 /** Results that mean the command was not executed. */
 const REJECTIONS = new Set(['mismatch', 'locked', 'conflict'])
 
-test('P1 a command that the evaluator rejects changes nothing', () => {
+test('a command that the evaluator rejects changes nothing', () => {
   fc.assert(
     fc.property(fc.array(regionCommand, { maxLength: 30, size: 'max' }), (commands) => {
       const fixture = new RegionFixture()
@@ -120,7 +120,7 @@ function sealedSource(entry: RegionEntry, target: RegionDescriptor): MergeSource
   return { meta: { ...metaOf(entry.source), mergeTarget: target }, sessions: [], locks: [] }
 }
 
-test('P1 no entry throws, whatever was applied since it was proposed, and a rejected one changes nothing', () => {
+test('no entry throws, whatever was applied since it was proposed, and a rejected one changes nothing', () => {
   const steps = fc.array(fc.oneof(planned, regionCommand), { maxLength: 40, size: 'max' })
   fc.assert(
     fc.property(steps, (all: readonly (PlannedEntry | RegionCommand)[]) => {
@@ -162,7 +162,7 @@ function assertStorable(replica: RegionReplica): void {
   assert.deepEqual(readReplicaMeta(KEYS, applied, shape), replica.meta())
 }
 
-test('P2 an entry that replicas could not decode is not encoded', () => {
+test('an entry that replicas could not decode is not encoded', () => {
   const keys = Array.from({ length: 257 }, (_, i) => bytesOf(`k${i}`))
   const epoch = { version: 1, confVer: 1 }
   const split = { type: 'split', epoch, driverEpoch: 0, keys, children: [], sizes: [] } as const

@@ -91,7 +91,7 @@ describe('the audit buffer', () => {
     }
   })
 
-  it('security 27: rejects requests when it is full, if so configured', () => {
+  it('rejects requests when it is full, if so configured', () => {
     const buffer = createBuffer()
     for (let i = 0; i < 10; i++) assert.ok(decide(buffer, decision('allowed', `u${i}`), 0))
     assert.equal(decide(buffer, decision('allowed', 'ada'), 0), false)
@@ -129,7 +129,7 @@ describe('the audit buffer', () => {
     )
   })
 
-  it('security 27: counts every decision in some record, whichever appends fail', () => {
+  it('counts every decision in some record, whichever appends fail', () => {
     const step = fc.record({
       outcome: fc.constantFrom('allowed', 'denied'),
       userId: fc.nat(40),

@@ -47,7 +47,7 @@ const claimOf = (link: Bytes): Claim => ({ ...headOf(link), source: 'a checkpoin
 const faultsOf = ({ findings }: ChainReport): string[] =>
   findings.map(({ fault, seq, to }) => `${fault} ${seq}${to === seq ? '' : `-${to}`}`)
 
-describe('security 28: audit chain verification', () => {
+describe('audit chain verification', () => {
   it('accepts an intact chain with matching claims', () => {
     const links = chainOf(20)
     const report = verify(numbered(links), [claimOf(links[9]!), claimOf(links[19]!)])

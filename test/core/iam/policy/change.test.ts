@@ -1,6 +1,4 @@
-/**
- * Validation of policy changes. The numbers refer to the checklist in docs/internals/security.md.
- */
+/** Validation of policy changes. */
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -65,7 +63,7 @@ class Fixture {
 }
 
 describe('a change of the policy', () => {
-  it('security 15: cannot grant a permission that its author lacks', () => {
+  it('cannot grant a permission that its author lacks', () => {
     const fixture = new Fixture()
     const attempts: readonly [string, Operation][] = [
       ['a binding', create(binding('acme/shop/b', user('olga'), 'OrgAdmin', SHOP))],
@@ -103,7 +101,7 @@ describe('a change of the policy', () => {
     )
   })
 
-  it('security 15: cannot remove a deny or guardrail that restricts its author', () => {
+  it('cannot remove a deny or guardrail that restricts its author', () => {
     const fixture = new Fixture()
     assert.equal(
       fixture.change(
@@ -126,7 +124,7 @@ describe('a change of the policy', () => {
     assert.equal(fixture.change('olga', remove('guardrail', 'acme/frozen')), 'done')
   })
 
-  it('security 15: cannot take its author out of a denied group, or delete that group', () => {
+  it('cannot take its author out of a denied group, or delete that group', () => {
     const fixture = new Fixture()
     const deniedGroup = 'acme/shop/held'
     assert.equal(
@@ -142,7 +140,7 @@ describe('a change of the policy', () => {
     assert.equal(fixture.change('olga', remove('group', deniedGroup)), 'done')
   })
 
-  it('security 15: needs bind and escalate to be granted by name, not by wildcard', () => {
+  it('needs bind and escalate to be granted by name, not by wildcard', () => {
     const fixture = new Fixture()
     const security = create(binding('s', user('ivan'), 'SecurityAdmin'))
     assert.equal(fixture.change('root', security), 'done')
@@ -157,7 +155,7 @@ describe('a change of the policy', () => {
     assert.equal(fixture.change('root', create(escalating)), 'done')
   })
 
-  it('security 17: cannot use the roles, groups or keys of another tenant', () => {
+  it('cannot use the roles, groups or keys of another tenant', () => {
     const fixture = new Fixture()
     assert.equal(
       fixture.change(
@@ -176,7 +174,7 @@ describe('a change of the policy', () => {
     assert.equal(fixture.change('root', create(project('other/shop', 'key/shop/mine'))), 'invalid')
   })
 
-  it('security 19: never reuses a deleted ID, whose bindings lose their effect', () => {
+  it('never reuses a deleted ID, whose bindings lose their effect', () => {
     const fixture = new Fixture()
     assert.equal(fixture.change('root', remove('user', 'olga')), 'done')
     assert.equal(fixture.change('root', create(account('olga'))), 'exists')
@@ -187,7 +185,7 @@ describe('a change of the policy', () => {
     )
   })
 
-  it('security 21: always leaves a system administrator', () => {
+  it('always leaves a system administrator', () => {
     const fixture = new Fixture()
     const everything: Permission = { actions: ['*'], resources: ['*'] }
     const attempts = [
@@ -231,7 +229,7 @@ describe('a change of the policy', () => {
     assert.equal(fixture.change('root', second, remove('binding', 'root2')), 'done')
   })
 
-  it('security 22: rejects group cycles and excessive nesting', () => {
+  it('rejects group cycles and excessive nesting', () => {
     const fixture = new Fixture()
     const chain = Array.from({ length: 16 }, (_, i) =>
       create(group(`g${i}`, ...(i === 0 ? [] : [groupRef(`g${i - 1}`)]))),
@@ -246,7 +244,7 @@ describe('a change of the policy', () => {
     )
   })
 
-  it('security 22: validates densely nested groups in polynomial time', () => {
+  it('validates densely nested groups in polynomial time', () => {
     const fixture = new Fixture()
     const layers = Array.from({ length: 12 }, (_, depth) =>
       Array.from({ length: 10 }, (_, i) => `layer${depth}-${i}`),

@@ -55,7 +55,7 @@ const RESOURCES = ['k', 'l', 'm'].flatMap((kind) =>
   ['a', 'ab', 'abc', 'b', 'c'].map((id) => ({ kind, id })),
 )
 
-describe('security 8: narrowing', () => {
+describe('narrowing', () => {
   it('a narrower scope matches no request that the wider one rejects', () => {
     const property = fc.property(permissions, permissions, (inner, outer) => {
       if (!isScopeWithin(inner, outer)) return

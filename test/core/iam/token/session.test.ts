@@ -22,7 +22,7 @@ function rotated(from: Session, nowMs: number): Session {
   return (result as { readonly session: Session }).session
 }
 
-describe('security 7: a refresh token', () => {
+describe('a refresh token', () => {
   it('is rotated on each use', () => {
     const next = rotated(session, 5_000)
     assert.deepEqual([next.generation, next.rotatedMs], [2, 5_000])

@@ -30,7 +30,7 @@ const claims: AccessClaims = {
   client_id: 'user/ada',
 }
 
-describe('security 8: an exchanged token', () => {
+describe('an exchanged token', () => {
   it('has no wider scope or later expiry, and names its actor', () => {
     const scoped = { ...claims, scope: 'a:b:*' }
     assert.deepEqual(downscope(scoped, { scope: 'a:b:c', actor: 'service-account/ci' }), {
@@ -68,7 +68,7 @@ describe('a subject', () => {
   })
 })
 
-describe('security 6: revocation', () => {
+describe('revocation', () => {
   const cacheOf = (...changes: readonly TokenChange[]): TokenCache => {
     const cache = new TokenCache()
     for (const change of changes) cache.apply(change)
@@ -122,7 +122,7 @@ describe('security 6: revocation', () => {
   })
 })
 
-describe('security 5: signing keys', () => {
+describe('signing keys', () => {
   const { periodMs, cacheMs, tokenMs } = KEY_ROTATION
   const first = { kid: 'a', signsFromMs: 1_000 }
 
@@ -145,7 +145,7 @@ describe('security 5: signing keys', () => {
     })
     assert.equal(planRotation([next, first], next.signsFromMs).signer, next)
   })
-  it('K4 a key dated far ahead does not hold up rotation', () => {
+  it('a key dated far ahead does not hold up rotation', () => {
     const stray = { kid: 'b', signsFromMs: 100 * periodMs }
     assert.notEqual(planRotation([first, stray], 1_000 + periodMs).newKeyFromMs, undefined)
   })
@@ -156,7 +156,7 @@ describe('security 5: signing keys', () => {
   })
 })
 
-describe('security 10: key sets of external issuers', () => {
+describe('key sets of external issuers', () => {
   const cached = { triedMs: 0, fetchedMs: 0 }
   it('unknown keys cause at most one fetch per 30 s, even if the last one failed', () => {
     assert.ok(planKeySetFetch({ triedMs: undefined, fetchedMs: undefined }, false, 0).fetch)
