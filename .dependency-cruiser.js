@@ -15,8 +15,6 @@ const PROTOCOLS = [
   'src/actors/chainfire/system',
   'src/actors/iam/rows.ts',
 ]
-/** Conversions between protobuf messages and core types, shared by servers and clients. */
-const API_FORMATS = 'src/api/*/formats'
 const RUNTIME_API = 'src/runtime/index.ts'
 const GENERATED = 'src/rpc/proto'
 
@@ -38,7 +36,8 @@ const LAYERS = {
   ],
   'src/actors/fields.ts': ['src/base', 'src/runtime/protocol.ts'],
   'src/rpc': ['src/base'],
-  'src/api': ['src/base', 'src/core', 'src/rpc', RUNTIME_API, ...PROTOCOLS],
+  'src/formats': ['src/base', 'src/core', GENERATED],
+  'src/api': ['src/base', 'src/core', 'src/rpc', 'src/formats', RUNTIME_API, ...PROTOCOLS],
   'src/client': [
     'src/base',
     'src/core/durable',
@@ -46,7 +45,7 @@ const LAYERS = {
     'src/core/iam',
     'src/actors/**/definition.ts',
     'src/rpc',
-    API_FORMATS,
+    'src/formats',
   ],
   'src/node/config': ['src/base', 'src/core/iam'],
   'src/node': [
@@ -57,6 +56,7 @@ const LAYERS = {
     'src/runtime',
     'src/actors',
     'src/rpc',
+    'src/formats',
     'src/api',
   ],
   'src/cli': [
@@ -85,6 +85,7 @@ const LAYERS = {
     'src/runtime',
     'src/actors',
     'src/rpc',
+    'src/formats',
     'src/api',
     'src/node/config',
     'src/client/actors',
@@ -96,6 +97,44 @@ const LAYERS = {
     'src/client',
     'src/node/config',
     GENERATED,
+  ],
+}
+
+/**
+ * Within these directories, an entry may import only the entries before it, so no two of them form a
+ * cycle. dependency-cruiser's own rule for folders misses a cycle that passes through a subdirectory.
+ */
+const ORDERS = {
+  src: [
+    'base',
+    'core',
+    'storage',
+    'net',
+    'runtime',
+    'actors',
+    'rpc',
+    'formats',
+    'api',
+    'client',
+    'node',
+    'cli',
+  ],
+  'src/api': [
+    'backoff.ts',
+    'batcher.ts',
+    'limits.ts',
+    'link-aware-caller.ts',
+    'access',
+    'iam',
+    'flaredb',
+    'backup',
+    'membership',
+    'chainfire',
+    'local-actors',
+    'durable',
+    'admin',
+    'gate',
+    'server.ts',
   ],
 }
 
@@ -114,7 +153,7 @@ const PACKAGES = {
   '@swc/core': ['sim/measure'],
   'ipaddr.js': ['src/base'],
   'classic-level': ['src/storage/level'],
-  '@node-rs/crc32': ['src/storage', 'src/api/backup/formats'],
+  '@node-rs/crc32': ['src/storage', 'src/formats/backup'],
   hyperdht: ['src/net/swarm'],
   hyperswarm: ['src/net/swarm'],
   '@hyperswarm/secret-stream': ['src/net/swarm'],
@@ -122,7 +161,7 @@ const PACKAGES = {
   msgpackr: ['src/base/msgpack.ts'],
   piscina: ['src/runtime/threads', 'sim/commands/pool.ts', 'bench/rows/actors.ts'],
   '@bufbuild/protobuf': ['src/rpc'],
-  jose: ['src/api/iam'],
+  jose: ['src/formats/iam', 'src/api/iam'],
   'prom-client': ['src/api/admin'],
   '@grpc/grpc-js': ['src/client', 'bench/clients'],
   pino: ['src/node'],
@@ -197,6 +236,12 @@ export default {
         `layer:${layer}`,
         select([layer], nested),
         select([...PRODUCT, 'test', 'examples', 'apps'], [layer, ...allowed]),
+      )
+    }),
+    ...Object.entries(ORDERS).flatMap(([parent, names]) => {
+      const paths = names.map((name) => `${parent}/${name}`)
+      return paths.map((path, index) =>
+        forbid(`order:${parent}`, select([path]), select([parent], paths.slice(0, index + 1))),
       )
     }),
     forbid(

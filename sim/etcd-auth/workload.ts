@@ -4,8 +4,8 @@
  * issued directly, because hashing a password needs a real thread.
  */
 
-import { createEtcdAuth, type EtcdAuth } from '../../src/api/chainfire/auth/components.ts'
-import { OPEN_GATE } from '../../src/api/gate/gate.ts'
+import { OPEN_GATE } from '../../src/api/access/gate.ts'
+import { createEtcdAuth, type EtcdAuth } from '../../src/api/gate/etcd-auth.ts'
 import { EMPTY, keyBytes } from '../../src/base/bytes.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { NOOP_METER } from '../../src/base/ports.ts'

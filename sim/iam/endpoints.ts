@@ -4,9 +4,9 @@
  * calls never return.
  */
 
-import { Bootstrap } from '../../src/api/gate/bootstrap.ts'
 import { AuditClient } from '../../src/api/iam/state/audit-client.ts'
 import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
+import { Bootstrap } from '../../src/api/iam/tokens/bootstrap.ts'
 import { createTokenComponents, type TokenComponents } from '../../src/api/iam/tokens/components.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { NOOP_METER } from '../../src/base/ports.ts'

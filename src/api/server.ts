@@ -20,8 +20,8 @@ import {
   type Transport,
   type TransportOptions,
 } from '../rpc/transport.ts'
+import type { Gate } from './access/gate.ts'
 import type { SnapshotDeps } from './backup/snapshot-handler.ts'
-import type { EtcdAuth } from './chainfire/auth/components.ts'
 import { iamAuthService } from './chainfire/auth/iam-service.ts'
 import { authService } from './chainfire/auth/service.ts'
 import { clusterService } from './chainfire/cluster-service.ts'
@@ -40,7 +40,7 @@ import { ProjectAccess } from './durable/project-access.ts'
 import { type ActorServiceDeps, actorService } from './durable/service.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
-import type { Gate } from './gate/gate.ts'
+import type { EtcdAuth } from './gate/etcd-auth.ts'
 import { iamServices } from './iam/services.ts'
 import type { AuditClient } from './iam/state/audit-client.ts'
 import type { PolicyCache } from './iam/state/policy-cache.ts'

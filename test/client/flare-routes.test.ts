@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test'
+import type { Gate } from '../../src/api/access/gate.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
-import type { Gate } from '../../src/api/gate/gate.ts'
 import type { ClientServer } from '../../src/api/server.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'

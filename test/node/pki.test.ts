@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
-import type { Gate } from '../../src/api/gate/gate.ts'
+import type { Gate } from '../../src/api/access/gate.ts'
 import { certificatePrincipal } from '../../src/api/iam/tokens/authenticator.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
 import { credentialsOfNode } from '../../src/cli/auth/credentials.ts'

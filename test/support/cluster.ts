@@ -3,7 +3,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createMonitoringToken } from '../../src/api/iam/rest/monitoring.ts'
+import { createMonitoringToken } from '../../src/api/gate/monitoring.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import { Child, type Exit, runProgram } from './child.ts'
 import type { LabHost } from './lab.ts'

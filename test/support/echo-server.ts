@@ -1,7 +1,7 @@
 /** A gRPC test server with a method of each kind. Request metadata controls its interceptors. */
 
 import { createServer } from 'node:net'
-import type { Gate } from '../../src/api/gate/gate.ts'
+import type { Gate } from '../../src/api/access/gate.ts'
 import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
 import { GrpcServer, type GrpcServerOptions } from '../../src/rpc/grpc/server.ts'

@@ -19,6 +19,6 @@ export {
 export { readReplicaMeta, readVersionRow } from '../../../src/actors/flaredb/rows/region.ts'
 export { readPeerMarker } from '../../../src/actors/flaredb/rows/store.ts'
 export { decodeAdminRecord } from '../../../src/actors/iam/rows.ts'
-export { decodeRecord as decodePolicyRecord } from '../../../src/api/iam/formats/records.ts'
+export { decodeRecord as decodePolicyRecord } from '../../../src/api/iam/state/policy-rows.ts'
 export { GroupKeys, groupSection } from '../../../src/storage/keyspace.ts'
 export { readBase, readEntries, readHardState } from '../../../src/storage/raft-log.ts'

@@ -1,8 +1,8 @@
 /** Takes one backup after another, slowly and in small pages, so that each one spans faults. */
 
-import type { FlareRecord } from '../../../src/api/backup/formats/records.ts'
 import type { BackupReader } from '../../../src/api/flaredb/router/backup-reader.ts'
 import type { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
+import type { FlareRecord } from '../../../src/formats/backup/records.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { World } from '../../engine/world/world.ts'

@@ -1,8 +1,8 @@
 /** FlareDB's part of a backup. `flare` is undefined on a node with `flare.enabled: false`. */
 
+import type { FlareRecord } from '../../formats/backup/records.ts'
 import { statusOf } from '../flaredb/calls.ts'
 import type { AsyncFlareRouter, Outcome } from '../flaredb/router/async-router.ts'
-import type { FlareRecord } from './formats/records.ts'
 
 /** Reads one page per record, on demand. Throws `Status`. */
 export async function* flareRecords(

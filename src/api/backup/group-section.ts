@@ -4,11 +4,11 @@ import { groupActor } from '../../actors/chainfire/group/protocol.ts'
 import { MemberRotation } from '../../actors/chainfire/system/group.ts'
 import { groupId, type NodeName } from '../../base/ids.ts'
 import type { Roster } from '../../core/membership/roster.ts'
+import type { BackupGroup, RecordOf } from '../../formats/backup/records.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
 import { overloaded, unavailable } from './errors.ts'
-import type { BackupGroup, RecordOf } from './formats/records.ts'
 
 export interface GroupSectionDeps {
   readonly node: NodeName

@@ -5,13 +5,13 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { Setting } from '../../core/membership/identity.ts'
+import { BACKUP_GROUPS, type BackupRecord } from '../../formats/backup/records.ts'
+import { writeBackup } from '../../formats/backup/writer.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import type { NodeActivity } from './activity.ts'
 import { overloaded, unavailable } from './errors.ts'
 import { estimateFlareBytes, flareRecords } from './flare-section.ts'
-import { BACKUP_GROUPS, type BackupRecord } from './formats/records.ts'
-import { writeBackup } from './formats/writer.ts'
 import { type GroupProgress, type GroupSectionDeps, groupRecords } from './group-section.ts'
 
 export interface BackupDeps extends GroupSectionDeps {

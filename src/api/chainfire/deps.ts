@@ -1,9 +1,9 @@
 /** The dependencies that all etcd services share. */
 
 import type { Random } from '../../base/ports.ts'
+import type { Gate } from '../access/gate.ts'
 import type { SnapshotDeps } from '../backup/snapshot-handler.ts'
 import type { Chainfire } from '../chainfire/router/chainfire.ts'
-import type { Gate } from '../gate/gate.ts'
 import type { TokenComponents } from '../iam/tokens/components.ts'
 import type { ClientLimits } from '../limits.ts'
 import type { LeaderMonitor } from './interceptor.ts'

@@ -26,6 +26,8 @@ import type { Scope } from '../../core/iam/types.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
+import { type Authorizer, type Caller, callerOf, type Gate } from '../access/gate.ts'
+import type { RequiredAccess } from '../access/rule.ts'
 import type {
   Chainfire,
   LeaseTimeToLive,
@@ -33,11 +35,9 @@ import type {
   Outcome,
   Reserve,
 } from '../chainfire/router/chainfire.ts'
-import { type Authorizer, type Caller, callerOf, type Gate } from '../gate/gate.ts'
-import { type LeaseVerb, onLease } from '../gate/rules/chainfire.ts'
-import type { RequiredAccess } from '../gate/rules/rule.ts'
 import { statusOf } from './errors.ts'
 import { CHECKS_PER_TURN, LeaseKeys, leaseChanged, leasesIn, MAX_ATTEMPTS } from './lease-keys.ts'
+import { type LeaseVerb, onLease } from './rules.ts'
 
 type Result<T> = Promise<Outcome<T> | Status>
 

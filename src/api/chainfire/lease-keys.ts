@@ -6,10 +6,10 @@ import type { CommandResult, RequestOp } from '../../core/chainfire/kv/types.ts'
 import { spanContains, spanOf } from '../../core/chainfire/mvcc/keys.ts'
 import type { InterceptedCall } from '../../rpc/grpc/interceptor.ts'
 import { Status } from '../../rpc/grpc/status.ts'
-import type { KeyAuthorizer } from '../gate/gate.ts'
-import { ALL_KEYS, type Keys, onKeys } from '../gate/rules/chainfire.ts'
+import type { KeyAuthorizer } from '../access/gate.ts'
 import { statusOf } from './errors.ts'
 import type { Chainfire, LeaseTimeToLive, Outcome } from './router/chainfire.ts'
+import { ALL_KEYS, type Keys, onKeys } from './rules.ts'
 
 /** For an operation whose lease changes between the check and the write. */
 export const MAX_ATTEMPTS = 4

@@ -2,10 +2,10 @@
 
 import type { ActorIam } from '../../core/durable/types.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
-import type { Authorizer } from '../gate/gate.ts'
-import { projectResource } from '../gate/rules/actors.ts'
+import type { Authorizer } from '../access/gate.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import type { KeyFilter } from './router.ts'
+import { projectResource } from './rules.ts'
 
 export class ProjectAccess {
   readonly #authorizer: Authorizer

@@ -7,8 +7,8 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
-import { deriveKey, keyOfSecret } from '../iam/formats/tokens/keys.ts'
-import { SESSION_BYTES, SESSION_ID_BYTES } from './formats/session.ts'
+import { SESSION_BYTES, SESSION_ID_BYTES } from '../../formats/actors.ts'
+import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
 
 export class SessionSigner {
   readonly #keys: readonly Bytes[]

@@ -9,8 +9,7 @@ import { type RegionId, regionId } from '../../core/flaredb/region/types.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import { AdminDefinition, NamespaceMode, StoreState } from '../../rpc/proto/flaredb/v1/flaredb.ts'
-import type { Gate } from '../gate/gate.ts'
-import { SET_LIMITS } from '../gate/rules/flaredb.ts'
+import type { Gate } from '../access/gate.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
 import type { RecordStore } from '../iam/state/record-store.ts'
 import { toNumber } from '../limits.ts'
@@ -27,6 +26,7 @@ import {
 } from './conversions.ts'
 import type { AsyncFlareRouter, Outcome } from './router/async-router.ts'
 import { errorOutcome } from './router/outcome.ts'
+import { SET_LIMITS } from './rules.ts'
 import {
   BULK_TIMESTAMPS_THRESHOLD,
   checkCount,

@@ -1,9 +1,9 @@
 /** Adapts gRPC calls to the router: passes on deadlines and traces, and maps errors to statuses. */
 
+import { LEADER_HINT_REQUEST } from '../../formats/leader-hint.ts'
 import { parseTimeout } from '../../rpc/grpc/deadlines.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
-import { LEADER_HINT_REQUEST } from './formats/leader-hint.ts'
 import type { AsyncFlareRouter, Problem, ProblemReason } from './router/async-router.ts'
 import { RequestTrace } from './router/request-trace.ts'
 

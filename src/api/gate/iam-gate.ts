@@ -15,7 +15,6 @@ import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { AuthorizationRequest, ResourceRef, Scope } from '../../core/iam/types.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
-import type { ChangePoller } from '../iam/state/change-poller.ts'
 import {
   AUDIT_FULL,
   authenticatedRecord,
@@ -24,12 +23,19 @@ import {
   type GateAudit,
   truncate,
   unauthenticatedRecord,
-} from './audit-records.ts'
-import { type Authenticator, type Authorizer, type Caller, callerOf, type Gate } from './gate.ts'
+} from '../access/audit-records.ts'
+import {
+  type Authenticator,
+  type Authorizer,
+  type Caller,
+  callerOf,
+  type Gate,
+} from '../access/gate.ts'
+import { ANONYMOUS, type AnyRule, type RequiredAccess } from '../access/rule.ts'
+import { actorRules } from '../durable/rules.ts'
+import type { ChangePoller } from '../iam/state/change-poller.ts'
 import { isStream, OpenStreams } from './open-streams.ts'
-import { actorRules } from './rules/actors.ts'
-import { RULES } from './rules/all.ts'
-import { ANONYMOUS, type AnyRule, type RequiredAccess } from './rules/rule.ts'
+import { RULES } from './rules.ts'
 
 export interface GatePolicy {
   /** Undefined if the policy is not loaded yet or is stale. */

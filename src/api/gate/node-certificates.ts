@@ -7,8 +7,8 @@
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
 import { MembershipDefinition } from '../../rpc/proto/plasma/v1/membership.ts'
+import type { Gate } from '../access/gate.ts'
 import { certificatePrincipal } from '../iam/tokens/authenticator.ts'
-import type { Gate } from './gate.ts'
 
 const SERVICES: ReadonlySet<string> = new Set([
   ClusterDefinition.fullName,

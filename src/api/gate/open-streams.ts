@@ -2,7 +2,7 @@
 
 import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Status } from '../../rpc/grpc/status.ts'
-import type { RequiredAccess } from './rules/rule.ts'
+import type { RequiredAccess } from '../access/rule.ts'
 
 type OpenStream = InterceptedStream<RequiredAccess>
 

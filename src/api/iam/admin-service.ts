@@ -6,16 +6,15 @@ import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
 import { BUILT_IN_RECORDS } from '../../core/iam/policy/built-in-roles.ts'
 import type { Operation } from '../../core/iam/policy/change.ts'
 import { isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
+import { mapField } from '../../formats/iam/fields.ts'
+import { wireRecord } from '../../formats/iam/records.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import {
   type ChangeRequest,
   IamAdminDefinition,
   type Record as WireRecord,
 } from '../../rpc/proto/iam/v1/iam.ts'
-import { grantorOf } from '../gate/gate.ts'
-import { accessForOperation } from '../gate/rules/iam.ts'
-import { mapField } from './formats/fields.ts'
-import { encodeRecord, wireRecord } from './formats/records.ts'
+import { grantorOf } from '../access/gate.ts'
 import {
   auditInfoOf,
   catchInvalidField,
@@ -26,7 +25,9 @@ import {
   parseOperation,
   statusOf,
 } from './handler-support.ts'
+import { accessForOperation } from './rules.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
+import { encodeRecord } from './state/policy-rows.ts'
 
 /** A page of a list ends with the record that reaches this size. */
 const PAGE_BYTES = 256 * 1024

@@ -4,8 +4,8 @@ import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { AuthorizationRequest, Decision } from '../../core/iam/types.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
-import { decisionRecord, type GateAudit } from '../gate/audit-records.ts'
-import { callerOf } from '../gate/gate.ts'
+import { decisionRecord, type GateAudit } from '../access/audit-records.ts'
+import { callerOf } from '../access/gate.ts'
 
 /**
  * Records the first denial, or else samples the first decision. A record for each request of a batch

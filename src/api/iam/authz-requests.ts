@@ -20,16 +20,10 @@ import type {
   ResourceRef,
   Scalar,
 } from '../../core/iam/types.ts'
-import type { Call } from '../../rpc/grpc/service.ts'
-import { Status } from '../../rpc/grpc/status.ts'
-import * as wire from '../../rpc/proto/iam/v1/iam.ts'
-import type { GateAudit } from '../gate/audit-records.ts'
-import { callerOf } from '../gate/gate.ts'
-import { auditDecisions } from './authz-audit.ts'
-import { MAX_RANGES } from './formats/batch-limits.ts'
 import {
   InvalidField,
   inField,
+  MAX_RANGES,
   mapField,
   principalOf,
   timeOf,
@@ -37,7 +31,13 @@ import {
   wirePermission,
   wirePrincipal,
   wireScope,
-} from './formats/fields.ts'
+} from '../../formats/iam/fields.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { Status } from '../../rpc/grpc/status.ts'
+import * as wire from '../../rpc/proto/iam/v1/iam.ts'
+import type { GateAudit } from '../access/audit-records.ts'
+import { callerOf } from '../access/gate.ts'
+import { auditDecisions } from './authz-audit.ts'
 import { invalid, statusOf } from './handler-support.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 

@@ -7,6 +7,7 @@ import { Tenancy } from '../../core/iam/policy/tenancy.ts'
 import { whatCan, whoCan } from '../../core/iam/reverse.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import type { AuthorizationRequest } from '../../core/iam/types.ts'
+import { MAX_BATCH, mapField, wirePrincipal } from '../../formats/iam/fields.ts'
 import {
   type Method,
   type StreamingCall,
@@ -20,10 +21,9 @@ import {
   type WatchPolicyRequest,
   type WatchPolicyResponse,
 } from '../../rpc/proto/iam/v1/iam.ts'
-import { AUDIT_FULL, type GateAudit } from '../gate/audit-records.ts'
-import { grantorOf } from '../gate/gate.ts'
-import { accessForOperation } from '../gate/rules/iam.ts'
-import { SYSTEM_RESOURCE } from '../gate/rules/rule.ts'
+import { AUDIT_FULL, type GateAudit } from '../access/audit-records.ts'
+import { grantorOf } from '../access/gate.ts'
+import { SYSTEM_RESOURCE } from '../access/rule.ts'
 import { toNumber } from '../limits.ts'
 import { auditDecisions } from './authz-audit.ts'
 import {
@@ -37,8 +37,6 @@ import {
   wireExplanation,
   wireHeldPermission,
 } from './authz-requests.ts'
-import { MAX_BATCH } from './formats/batch-limits.ts'
-import { mapField, wirePrincipal } from './formats/fields.ts'
 import {
   catchInvalidField,
   changeErrorStatus,
@@ -48,6 +46,7 @@ import {
   parseOperation,
   statusOf,
 } from './handler-support.ts'
+import { accessForOperation } from './rules.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 
 type WatchCall = StreamingCall<WatchPolicyResponse>

@@ -18,6 +18,8 @@ import { parseSubject, subjectOf } from '../../core/iam/token/claims.ts'
 import type { CredentialRecord, IssuerRecord } from '../../core/iam/token/records.ts'
 import { parseScope } from '../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
+import { InvalidField, timeOf } from '../../formats/iam/fields.ts'
+import { keyIdOf } from '../../formats/iam/keys.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
 import {
@@ -26,9 +28,7 @@ import {
   IamCredentialsDefinition,
   type Issuer,
 } from '../../rpc/proto/iam/v1/token.ts'
-import { type Caller, callerOf } from '../gate/gate.ts'
-import { InvalidField, timeOf } from './formats/fields.ts'
-import { keyIdOf } from './formats/tokens/keys.ts'
+import { type Caller, callerOf } from '../access/gate.ts'
 import { auditInfoOf, catchInvalidField, statusOf } from './handler-support.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 import type { TokenComponents } from './tokens/components.ts'

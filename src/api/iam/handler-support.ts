@@ -6,13 +6,13 @@ import type { Problem, ProblemReason } from '../../core/iam/outcome.ts'
 import type { ChangeOutcome, Operation } from '../../core/iam/policy/change.ts'
 import { idPrefixOf, isRecordKind, type PolicyRecord } from '../../core/iam/policy/records.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
+import { InvalidField, inField } from '../../formats/iam/fields.ts'
+import { policyRecordOf } from '../../formats/iam/records.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import type * as wire from '../../rpc/proto/iam/v1/iam.ts'
-import { callerOf } from '../gate/gate.ts'
+import { callerOf } from '../access/gate.ts'
 import { toNumber } from '../limits.ts'
-import { InvalidField, inField } from './formats/fields.ts'
-import { policyRecordOf } from './formats/records.ts'
 
 const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
   unavailable: Code.UNAVAILABLE,

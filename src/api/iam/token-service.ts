@@ -9,7 +9,7 @@ import {
   type IssueTokenRequest,
   type IssueTokenResponse,
 } from '../../rpc/proto/iam/v1/token.ts'
-import { callerOf } from '../gate/gate.ts'
+import { callerOf } from '../access/gate.ts'
 import { statusOf } from './handler-support.ts'
 import type { ClientCredential } from './tokens/audited-service.ts'
 import type { TokenComponents } from './tokens/components.ts'

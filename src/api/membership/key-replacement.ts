@@ -10,14 +10,14 @@ import { count, struct, text } from '../../base/schema.ts'
 import { success } from '../../core/iam/outcome.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { memberKey } from '../../core/membership/schemas.ts'
+import type { RecordStore } from '../iam/state/record-store.ts'
+import type { Keyring } from '../iam/tokens/keyring.ts'
 import {
   BOOTSTRAP_KEY,
   bootstrapRecord,
   encodeTokenChange,
   KEYRING_ID,
-} from '../iam/formats/tokens/records.ts'
-import type { RecordStore } from '../iam/state/record-store.ts'
-import type { Keyring } from '../iam/tokens/keyring.ts'
+} from '../iam/tokens/records.ts'
 
 /** The last removal that the keys were replaced for, and a roster that recorded it. */
 export const KEYS_REPLACED_KEY = 'keys-replaced'

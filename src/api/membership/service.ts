@@ -12,7 +12,7 @@ import {
   type MemberProgress,
   MembershipDefinition,
 } from '../../rpc/proto/plasma/v1/membership.ts'
-import { type ClusterHealth, clusterHealth } from '../admin/cluster-report.ts'
+import { type ClusterHealth, clusterHealth } from './cluster-report.ts'
 import type { MembershipDeps } from './deps.ts'
 import { statusOf } from './errors.ts'
 import { inviteHandlers } from './invite-handlers.ts'

@@ -1,10 +1,9 @@
 /** The transport of the actor client over gRPC. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { resultOf, snapshotOf } from '../../api/durable/formats/results.ts'
-import { SESSION_BYTES } from '../../api/durable/formats/session.ts'
 import type { ActorCall, ActorId, ListOptions } from '../../core/durable/types.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
+import { resultOf, SESSION_BYTES, snapshotOf } from '../../formats/actors.ts'
 import { ActorsDefinition, type CallLocalActorRequest } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Endpoints, UnaryMethod } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'

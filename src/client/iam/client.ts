@@ -1,7 +1,7 @@
 /** The IAM client: authorization, policy records and the audit log. See proto/iam/v1/iam.proto. */
 
-import { policyRecordOf, wireRecord } from '../../api/iam/formats/records.ts'
 import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
+import { policyRecordOf, wireRecord } from '../../formats/iam/records.ts'
 import {
   type AuditChain,
   type AuditFilter,

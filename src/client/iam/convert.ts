@@ -1,12 +1,5 @@
 /** Converts authorization requests and responses between policy types and protobuf messages. */
 
-import {
-  conditionOf,
-  permissionOf,
-  principalOf,
-  scopeOf,
-  wirePrincipal,
-} from '../../api/iam/formats/fields.ts'
 import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
 import type { WhatCan } from '../../core/iam/reverse.ts'
 import type {
@@ -16,6 +9,13 @@ import type {
   RequestContext,
   ResourceRef,
 } from '../../core/iam/types.ts'
+import {
+  conditionOf,
+  permissionOf,
+  principalOf,
+  scopeOf,
+  wirePrincipal,
+} from '../../formats/iam/fields.ts'
 import * as wire from '../../rpc/proto/iam/v1/iam.ts'
 
 /** The decision reflects every change acknowledged before the request. */

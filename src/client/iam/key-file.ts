@@ -1,8 +1,8 @@
 /** A principal's key pair file. The private key is generated and used locally, and never sent. */
 
 import { randomUUID } from 'node:crypto'
-import { SKEW_SECONDS, signJwt } from '../../api/iam/formats/tokens/jwt.ts'
-import { importKeyPair, newPlainKeyPair } from '../../api/iam/formats/tokens/keys.ts'
+import { SKEW_SECONDS, signJwt } from '../../formats/iam/jwt.ts'
+import { importKeyPair, newPlainKeyPair } from '../../formats/iam/keys.ts'
 
 export interface KeyFile {
   /** Such as `service-account/ci`. */

@@ -1,9 +1,9 @@
 /** Evaluates requests against a proposed policy change, without applying it. */
 
-import { MAX_BATCH, MAX_RANGES } from '../../api/iam/formats/batch-limits.ts'
-import { wireRecord } from '../../api/iam/formats/records.ts'
 import type { PolicyRecord, RecordKind } from '../../core/iam/policy/records.ts'
 import type { AuthorizationRequest } from '../../core/iam/types.ts'
+import { MAX_BATCH, MAX_RANGES } from '../../formats/iam/fields.ts'
+import { wireRecord } from '../../formats/iam/records.ts'
 import {
   AuthorizeRequest,
   type Operation,

@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto'
 import { createReadStream, lstatSync, rmSync } from 'node:fs'
 import { link, open, rename, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { type BackupSummary, InvalidBackup, readBackup } from '../../api/backup/formats/reader.ts'
 import type { Bytes } from '../../base/bytes.ts'
+import { type BackupSummary, InvalidBackup, readBackup } from '../../formats/backup/reader.ts'
 import { NodeError } from '../error.ts'
 
 export type { BackupSummary }

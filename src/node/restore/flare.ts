@@ -12,7 +12,6 @@ import {
   WINDOW_KEY,
   windowRecord,
 } from '../../actors/flaredb/system-records.ts'
-import type { FlareRecord, RecordOf } from '../../api/backup/formats/records.ts'
 import { must } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import { type NodeName, peerId } from '../../base/ids.ts'
@@ -30,6 +29,7 @@ import {
   type Timestamp,
   timestamp,
 } from '../../core/flaredb/region/types.ts'
+import type { FlareRecord, RecordOf } from '../../formats/backup/records.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import { NodeError } from '../error.ts'
 import { type TimestampBump, windowAfter } from '../new-cluster/window.ts'

@@ -1,10 +1,10 @@
 /** Encodes the contents of a backup as a key-value group with one voter. */
 
 import { kvOp, RevisionRows } from '../../actors/chainfire/rows.ts'
-import type { RecordOf } from '../../api/backup/formats/records.ts'
 import type { GroupId, NodeName } from '../../base/ids.ts'
 import type { KeyValue, VersionWrite } from '../../core/chainfire/kv/types.ts'
 import type { RevisionId } from '../../core/chainfire/mvcc/key-index.ts'
+import type { RecordOf } from '../../formats/backup/records.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import { soleVoterOps } from '../new-cluster/group.ts'

@@ -2,10 +2,10 @@
 
 import { randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
-import type { BackupSummary } from '../../api/backup/formats/reader.ts'
-import type { BackupHeader, BackupRecord } from '../../api/backup/formats/records.ts'
 import { nodeName } from '../../base/ids.ts'
 import { differingSettings, sortedMembers } from '../../core/membership/identity.ts'
+import type { BackupSummary } from '../../formats/backup/reader.ts'
+import type { BackupHeader, BackupRecord } from '../../formats/backup/records.ts'
 import { StoreOpenError } from '../../storage/level/level-store.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import { clusterSettings } from '../cluster/membership.ts'

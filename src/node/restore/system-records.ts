@@ -3,16 +3,16 @@
 import { DRIVER_KEYS } from '../../actors/flaredb/system-records.ts'
 import { CHANGE_LOG, HEAD_KEY, metadataRows, type RowWrite } from '../../actors/iam/rows.ts'
 import { ROSTER_KEY } from '../../actors/membership/rows.ts'
-import type { BackupSummary } from '../../api/backup/formats/reader.ts'
 import {
   BOOTSTRAP_KEY,
   KEYRING_ID,
   SESSIONS,
   tokenRecordKey,
-} from '../../api/iam/formats/tokens/records.ts'
+} from '../../api/iam/tokens/records.ts'
 import { INVITES_KEY } from '../../api/membership/invite-store.ts'
 import { KEYS_REPLACED_KEY } from '../../api/membership/key-replacement.ts'
 import type { Bytes } from '../../base/bytes.ts'
+import type { BackupSummary } from '../../formats/backup/reader.ts'
 
 /**
  * The old nodes' disks hold the key ring, which is also the only record that depends on the cluster

@@ -2,12 +2,12 @@
 
 import type { AccessStats } from '../../api/admin/metrics.ts'
 import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
-import { createMonitoringToken } from '../../api/iam/rest/monitoring.ts'
+import { createMonitoringToken } from '../../api/gate/monitoring.ts'
 import type { Member } from '../../core/membership/roster.ts'
 import type { LinkPeer, NetworkReport } from '../../net/link.ts'
 import type { NodeConfig } from '../config/schema.ts'
 
-export type { ClusterReport } from '../../api/admin/cluster-report.ts'
+export type { ClusterReport } from '../../api/membership/cluster-report.ts'
 
 export interface ShardReport {
   /** 0 is the main thread. */

@@ -7,7 +7,6 @@ import { after, before, describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
-import { type ClusterReport, clusterReport } from '../../../src/api/admin/cluster-report.ts'
 import {
   eventsBetween,
   healthNotices,
@@ -23,6 +22,7 @@ import {
 } from '../../../src/api/admin/dashboard/metrics.js'
 import { dashboardPages } from '../../../src/api/admin/dashboard.ts'
 import type { GroupStatus } from '../../../src/api/chainfire/router/chainfire.ts'
+import { type ClusterReport, clusterReport } from '../../../src/api/membership/cluster-report.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { serve } from '../../../src/rpc/http.ts'

@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto'
 import { test } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import fc from 'fast-check'
-import { encodeFrame, paddingAfter } from '../../../src/api/backup/formats/frames.ts'
-import { InvalidBackup, readBackup } from '../../../src/api/backup/formats/reader.ts'
-import type { BackupRecord } from '../../../src/api/backup/formats/records.ts'
-import { writeBackup } from '../../../src/api/backup/formats/writer.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
+import { encodeFrame, paddingAfter } from '../../../src/formats/backup/frames.ts'
+import { InvalidBackup, readBackup } from '../../../src/formats/backup/reader.ts'
+import type { BackupRecord } from '../../../src/formats/backup/records.ts'
+import { writeBackup } from '../../../src/formats/backup/writer.ts'
 
 const pair = (key: string, modRevision: number, lease = 0n) => ({
   key: keyBytes(key),

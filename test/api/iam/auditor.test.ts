@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { AUDIT_RULES } from '../../../src/api/gate/rules/iam.ts'
-import { ANONYMOUS } from '../../../src/api/gate/rules/rule.ts'
+import { ANONYMOUS } from '../../../src/api/access/rule.ts'
+import { AUDIT_RULES } from '../../../src/api/iam/rules.ts'
 import { decide } from '../../../src/core/iam/decide.ts'
 import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in-roles.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'

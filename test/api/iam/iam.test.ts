@@ -4,7 +4,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { RULES } from '../../../src/api/gate/rules/all.ts'
+import { RULES } from '../../../src/api/gate/rules.ts'
 import type { PlasmaClient } from '../../../src/client/connect.ts'
 import type { Iam } from '../../../src/client/iam/client.ts'
 import { authorizeRequest, decisionOf } from '../../../src/client/iam/convert.ts'

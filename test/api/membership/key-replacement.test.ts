@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { BOOTSTRAP_KEY, bootstrapRecord } from '../../../src/api/iam/formats/tokens/records.ts'
+import { BOOTSTRAP_KEY, bootstrapRecord } from '../../../src/api/iam/tokens/records.ts'
 import { replaceKeysAfterRemoval } from '../../../src/api/membership/key-replacement.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { success } from '../../../src/core/iam/outcome.ts'

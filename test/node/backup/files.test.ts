@@ -13,10 +13,10 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { writeBackup } from '../../../src/api/backup/formats/writer.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import { MetricsRegistry } from '../../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { writeBackup } from '../../../src/formats/backup/writer.ts'
 import { readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
 import { BackupSchedule, type ScheduleOptions } from '../../../src/node/backup/schedule.ts'
 

@@ -1,6 +1,7 @@
 /** `etcdserverpb.Auth` with `access: open`: etcd's users and roles. */
 
 import { keyBytes, keyText } from '../../../base/bytes.ts'
+import type { Meter } from '../../../base/ports.ts'
 import { findByName } from '../../../core/chainfire/auth/changes.ts'
 import type { AuthState, PasswordHash, Permission } from '../../../core/chainfire/auth/state.ts'
 import type { InterceptedCall, Rejection } from '../../../rpc/grpc/interceptor.ts'
@@ -11,9 +12,11 @@ import { AuthDefinition } from '../../../rpc/proto/etcdserverpb/auth.ts'
 import type { EtcdServiceDeps } from '../deps.ts'
 import { ETCD_ERRORS } from '../errors.ts'
 import { headerOf } from '../membership.ts'
-import type { EtcdAuth } from './components.ts'
+import type { AuthCache } from './cache.ts'
 import { AUTH_ERRORS, HASHED_PASSWORD, NO_PERMISSION, UNKNOWN_PERMISSION } from './errors.ts'
-import type { RequestedChange } from './store.ts'
+import type { Passwords } from './passwords.ts'
+import type { AuthStore, RequestedChange } from './store.ts'
+import type { AuthTokens } from './tokens.ts'
 
 const FAILURES = 'plasma_etcd_auth_failures_total'
 
@@ -24,9 +27,18 @@ const TYPES = {
 } as const
 const TYPE_NAMES = Object.keys(TYPES) as readonly Permission['type'][]
 
+export interface AuthServiceDeps {
+  readonly store: AuthStore
+  readonly cache: AuthCache
+  readonly tokens: AuthTokens
+  readonly passwords: Passwords
+  readonly gate: { requireRootIn(state: AuthState, call: InterceptedCall): Rejection }
+  readonly meter: Meter
+}
+
 export function authService(
   { chainfire, membership }: EtcdServiceDeps,
-  { store, cache, tokens, passwords, gate, meter }: EtcdAuth,
+  { store, cache, tokens, passwords, gate, meter }: AuthServiceDeps,
 ): readonly Method[] {
   meter.count(FAILURES, 0)
 

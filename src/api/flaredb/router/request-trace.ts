@@ -2,8 +2,8 @@
 
 import type { NodeName } from '../../../base/ids.ts'
 import type { RegionId } from '../../../core/flaredb/region/types.ts'
+import { LEADER_HINT } from '../../../formats/leader-hint.ts'
 import type { Backoff } from '../../backoff.ts'
-import { LEADER_HINT } from '../formats/leader-hint.ts'
 
 const MAX_TRACED_REGIONS = 16
 

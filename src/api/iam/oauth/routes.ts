@@ -6,6 +6,8 @@
 import type { IncomingMessage } from 'node:http'
 import { ACCOUNT_LIMIT } from '../../../core/iam/rate-limiter.ts'
 import { KEY_ROTATION } from '../../../core/iam/token/key-rotation.ts'
+import { looksLikeJwt } from '../../../formats/iam/jwt.ts'
+import { publishedJwk } from '../../../formats/iam/keys.ts'
 import {
   type HttpHandler,
   type HttpResponse,
@@ -14,8 +16,6 @@ import {
   onlyMethod,
   PRIVATE_HEADERS,
 } from '../../../rpc/http.ts'
-import { looksLikeJwt } from '../formats/tokens/jwt.ts'
-import { publishedJwk } from '../formats/tokens/keys.ts'
 import type { AuditedTokenService, TokenEvent } from '../tokens/audited-service.ts'
 import type { TokenComponents } from '../tokens/components.ts'
 import type { OAuthClient, TokenGrant } from '../tokens/service.ts'

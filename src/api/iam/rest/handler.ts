@@ -1,6 +1,7 @@
 /** Serves IAM's API as JSON over HTTP, through the same gate and handlers as gRPC. */
 
 import type { IncomingMessage } from 'node:http'
+import { InvalidField } from '../../../formats/iam/fields.ts'
 import { PREFIX_BYTES } from '../../../rpc/grpc/framing.ts'
 import type { Method, UnaryHandler } from '../../../rpc/grpc/service.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
@@ -12,8 +13,7 @@ import {
   PRIVATE_HEADERS,
 } from '../../../rpc/http.ts'
 import type { JsonFields } from '../../../rpc/message-json.ts'
-import type { Gate } from '../../gate/gate.ts'
-import { InvalidField } from '../formats/fields.ts'
+import type { Gate } from '../../access/gate.ts'
 import { invalid } from '../handler-support.ts'
 import { errorResponse, parseRestRequest, toGateCall } from './http.ts'
 import { ROUTES, type Route } from './routes.ts'

@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { IncomingMessage } from 'node:http'
 import { jsonMembers } from '../../../base/json-members.ts'
+import { InvalidField } from '../../../formats/iam/fields.ts'
 import type { InterceptedCall } from '../../../rpc/grpc/interceptor.ts'
 import type { Call } from '../../../rpc/grpc/service.ts'
 import { Code, type CodeNumber, type Status } from '../../../rpc/grpc/status.ts'
@@ -15,7 +16,6 @@ import {
 } from '../../../rpc/http.ts'
 import type { JsonFields } from '../../../rpc/message-json.ts'
 import { SocketPeer } from '../../../rpc/transport.ts'
-import { InvalidField } from '../formats/fields.ts'
 
 export interface RestRequest {
   /** The text matched by the route's `*`, or empty. */

@@ -4,8 +4,8 @@
  */
 
 import { RECORD_KINDS } from '../../../core/iam/policy/records.ts'
+import { InvalidField } from '../../../formats/iam/fields.ts'
 import type { JsonFields } from '../../../rpc/message-json.ts'
-import { InvalidField } from '../formats/fields.ts'
 import type { RestRequest } from './http.ts'
 
 export interface Route {

@@ -21,8 +21,8 @@ import type {
   ResourceRef,
 } from '../../../core/iam/types.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
-import { decodeRecord, encodeRecord, parseRecordKey, recordKey } from '../formats/records.ts'
 import { ChangePoller } from './change-poller.ts'
+import { decodeRecord, encodeRecord, parseRecordKey, recordKey } from './policy-rows.ts'
 import { RecordStore, type RecordStoreOptions } from './record-store.ts'
 
 export interface PolicyOptions extends RecordStoreOptions {

@@ -18,7 +18,7 @@ import {
   SKEW_SECONDS,
   signAccessToken,
   verifyAccessToken,
-} from '../formats/tokens/jwt.ts'
+} from '../../../formats/iam/jwt.ts'
 import { STALE_POLICY, type TokenDeps } from './deps.ts'
 import type { Keyring } from './keyring.ts'
 

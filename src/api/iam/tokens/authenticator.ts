@@ -9,15 +9,15 @@ import { type AccessClaims, parseSubject, streamEndMs } from '../../../core/iam/
 import type { CredentialRecord } from '../../../core/iam/token/records.ts'
 import { parseScope } from '../../../core/iam/token/scope.ts'
 import type { Permission, PrincipalRef } from '../../../core/iam/types.ts'
+import { headerOf, looksLikeJwt, MAX_TOKEN_LENGTH } from '../../../formats/iam/jwt.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
-import type { Authenticator, CallCredentials, Caller } from '../../gate/gate.ts'
-import { headerOf, looksLikeJwt, MAX_TOKEN_LENGTH } from '../formats/tokens/jwt.ts'
-import { looksLikeApiKey, parseApiKey } from '../formats/tokens/opaque-tokens.ts'
+import type { Authenticator, CallCredentials, Caller } from '../../access/gate.ts'
 import type { TokenVerifier } from './access-tokens.ts'
 import type { Credentials } from './credentials.ts'
 import type { TokenDeps } from './deps.ts'
 import type { Keyring } from './keyring.ts'
+import { looksLikeApiKey, parseApiKey } from './opaque-tokens.ts'
 
 /** etcd clients match on this text and then log in again. */
 const INVALID_TOKEN = new Status(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token')

@@ -6,9 +6,9 @@ import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { subjectOf } from '../../../core/iam/token/claims.ts'
 import type { CredentialRecord } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
-import { isSameHash, newApiKey, parseApiKey } from '../formats/tokens/opaque-tokens.ts'
-import { encodeTokenChange, findTokenRecord, tokenRecordKey } from '../formats/tokens/records.ts'
 import type { TokenDeps } from './deps.ts'
+import { isSameHash, newApiKey, parseApiKey } from './opaque-tokens.ts'
+import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
 import type { Revoker } from './revoker.ts'
 
 export interface NewCredential extends Omit<CredentialRecord, 'kind' | 'proof' | 'epoch'> {

@@ -4,7 +4,7 @@ import type { Clock, Meter, RandomBytes } from '../../../base/ports.ts'
 import { failure } from '../../../core/iam/outcome.ts'
 import type { TokenCache } from '../../../core/iam/token/cache.ts'
 import type { PrincipalRef, ResourceRef } from '../../../core/iam/types.ts'
-import type { Caller } from '../../gate/gate.ts'
+import type { Caller } from '../../access/gate.ts'
 import type { RecordStore } from '../state/record-store.ts'
 import type { FetchJson } from './guarded-fetch.ts'
 

@@ -5,17 +5,17 @@ import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { federatedPrincipal, planKeySetFetch } from '../../../core/iam/token/federation.ts'
 import type { IssuerRecord, TokenChange } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
+import type { TokenFault } from '../../../formats/iam/jwt.ts'
+import type { TokenDeps } from './deps.ts'
+import { FetchError } from './guarded-fetch.ts'
 import {
   type KeySet,
   MAX_ID_TOKEN_LENGTH,
   parseKeySet,
   unverifiedIssuerOf,
   verifyIdToken,
-} from '../formats/tokens/id-token.ts'
-import type { TokenFault } from '../formats/tokens/jwt.ts'
-import { encodeTokenChange, findTokenRecord, tokenRecordKey } from '../formats/tokens/records.ts'
-import type { TokenDeps } from './deps.ts'
-import { FetchError } from './guarded-fetch.ts'
+} from './id-token.ts'
+import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
 import { nextRevokeAll } from './revoker.ts'
 
 type IssuerKeysDeps = Pick<TokenDeps, 'clock' | 'fetch'>

@@ -7,7 +7,7 @@ import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import { failure, type Outcome, success } from '../../../core/iam/outcome.ts'
 import { planRotation } from '../../../core/iam/token/key-rotation.ts'
 import type { KeyringRecord, SigningKeyRecord } from '../../../core/iam/token/records.ts'
-import { type SigningKey, SKEW_SECONDS, type VerifyingKey } from '../formats/tokens/jwt.ts'
+import { type SigningKey, SKEW_SECONDS, type VerifyingKey } from '../../../formats/iam/jwt.ts'
 import {
   keyOfSecret,
   newKeyPair,
@@ -17,14 +17,9 @@ import {
   seal,
   secretFingerprint,
   unseal,
-} from '../formats/tokens/keys.ts'
-import {
-  encodeTokenChange,
-  findTokenRecord,
-  KEYRING_ID,
-  tokenRecordKey,
-} from '../formats/tokens/records.ts'
+} from '../../../formats/iam/keys.ts'
 import type { TokenDeps } from './deps.ts'
+import { encodeTokenChange, findTokenRecord, KEYRING_ID, tokenRecordKey } from './records.ts'
 
 const KEYRING_KEY = tokenRecordKey('keyring', KEYRING_ID)
 const ROOT_KEY_LABEL = 'root key'

@@ -12,9 +12,9 @@ import {
 } from '../../../core/iam/token/claims.ts'
 import type { TokenChange } from '../../../core/iam/token/records.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
-import { encodeTokenChange, findTokenRecord, tokenRecordKey } from '../formats/tokens/records.ts'
 import type { Mutation, StoredRows } from '../state/record-store.ts'
 import type { TokenDeps } from './deps.ts'
+import { encodeTokenChange, findTokenRecord, tokenRecordKey } from './records.ts'
 
 type RevokerDeps = Pick<TokenDeps, 'store' | 'cache' | 'clock'>
 type ExtraWrites = Omit<Mutation<undefined>, 'value'>

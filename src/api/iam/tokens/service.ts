@@ -14,9 +14,9 @@ import {
 } from '../../../core/iam/token/claims.ts'
 import { isScopeWithin, parseScope } from '../../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
-import { looksLikeRefreshToken } from '../formats/tokens/opaque-tokens.ts'
 import type { IssuedToken, TokenMinter, TokenVerifier } from './access-tokens.ts'
 import { type ScopedPrincipal, STALE_POLICY, type TokenDeps } from './deps.ts'
+import { looksLikeRefreshToken } from './opaque-tokens.ts'
 import type { Revoker } from './revoker.ts'
 import type { ActiveSession, Sessions } from './sessions.ts'
 

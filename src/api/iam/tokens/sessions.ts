@@ -8,16 +8,12 @@ import {
   type Session,
   type SessionEnd,
 } from '../../../core/iam/token/session.ts'
-import {
-  encodeRefreshToken,
-  type RefreshToken,
-  verifyRefreshToken,
-} from '../formats/tokens/opaque-tokens.ts'
-import { SESSIONS, sessionKey, sessionRecord } from '../formats/tokens/records.ts'
 import type { StoredRows } from '../state/record-store.ts'
 import { newId } from './access-tokens.ts'
 import type { TokenDeps } from './deps.ts'
 import type { Keyring } from './keyring.ts'
+import { encodeRefreshToken, type RefreshToken, verifyRefreshToken } from './opaque-tokens.ts'
+import { SESSIONS, sessionKey, sessionRecord } from './records.ts'
 import type { Revoker } from './revoker.ts'
 
 /** The lifetime of a session. Refreshing does not extend it. */

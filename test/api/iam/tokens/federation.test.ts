@@ -5,11 +5,11 @@ import { createServer, type RequestListener, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { exportJWK, generateKeyPair, type JWK } from 'jose'
-import { type SigningKey, signJwt } from '../../../../src/api/iam/formats/tokens/jwt.ts'
 import { Federation } from '../../../../src/api/iam/tokens/federation.ts'
 import { FetchError, fetchJson, isForbidden } from '../../../../src/api/iam/tokens/guarded-fetch.ts'
 import { TokenCache } from '../../../../src/core/iam/token/cache.ts'
 import type { IssuerRecord } from '../../../../src/core/iam/token/records.ts'
+import { type SigningKey, signJwt } from '../../../../src/formats/iam/jwt.ts'
 import { ManualClock, reasonOf, unwrap } from '../../../support/token-cluster.ts'
 
 describe('fetching from an external issuer', { timeout: 60_000 }, () => {

@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { generateKeyPairSync } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
-import { signJwt } from '../../../../src/api/iam/formats/tokens/jwt.ts'
 import type { TokenEvent } from '../../../../src/api/iam/tokens/audited-service.ts'
 import type { OAuthClient, TokenGrant } from '../../../../src/api/iam/tokens/service.ts'
 import { failure, type Outcome } from '../../../../src/core/iam/outcome.ts'
 import { KEY_ROTATION } from '../../../../src/core/iam/token/key-rotation.ts'
 import { GRACE_MS } from '../../../../src/core/iam/token/session.ts'
 import type { PrincipalRef } from '../../../../src/core/iam/types.ts'
+import { signJwt } from '../../../../src/formats/iam/jwt.ts'
 import { Status } from '../../../../src/rpc/grpc/status.ts'
 import {
   ADA,

@@ -3,13 +3,8 @@
  * clock.
  */
 
-import { accessForOperation } from '../../../../src/api/gate/rules/iam.ts'
-import {
-  decodeRecord,
-  encodeRecord,
-  recordKey,
-  wireRecord,
-} from '../../../../src/api/iam/formats/records.ts'
+import { accessForOperation } from '../../../../src/api/iam/rules.ts'
+import { decodeRecord, encodeRecord, recordKey } from '../../../../src/api/iam/state/policy-rows.ts'
 import { decide } from '../../../../src/core/iam/decide.ts'
 import type { Outcome } from '../../../../src/core/iam/outcome.ts'
 import { type Operation, validateChange } from '../../../../src/core/iam/policy/change.ts'
@@ -34,6 +29,7 @@ import type {
   ResourceRef,
   Scope,
 } from '../../../../src/core/iam/types.ts'
+import { wireRecord } from '../../../../src/formats/iam/records.ts'
 
 export const ACME: Scope = { org: 'acme' }
 export const SHOP: Scope = { org: 'acme', project: 'shop' }

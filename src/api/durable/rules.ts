@@ -1,0 +1,93 @@
+/**
+ * Authorization rules for users' actors. The resource is `actor/KIND/KEY`, unless the kind has the `iam`
+ * option.
+ */
+
+import { actionOf, type KindAccess, parseProjectKey } from '../../core/durable/iam.ts'
+import type { ActorIam, ActorId } from '../../core/durable/types.ts'
+import { afterPrefix } from '../../core/iam/pattern.ts'
+import { idPrefixOf } from '../../core/iam/policy/records.ts'
+import type { ResourceRef } from '../../core/iam/types.ts'
+import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
+import { AUTHENTICATED, type RequiredAccess, rulesFor } from '../access/rule.ts'
+
+const ACTOR = 'actor'
+const READ = 'actor:durable:read'
+
+const actorResource = ({ kind, key }: ActorId): ResourceRef => ({
+  kind: ACTOR,
+  id: `${kind}/${key}`,
+})
+
+/** Returns undefined for a malformed key. */
+export function projectResource(iam: ActorIam, { kind, key }: ActorId): ResourceRef | undefined {
+  const parsed = parseProjectKey(key)
+  if (parsed === undefined) return undefined
+  return { kind: iam.resource ?? kind, id: parsed.name, org: parsed.org, project: parsed.project }
+}
+
+/** All resources whose ID starts with that of `first`. */
+const rangeFrom = (first: ResourceRef): ResourceRef => ({
+  ...first,
+  end: afterPrefix(first.kind, first.id) ?? '',
+})
+
+/** The resources that a prefix selects, in the lowest scope that it names completely. */
+function prefixResource(iam: ActorIam, kind: string, prefix: string): ResourceRef {
+  const [, org, project, id = ''] = /^([^/]+)\/(?:([^/]+)\/(.*))?/s.exec(prefix) ?? []
+  const scope = { ...(org && { org }), ...(project && { project }) }
+  return rangeFrom({ kind: iam.resource ?? kind, id, ...scope })
+}
+
+/** Conditions see the handler as `resource.attribute.handler`. */
+const withHandler = (resource: ResourceRef, handler: string): ResourceRef => ({
+  ...resource,
+  attributes: { handler },
+})
+
+function inScope(action: string, resource: ResourceRef): RequiredAccess {
+  const { kind, id, end } = resource
+  const scope = idPrefixOf(resource).slice(0, -1) || 'the system'
+  return { action, resource, target: `${kind}/${id}${end === undefined ? '' : '*'} in ${scope}` }
+}
+
+/**
+ * A malformed key, or a handler without an action, requires only authentication: the router rejects
+ * both with a precise error.
+ */
+export function actorRules(kinds: readonly KindAccess[]) {
+  const options = new Map(kinds.map(({ kind, iam }) => [kind, iam]))
+  return rulesFor(ActorsDefinition, {
+    openSession: AUTHENTICATED,
+    call(request) {
+      const { kind, handler } = request
+      const iam = options.get(kind)
+      if (iam === undefined) {
+        const resource = withHandler(actorResource(request), handler)
+        return [{ action: 'actor:durable:call', resource }]
+      }
+      const action = actionOf(iam, handler)
+      const resource = projectResource(iam, request)
+      if (action === undefined || resource === undefined) return []
+      return [{ ...inScope(action, withHandler(resource, handler)), unsampled: true }]
+    },
+    callLocal: (request) => [
+      {
+        action: 'actor:local:call',
+        resource: withHandler(actorResource(request), request.handler),
+      },
+    ],
+    inspect(request) {
+      const iam = options.get(request.kind)
+      if (iam === undefined) return [{ action: READ, resource: actorResource(request) }]
+      const resource = projectResource(iam, request)
+      return resource === undefined ? [] : [inScope(iam.read, resource)]
+    },
+    list({ kind, prefix }) {
+      const iam = options.get(kind)
+      if (iam !== undefined) return [inScope(iam.read, prefixResource(iam, kind, prefix))]
+      return [{ action: READ, resource: rangeFrom(actorResource({ kind, key: prefix })) }]
+    },
+    listKinds: AUTHENTICATED,
+  })
+}

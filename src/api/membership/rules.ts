@@ -1,0 +1,17 @@
+/** Authorization rules for the membership service. Changes need the same permission as through etcd's API. */
+
+import { MembershipDefinition } from '../../rpc/proto/plasma/v1/membership.ts'
+import { ANONYMOUS, onSystem, rulesFor } from '../access/rule.ts'
+
+const writeMembers = onSystem('cluster:member:write')
+
+export const MEMBERSHIP_RULES = rulesFor(MembershipDefinition, {
+  listMembers: onSystem('chainfire:member:read'),
+  addMember: writeMembers,
+  promoteMember: writeMembers,
+  removeMember: writeMembers,
+  checkRemoval: ANONYMOUS,
+  createInvite: onSystem('cluster:invite:create'),
+  listInvites: onSystem('cluster:invite:list'),
+  revokeInvite: onSystem('cluster:invite:revoke'),
+})
