@@ -1,11 +1,6 @@
 /**
-<<<<<<< HEAD
  * A running member of a Chainfire group: the key-value state machine on the Raft peer, and the
- * components that serve its requests. G-2: clients are answered from applied state only.
-=======
- * A running member of a Chainfire group: the key-value state machine on the Raft host, and the
  * components that serve its requests. Clients are answered from applied state only.
->>>>>>> 6d2f8dfa (Remove IDs from the titles of tests)
  */
 
 import type { PeerId } from '../../../base/ids.ts'
