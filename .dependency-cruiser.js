@@ -15,11 +15,14 @@ const PROTOCOLS = [
   'src/actors/chainfire/system',
   'src/actors/iam/rows.ts',
 ]
+/** The limits that also give the config its defaults. */
+const DEFAULTS = ['src/actors/**/options.ts', 'src/api/limits.ts']
 const RUNTIME_API = 'src/runtime/index.ts'
 const GENERATED = 'src/rpc/proto'
 
 /** What each directory may import, besides itself. The most specific entry applies. */
 const LAYERS = {
+  'main.ts': ['src/cli/program.ts', 'apps/*/command.ts', 'apps/*/smoke.ts'],
   'src/base': [],
   'src/core': ['src/base'],
   'src/storage': ['src/base', 'src/core/raft'],
@@ -47,7 +50,7 @@ const LAYERS = {
     'src/rpc',
     'src/formats',
   ],
-  'src/node/config': ['src/base', 'src/core/iam'],
+  'src/node/config': ['src/base', 'src/core/iam', ...DEFAULTS],
   'src/node': [
     'src/base',
     'src/core',
@@ -59,16 +62,7 @@ const LAYERS = {
     'src/formats',
     'src/api',
   ],
-  'src/cli': [
-    'src/base',
-    'src/core/iam',
-    'src/client',
-    'src/node',
-    'sim/main.ts',
-    'bench/main.ts',
-    'apps/*/command.ts',
-    'apps/*/smoke.ts',
-  ],
+  'src/cli': ['src/base', 'src/core/iam', 'src/client', 'src/node', 'sim/main.ts', 'bench/main.ts'],
   'src/cli/sim': [
     'src/base',
     'src/client',
@@ -209,7 +203,7 @@ const CHECKER_ACCESS = [
   'sim/engine/report.ts',
 ]
 
-const PRODUCT = ['src', 'sim', 'bench']
+const PRODUCT = ['main.ts', 'src', 'sim', 'bench']
 
 /** Converts paths to the regular expression that dependency-cruiser expects. */
 function pattern(paths) {

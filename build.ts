@@ -25,7 +25,7 @@ const UNBUNDLED = [
 
 /** Entry points that are spawned by path. */
 const PROGRAM = [
-  'src/cli/main.ts',
+  'main.ts',
   'src/node/worker.ts',
   'sim/commands/worker.ts',
   'bench/runner.ts',

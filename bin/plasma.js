@@ -18,8 +18,8 @@ const YOUNG_HEAP = '--max-semi-space-size=16'
 /** Preloaded in every process and thread. */
 const IMPORTS = `--import=${new URL('imports.js', import.meta.url)}`
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const source = join(root, 'src/cli/main.ts')
-const main = existsSync(source) ? source : join(root, 'dist/src/cli/main.js')
+const source = join(root, 'main.ts')
+const main = existsSync(source) ? source : join(root, 'dist/main.js')
 
 const isPrepared = setNodeOptions()
 if (Number(process.versions.node.split('.')[0]) >= MIN_NODE_VERSION) {

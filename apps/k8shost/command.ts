@@ -39,7 +39,7 @@ interface WaitFlags extends ClusterFlags {
   readonly timeout: string
 }
 
-export function addK8sCommands(k8s: Command): void {
+export function defineCommand(k8s: Command): void {
   withClusterFlags(k8s).hook('preAction', async (_, action) => {
     if (action.name() !== 'server') await useLocalNode(k8s)
   })

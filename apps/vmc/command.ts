@@ -9,7 +9,7 @@ import { withVmSession } from './commands/session.ts'
 import { addLifecycleCommands } from './commands/vms.ts'
 import { setUpAgent } from './setup.ts'
 
-export function addVmCommands(command: Command): void {
+export function defineCommand(command: Command): void {
   withClusterFlags(command).hook('preAction', async (_, action) => {
     if (action.name() !== 'agent') await useLocalNode(command)
   })

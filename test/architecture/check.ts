@@ -11,14 +11,14 @@ export interface CheckResult {
 }
 
 const ROOT = join(import.meta.dirname, '../..')
-const SOURCE_DIRECTORIES = ['src', 'apps', 'sim', 'bench', 'test', 'examples', 'proto']
+const SOURCES = ['main.ts', 'src', 'apps', 'sim', 'bench', 'test', 'examples', 'proto']
 /** The nested projects compile `src/core` without Node's types, and the web pages with the DOM's. */
 const PROJECTS = ['tsconfig.json', ...globSync('{src,sim}/**/tsconfig.json', { cwd: ROOT }).sort()]
 
 const CHECKS: Readonly<Record<string, readonly [program: string, ...args: string[]]>> = {
   ...Object.fromEntries(PROJECTS.map((path) => [`types: ${path}`, ['tsc', '-p', path]])),
   'format and lint': ['biome', 'check', '--error-on-warnings', '.'],
-  'import rules': ['depcruise', ...SOURCE_DIRECTORIES],
+  'import rules': ['depcruise', ...SOURCES],
   'unused code': ['knip'],
   'files that only tests use': ['knip', '--production', '--include', 'files'],
   'generated code': ['node', 'proto/generate.ts', '--check'],

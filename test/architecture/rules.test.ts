@@ -47,10 +47,14 @@ it('the import rules report each kind of violation and nothing else', (t) => {
     'src/base/b.ts': "import type { A } from './a.ts'",
     'src/other/a.ts': "import 'node:fs'",
     'test/cluster/internal.ts': "import '../../src/actors/iam/actor.ts'",
-    'package.json': '{"name":"plasma","exports":{"./cli":"./src/cli/index.ts"}}',
+    'package.json':
+      '{"name":"plasma","exports":{"./cli":"./src/cli/index.ts","./b":"./apps/b/actors.ts"}}',
     'src/cli/index.ts': '',
     'apps/a/allowed.ts': "import 'plasma/cli'\nimport 'pino'\nimport './relative.ts'",
     'apps/a/relative.ts': "import '../../src/cli/index.ts'",
+    'apps/b/actors.ts': '',
+    'src/cli/by-path.ts': "await import('../../apps/b/actors.ts')",
+    'src/node/by-name.ts': "import 'plasma/b'",
     'apps/b/other.ts': "import '../a/allowed.ts'",
   }
   const output = runTool(t, files, 'depcruise', '--output-type', 'json', 'src', 'apps', 'test')
@@ -64,11 +68,13 @@ it('the import rules report each kind of violation and nothing else', (t) => {
     'src/api/iam/rest/upward.ts order:src/api',
     'src/api/iam/types.ts layer:src/api',
     'src/base/a.ts no-cycles',
+    'src/cli/by-path.ts layer:src/cli',
     'src/core/builtin.ts no-node-modules',
     'src/core/lazy.ts package:pino',
     'src/core/unlisted.ts package-missing-from-PACKAGES',
     'src/net/re-export.ts layer:src/net',
     'src/net/re-export.ts order:src',
+    'src/node/by-name.ts layer:src/node',
     'src/other/a.ts directory-missing-from-LAYERS',
     'test/cluster/internal.ts client-only',
   ])

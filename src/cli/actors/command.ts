@@ -13,7 +13,7 @@ import { type Session, withActors } from './run.ts'
 /** A terminal gets a table, which is built in memory. */
 const TERMINAL_LIMIT = 100
 
-export function addActorCommands(actor: Command): void {
+export function defineCommand(actor: Command): void {
   withConnectionFlags(actor)
     .option('--timeout <seconds>', 'timeout per request, including retries', '10')
     .option('--json', 'print JSON, which is the default for a pipe')

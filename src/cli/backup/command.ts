@@ -30,7 +30,7 @@ interface BackupFlags extends ClusterFlags {
 const DEFAULT_TIMEOUT_MS = 60_000
 const RENDER_INTERVAL_MS = 100
 
-export function addBackupCommands(backup: Command): void {
+export function defineCommand(backup: Command): void {
   withClusterFlags(backup)
     .argument('<file>', 'the file to create, or - for the standard output')
     .option('--force', 'replace the file if it exists')

@@ -15,7 +15,7 @@ import { addStoreCommands, addTimestampCommand } from './stores.ts'
 import { addTxnCommand } from './txn.ts'
 import { addWatchCommand } from './watch.ts'
 
-export function addFlareCommands(flare: Command): void {
+export function defineCommand(flare: Command): void {
   withSharedOptions(flare).hook('preAction', useLocalNode)
   addKeyCommands(flare)
   addWatchCommand(flare)

@@ -23,7 +23,7 @@ import { withIamSession } from './run.ts'
 /** The exit code for a denied request. See docs/reference/cli.md. */
 const NOT_ALLOWED = 7
 
-export function addIamCommands(iam: Command): void {
+export function defineCommand(iam: Command): void {
   addAuditCommands(iam)
   addLoginCommands(iam)
   addKeyCommands(iam)

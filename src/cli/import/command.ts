@@ -58,7 +58,7 @@ const seconds = (name: string, description: string, byDefault: number): Option =
     .argParser((text) => parseDurationMs(name, text, MAX_TIMEOUT_SECONDS))
     .default(1000 * byDefault, String(byDefault))
 
-export function defineImport(command: Command): void {
+export function defineCommand(command: Command): void {
   command
     .option('--from-etcd <list>', "etcd's comma-separated endpoints")
     .option('--once', 'exit once the copy is verified and up to date')

@@ -18,7 +18,7 @@ interface InviteFlags extends ClusterFlags {
   readonly address?: readonly string[]
 }
 
-export function addInviteCommands(invite: Command): void {
+export function defineCommand(invite: Command): void {
   const role = new Option('--role <role>', 'role of the new node (default: voter)')
   withClusterFlags(invite)
     .configureHelp({ showGlobalOptions: true })

@@ -23,7 +23,7 @@ interface ChangeFlags extends ClusterFlags {
 
 const DEFAULT_TIMEOUT_MS = 3_600_000
 
-export function addMemberCommands(member: Command): void {
+export function defineCommand(member: Command): void {
   withClusterFlags(member).configureHelp({ showGlobalOptions: true })
   member.hook('preAction', useLocalNode).hook('preAction', () => {
     if (!process.stdout.isTTY) member.setOptionValue('json', true)

@@ -40,16 +40,13 @@ interface Result {
 }
 
 const CHECKS = { chainfire: CHAINFIRE_CHECKS, flaredb: FLAREDB_CHECKS, iam: IAM_CHECKS }
-/** Loaded on demand, because they import this package by its name. */
-const APP_SMOKES: Record<App, () => Promise<AppSmoke>> = {
-  vmc: () => import('../../../apps/vmc/smoke.ts'),
-  k8shost: () => import('../../../apps/k8shost/smoke.ts'),
-}
 const NEEDS_TEMP_CLUSTER = 'runs only on a temporary cluster; omit --endpoints'
 const NAMES = [...SERVICES, ...APPS]
 const CALL_TIMEOUT_MS = 10_000
 
-export function defineSmoke(command: Command): void {
+type SmokeLoader = (app: App) => Promise<AppSmoke>
+
+export function defineSmoke(command: Command, load: SmokeLoader): void {
   command
     .option(
       '-e, --endpoints <list>',
@@ -58,18 +55,18 @@ export function defineSmoke(command: Command): void {
     .option('--only <services>', `comma-separated services to check: ${NAMES.join(', ')}`)
     .option('--json', 'print JSON (the default when piped)')
   withCredentialFlags(withTokenFlag(command)).action(async (flags: SmokeFlags) => {
-    process.exitCode = await runSmoke(flags)
+    process.exitCode = await runSmoke(flags, load)
   })
 }
 
 /** Returns the exit code: 0 if every check passed. */
-async function runSmoke(flags: SmokeFlags): Promise<number> {
+async function runSmoke(flags: SmokeFlags, load: SmokeLoader): Promise<number> {
   const names = namesIn(flags.only)
   const services = SERVICES.filter((service) => names.includes(service))
   const apps = new Map<App, AppSmoke>()
   const skipped: { service: App; reason: string }[] = []
   for (const app of APPS.filter((each) => names.includes(each))) {
-    const smoke = await APP_SMOKES[app]()
+    const smoke = await load(app)
     const reason = flags.endpoints === undefined ? smoke.missing() : NEEDS_TEMP_CLUSTER
     if (reason === undefined) apps.set(app, smoke)
     else skipped.push({ service: app, reason })
