@@ -1,6 +1,8 @@
 /** The configuration of a node's actors. It is plain data, and the same on all shards. */
 
+import type { Bytes } from '../base/bytes.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
+import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
@@ -8,7 +10,6 @@ import type { ActorDefinition } from '../runtime/index.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { DurableActor } from './durable/definition.ts'
 import type { FlareOptions } from './flaredb/options.ts'
-import type { AuditOptions } from './iam/audit/protocol.ts'
 
 export interface NodeActorOptions {
   readonly node: NodeName
@@ -113,10 +114,10 @@ export interface GroupLimits {
 
 export const GROUP_LIMITS: GroupLimits = {
   tickMs: 100,
-  electionTicks: 10,
+  electionTicks: RAFT_DEFAULTS.electionTicks,
   quiesceTicks: 20,
   compactEntries: 10_000,
-  keepEntries: 5000,
+  keepEntries: RAFT_DEFAULTS.catchUpEntries,
   keepRevisions: 0,
   keepMs: 0,
   quotaBytes: 8 * 1024 ** 3,
@@ -125,7 +126,7 @@ export const GROUP_LIMITS: GroupLimits = {
   maxApplyBytes: RAFT_DEFAULTS.maxApplyBytes,
   maxAppendBytes: RAFT_DEFAULTS.maxAppendBytes,
   maxInflightBytes: RAFT_DEFAULTS.maxInflightBytes,
-  maxUncommittedBytes: 64 * 1024 * 1024,
+  maxUncommittedBytes: RAFT_DEFAULTS.maxUncommittedBytes,
   minFreeBytes: 512 * 1024 * 1024,
   bulkLevelZeroFiles: 7,
   // LevelDB delays writes at 8 files and blocks them at 12.
@@ -137,7 +138,7 @@ export const GROUP_LIMITS: GroupLimits = {
   sliceWork: 16_384,
   pagePairs: 1000,
   pageBytes: 1024 * 1024,
-  maxResponseBytes: 256 * 1024 * 1024,
+  maxResponseBytes: DEFAULT_MAX_RESPONSE_BYTES,
   backupIdleMs: 120_000,
   snapshotChunkBytes: 128 * 1024,
   sliceRecords: 1000,
@@ -146,4 +147,20 @@ export const GROUP_LIMITS: GroupLimits = {
   watchSliceItems: 512,
   watchSliceBytes: 256 * 1024,
   watchProgressMs: 600_000,
+}
+
+export interface AuditOptions {
+  /** The 32-byte seed of the key pair that identifies this node to its peers. */
+  readonly signingSeed: Bytes
+  /** A chain that has grown is signed at this interval, and after `checkpointRecords` records. */
+  readonly checkpointMs: number
+  readonly checkpointRecords: number
+  /** The oldest records are deleted when the chain exceeds this size. 0 keeps all records. */
+  readonly keepBytes: number
+}
+
+export const AUDIT_DEFAULTS: Omit<AuditOptions, 'signingSeed'> = {
+  checkpointMs: 30_000,
+  checkpointRecords: 10_000,
+  keepBytes: 1024 * 1024 * 1024,
 }

@@ -25,9 +25,13 @@ import { regionSupervisorActor } from './flaredb/region-supervisor/protocol.ts'
 import { defineStore } from './flaredb/store/actor.ts'
 import { defineOracle } from './flaredb/timestamp-oracle/actor.ts'
 import { defineAudit } from './iam/audit/actor.ts'
-import { AUDIT_DEFAULTS } from './iam/audit/protocol.ts'
 import { defineMembership } from './membership/actor.ts'
-import { GROUP_LIMITS, type NodeActorDeps, type NodeActorOptions } from './options.ts'
+import {
+  AUDIT_DEFAULTS,
+  GROUP_LIMITS,
+  type NodeActorDeps,
+  type NodeActorOptions,
+} from './options.ts'
 import { defineSnapshotLimiter } from './raft-peer/snapshot-limiter/actor.ts'
 import { defineLocalActors } from './user/local-actor.ts'
 import { stuckHandlersActor } from './user/protocol.ts'

@@ -1,5 +1,7 @@
 /** Limits on client requests and connections, with etcd's defaults. */
 
+import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
+
 export interface ClientLimits {
   /**
    * The largest proposal. The transport accepts `ENVELOPE_BYTES` more, so that the client gets
@@ -29,7 +31,7 @@ export interface ClientLimits {
 
 export const ETCD_LIMITS: ClientLimits = {
   maxRequestBytes: 1_572_864,
-  maxResponseBytes: 256 * 1024 * 1024,
+  maxResponseBytes: DEFAULT_MAX_RESPONSE_BYTES,
   maxTxnOps: 128,
   minLeaseSeconds: 2,
   watchWindowBytes: 512 * 1024,

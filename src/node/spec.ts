@@ -5,8 +5,13 @@
 
 import { SYSTEM } from '../actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
-import { AUDIT_DEFAULTS, type AuditOptions } from '../actors/iam/audit/protocol.ts'
-import { GROUP_LIMITS, type GroupLimits, type NodeActorOptions } from '../actors/options.ts'
+import {
+  AUDIT_DEFAULTS,
+  type AuditOptions,
+  GROUP_LIMITS,
+  type GroupLimits,
+  type NodeActorOptions,
+} from '../actors/options.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
 import { createHashLock } from '../api/chainfire/auth/hasher.ts'
 import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'

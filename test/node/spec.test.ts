@@ -12,10 +12,10 @@ test('limits reach the Raft groups and the client server', () => {
   const { tree, clientLimits } = testSpec({
     raft: { catchUpEntries: 7 },
     flare: { regionBytes: 4 * 1024 * 1024 },
-    limits: { maxWaiting: 11, minFreeBytes: 12, maxRequestBytes: 2000, maxTxnOps: 3 },
+    limits: { keepRevisions: 11, minFreeBytes: 12, maxRequestBytes: 2000, maxTxnOps: 3 },
   })
-  const { keepEntries, maxWaiting, minFreeBytes, requestTimeoutMs } = tree.limits
-  assert.deepEqual([keepEntries, maxWaiting, minFreeBytes, requestTimeoutMs], [7, 11, 12, 7000])
+  const { keepEntries, keepRevisions, minFreeBytes, requestTimeoutMs } = tree.limits
+  assert.deepEqual([keepEntries, keepRevisions, minFreeBytes, requestTimeoutMs], [7, 11, 12, 7000])
   const { region, placement } = tree.flare ?? {}
   const sizes = [region?.splitBytes, region?.maxBytes, placement?.merge.bytes]
   assert.deepEqual(

@@ -5,7 +5,7 @@
 
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
-import { AUDIT_DEFAULTS } from '../../src/actors/iam/audit/protocol.ts'
+import { AUDIT_DEFAULTS } from '../../src/actors/options.ts'
 import type { Authenticator } from '../../src/api/access/gate.ts'
 import type { Membership } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'

@@ -7,9 +7,9 @@ import { inspect, promisify } from 'node:util'
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import type { FlareOptions } from '../../src/actors/flaredb/options.ts'
-import type { AuditOptions } from '../../src/actors/iam/audit/protocol.ts'
 import { membershipActor } from '../../src/actors/membership/protocol.ts'
 import {
+  type AuditOptions,
   GROUP_LIMITS,
   type GroupLimits,
   type NodeActorDeps,

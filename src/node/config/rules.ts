@@ -81,11 +81,6 @@ const RULES: readonly Rule[] = [
       fix: 'use the URL at which they reach the HTTP ports',
     }
   },
-  ({ limits }) => {
-    if (limits.bulkLevelZeroFiles <= limits.clientLevelZeroFiles) return undefined
-    const message = 'must not exceed limits.clientLevelZeroFiles'
-    return { path: ['limits', 'bulkLevelZeroFiles'], message, fix: 'lower it, or raise that limit' }
-  },
   ({ tls }) => {
     if (tls === undefined || tls.ca !== undefined || clientAuthOf(tls) === 'none') return undefined
     const message = `is ${tls.clientAuth}, but tls.ca is not set`

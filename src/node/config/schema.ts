@@ -1,10 +1,14 @@
 /**
  * The schema of a node's config file: keys, bounds, defaults, and the descriptions that `plasma
- * config schema` prints. Cross-key validation is in `rules.ts`.
+ * config schema` prints. Cross-key validation is in `rules.ts`. A default that the simulator also needs is
+ * defined beside the code that uses it.
  */
 
 import { availableParallelism } from 'node:os'
 import { z } from 'zod'
+import { FLARE_OPTIONS } from '../../actors/flaredb/options.ts'
+import { AUDIT_DEFAULTS, GROUP_LIMITS } from '../../actors/options.ts'
+import { ETCD_LIMITS } from '../../api/limits.ts'
 import { NAME_PATTERN } from '../../base/ids.ts'
 import { canonicalHost, parseAdvertised } from './addresses.ts'
 
@@ -118,88 +122,66 @@ const tls = z
 
 const raft = z.strictObject({
   tickMs: integer(10, 10_000)
-    .default(100)
+    .default(GROUP_LIMITS.tickMs)
     .describe('Raft tick and heartbeat interval, in milliseconds'),
   electionTicks: integer(3, 1000)
-    .default(10)
+    .default(GROUP_LIMITS.electionTicks)
     .describe('Election timeout in ticks, randomized between this value and twice this value'),
   snapshotCount: integer(10, 10_000_000)
-    .default(10_000)
+    .default(GROUP_LIMITS.compactEntries)
     .describe('Number of applied entries that triggers log compaction'),
   catchUpEntries: integer(0, 10_000_000)
-    .default(5_000)
+    .default(GROUP_LIMITS.keepEntries)
     .describe('Number of entries kept after compaction, so that slow followers need no snapshot'),
 })
 
 const limits = z
   .strictObject({
     maxRequestBytes: integer(1024, 2 * MIB)
-      .default(1_572_864)
+      .default(ETCD_LIMITS.maxRequestBytes)
       .describe('Maximum size of a client request, in bytes'),
     maxResponseBytes: integer(8 * MIB, 2047 * MIB)
-      .default(256 * MIB)
+      .default(ETCD_LIMITS.maxResponseBytes)
       .describe(
         'Maximum size of a response, and of all large responses in progress on a thread, in bytes',
       ),
     maxTxnOps: integer(1, 4096)
-      .default(128)
+      .default(ETCD_LIMITS.maxTxnOps)
       .describe('Maximum number of operations in a transaction'),
     maxWatchers: integer(2, 16_000_000)
-      .default(500_000)
+      .default(ETCD_LIMITS.maxWatchers)
       .describe('Maximum number of watchers on a thread; one stream may have half of them'),
     maxConcurrentStreams: integer(1, 4_294_967_295)
-      .default(4_294_967_295)
+      .default(ETCD_LIMITS.maxConcurrentStreams)
       .describe('Maximum number of concurrent streams per connection'),
     requestTimeoutMs: integer(100, 600_000)
-      .default(7_000)
+      .default(GROUP_LIMITS.requestTimeoutMs)
       .describe('Server-side request timeout, in milliseconds'),
     handlerTimeoutMs: integer(100, 600_000)
       .default(2_000)
       .describe("Milliseconds after which a user's handler that has not returned is stopped"),
     keepRevisions: integer(0, Number.MAX_SAFE_INTEGER)
-      .default(0)
+      .default(GROUP_LIMITS.keepRevisions)
       .describe(
         'Auto-compaction retention: keeps between this many revisions and twice as many. 0 disables it',
       ),
     keepSeconds: integer(0, 180 * 86_400)
-      .default(0)
+      .default(GROUP_LIMITS.keepMs / 1000)
       .describe('Auto-compaction retention: keeps the history of this many seconds. 0 disables it'),
     quotaBytes: integer(0, Number.MAX_SAFE_INTEGER)
-      .default(8 * 1024 * MIB)
+      .default(GROUP_LIMITS.quotaBytes)
       .describe("Size of Chainfire's data at which the NOSPACE alarm is raised. 0 disables it"),
     corruptCheckSeconds: integer(0, 14 * 86_400)
-      .default(3600)
+      .default(GROUP_LIMITS.corruptCheckMs / 1000)
       .describe("Interval at which members compare hashes of Chainfire's data. 0 disables it"),
-    maxWaiting: integer(1, 10_000_000)
-      .default(20_000)
-      .describe('Maximum number of pending reads, and of pending writes, per Raft group'),
-    maxUncommittedBytes: integer(2 * MIB, 1024 * MIB)
-      .default(64 * MIB)
-      .describe('Bytes of uncommitted proposals at which writes are rejected'),
-    maxApplyLag: integer(128, 10_000_000)
-      .default(5_000)
-      .describe('Number of committed but unapplied entries at which writes are rejected'),
     minFreeBytes: integer(0, 1024 * 1024 * MIB)
-      .default(512 * MIB)
+      .default(GROUP_LIMITS.minFreeBytes)
       .describe('Free disk space below which only writes that reclaim space are accepted'),
-    clientLevelZeroFiles: integer(1, 12)
-      .default(11)
-      .describe(
-        'Number of LevelDB level-0 files at which writes are rejected. LevelDB stalls at 12',
-      ),
-    bulkLevelZeroFiles: integer(1, 12)
-      .default(7)
-      .describe(
-        'Number of LevelDB level-0 files at which key compaction and incoming snapshots pause',
-      ),
-    snapshotChunkBytes: integer(1024, 2 * MIB)
-      .default(MIB / 8)
-      .describe('Approximate size of a snapshot chunk, in bytes'),
     valueCacheBytes: integer(0, 1024 * MIB)
-      .default(16 * MIB)
+      .default(GROUP_LIMITS.valueCacheBytes)
       .describe('Size of the value cache per Raft group, in bytes'),
     watchProgressMs: integer(100, 86_400_000)
-      .default(600_000)
+      .default(GROUP_LIMITS.watchProgressMs)
       .describe('Interval between watch progress notifications, in milliseconds'),
   })
   .describe('Resource limits and admission control')
@@ -212,15 +194,17 @@ const flare = z.strictObject({
     .default([])
     .describe('Failure domain labels, such as zone=east-1. Replicas are spread across them'),
   replicas: integer(1, 9)
-    .default(3)
+    .default(FLARE_OPTIONS.placement.replicas)
     .describe('Number of replicas per region, limited by the number of stores'),
   deadSeconds: integer(10, 1_000_000)
-    .default(1800)
+    .default(FLARE_OPTIONS.placement.deadMs / 1000)
     .describe("Seconds without a heartbeat after which a store's replicas are replaced"),
   regionBytes: integer(MIB, 1024 * MIB)
-    .default(64 * MIB)
+    .default(FLARE_OPTIONS.region.splitBytes)
     .describe('Approximate size at which a region splits. Must be the same on all nodes'),
-  merge: flag().default(true).describe('Automatically merge small adjacent regions'),
+  merge: flag()
+    .default(FLARE_OPTIONS.placement.merge.enabled)
+    .describe('Automatically merge small adjacent regions'),
 })
 
 const log = z.strictObject({
@@ -228,7 +212,7 @@ const log = z.strictObject({
     .enum(['debug', 'info', 'warn', 'error'], { error: 'must be debug, info, warn or error' })
     .default('info'),
   slowMs: integer(0, 600_000)
-    .default(500)
+    .default(ETCD_LIMITS.slowMs)
     .describe(
       'Log client requests that take at least this many milliseconds, without keys or values. 0 disables it',
     ),
@@ -291,7 +275,7 @@ const audit = z
         'How to handle an allowed request when the audit buffer is full: deny rejects it, drop-allows serves it and only counts it',
       ),
     keepBytes: integer(0, 1024 * 1024 * MIB)
-      .default(1024 * MIB)
+      .default(AUDIT_DEFAULTS.keepBytes)
       .describe(
         'Audit log size in bytes above which a node deletes its oldest records. 0 keeps all',
       ),

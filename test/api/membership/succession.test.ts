@@ -8,7 +8,7 @@ import type { ClockInspection } from '../../../src/actors/flaredb/clock/actor.ts
 import { clockActor } from '../../../src/actors/flaredb/clock/protocol.ts'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { oracleActor } from '../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
-import { AUDIT_DEFAULTS } from '../../../src/actors/iam/audit/protocol.ts'
+import { AUDIT_DEFAULTS } from '../../../src/actors/options.ts'
 import { createAsyncFlareRouter } from '../../../src/api/flaredb/router/async-router.ts'
 import { AuditClient } from '../../../src/api/iam/state/audit-client.ts'
 import { clusterReport } from '../../../src/api/membership/cluster-report.ts'

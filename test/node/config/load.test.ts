@@ -154,9 +154,9 @@ describe('an invalid config is reported with line and fix', () => {
       'n1.yaml:12: links.dht: dht.example:0 is not a link address; use an IPv4 address or a host name, and a port from 1 to 65535',
     ],
     [
-      'a bulk limit above the client limit',
+      'an internal limit',
       VALID.concat('limits: { bulkLevelZeroFiles: 12 }\n'),
-      'n1.yaml:14: limits.bulkLevelZeroFiles: must not exceed limits.clientLevelZeroFiles; lower it, or raise that limit',
+      'n1.yaml:14: limits.bulkLevelZeroFiles: unknown key; valid keys: ',
     ],
     [
       'fault injection on a public listener',

@@ -1,6 +1,5 @@
 /** Requests accepted by a node's audit log. Callers may be on any node. */
 
-import type { Bytes } from '../../../base/bytes.ts'
 import { count, list, oneOf, optional, pair, struct, text } from '../../../base/schema.ts'
 import type { AuditFilter, AuditPage } from '../../../core/iam/audit/record.ts'
 import { declareActor, request } from '../../../runtime/index.ts'
@@ -41,19 +40,3 @@ export type AuditProtocol = typeof auditProtocol
 
 /** Keyed by node name. */
 export const auditActor = declareActor('audit', auditProtocol)
-
-export interface AuditOptions {
-  /** The 32-byte seed of the key pair that identifies this node to its peers. */
-  readonly signingSeed: Bytes
-  /** A chain that has grown is signed at this interval, and after `checkpointRecords` records. */
-  readonly checkpointMs: number
-  readonly checkpointRecords: number
-  /** The oldest records are deleted when the chain exceeds this size. 0 keeps all records. */
-  readonly keepBytes: number
-}
-
-export const AUDIT_DEFAULTS: Omit<AuditOptions, 'signingSeed'> = {
-  checkpointMs: 30_000,
-  checkpointRecords: 10_000,
-  keepBytes: 1024 * 1024 * 1024,
-}
