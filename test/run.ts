@@ -1,129 +1,25 @@
 /**
- * The test runner. It runs the phases of a suite in order and prints the totals on its last line.
+ * The test runner. It runs parts in order, and prints the totals on its last line.
  *
- *   node test/run.ts          the quick suite (`npm test`)
- *   node test/run.ts --full   all other tests (`npm run test:full`)
- *   node test/run.ts WORD...  from both suites, the stage named WORD or, if there is none, the files
- *                             whose path contains WORD
- *
- *   --full           with words, selects only from the full suite
- *   --except         runs all that the words do not select
- *   --no-timeouts    does not limit the time of a file, for a run at the lowest priority
+ *   node test/run.ts          the quick parts (`npm test`)
+ *   node test/run.ts --full   all other parts (`npm run test:full`)
+ *   node test/run.ts WORD...  the part named WORD or, if there is none, the files whose path contains WORD
+ *   node test/run.ts --list   prints the names of the parts
  */
 
-import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
-import { basename, dirname, join, matchesGlob } from 'node:path'
+import { cpSync, existsSync, globSync, mkdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
 import { run } from 'node:test'
-import type { TestEvent } from 'node:test/reporters'
-import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { buildProgram } from '../build.ts'
 import { runChecks } from './architecture/check.ts'
+import { PARTS, type Part, partOf } from './parts.ts'
 import { BUILT, DEFAULT_SHARDS, DEFAULT_SHARDS_MARKER } from './support/program.ts'
 
-interface Stage {
-  readonly name: string
-  readonly suite: 'quick' | 'full'
-  /** The time limit for one process. */
-  readonly timeoutMinutes: number
-  /** The tests start the program, so it is built first. The bundle starts faster than the sources. */
-  readonly needsBuild?: boolean
-  /** Files that leave `shards` at its default run twice, with 0 and with 2. */
-  readonly variesShards?: boolean
-}
-
-const UNITS = { name: 'units', timeoutMinutes: 2 }
-const SIM = { name: 'sim', timeoutMinutes: 4 }
-const PROCESSES = { timeoutMinutes: 6, needsBuild: true }
-
-const STAGES = {
-  units: { ...UNITS, suite: 'quick' },
-  sim: { ...SIM, suite: 'quick' },
-  quickCluster: { ...PROCESSES, name: 'cluster', suite: 'quick', variesShards: true },
-  slowUnits: { ...UNITS, suite: 'full', timeoutMinutes: 4 },
-  slowSim: { ...SIM, suite: 'full' },
-  cli: { ...PROCESSES, name: 'cli', suite: 'full' },
-  cluster: { ...PROCESSES, name: 'cluster', suite: 'full', variesShards: true },
-  timed: { ...PROCESSES, name: 'timed', suite: 'full', variesShards: true },
-  compat: { ...PROCESSES, name: 'compat', suite: 'full', variesShards: true },
-} satisfies Record<string, Stage>
-
-/** A lane runs one file at a time: any file, or only those in `MOSTLY_WAITING`. */
-type Lane = 'any' | 'waiting'
-
-interface Phase {
-  readonly stages: readonly Stage[]
-  /** At most 3: see `support/ports.ts`. */
-  readonly lanes: readonly Lane[]
-}
-
-/** In running order. The stages of a phase share its lanes, so that no lane waits for the end of a stage. */
-const PHASES: readonly Phase[] = [
-  { stages: [STAGES.sim, STAGES.units], lanes: ['any', 'any', 'any'] },
-  { stages: [STAGES.quickCluster], lanes: ['any'] },
-  { stages: [STAGES.slowSim], lanes: ['any', 'any'] },
-  { stages: [STAGES.cli, STAGES.slowUnits, STAGES.cluster], lanes: ['any', 'any', 'waiting'] },
-  // These tests assert time limits, so they must have the machine to themselves.
-  { stages: [STAGES.timed], lanes: ['any'] },
-  { stages: [STAGES.compat], lanes: ['any'] },
-]
-
-/** The first matching pattern gives a file its stage. All other files are unit tests. */
-const PATTERNS: readonly (readonly [string, Stage])[] = [
-  ['**/*.timed.test.ts', STAGES.timed],
-  ['test/cluster/**/*.quick.test.ts', STAGES.quickCluster],
-  ['test/cluster/**', STAGES.cluster],
-  ['test/cli/**', STAGES.cli],
-  // It has no time limit.
-  ['test/compat/prometheus.test.ts', STAGES.cluster],
-  ['test/compat/**', STAGES.compat],
-  // It waits in real time, which the slow simulations must not: see `.ci/run`.
-  ['test/sim/html.slow.test.ts', STAGES.slowUnits],
-  ['test/sim/**/*.slow.test.ts', STAGES.slowSim],
-  ['test/sim/**', STAGES.sim],
-  ['test/fuzz/**', STAGES.slowUnits],
-  ['**/*.slow.test.ts', STAGES.slowUnits],
-]
-
-/** Not repeated with workers, because threads make no difference to what they test. */
-const NOT_REPEATED = [
-  // Startup and admission, which run on the main thread.
-  'test/cluster/{environment,errors,iam-recover,identity,secret,wildcard,wiped}.test.ts',
-  // Clients and commands.
-  'test/cluster/{examples,flare-export,iam-records,skip-entry,tenants}.test.ts',
-  // The size and the checksums of stored data.
-  'test/cluster/{disk,fsck}.test.ts',
-]
-
-/** These start first, so that a phase does not end with one of them running alone. */
-const LONGEST = [
-  'test/sim/{smoke,runs.slow,flare.slow}.test.ts',
-  'test/cli/{bench,pack}.test.ts',
-  'test/cluster/{k8shost,turnover,vmc}.test.ts',
-]
-
-/** These use about half a core or less, because they wait for elections, leases and the like. */
-const MOSTLY_WAITING = [
-  'test/cluster/{doctor,examples,guides,iam-partition,iam-tokens,identity,join-nat,nat}.test.ts',
-  'test/cluster/{quorum-loss,removed,turnover}.test.ts',
-  'test/compat/prometheus.test.ts',
-  'test/net/nat.slow.test.ts',
-]
-
-/**
- * Unit tests of one of these directories share a process, because loading and compiling the sources
- * takes a third of their time.
- */
-const SHARING = 'test/{actors,api,base,core}/**'
-const FILES_PER_PROCESS = 10
-/** Hooks at the top level would apply to the other files, and those would disturb a measurement of the heap. */
-const NEEDS_OWN_PROCESS = /^(before|after)(Each)?\(|queryObjects|memoryUsage|support\/garbage/m
-
-/** One process. */
+/** One run of a file, in its own process. */
 interface Job {
-  readonly stage: Stage
-  readonly files: readonly [string, ...string[]]
-  /** The default for `shards`. */
+  readonly file: string
+  /** For the nodes of a test that does not set `shards`. */
   readonly shards: number
 }
 
@@ -131,83 +27,59 @@ const ROOT = join(import.meta.dirname, '..')
 const CACHE = join(ROOT, 'node_modules/.cache')
 /** `PLASMA_LONG` makes some tests run much longer. */
 const TIMEOUT_FACTOR = process.env.PLASMA_LONG === undefined ? 1 : 30
-/** Files that take at least this long are listed after their phase. */
+/** Files that take at least this long are listed after their part. */
 const SLOW_SECONDS = 10
-/** Loaded before each test file: the launcher's import hooks and a fixed seed for property tests. */
-const PRELOADS = ['../bin/imports.js', './support/property-seed.ts'].map(
-  (path) => `--import=${new URL(path, import.meta.url)}`,
-)
-
-// Hundreds of processes load the same modules. Sharing compiled code saves a third of their time.
-process.env.NODE_COMPILE_CACHE ??= join(CACHE, 'tests')
+const NODE_FLAGS = [
+  // The applications import this package by its name.
+  '--conditions=plasma-source',
+  `--import=${import.meta.resolve('../bin/imports.js')}`,
+  `--import=${import.meta.resolve('./support/property-seed.ts')}`,
+]
 
 const { values: flags, positionals: words } = parseArgs({
   options: {
     full: { type: 'boolean', default: false },
-    except: { type: 'boolean', default: false },
-    'no-timeouts': { type: 'boolean', default: false },
+    list: { type: 'boolean', default: false },
   },
   allowPositionals: true,
 })
+const partNames = ['check', ...PARTS.map(({ name }) => name)]
+if (flags.list) {
+  console.log(partNames.join('\n'))
+  process.exit(0)
+}
+
+mkdirSync(CACHE, { recursive: true })
+// Hundreds of processes load the same modules. Sharing compiled code saves a third of their time.
+process.env.NODE_COMPILE_CACHE ??= join(CACHE, 'tests')
 const total = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
-if (!flags.full && (words.length === 0 || words.includes('check') !== flags.except))
-  await runCheckStage()
+if (words.length === 0 ? !flags.full : words.includes('check')) await report('check', check)
 const allFiles = globSync('test/**/*.test.ts', { cwd: ROOT }).sort()
-for (const { stages, lanes } of PHASES) {
-  const jobs = stages.flatMap(jobsOf)
-  if (jobs.length === 0) continue
-  if (jobs.some(({ stage }) => stage.needsBuild)) process.env[BUILT] ??= await buildPackage()
-  await runPhase(jobs, lanes)
+for (const part of PARTS) {
+  const files = allFiles.filter((file) => partOf(file) === part && isSelected(file, part))
+  if (files.length > 0) await report(part.name, () => runPart(part, files))
 }
 
-if (total.passed + total.failed + total.skipped === 0) fail(`no test matches ${words.join(' ')}`)
+if (total.passed + total.failed + total.skipped === 0) {
+  fail(`no test matches ${words.join(' ')}; the parts are ${partNames.join(', ')}`)
+}
 if (failures.length > 0) console.log(`\nfailed:\n${failures.map((name) => `  ${name}`).join('\n')}`)
 console.log(`\n${summary()}`)
 process.exit(total.failed === 0 ? 0 : 1)
 
-function stageOf(file: string): Stage {
-  return PATTERNS.find(([pattern]) => matchesGlob(file, pattern))?.[1] ?? STAGES.units
+function isSelected(file: string, { name, quick = false }: Part): boolean {
+  if (words.length === 0) return quick !== flags.full
+  return words.some((word) => (partNames.includes(word) ? word === name : file.includes(word)))
 }
 
-function jobsOf(stage: Stage): Job[] {
-  const jobs: Job[] = []
-  const lastOf = new Map<string, string[]>()
-  for (const file of allFiles.filter(
-    (each) => stageOf(each) === stage && isSelected(each, stage),
-  )) {
-    const shares =
-      stage === STAGES.units &&
-      matchesGlob(file, SHARING) &&
-      !NEEDS_OWN_PROCESS.test(readFileSync(join(ROOT, file), 'utf8'))
-    const group = shares ? dirname(file).split('/', 3).join('/') : file
-    const last = lastOf.get(group)
-    if (last !== undefined && last.length < FILES_PER_PROCESS) last.push(file)
-    else {
-      const files: [string] = [file]
-      lastOf.set(group, files)
-      jobs.push({ stage, files, shards: 0 })
-    }
-  }
-  return jobs
-}
-
-function isIn(patterns: readonly string[], { files }: Job): boolean {
-  return patterns.some((pattern) => matchesGlob(files[0], pattern))
-}
-
-function isSelected(file: string, stage: Stage): boolean {
-  if (words.length === 0) return stage.suite === (flags.full ? 'full' : 'quick')
-  if (flags.full && stage.suite !== 'full') return false
-  const isStage = (word: string) => Object.values(STAGES).some(({ name }) => name === word)
-  const matches = (word: string) => (isStage(word) ? word === stage.name : file.includes(word))
-  return words.some(matches) !== flags.except
-}
-
-function fail(description: string): void {
-  total.failed++
-  failures.push(description)
+/** Runs a part, and prints its counts and its time. */
+async function report(name: string, work: () => Promise<void>): Promise<void> {
+  console.log(`— ${name}`)
+  const [before, startMs] = [{ ...total }, performance.now()]
+  await work()
+  console.log(`  ${name}: ${summary(before)} (${secondsSince(startMs)} s)`)
 }
 
 /** Formats the counts accumulated since the snapshot `since`. */
@@ -216,11 +88,38 @@ function summary(since = { passed: 0, failed: 0, skipped: 0 }): string {
   return kinds.map((kind) => `${total[kind] - since[kind]} ${kind}`).join(', ')
 }
 
-async function runCheckStage(): Promise<void> {
-  console.log('— check')
+function fail(description: string): void {
+  total.failed++
+  failures.push(description)
+}
+
+async function check(): Promise<void> {
   for (const { name, passed } of await runChecks()) {
     if (passed) total.passed++
     else fail(`check: ${name}`)
+  }
+}
+
+/** A file that has started a node with the default `shards` runs again with 2. */
+async function runPart(part: Part, files: readonly string[]): Promise<void> {
+  if (part.needsBuild) process.env[BUILT] ??= await buildPackage()
+  const queue: Job[] = files.map((file) => ({ file, shards: 0 }))
+  const slow: [seconds: number, job: Job][] = []
+  const runLane = async (lane: number): Promise<void> => {
+    const marker = join(CACHE, `default-shards-${process.pid}-${lane}`)
+    const env = { PLASMA_TEST_LANE: String(lane), [DEFAULT_SHARDS_MARKER]: marker }
+    for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
+      const startMs = performance.now()
+      await runJob(job, TIMEOUT_FACTOR * part.timeoutMinutes * 60_000, env)
+      const seconds = secondsSince(startMs)
+      if (seconds >= SLOW_SECONDS) slow.push([seconds, job])
+      if (job.shards === 0 && existsSync(marker)) queue.unshift({ ...job, shards: 2 })
+      rmSync(marker, { force: true })
+    }
+  }
+  await Promise.all(Array.from({ length: part.concurrency }, (_, lane) => runLane(lane)))
+  for (const [seconds, job] of slow.sort(([a], [b]) => b - a)) {
+    console.log(`${String(seconds).padStart(6)} s  ${job.file}${variantOf(job)}`)
   }
 }
 
@@ -235,66 +134,15 @@ async function buildPackage(): Promise<string> {
   return directory
 }
 
-async function runPhase(jobs: readonly Job[], lanes: readonly Lane[]): Promise<void> {
-  console.log(`— ${[...new Set(jobs.map(({ stage }) => stage.name))].join(', ')}`)
-  mkdirSync(CACHE, { recursive: true })
-  const before = { ...total }
-  const phaseStart = performance.now()
-  const rank = (job: Job) => (isIn(LONGEST, job) ? 0 : 1)
-  const queue = jobs.toSorted((a, b) => rank(a) - rank(b))
-  const durations: { job: Job; seconds: number }[] = []
-
-  /** The other lanes leave the files that mostly wait until the end. */
-  const take = (lane: Lane): Job | undefined => {
-    const index = queue.findIndex((job) => isIn(MOSTLY_WAITING, job) === (lane === 'waiting'))
-    return index < 0 && lane === 'waiting' ? undefined : queue.splice(Math.max(0, index), 1)[0]
-  }
-  const runLane = async (lane: Lane, index: number): Promise<void> => {
-    const marker = join(CACHE, `default-shards-${process.pid}-${index}`)
-    for (let job = take(lane); job !== undefined; job = take(lane)) {
-      const start = performance.now()
-      await runJob(job, { PLASMA_TEST_LANE: String(index), [DEFAULT_SHARDS_MARKER]: marker })
-      durations.push({ job, seconds: secondsSince(start) })
-      const varies = job.stage.variesShards && job.shards === 0 && !isIn(NOT_REPEATED, job)
-      if (varies && existsSync(marker)) queue.unshift({ ...job, shards: 2 })
-      rmSync(marker, { force: true })
-    }
-  }
-  await Promise.all(lanes.map(runLane))
-
-  const slow = durations
-    .filter(({ seconds }) => seconds >= SLOW_SECONDS)
-    .sort((a, b) => b.seconds - a.seconds)
-    .map(({ job, seconds }) => `${nameOf(job)} ${seconds} s`)
-  if (slow.length > 0) console.log(`  slow: ${slow.join(', ')}`)
-  console.log(`  ${summary(before)} (${secondsSince(phaseStart)} s)`)
-}
-
-function nameOf({ files: [first, ...others], shards }: Job): string {
-  if (others.length > 0) return `${first} and ${others.length} more`
-  return `${basename(first)}${shards === 0 ? '' : ` with ${shards} shards`}`
-}
-
-function secondsSince(startMs: number): number {
-  return Math.round((performance.now() - startMs) / 1000)
-}
-
 /** The process is killed if it exceeds the time limit. */
-function runJob({ stage, files, shards }: Job, env: NodeJS.ProcessEnv): Promise<void> {
-  const [file, ...others] = files
-  const stageTitle = stage.variesShards ? `${stage.name}, default shards ${shards}` : stage.name
-  const timeoutMs = TIMEOUT_FACTOR * stage.timeoutMinutes * 60_000
-  const imports = others.map((other) => `--import=${pathToFileURL(join(ROOT, other))}`)
-  const timeout = flags['no-timeouts']
-    ? new AbortController().signal
-    : AbortSignal.timeout(timeoutMs)
+function runJob(job: Job, timeoutMs: number, env: NodeJS.ProcessEnv): Promise<void> {
+  const timeout = AbortSignal.timeout(timeoutMs)
   const stream = run({
-    files: [file],
+    files: [job.file],
     cwd: ROOT,
     signal: timeout,
-    // The applications import this package by its name.
-    execArgv: ['--conditions=plasma-source', ...PRELOADS, ...imports],
-    env: { ...process.env, ...env, [DEFAULT_SHARDS]: String(shards) },
+    execArgv: NODE_FLAGS,
+    env: { ...process.env, ...env, [DEFAULT_SHARDS]: String(job.shards) },
   })
   let hasFailed = false
   stream.on('test:pass', (event) => {
@@ -309,18 +157,19 @@ function runJob({ stage, files, shards }: Job, env: NodeJS.ProcessEnv): Promise<
       return
     }
     hasFailed = true
-    const location = `${event.file ?? file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
-    fail(`${location} ${event.name} (${stageTitle})`)
+    const location = `${event.file ?? job.file}:${event.line ?? ''}`.replace(`${ROOT}/`, '')
+    const title = `${location} ${event.name}${variantOf(job)}`
+    fail(title)
     const cause: unknown = error.cause ?? error
     const text = cause instanceof Error ? (cause.stack ?? cause.message) : String(cause)
-    console.log(`  ✗ ${location} ${event.name}\n${text.replace(/^/gm, '      ')}`)
+    console.log(`  ✗ ${title}\n${text.replace(/^/gm, '      ')}`)
   })
   stream.on('test:stderr', ({ message }) => process.stderr.write(message))
   stream.on('test:stdout', ({ message }) => process.stdout.write(message))
   return new Promise((resolve) => {
     const finish = (): void => {
       if (timeout.aborted && !hasFailed) {
-        fail(`${files.join(', ')} did not finish within ${timeoutMs / 1000} s (${stageTitle})`)
+        fail(`${job.file}${variantOf(job)} did not finish within ${timeoutMs / 1000} s`)
       }
       resolve()
     }
@@ -328,8 +177,14 @@ function runJob({ stage, files, shards }: Job, env: NodeJS.ProcessEnv): Promise<
   })
 }
 
-function isSkipped(
-  event: Extract<TestEvent, { type: 'test:pass' | 'test:fail' }>['data'],
-): boolean {
-  return event.skip !== undefined || event.todo !== undefined
+function isSkipped({ skip, todo }: { skip?: string | boolean; todo?: string | boolean }): boolean {
+  return skip !== undefined || todo !== undefined
+}
+
+function variantOf({ shards }: Job): string {
+  return shards === 0 ? '' : ` (${shards} shards)`
+}
+
+function secondsSince(startMs: number): number {
+  return Math.round((performance.now() - startMs) / 1000)
 }

@@ -16,7 +16,7 @@ const allocated = new Set<number>()
  * Concurrent test files use disjoint sets of ports, so that no test takes the port of another's
  * stopped node.
  */
-const LANES = 3
+const LANES = 2
 const LANE = Number(process.env.PLASMA_TEST_LANE ?? 0)
 
 export async function freePorts(count: number): Promise<number[]> {

@@ -1,0 +1,39 @@
+/** The parts of the test suite. */
+
+import { matchesGlob } from 'node:path'
+
+export interface Part {
+  readonly name: string
+  /** A file belongs to the last part whose pattern matches it. */
+  readonly files: string
+  /** The number of files that run at a time. At most 2: see `support/ports.ts`. */
+  readonly concurrency: 1 | 2
+  /** The time limit for one file. */
+  readonly timeoutMinutes: number
+  /** `npm test` runs it. */
+  readonly quick?: boolean
+  /** The tests start the program, so it is built first. The bundle starts faster than the sources. */
+  readonly needsBuild?: boolean
+}
+
+const PROCESSES = { timeoutMinutes: 6, needsBuild: true }
+
+/** In running order. */
+export const PARTS: readonly Part[] = [
+  { name: 'units', files: '**', concurrency: 2, timeoutMinutes: 2, quick: true },
+  { name: 'sim', files: 'test/sim/**', concurrency: 2, timeoutMinutes: 4, quick: true },
+  { name: 'slow', files: '{**/*.slow.test.ts,test/fuzz/**}', concurrency: 2, timeoutMinutes: 4 },
+  { name: 'slow-sim', files: 'test/sim/**/*.slow.test.ts', concurrency: 2, timeoutMinutes: 6 },
+  // It uses all cores itself.
+  { name: 'mutants', files: 'test/sim/mutants.slow.test.ts', concurrency: 1, timeoutMinutes: 15 },
+  { name: 'cli', files: 'test/cli/**', concurrency: 2, ...PROCESSES },
+  { name: 'cluster', files: 'test/cluster/**', concurrency: 2, ...PROCESSES },
+  { name: 'quick-cluster', files: '**/*.quick.test.ts', concurrency: 1, ...PROCESSES, quick: true },
+  // These two assert time limits, so they must have the machine to themselves.
+  { name: 'timed', files: '**/*.timed.test.ts', concurrency: 1, ...PROCESSES },
+  { name: 'compat', files: 'test/compat/**', concurrency: 1, ...PROCESSES },
+]
+
+export function partOf(file: string): Part | undefined {
+  return PARTS.findLast(({ files }) => matchesGlob(file, files))
+}
