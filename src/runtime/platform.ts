@@ -1,6 +1,6 @@
 /**
- * A shard's only interface to its environment. `threads/` implements it for production, `inline/`
- * for tests, and `sim/` for the simulator.
+ * A shard's only interface to its environment. `threads/` implements it for production, and `sim/`
+ * for the simulator.
  */
 
 import type { NodeName } from '../base/ids.ts'

@@ -1,6 +1,6 @@
 /** Sends requests to a `Target` and collects the failures. */
 
-import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
+import { SeededRandom } from '../support/inline-world.ts'
 import { populate } from './seeds.ts'
 import { type Access, type State, Target } from './target.ts'
 

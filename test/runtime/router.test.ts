@@ -11,11 +11,11 @@ import {
   defineActor,
   handleAll,
 } from '../../src/runtime/index.ts'
-import { InlineWorld } from '../../src/runtime/inline/inline-world.ts'
 import { hashKey, shardOfKey } from '../../src/runtime/placement.ts'
 import type { LocalMode } from '../../src/runtime/router.ts'
-import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import { collectGarbage } from '../support/garbage.ts'
+import { InlineWorld } from '../support/inline-world.ts'
+import { MemoryStore } from '../support/memory-store.ts'
 import {
   consensus,
   counter,

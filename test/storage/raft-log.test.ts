@@ -6,10 +6,10 @@ import { describe, it } from 'node:test'
 import { groupId, peerId } from '../../src/base/ids.ts'
 import type { Entry, SnapshotMeta } from '../../src/core/raft/types.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
-import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import { LogRows, RaftLogReader, readEntries } from '../../src/storage/raft-log.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import { commit, scan } from '../contracts/store.ts'
+import { MemoryStore } from '../support/memory-store.ts'
 
 const keys = new GroupKeys(groupId('g1'))
 const configuration = { voters: [peerId(1)], outgoing: [], learners: [], autoLeave: false }

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { groupId, peerId } from '../../src/base/ids.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
-import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import {
   baseOp,
   hardStateOp,
@@ -14,6 +13,7 @@ import {
 } from '../../src/storage/raft-log.ts'
 import type { Store, StoreOp } from '../../src/storage/store.ts'
 import { commit } from '../contracts/store.ts'
+import { MemoryStore } from '../support/memory-store.ts'
 
 const keys = new GroupKeys(groupId('g1'))
 

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { openLevelStore, StoreOpenError } from '../../src/storage/level/level-store.ts'
-import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import { type StoreUnderTest, storeContract } from '../contracts/store.ts'
+import { MemoryStore } from '../support/memory-store.ts'
 
 storeContract('memory', async () => ({ store: new MemoryStore(), close: async () => {} }))
 

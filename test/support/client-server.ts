@@ -26,11 +26,10 @@ import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
 import { actorServiceDeps } from '../../src/node/actor-service.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
-import { SeededRandom } from '../../src/runtime/inline/inline-world.ts'
-
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
 import { bankAccount, greeter } from './bank-actors.ts'
 import { type InlineCluster, type RunningInline, runInline } from './inline-cluster.ts'
+import { SeededRandom } from './inline-world.ts'
 import { machine } from './project-actors.ts'
 import { fixedRoster } from './roster.ts'
 

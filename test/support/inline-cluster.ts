@@ -39,10 +39,10 @@ import {
   type ResultOf,
   shardOfKey,
 } from '../../src/runtime/index.ts'
-import { type InlineNode, InlineWorld } from '../../src/runtime/inline/inline-world.ts'
 import type { ShardProgram } from '../../src/runtime/shard.ts'
-import { MemoryStore } from '../../src/storage/memory/memory-store.ts'
 import type { Store, StoreOp } from '../../src/storage/store.ts'
+import { type InlineNode, InlineWorld } from './inline-world.ts'
+import { MemoryStore } from './memory-store.ts'
 
 export const CHAINFIRE = groupId('chainfire')
 

@@ -15,7 +15,6 @@ import { type Bytes, exactBytes } from '../../../src/base/bytes.ts'
 import type { Mark } from '../../../src/base/marks.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { batchRingKey, groupSection } from '../../../src/storage/keyspace.ts'
-import { OrderedRows } from '../../../src/storage/memory/ordered-rows.ts'
 import type { SegmentFiles } from '../../../src/storage/segments/files.ts'
 import { type SegmentLimits, ShardStore } from '../../../src/storage/segments/shard-store.ts'
 import type {
@@ -28,6 +27,7 @@ import type {
   StoreStats,
 } from '../../../src/storage/store.ts'
 import { type Append, SimFiles } from './files.ts'
+import { OrderedRows } from './ordered-rows.ts'
 import type { RandomStream } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
 

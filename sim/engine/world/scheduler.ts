@@ -8,6 +8,7 @@
  */
 
 import { assert } from '../../../src/base/assert.ts'
+import { Heap } from '../../../src/base/heap.ts'
 import { hashText, RollingHash } from './hash.ts'
 import type { RandomStream } from './random.ts'
 
@@ -34,7 +35,7 @@ export class Scheduler {
   /** Receives everything that feeds the trace hash. */
   onEntry: ((label: EventLabel, message: string) => void) | undefined
   readonly #ties: RandomStream
-  readonly #heap: ScheduledEvent[] = []
+  readonly #heap = new Heap(runsBefore)
   readonly #hash = new RollingHash()
   readonly #nameHashes = new Map<string, number>()
   #nowUs = 0
@@ -71,7 +72,7 @@ export class Scheduler {
       label,
       run,
     }
-    this.#push(event)
+    this.#heap.push(event)
     return event
   }
 
@@ -86,9 +87,9 @@ export class Scheduler {
   /** Runs the next event. Returns false if none is due at or before `limitUs`. */
   step(limitUs: number): boolean {
     for (;;) {
-      const next = this.#heap[0]
+      const next = this.#heap.first
       if (next === undefined || next.timeUs > limitUs) return false
-      this.#pop()
+      this.#heap.pop()
       const run = next.run
       if (run === undefined) continue
       next.run = undefined
@@ -124,42 +125,6 @@ export class Scheduler {
       this.#nameHashes.set(name, hash)
     }
     return hash
-  }
-
-  #push(event: ScheduledEvent): void {
-    const heap = this.#heap
-    let i = heap.length
-    heap.push(event)
-    while (i > 0) {
-      const parent = (i - 1) >>> 1
-      const parentEvent = heap[parent] as ScheduledEvent
-      if (!runsBefore(event, parentEvent)) break
-      heap[i] = parentEvent
-      i = parent
-    }
-    heap[i] = event
-  }
-
-  #pop(): void {
-    const heap = this.#heap
-    const last = heap.pop() as ScheduledEvent
-    const length = heap.length
-    if (length === 0) return
-    let i = 0
-    for (;;) {
-      let child = 2 * i + 1
-      if (child >= length) break
-      if (
-        child + 1 < length &&
-        runsBefore(heap[child + 1] as ScheduledEvent, heap[child] as ScheduledEvent)
-      ) {
-        child++
-      }
-      if (!runsBefore(heap[child] as ScheduledEvent, last)) break
-      heap[i] = heap[child] as ScheduledEvent
-      i = child
-    }
-    heap[i] = last
   }
 }
 

@@ -13,9 +13,9 @@ import {
 } from '../../../src/actors/index.ts'
 import { defineLocalActors } from '../../../src/actors/user/local-actor.ts'
 import { LocalActorRouter } from '../../../src/api/local-actors/router.ts'
-import { InlineWorld } from '../../../src/runtime/inline/inline-world.ts'
-import { MemoryStore } from '../../../src/storage/memory/memory-store.ts'
 import { bytes, N1, N2, programOf, put, textOf } from '../../runtime/support/actors.ts'
+import { InlineWorld } from '../../support/inline-world.ts'
+import { MemoryStore } from '../../support/memory-store.ts'
 
 const protocol = {
   add: request({ by: field.int }, { reply: field.int, error: field.oneOf('negative') }),

@@ -18,8 +18,8 @@ import {
   TRANSPORT_DEFAULTS,
   type Transport,
 } from '../../../src/rpc/transport.ts'
-import { SeededRandom } from '../../../src/runtime/inline/inline-world.ts'
 import { collectGarbage } from '../../support/garbage.ts'
+import { SeededRandom } from '../../support/inline-world.ts'
 import { NodeHttp2Transport } from '../../support/node-http2/transport.ts'
 import { conversation, parseResponses } from './conversation.ts'
 

@@ -17,14 +17,10 @@ import {
   type RestartPolicy,
   request,
 } from '../../../src/runtime/index.ts'
-import {
-  type InlineNode,
-  type InlineNodeOptions,
-  InlineWorld,
-} from '../../../src/runtime/inline/inline-world.ts'
 import type { ShardProgram } from '../../../src/runtime/shard.ts'
-import { MemoryStore } from '../../../src/storage/memory/memory-store.ts'
 import type { Store } from '../../../src/storage/store.ts'
+import { type InlineNode, type InlineNodeOptions, InlineWorld } from '../../support/inline-world.ts'
+import { MemoryStore } from '../../support/memory-store.ts'
 
 export const N1: NodeName = nodeName('n1')
 export const N2: NodeName = nodeName('n2')

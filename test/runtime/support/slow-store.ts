@@ -1,7 +1,7 @@
 /** A memory store whose operations complete only when the test requests it. */
 
-import { MemoryStore } from '../../../src/storage/memory/memory-store.ts'
 import type { Callback, StoreOp } from '../../../src/storage/store.ts'
+import { MemoryStore } from '../../support/memory-store.ts'
 
 export class SlowStore extends MemoryStore {
   readonly #tasks: (() => void)[]

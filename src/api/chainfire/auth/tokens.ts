@@ -6,6 +6,7 @@
 
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../../base/bytes.ts'
+import { GenerationCache } from '../../../base/generation-cache.ts'
 import type { Clock } from '../../../base/ports.ts'
 import type { AccessTable } from '../../../core/chainfire/auth/access.ts'
 import type { User } from '../../../core/chainfire/auth/state.ts'
@@ -20,16 +21,14 @@ interface Verified {
   /** The user in the table that the token was last verified with. */
   readonly user: User
   /** Monotonic. */
-  usedMs: number
+  readonly usedMs: number
 }
 
 export class AuthTokens {
   readonly #keys: readonly Bytes[]
   readonly #clock: Clock
   readonly #clusterId: () => string
-  /** When `#recent` is full it replaces `#older`, so tokens that are in use stay. */
-  #recent = new Map<string, Verified>()
-  #older = new Map<string, Verified>()
+  readonly #verified = new GenerationCache<Verified>(MAX_CACHED_TOKENS)
 
   /** The first secret signs, and all of them verify. */
   constructor(secrets: readonly string[], clock: Clock, clusterId: () => string) {
@@ -47,19 +46,12 @@ export class AuthTokens {
   /** Returns undefined if the token is invalid. With `mayBeExpired`, an expired token stays expired. */
   verify(table: AccessTable, token: string, mayBeExpired: boolean): User | undefined {
     const nowMs = this.#clock.monotonicMs()
-    const recent = this.#recent.get(token)
-    const known = recent ?? this.#older.get(token)
+    const known = this.#verified.get(token)
     const isAlive = known === undefined ? this.#isNew(token) : nowMs - known.usedMs < TOKEN_TTL_MS
     if (!isAlive) return mayBeExpired ? this.#verifyMac(table, token) : undefined
-    if (recent !== undefined && table.user(recent.user.name) === recent.user) {
-      recent.usedMs = nowMs
-      return recent.user
-    }
-    const user = this.#verifyMac(table, token)
-    if (user === undefined) return undefined
-    if (this.#recent.size >= MAX_CACHED_TOKENS)
-      [this.#older, this.#recent] = [this.#recent, new Map()]
-    this.#recent.set(token, { user, usedMs: nowMs })
+    const isCurrent = known !== undefined && table.user(known.user.name) === known.user
+    const user = isCurrent ? known.user : this.#verifyMac(table, token)
+    if (user !== undefined) this.#verified.set(token, { user, usedMs: nowMs })
     return user
   }
 

@@ -13,9 +13,9 @@
  */
 
 import { assert } from '../../../base/assert.ts'
+import { Heap } from '../../../base/heap.ts'
 import { sortInSlices } from '../../../base/sliced-sort.ts'
 import type { LeaseRecord, LeaseRemaining } from '../kv/types.ts'
-import { DueHeap } from './due-heap.ts'
 import { DeadlineSpreader, MIN_LEASES_TO_SPREAD } from './spread.ts'
 
 export interface LeaseClockOptions {
@@ -65,7 +65,10 @@ interface Entry {
   promotion: number
   /** A checkpoint was proposed and has not been cleared since. */
   checkpointing: boolean
+  /** `due` when the entry was pushed. It is pushed again then, so a renewal does not touch the heap. */
+  scheduled: number
   duePosition: number
+  checkpointDue: number
   checkpointPosition: number
 }
 
@@ -81,8 +84,18 @@ export class LeaseClock {
   readonly #sliceLeases: number
   /** In the order in which they became known. */
   #entries = new Map<bigint, Entry>()
-  readonly #due = new DueHeap<'duePosition', Entry>('duePosition')
-  readonly #checkpoints = new DueHeap<'checkpointPosition', Entry>('checkpointPosition')
+  readonly #due = new Heap<Entry>(
+    (a, b) => a.scheduled < b.scheduled,
+    (entry, index) => {
+      entry.duePosition = index
+    },
+  )
+  readonly #checkpoints = new Heap<Entry>(
+    (a, b) => a.checkpointDue < b.checkpointDue,
+    (entry, index) => {
+      entry.checkpointPosition = index
+    },
+  )
   readonly #waiting = new Map<Entry, Waiting>()
   /** The leases whose revoke is in flight. */
   readonly #revoking = new Set<Entry>()
@@ -143,8 +156,8 @@ export class LeaseClock {
     const entry = this.#entries.get(id)
     if (entry === undefined) return []
     this.#entries.delete(id)
-    this.#due.remove(entry)
-    this.#checkpoints.remove(entry)
+    this.#due.remove(entry, entry.duePosition)
+    this.#checkpoints.remove(entry, entry.checkpointPosition)
     const effects = replies(this.#waiting.get(entry), 0)
     this.#waiting.delete(entry)
     if (this.#revoking.delete(entry)) this.#revokeDue(nowMs, effects)
@@ -256,7 +269,7 @@ export class LeaseClock {
   /** Whether `tick` has work to do. */
   hasDue(nowMs: number): boolean {
     if (this.#unvisited !== undefined) return true
-    return this.#due.hasDue(nowMs) || this.#checkpoints.hasDue(nowMs)
+    return this.#hasDueLease(nowMs) || this.#hasDueCheckpoint(nowMs)
   }
 
   /** Like `resume`, but also renews the revoke rate limit. Call it at most every 500 ms. */
@@ -273,7 +286,7 @@ export class LeaseClock {
     const revokesRemain = this.#revokeDue(nowMs, effects)
     this.#checkpointDue(nowMs, effects)
     this.#hasBacklog =
-      revokesRemain || this.#unvisited !== undefined || this.#checkpoints.hasDue(nowMs)
+      revokesRemain || this.#unvisited !== undefined || this.#hasDueCheckpoint(nowMs)
     return effects
   }
 
@@ -292,19 +305,15 @@ export class LeaseClock {
     this.#due.checkInvariants()
     this.#checkpoints.checkInvariants()
     assert(this.#revoking.size <= MAX_REVOKES_IN_FLIGHT, 'LEASE-I6: too many revokes in flight')
-    const heap = this.#due.entries()
-    for (const entry of [
-      ...heap.keys(),
-      ...this.#checkpoints.entries().keys(),
-      ...this.#revoking,
-    ]) {
+    const heap = new Set(this.#due.items)
+    for (const entry of [...heap, ...this.#checkpoints.items, ...this.#revoking]) {
       assert(this.#entries.get(entry.lease.id) === entry, 'LEASE-I7: a revoked lease is scheduled')
     }
     if (this.#term === undefined) return
     for (const entry of this.#entries.values()) {
       if (entry.promotion !== this.#promotion && this.#unvisited !== undefined) continue
       assert(
-        (heap.get(entry) ?? Number.POSITIVE_INFINITY) <= entry.due,
+        heap.has(entry) && entry.scheduled <= entry.due,
         'LEASE-I7: a lease is missing from the heap or scheduled late',
       )
       assert(entry.due >= entry.deadline, 'LEASE-I4: a lease is due before its deadline')
@@ -319,7 +328,9 @@ export class LeaseClock {
       due: never,
       promotion: 0,
       checkpointing: false,
+      scheduled: never,
       duePosition: 0,
+      checkpointDue: 0,
       checkpointPosition: 0,
     }
     this.#entries.set(lease.id, entry)
@@ -357,7 +368,7 @@ export class LeaseClock {
   #schedule(entry: Entry, nowMs: number): void {
     entry.promotion = this.#promotion
     entry.checkpointing = false
-    this.#due.push(entry.due, entry)
+    this.#pushDue(entry)
     this.#scheduleCheckpoint(entry, nowMs)
   }
 
@@ -366,8 +377,8 @@ export class LeaseClock {
     const term = this.#term as number
     for (let i = 0; i < this.#sliceLeases; i++) {
       if (this.#revokeBudget === 0 || this.#revoking.size >= MAX_REVOKES_IN_FLIGHT) return false
-      const entry = this.#due.pop(nowMs)
-      if (entry === undefined) return false
+      if (!this.#hasDueLease(nowMs)) return false
+      const entry = this.#due.pop() as Entry
       if (entry.due <= nowMs) {
         const { id, grantIndex } = entry.lease
         this.#revokeBudget--
@@ -375,7 +386,7 @@ export class LeaseClock {
         entry.due = nowMs + REVOKE_RETRY_MS
         effects.push({ type: 'revoke', id, term, grantIndex })
       }
-      this.#due.push(entry.due, entry)
+      this.#pushDue(entry)
     }
     return true
   }
@@ -383,8 +394,8 @@ export class LeaseClock {
   #checkpointDue(nowMs: number, effects: LeaseEffect[]): void {
     const remaining: LeaseRemaining[] = []
     for (let i = 0; i < Math.min(this.#sliceLeases, CHECKPOINTS_PER_ENTRY); i++) {
-      const entry = this.#checkpoints.pop(nowMs)
-      if (entry === undefined) break
+      if (!this.#hasDueCheckpoint(nowMs)) break
+      const entry = this.#checkpoints.pop() as Entry
       this.#scheduleCheckpoint(entry, nowMs)
       const { id, grantIndex, ttl } = entry.lease
       const seconds = Math.ceil((entry.deadline - nowMs) / 1000)
@@ -398,7 +409,21 @@ export class LeaseClock {
 
   #scheduleCheckpoint(entry: Entry, nowMs: number): void {
     if (entry.lease.ttl <= CHECKPOINT_THRESHOLD_SECONDS) return
-    this.#checkpoints.push(nowMs + CHECKPOINT_INTERVAL_MS, entry)
+    entry.checkpointDue = nowMs + CHECKPOINT_INTERVAL_MS
+    this.#checkpoints.push(entry)
+  }
+
+  #pushDue(entry: Entry): void {
+    entry.scheduled = entry.due
+    this.#due.push(entry)
+  }
+
+  #hasDueLease(nowMs: number): boolean {
+    return (this.#due.first?.scheduled ?? Number.POSITIVE_INFINITY) <= nowMs
+  }
+
+  #hasDueCheckpoint(nowMs: number): boolean {
+    return (this.#checkpoints.first?.checkpointDue ?? Number.POSITIVE_INFINITY) <= nowMs
   }
 
   #extend(entry: Entry, deadline: number): void {
@@ -417,8 +442,8 @@ export class LeaseClock {
     const effects = [...this.#waiting.values()].flatMap((waiting) => replies(waiting, undefined))
     this.#waiting.clear()
     this.#revoking.clear()
-    this.#due.clear()
-    this.#checkpoints.clear()
+    this.#due.reset()
+    this.#checkpoints.reset()
     this.#spreader = new DeadlineSpreader()
     this.#unvisited = undefined
     this.#hasBacklog = false

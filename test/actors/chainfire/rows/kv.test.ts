@@ -14,9 +14,9 @@ import {
 import { groupId } from '../../../../src/base/ids.ts'
 import type { KvWrite, VersionWrite } from '../../../../src/core/chainfire/kv/types.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
-import { MemoryStore } from '../../../../src/storage/memory/memory-store.ts'
 import type { Row, Store } from '../../../../src/storage/store.ts'
 import { commit, scan } from '../../../contracts/store.ts'
+import { MemoryStore } from '../../../support/memory-store.ts'
 
 const keys = new GroupKeys(groupId('chainfire'))
 

@@ -17,9 +17,9 @@ import type {
 } from '../../../../src/core/chainfire/kv/types.ts'
 import { compareRevisions, type RevisionId } from '../../../../src/core/chainfire/mvcc/key-index.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
-import { MemoryStore } from '../../../../src/storage/memory/memory-store.ts'
 import { CorruptRecord } from '../../../../src/storage/record.ts'
 import { commit, scan } from '../../../contracts/store.ts'
+import { MemoryStore } from '../../../support/memory-store.ts'
 
 const keys = new GroupKeys(groupId('chainfire'))
 const KEY = Uint8Array.of(0, 1, 255)

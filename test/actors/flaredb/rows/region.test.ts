@@ -38,9 +38,9 @@ import {
   timestamp,
 } from '../../../../src/core/flaredb/region/types.ts'
 import { GroupKeys } from '../../../../src/storage/keyspace.ts'
-import { MemoryStore } from '../../../../src/storage/memory/memory-store.ts'
 import { CorruptRecord } from '../../../../src/storage/record.ts'
 import { commit, scan } from '../../../contracts/store.ts'
+import { MemoryStore } from '../../../support/memory-store.ts'
 
 const namespace = new NamespaceKeys(namespaceId(0x01ff00))
 const group = new GroupKeys(groupId('region-9'))

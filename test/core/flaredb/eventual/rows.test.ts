@@ -148,7 +148,7 @@ describe('recent timestamps', () => {
   it('are either cached or bounded by the floor', () => {
     const recent = new RecentTimestamps({ ms: 1, counter: 0, writer: 0 })
     for (let i = 0; i < 5 * RECENT_GENERATION_SIZE; i++) {
-      recent.put(`k${i}`, { ms: 10 + i, counter: 0, writer: 1 })
+      recent.set(`k${i}`, { ms: 10 + i, counter: 0, writer: 1 })
     }
     for (let i = 0; i < 5 * RECENT_GENERATION_SIZE; i++) {
       const timestamp = { ms: 10 + i, counter: 0, writer: 1 }
@@ -163,7 +163,7 @@ describe('recent timestamps', () => {
     const recent = new RecentTimestamps({ ms: 0, counter: 0, writer: 0 })
     recent.pin()
     for (let i = 0; i < 3 * RECENT_GENERATION_SIZE; i++)
-      recent.put(`k${i}`, { ms: i, counter: 0, writer: 1 })
+      recent.set(`k${i}`, { ms: i, counter: 0, writer: 1 })
     assert.equal(recent.floor.ms, 0)
     assert.ok(recent.get('k0') !== undefined)
     recent.release()

@@ -277,7 +277,7 @@ export class RowStore {
 
   #put({ stored, row, name }: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
     ops.push({ type: 'put', key: stored[0], value: stored[1] })
-    this.recent.put(name, row.timestamp)
+    this.recent.set(name, row.timestamp)
     this.writes += 1
     if (!overwrites) this.addSize(1, diskBytesOf(stored))
     const deadMs = deletionTimeOf(row)

@@ -4,6 +4,7 @@
  */
 
 import { type Bytes, EMPTY, type KeyText, keyText } from '../../../../base/bytes.ts'
+import { GenerationCache } from '../../../../base/generation-cache.ts'
 import { keyAfter } from '../descriptor.ts'
 import type { SessionResult, Size } from '../entry.ts'
 import { VERSION_CACHE_KEYS } from '../limits.ts'
@@ -85,11 +86,9 @@ const ABSENT: LiveVersion = { version: NO_TS, expiryMs: 0 }
  * NEWEST-I2: an uncached key has neither above `#floor`.
  */
 export class VersionCache {
-  /**
-   * Two generations approximate LRU. The old one is evicted at once, which avoids per-key deletes.
-   */
-  #young = new Map<KeyText, KeyState>()
-  #old: ReadonlyMap<KeyText, KeyState> = new Map()
+  readonly #states = new GenerationCache<KeyState>(VERSION_CACHE_KEYS / 2, (evicted) => {
+    this.#floor = laterTs(this.#floor, laterTs(evicted.newestTs, evicted.rollbackTs))
+  })
   #floor: Timestamp
 
   /** `floor` must be at or above every version on disk. */
@@ -98,7 +97,7 @@ export class VersionCache {
   }
 
   get(key: KeyText): KeyState | undefined {
-    return this.#young.get(key) ?? this.#old.get(key)
+    return this.#states.get(key)
   }
 
   bound(key: KeyText): Timestamp {
@@ -112,7 +111,7 @@ export class VersionCache {
    */
   fill(key: KeyText, rows: readonly VersionRow[]): KeyState {
     const state = stateOf(rows)
-    this.#insert(key, state)
+    this.#states.set(key, state)
     return state
   }
 
@@ -130,17 +129,7 @@ export class VersionCache {
       rollbackTs: this.#floor,
       live: undefined,
     }
-    this.#insert(text, stateAfter(before, version))
-  }
-
-  #insert(key: KeyText, state: KeyState): void {
-    this.#young.set(key, state)
-    if (this.#young.size < VERSION_CACHE_KEYS / 2) return
-    for (const { newestTs, rollbackTs } of this.#old.values()) {
-      this.#floor = laterTs(this.#floor, laterTs(newestTs, rollbackTs))
-    }
-    this.#old = this.#young
-    this.#young = new Map()
+    this.#states.set(text, stateAfter(before, version))
   }
 }
 

@@ -4,8 +4,8 @@
  * the simulator.
  */
 
-import { assert } from '../../base/assert.ts'
-import type { NodeName } from '../../base/ids.ts'
+import { assert } from '../../src/base/assert.ts'
+import type { NodeName } from '../../src/base/ids.ts'
 import {
   type Clock,
   type Log,
@@ -13,12 +13,12 @@ import {
   NOOP_LOG,
   NOOP_METER,
   type Random,
-} from '../../base/ports.ts'
-import type { Store } from '../../storage/store.ts'
-import type { ExternalCaller } from '../external.ts'
-import { hashKey } from '../placement.ts'
-import type { ActorEvent, Platform } from '../platform.ts'
-import { Shard, type ShardProgram } from '../shard.ts'
+} from '../../src/base/ports.ts'
+import type { ExternalCaller } from '../../src/runtime/external.ts'
+import { hashKey } from '../../src/runtime/placement.ts'
+import type { ActorEvent, Platform } from '../../src/runtime/platform.ts'
+import { Shard, type ShardProgram } from '../../src/runtime/shard.ts'
+import type { Store } from '../../src/storage/store.ts'
 
 /** Deterministic random numbers (splitmix32). */
 export class SeededRandom implements Random {

@@ -1,11 +1,16 @@
-/**
- * An in-memory `Store`, for tests and as the reference for the simulator's disk. Commits complete
- * asynchronously, in call order.
- */
+/** An in-memory `Store`. Commits complete asynchronously, in call order. */
 
-import { type Bytes, exactBytes } from '../../base/bytes.ts'
-import type { Callback, KeyRange, Page, PageLimit, Store, StoreOp, StoreStats } from '../store.ts'
-import { OrderedRows } from './ordered-rows.ts'
+import { OrderedRows } from '../../sim/engine/world/ordered-rows.ts'
+import { type Bytes, exactBytes } from '../../src/base/bytes.ts'
+import type {
+  Callback,
+  KeyRange,
+  Page,
+  PageLimit,
+  Store,
+  StoreOp,
+  StoreStats,
+} from '../../src/storage/store.ts'
 
 export class MemoryStore implements Store {
   readonly #rows = new OrderedRows()
