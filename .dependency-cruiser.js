@@ -22,7 +22,6 @@ const GENERATED = 'src/rpc/proto'
 
 /** What each directory may import, besides itself. The most specific entry applies. */
 const LAYERS = {
-  'main.ts': ['src/cli/program.ts', 'apps/*/command.ts', 'apps/*/smoke.ts'],
   'src/base': [],
   'src/core': ['src/base'],
   'src/storage': ['src/base', 'src/core/raft'],
@@ -62,9 +61,20 @@ const LAYERS = {
     'src/formats',
     'src/api',
   ],
-  'src/cli': ['src/base', 'src/core/iam', 'src/client', 'src/node', 'sim/main.ts', 'bench/main.ts'],
+  'src/local': ['src/node/error.ts', 'src/node/os/ports.ts'],
+  'src/cli': [
+    'src/base',
+    'src/local',
+    'src/core/iam',
+    'src/client',
+    'src/node',
+    'sim/main.ts',
+    'bench/main.ts',
+    'apps/*/command.ts',
+  ],
   'src/cli/sim': [
     'src/base',
+    'src/local',
     'src/client',
     'src/node',
     'src/cli',
@@ -89,6 +99,7 @@ const LAYERS = {
     'src/core/iam',
     'src/actors/index.ts',
     'src/client',
+    'src/local',
     'src/node/config',
     GENERATED,
   ],

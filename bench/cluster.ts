@@ -1,18 +1,18 @@
 /** Three local nodes of Plasma or etcd, and the clients that are connected to them. */
 
-import { once } from 'node:events'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
+import { LOOPBACK, LocalCluster, type LocalNode } from '../src/local/cluster.ts'
+import { nodeArguments } from '../src/local/process.ts'
 import { PACKAGE_ROOT } from '../src/node/config/own-files.ts'
 import { GrpcClient } from './clients/grpc-client.ts'
 import { LightClient } from './clients/light-client.ts'
 import { ETCD } from './clients/methods.ts'
 import { NodeProcess } from './node-process.ts'
-import { retry } from './wait.ts'
 
-const NAMES = ['n1', 'n2', 'n3']
+const PLASMA = join(PACKAGE_ROOT, 'bin/plasma.js')
+const POLL_MS = 20
 const READY_TIMEOUT_SECONDS = 60
 /** etcd's default quota of 2 GiB is too small for the put rows on a fast machine. */
 const ETCD_QUOTA_BYTES = 8 * 2 ** 30
@@ -32,13 +32,6 @@ export interface RowSettings {
   readonly etcdFlags?: readonly string[]
 }
 
-interface Member {
-  readonly name: string
-  readonly data: string
-  readonly clientPort: number
-  readonly peerPort: number
-}
-
 export class Cluster {
   readonly isEtcd: boolean
   readonly nodes: readonly NodeProcess[]
@@ -46,16 +39,21 @@ export class Cluster {
   readonly loaded = new Map<string, number>()
   /** The bootstrap credential, if IAM is on. */
   credential: string | undefined
-  readonly #directory: string
+  readonly #local: LocalCluster
   readonly #usesIam: boolean
   readonly #rowClients: { close(): void }[] = []
   #controlClients: readonly GrpcClient[] = []
   #flareControl: FlareClient | undefined
 
-  private constructor(isEtcd: boolean, nodes: NodeProcess[], directory: string, usesIam: boolean) {
+  private constructor(
+    isEtcd: boolean,
+    nodes: NodeProcess[],
+    local: LocalCluster,
+    usesIam: boolean,
+  ) {
     this.isEtcd = isEtcd
     this.nodes = nodes
-    this.#directory = directory
+    this.#local = local
     this.#usesIam = usesIam
   }
 
@@ -66,14 +64,7 @@ export class Cluster {
     options: ClusterOptions,
     { usesIam = false, actors = [], etcdFlags = [] }: RowSettings = {},
   ) {
-    const directory = mkdtempSync(join(parent, 'cluster-'))
-    const ports = await freePorts(2 * NAMES.length)
-    const members = NAMES.map((name, i) => ({
-      name,
-      data: join(directory, name),
-      clientPort: ports[2 * i] as number,
-      peerPort: ports[2 * i + 1] as number,
-    }))
+    const local = await LocalCluster.create({ name: 'bench', nodes: 3, parent })
     const isEtcd = system === 'etcd'
     const sets = [
       system,
@@ -81,13 +72,14 @@ export class Cluster {
       `actors=${JSON.stringify(actors)}`,
       ...options.sets,
     ]
-    const nodes = members.map((member) => {
+    const nodes = local.nodes.map((node) => {
+      if (!isEtcd) local.writeConfig(node, '')
       const command = isEtcd
-        ? [...etcdCommand(member, members, options.etcd), ...etcdFlags]
-        : plasmaCommand(member, members, sets)
-      return new NodeProcess(`127.0.0.1:${member.clientPort}`, member.data, command)
+        ? [options.etcd, ...etcdArguments(node, local.nodes), ...etcdFlags]
+        : [process.execPath, PLASMA, ...nodeArguments(node.file, sets)]
+      return new NodeProcess(local, node, command)
     })
-    return new Cluster(isEtcd, nodes, directory, usesIam)
+    return new Cluster(isEtcd, nodes, local, usesIam)
   }
 
   get endpoints(): string[] {
@@ -97,11 +89,7 @@ export class Cluster {
   /** Resolves when every node serves writes. */
   async start(): Promise<void> {
     for (const node of this.nodes) node.start()
-    if (this.#usesIam) {
-      const files = this.nodes.map(({ data }) => join(data, 'bootstrap-credential'))
-      const read = () => readFileSync(files.find(existsSync) ?? (files[0] as string), 'utf8')
-      this.credential = (await retry(READY_TIMEOUT_SECONDS, read)).trim()
-    }
+    if (this.#usesIam) this.credential = await this.#local.bootstrapCredential()
     const { endpoints, credential: token } = this
     this.#controlClients = endpoints.map((endpoint) => new GrpcClient(endpoint, token))
     if (!this.isEtcd) this.#flareControl = connect({ endpoints, token })
@@ -112,7 +100,7 @@ export class Cluster {
     this.closeRowClients()
     for (const client of [...this.#controlClients, this.#flareControl]) client?.close()
     await Promise.all(this.nodes.map((node) => node.kill()))
-    rmSync(this.#directory, { recursive: true, force: true })
+    await this.#local.stop()
   }
 
   /** Resolves when every node has applied a new write, and so all earlier ones. */
@@ -195,49 +183,29 @@ export class Cluster {
   }
 }
 
-/** Also writes the node's config file. */
-function plasmaCommand(member: Member, members: readonly Member[], sets: readonly string[]) {
-  const file = `${member.data}.yaml`
-  const bootstrap = members.map(({ peerPort }) => `127.0.0.1:${peerPort}`)
-  const config = {
-    cluster: { name: 'bench', secret: 'benchmark cluster secret', nodes: NAMES },
-    node: member.name,
-    data: member.data,
-    client: { port: member.clientPort },
-    http: { port: 0 },
-    links: { host: '127.0.0.1', port: member.peerPort, bootstrap },
-  }
-  writeFileSync(file, JSON.stringify(config))
-  const overrides = sets.flatMap((set) => ['--set', set])
+function etcdArguments(node: LocalNode, members: readonly LocalNode[]): string[] {
+  const peerUrl = ({ linkPort }: LocalNode): string => `http://${LOOPBACK}:${linkPort}`
   return [
-    process.execPath,
-    join(PACKAGE_ROOT, 'bin/plasma.js'),
-    'node',
-    '--config',
-    file,
-    ...overrides,
-  ]
-}
-
-function etcdCommand(member: Member, members: readonly Member[], program: string) {
-  const url = (port: number): string => `http://127.0.0.1:${port}`
-  return [
-    program,
-    `--name=${member.name}`,
-    `--data-dir=${member.data}`,
-    `--listen-client-urls=${url(member.clientPort)}`,
-    `--advertise-client-urls=${url(member.clientPort)}`,
-    `--listen-peer-urls=${url(member.peerPort)}`,
-    `--initial-advertise-peer-urls=${url(member.peerPort)}`,
-    `--initial-cluster=${members.map(({ name, peerPort }) => `${name}=${url(peerPort)}`)}`,
+    `--name=${node.name}`,
+    `--data-dir=${node.data}`,
+    `--listen-client-urls=http://${node.endpoint}`,
+    `--advertise-client-urls=http://${node.endpoint}`,
+    `--listen-peer-urls=${peerUrl(node)}`,
+    `--initial-advertise-peer-urls=${peerUrl(node)}`,
+    `--initial-cluster=${members.map((member) => `${member.name}=${peerUrl(member)}`)}`,
     `--quota-backend-bytes=${ETCD_QUOTA_BYTES}`,
   ]
 }
 
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
-  return ports
+/** Calls `attempt` until it does not throw. After `seconds`, throws its last error. */
+export async function retry<T>(seconds: number, attempt: () => T | Promise<T>): Promise<T> {
+  const deadline = performance.now() + seconds * 1000
+  for (;;) {
+    try {
+      return await attempt()
+    } catch (error) {
+      if (performance.now() > deadline) throw error
+      await sleep(POLL_MS)
+    }
+  }
 }

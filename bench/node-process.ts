@@ -1,9 +1,9 @@
 /** A server process, and its resource use according to /proc. */
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { closeSync, openSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { basename, join } from 'node:path'
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { LocalCluster, LocalNode } from '../src/local/cluster.ts'
+import { LocalProcess } from '../src/local/process.ts'
 
 const TICKS_PER_SECOND = 100
 const BLOCK_BYTES = 512
@@ -14,15 +14,16 @@ const RESET_PEAK = '5'
 export class NodeProcess {
   /** The client address, as `host:port`. */
   readonly endpoint: string
-  /** The data directory. */
-  readonly data: string
+  readonly #cluster: LocalCluster
+  readonly #node: LocalNode
   readonly #command: readonly string[]
   readonly #crash = Promise.withResolvers<Error>()
-  #child: ChildProcess | undefined
+  #child: LocalProcess | undefined
 
-  constructor(endpoint: string, data: string, command: readonly string[]) {
-    this.endpoint = endpoint
-    this.data = data
+  constructor(cluster: LocalCluster, node: LocalNode, command: readonly string[]) {
+    this.endpoint = node.endpoint
+    this.#cluster = cluster
+    this.#node = node
     this.#command = command
   }
 
@@ -32,28 +33,25 @@ export class NodeProcess {
   }
 
   get isRunning(): boolean {
-    return this.#child?.exitCode === null && this.#child.signalCode === null
+    return this.#child?.isRunning === true
   }
 
   start(): void {
     const [program, ...args] = this.#command
-    const logFile = `${this.data}.log`
-    const log = openSync(logFile, 'a')
-    const child = spawn(program as string, args, { stdio: ['ignore', log, log] })
-    closeSync(log)
+    const child = new LocalProcess(program as string, args)
     this.#child = child
-    child.on('exit', (code, signal) => {
+    this.#cluster.processes.set(this.#node, child)
+    void child.exit.then(({ code, signal }) => {
       if (this.#child !== child) return
-      const lastLine = readFileSync(logFile, 'utf8').trimEnd().split('\n').at(-1)
-      const name = basename(this.data)
-      this.#crash.resolve(new Error(`${name} exited with ${code ?? signal}: ${lastLine}`))
+      const message = `${this.#node.name} exited with ${code ?? signal}: ${child.lines.at(-1)}`
+      this.#crash.resolve(new Error(message))
     })
   }
 
   async kill(): Promise<void> {
-    const child = this.isRunning ? this.#child : undefined
+    const child = this.#child
     this.#child = undefined
-    if (child?.kill('SIGKILL')) await once(child, 'exit')
+    await child?.stop('SIGKILL')
   }
 
   /** User and system time of all threads. */
@@ -79,10 +77,11 @@ export class NodeProcess {
 
   /** Allocated bytes, which include preallocated log files. */
   diskBytes(): number {
+    const { data } = this.#node
     let blocks = 0
-    for (const name of readdirSync(this.data, { recursive: true, encoding: 'utf8' })) {
+    for (const name of readdirSync(data, { recursive: true, encoding: 'utf8' })) {
       // A compaction may have deleted the file meanwhile.
-      blocks += statSync(join(this.data, name), { throwIfNoEntry: false })?.blocks ?? 0
+      blocks += statSync(join(data, name), { throwIfNoEntry: false })?.blocks ?? 0
     }
     return blocks * BLOCK_BYTES
   }

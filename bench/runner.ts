@@ -9,7 +9,6 @@ import type { Options } from './options.ts'
 import { BASELINE, type Measurement, type Result, rateOf } from './result.ts'
 import { DEFAULT_ROWS, OPTIONAL_ROWS } from './rows/index.ts'
 import type { Row, Workload } from './rows/row.ts'
-import { withTimeout } from './wait.ts'
 
 /** Measured rounds of a throughput row, after one warm-up round. */
 const ROUNDS = 3
@@ -148,6 +147,13 @@ async function settle(cluster: Cluster): Promise<void> {
     await sleep(IDLE_INTERVAL_MS)
     if (cluster.cpuSeconds() - before < (IDLE_CORES * IDLE_INTERVAL_MS) / 1000) return
   }
+}
+
+/** Rejects if `work` takes longer than `seconds`. It does not cancel the work. */
+async function withTimeout(seconds: number, work: Promise<void>): Promise<void> {
+  const { promise, reject } = Promise.withResolvers<never>()
+  const timer = setTimeout(() => reject(new Error(`timed out after ${seconds} s`)), seconds * 1000)
+  await Promise.race([work, promise]).finally(() => clearTimeout(timer))
 }
 
 async function stopCluster(system: string): Promise<void> {

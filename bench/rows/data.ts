@@ -11,8 +11,7 @@ import {
 import { varint } from '../clients/header-encoder.ts'
 import type { LightClient } from '../clients/light-client.ts'
 import { type Client, ETCD } from '../clients/methods.ts'
-import type { Cluster } from '../cluster.ts'
-import { retry } from '../wait.ts'
+import { type Cluster, retry } from '../cluster.ts'
 import { expectCount, type Outcome, randomBelow } from './row.ts'
 
 /** Far larger than the window of any compressor, so that slices of it are incompressible. */

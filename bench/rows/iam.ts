@@ -4,7 +4,7 @@ import { connect } from '../../src/client/chainfire/index.ts'
 import { authorizeRequest } from '../../src/client/iam/convert.ts'
 import { IamAuthzDefinition as AUTHZ } from '../../src/rpc/proto/iam/v1/iam.ts'
 import { defineMethod } from '../clients/methods.ts'
-import { retry } from '../wait.ts'
+import { retry } from '../cluster.ts'
 import { policyRecords, sampleRequests } from './iam-policy.ts'
 import { closedLoop, cycle, type Row, scaled } from './row.ts'
 

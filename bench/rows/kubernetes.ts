@@ -7,7 +7,7 @@ import type { RequestOp } from '../../src/rpc/proto/etcdserverpb/kv.ts'
 import type { WatchResponse } from '../../src/rpc/proto/etcdserverpb/watch.ts'
 import type { LightClient } from '../clients/light-client.ts'
 import { createWatch, ETCD } from '../clients/methods.ts'
-import { retry } from '../wait.ts'
+import { retry } from '../cluster.ts'
 import {
   countKeys,
   inBatches,

@@ -1,7 +1,7 @@
 /** Sets up FlareDB namespaces. */
 
 import { type FlareClient, FlareError, type Text } from '../../src/client/flaredb/index.ts'
-import { retry } from '../wait.ts'
+import { retry } from '../cluster.ts'
 import { expectCount } from './row.ts'
 
 const TIMEOUT_SECONDS = 60

@@ -1,6 +1,7 @@
 /** Shutdown triggers: signals, and the exit of the parent process. */
 
 import { Socket } from 'node:net'
+import { PARENT_FD } from '../local/process.ts'
 
 const DEBOUNCE_MS = 1500
 
@@ -34,9 +35,6 @@ export function shutdownSignal(): AbortSignal {
   onParentExit(() => controller.abort())
   return controller.signal
 }
-
-/** The environment variable that holds the pipe's file descriptor. */
-export const PARENT_FD = 'PLASMA_PARENT_FD'
 
 /**
  * Detects the exit of the parent, even by SIGKILL, through an inherited pipe. Does nothing if the

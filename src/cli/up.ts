@@ -4,20 +4,12 @@
  * SIGKILL.
  */
 
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { createInterface } from 'node:readline'
+import { nodeArguments, startPlasma } from '../local/process.ts'
 import { wasRemoved } from '../node/cluster/removal.ts'
 import { openStandardOutput } from '../node/telemetry/log-writer.ts'
 import { type ConfiguredNode, loadNodeConfigs } from './node-configs.ts'
-import { onParentExit, onShutdownSignal, PARENT_FD } from './shutdown.ts'
+import { onParentExit, onShutdownSignal } from './shutdown.ts'
 import { LiveView } from './status/live-view.ts'
-
-export interface NodeProcess {
-  readonly node: ConfiguredNode
-  readonly process: ChildProcess
-  readonly exited: Promise<number>
-}
 
 export interface Startup {
   /** Aborted when the nodes stop. */
@@ -38,25 +30,29 @@ export async function runUp(
   const nodes = loadNodeConfigs(directory, sets)
   const view = process.stdout.isTTY ? new LiveView(nodes) : undefined
   const onLine = view === undefined ? forwardToStdout() : (line: string) => view.addLogLine(line)
-  const running = nodes.map((node) => startNode(node, sets, onLine))
+  const running = nodes.map((node) => ({
+    node,
+    child: startPlasma(nodeArguments(node.file, sets)),
+  }))
+  for (const { child } of running) child.onLine(onLine)
   const ended = new AbortController()
   let stopping = false
   const stop = (force = false): void => {
     stopping = true
     ended.abort()
     view?.freeze()
-    for (const { process: child } of running) child.kill(force ? 'SIGKILL' : 'SIGTERM')
+    for (const { child } of running) child.kill(force ? 'SIGKILL' : 'SIGTERM')
   }
   onShutdownSignal(stop)
   onParentExit(() => stop())
-  void Promise.all(running.map(({ exited }) => exited)).then(() => ended.abort())
+  void Promise.all(running.map(({ child }) => child.exit)).then(() => ended.abort())
   if (followStartup !== undefined) {
     await Promise.all(nodes.map((node) => followStartup(node, { exited: ended.signal, onLine })))
   }
   view?.start()
   const codes = await Promise.all(
-    running.map(async ({ node, exited }) => {
-      const code = await exited
+    running.map(async ({ node, child }) => {
+      const code = (await child.exit).code ?? EXIT_KILLED
       // A removed node has said why it exits, and the cluster goes on without it.
       if (nodes.length > 1 && wasRemoved(node.config.data)) return 0
       if (stopping) return code
@@ -72,29 +68,7 @@ export async function runUp(
 
 /** The exit code of a node that failed to start because of a user error. */
 const EXIT_USER_ERROR = 1
-
-export function startNode(
-  node: ConfiguredNode,
-  sets: readonly string[],
-  onLine: (line: string) => void,
-  flags: readonly string[] = [],
-): NodeProcess {
-  const overrides = sets.flatMap((set) => ['--set', set])
-  const child = spawn(
-    process.execPath,
-    [process.argv[1] as string, 'node', '--config', node.file, ...overrides, ...flags],
-    {
-      stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
-      // glibc creates a malloc arena per thread, and rarely returns their memory to the system.
-      env: { MALLOC_ARENA_MAX: '2', ...process.env, [PARENT_FD]: '3' },
-    },
-  )
-  for (const stream of [child.stdout, child.stderr]) {
-    if (stream !== null) createInterface({ input: stream }).on('line', onLine)
-  }
-  const exited = once(child, 'close').then(([code]) => (typeof code === 'number' ? code : 137))
-  return { node, process: child, exited }
-}
+const EXIT_KILLED = 137
 
 /** A pino error record, in the same format as the nodes' logs. */
 function exitRecord({ config }: ConfiguredNode, code: number): string {

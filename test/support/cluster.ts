@@ -1,11 +1,12 @@
 /** Runs a cluster of real node processes, controlled only through the command line and HTTP. */
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createMonitoringToken } from '../../src/api/gate/monitoring.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
-import { Child, type Exit, runProgram } from './child.ts'
+import { joinArguments, LocalCluster, type LocalNode, portOf } from '../../src/local/cluster.ts'
+import { type Exit, nodeArguments } from '../../src/local/process.ts'
+import { Child, runProgram } from './child.ts'
 import type { LabHost } from './lab.ts'
 import { fetchPage, type PageResponse } from './page.ts'
 import { freePorts } from './ports.ts'
@@ -24,16 +25,7 @@ export interface ClusterOptions {
   readonly hosts?: readonly LabHost[]
 }
 
-export interface TestNode {
-  readonly name: string
-  readonly file: string
-  readonly data: string
-  /** `host:port` of the gRPC listener. */
-  readonly endpoint: string
-  /** `host:port` of the HTTP listener. */
-  readonly http: string
-  readonly linkPort: number
-}
+export type TestNode = LocalNode
 
 export interface JoinOptions {
   /** Default: `voter`, or the role of `member`. */
@@ -47,66 +39,55 @@ export interface JoinOptions {
 }
 
 const SECRET = 'a secret of the tests'
-const READY_MS = 60_000
+const COMMAND_MS = 60_000
 
 export class TestCluster {
   readonly directory: string
-  readonly nodes: TestNode[]
+  readonly nodes: readonly LocalNode[]
   /** The credential with which `invite` and `join` create tickets, for `access: iam`. */
   token = ''
   /** Client TLS settings, or undefined without TLS. */
   readonly tls: ClientTls | undefined
   readonly #sets: readonly string[]
   readonly #hosts: (LabHost | undefined)[]
-  readonly #children = new Map<string, Child>()
+  readonly #local: LocalCluster<Child>
 
   private constructor(
-    directory: string,
-    nodes: TestNode[],
+    local: LocalCluster<Child>,
     { sets = [], tls = false, hosts = [] }: ClusterOptions,
   ) {
-    this.directory = directory
-    this.nodes = nodes
+    this.#local = local
+    this.directory = local.directory
+    this.nodes = local.nodes
     this.#sets = sets
     this.#hosts = [...hosts]
-    this.tls = tls ? clientTls(join(directory, CERTIFICATES)) : undefined
+    this.tls = tls ? clientTls(join(this.directory, CERTIFICATES)) : undefined
   }
 
   /** Writes the config files; starts nothing. */
   static async create(options: ClusterOptions = {}): Promise<TestCluster> {
-    const { nodes: initialMembers = 3, stores = 0, hosts } = options
-    const count = initialMembers + stores
-    const directory = mkdtempSync(join(tmpdir(), 'plasma-cluster-'))
-    mkdirSync(join(directory, 'data'))
-    const names = Array.from({ length: count }, (_, i) => `n${i + 1}`)
-    const ports = await freePorts(3 * count)
-    const link = (i: number): number => ports[3 * i + 2] as number
-    const voters = names.slice(0, initialMembers)
-    const bootstrap = voters
-      .flatMap((_, i) => (hosts && hosts[i]?.kind !== 'public' ? [] : [i]))
-      .map((i) => `"${hosts?.[i]?.address ?? '127.0.0.1'}:${link(i)}"`)
-      .join(', ')
-    for (const [i, host] of hosts?.slice(0, count).entries() ?? []) {
-      for (const port of ports.slice(3 * i, 3 * i + 2)) await host.expose(port)
-    }
-    const nodes = names.map((name, i): TestNode => {
-      const [client, http] = [ports[3 * i], ports[3 * i + 1]]
-      const node = testNode(directory, name, ports.slice(3 * i))
-      writeFileSync(
-        node.file,
-        `cluster: { name: test, secret: ${SECRET}, nodes: [${voters.join(', ')}] }
-node: ${name}
-data: ./data/${name}
-access: open
-client: { port: ${client} }
-http: { port: ${http} }
-links: { host: ${hosts ? '0.0.0.0' : '127.0.0.1'}, port: ${link(i)}, bootstrap: [${bootstrap}] }
-${options.tls ? tlsOf(name) : ''}`,
-      )
-      return node
+    const { nodes = 3, stores = 0, hosts, tls } = options
+    const local = await LocalCluster.create<Child>({
+      name: 'test',
+      nodes,
+      secret: SECRET,
+      freePorts,
     })
-    if (options.tls) await makeCertificates(directory, names)
-    return new TestCluster(directory, nodes, options)
+    const bootstrap = hosts
+      ?.slice(0, nodes)
+      .flatMap((host, i) =>
+        host.kind === 'public' ? `${host.address}:${local.nodes[i]?.linkPort}` : [],
+      )
+    for (let i = 0; i < stores; i++) await local.addNode()
+    for (const [i, node] of local.nodes.entries()) {
+      await expose(node, hosts?.[i])
+      local.writeConfig(node, `access: open\n${tls ? tlsOf(node.name) : ''}`, bootstrap)
+    }
+    if (tls) {
+      const names = local.nodes.map(({ name }) => name).join()
+      await plasma(['init', join(local.directory, 'issued'), '--tls', '--nodes', names])
+    }
+    return new TestCluster(local, options)
   }
 
   /** Starts the initial members and waits until they are ready. Stops them all if one fails. */
@@ -137,7 +118,7 @@ ${options.tls ? tlsOf(name) : ''}`,
     return { ...tls, PLASMA_ENDPOINTS: this.endpoints.join(), XDG_CONFIG_HOME: this.directory }
   }
 
-  node(i: number): TestNode {
+  node(i: number): LocalNode {
     const node = this.nodes[i]
     if (node === undefined) throw new Error(`there is no node ${i}`)
     return node
@@ -146,16 +127,15 @@ ${options.tls ? tlsOf(name) : ''}`,
   /** Starts a node and waits for its `ready` log line. */
   async startNode(i: number, ...args: readonly string[]): Promise<Child> {
     const child = this.launch(i, ...args)
-    await child.waitForLine(/"msg":"ready"/, READY_MS)
+    await child.waitUntilReady()
     return child
   }
 
   /** Adds a node with a ticket, starts it, and returns its index. It may still be catching up. */
   async join(options: JoinOptions = {}): Promise<number> {
-    const ports = await freePorts(3)
-    const i = this.nodes.push(testNode(this.directory, `n${this.nodes.length + 1}`, ports)) - 1
+    const i = this.nodes.indexOf(await this.#local.addNode())
     this.#hosts[i] = options.host ?? this.#hosts[i]
-    for (const port of ports.slice(0, 2)) await this.#hosts[i]?.expose(port)
+    await expose(this.node(i), this.#hosts[i])
     await this.admit(i, options)
     await this.startNode(i)
     return i
@@ -163,17 +143,10 @@ ${options.tls ? tlsOf(name) : ''}`,
 
   /** Redeems a new ticket for a node that has never run, and replaces its config. Does not start it. */
   async admit(i: number, { role, via, member }: JoinOptions): Promise<void> {
-    const { name, file, endpoint, http, linkPort } = this.node(i)
-    rmSync(file, { force: true })
+    rmSync(this.node(i).file, { force: true })
     const flags = [...(role ? ['--role', role] : []), ...(member ? ['--member', member] : [])]
     const ticket = await this.invite(via ?? this.#firstRunning(), ...flags)
-    const ports = { client: endpoint.split(':')[1], http: http.split(':')[1], links: linkPort }
-    const sets = Object.entries(ports).flatMap(([key, port]) => ['--set', `${key}.port=${port}`])
-    await plasma(
-      ['join', ticket, this.directory, '--name', name, '--no-start', ...sets],
-      {},
-      this.#hosts[i],
-    )
+    await plasma(joinArguments(this.node(i), ticket, this.directory), {}, this.#hosts[i])
   }
 
   /** Runs `plasma invite` against a node, and returns the ticket. */
@@ -183,8 +156,7 @@ ${options.tls ? tlsOf(name) : ''}`,
   }
 
   isRunning(i: number): boolean {
-    const child = this.#children.get(this.node(i).name)?.process
-    return child?.exitCode === null && child.signalCode === null
+    return this.#local.processes.get(this.node(i))?.isRunning === true
   }
 
   #firstRunning(): number {
@@ -193,21 +165,20 @@ ${options.tls ? tlsOf(name) : ''}`,
 
   /** Starts a node without waiting. */
   launch(i: number, ...args: readonly string[]): Child {
-    const { name, file } = this.node(i)
+    const node = this.node(i)
     // Always explicit, so that a test does not depend on the machine's core count.
     const shards = this.#sets.some((set) => set.startsWith('shards=')) ? [] : [defaultShards()]
-    const sets = [...shards, ...this.#sets].flatMap((set) => ['--set', set])
-    const argv = [PLASMA, 'node', '-c', file, ...sets, ...args]
+    const argv = [PLASMA, ...nodeArguments(node.file, [...shards, ...this.#sets]), ...args]
     const options = { exitWithParent: true }
     const child =
       this.#hosts[i]?.spawn(process.execPath, argv, options) ??
       new Child(process.execPath, argv, options)
-    this.#children.set(name, child)
+    this.#local.processes.set(node, child)
     return child
   }
 
   child(i: number): Child {
-    const child = this.#children.get(this.node(i).name)
+    const child = this.#local.processes.get(this.node(i))
     if (child === undefined) throw new Error(`node ${i} was never started`)
     return child
   }
@@ -295,8 +266,8 @@ ${options.tls ? tlsOf(name) : ''}`,
 
   /** Stops all processes and removes the directory. */
   async stop(): Promise<void> {
-    await Promise.all([...this.#children.values()].map((child) => child.stop()))
-    rmSync(this.directory, { recursive: true, force: true })
+    await Promise.all([...this.#local.processes.values()].map((child) => child.stop()))
+    await this.#local.stop()
   }
 
   ready(i: number): { client: string; http: string; links: string; pid: number } {
@@ -316,15 +287,15 @@ ${options.tls ? tlsOf(name) : ''}`,
   }
 
   #lastLines(): string {
-    return [...this.#children.values()].flatMap(({ lines }) => lines.slice(-5)).join('\n')
+    return [...this.#local.processes.values()].flatMap(({ lines }) => lines.slice(-5)).join('\n')
   }
 }
 
 /** The output directory of `plasma init --tls`, relative to the cluster's directory. */
 export const CERTIFICATES = 'issued/certs'
 
-async function makeCertificates(directory: string, names: readonly string[]): Promise<void> {
-  await plasma(['init', join(directory, 'issued'), '--tls', '--nodes', names.join(',')])
+async function expose({ endpoint, http }: LocalNode, host: LabHost | undefined): Promise<void> {
+  for (const address of [endpoint, http]) await host?.expose(portOf(address))
 }
 
 /** Returns the command's output, or throws its error. */
@@ -334,17 +305,11 @@ async function plasma(
   host?: LabHost,
 ): Promise<string> {
   const argv = [PLASMA, ...args]
-  const options = { env, timeoutMs: READY_MS }
+  const options = { env, timeoutMs: COMMAND_MS }
   const { code, stdout, stderr } = await (host?.run(process.execPath, argv, options) ??
     runProgram(process.execPath, argv, options))
   if (code !== 0) throw new Error(stderr)
   return stdout.trim()
-}
-
-function testNode(directory: string, name: string, ports: readonly number[]): TestNode {
-  const [client, http, linkPort = 0] = ports
-  const [file, data] = [join(directory, `${name}.yaml`), join(directory, 'data', name)]
-  return { name, file, data, endpoint: `127.0.0.1:${client}`, http: `127.0.0.1:${http}`, linkPort }
 }
 
 const tlsOf = (name: string): string => `tls:

@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { parseFirstPort, portsOf } from '../../local/ports.ts'
 import {
   canonicalHost,
   isWildcard,
@@ -17,7 +18,6 @@ import { checkConfig } from '../../node/config/load.ts'
 import { ConfigError } from '../../node/config/problem.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
-import { parseFirstPort, portsOf } from '../ports.ts'
 import type { NewFile } from './certificates.ts'
 
 export interface InitOptions {
@@ -154,7 +154,11 @@ shards: auto
 ${tls ? tlsText(names[i] as string) : ''}`
 }
 
-function actorsText({ actors = [], apps: names }: InitOptions): string {
+/** The sections of a config that load actors. Throws `NodeError`. */
+export function actorsText({
+  actors = [],
+  apps: names,
+}: Pick<InitOptions, 'actors' | 'apps'>): string {
   const apps = (names ? names.split(',') : []).map((name) => {
     const app = APPS.find((each) => each === name.trim())
     if (app !== undefined) return app

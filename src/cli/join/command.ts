@@ -8,6 +8,7 @@ import { hostname } from 'node:os'
 import { join, resolve } from 'node:path'
 import colors from 'picocolors'
 import { must } from '../../base/assert.ts'
+import { findFreePorts, isFreeUdp, parseFirstPort, portsOf } from '../../local/ports.ts'
 import { canonicalHost } from '../../node/config/addresses.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { readTlsFiles } from '../../node/config/tls-files.ts'
@@ -25,7 +26,6 @@ import {
 import { claimPort, resolveListenHost } from '../../node/os/ports.ts'
 import { parseDurationMs } from '../flags.ts'
 import { findNodeConfigs } from '../node-configs.ts'
-import { findFreePorts, isFreeUdp, parseFirstPort, portsOf } from '../ports.ts'
 import { runUp } from '../up.ts'
 import {
   configPath,

@@ -2,6 +2,7 @@
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { NodePorts } from '../../local/ports.ts'
 import {
   isLoopback,
   isWildcard,
@@ -15,7 +16,6 @@ import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-direc
 import { syncDirectory } from '../../node/disk/start-history.ts'
 import type { Redeemed } from '../../node/join/redeem.ts'
 import { PLACEHOLDER, sharedKeys } from '../../node/join/shared-config.ts'
-import type { NodePorts } from '../ports.ts'
 
 /** What the operator decides about the node. */
 export interface LocalSettings {

@@ -1,12 +1,9 @@
 /** The processes of a real run, in a temporary directory, and who leads them. */
 
-import { rmSync } from 'node:fs'
-import { nodeNames, type Schedule } from '../../../sim/engine/faults/schedule.ts'
+import type { Schedule } from '../../../sim/engine/faults/schedule.ts'
 import type { ClusterView } from '../../../sim/engine/faults/targets.ts'
+import { LocalCluster } from '../../local/cluster.ts'
 import { NodeError } from '../../node/error.ts'
-import { loadNodeConfigs } from '../node-configs.ts'
-import type { NodePorts } from '../ports.ts'
-import { createTempConfigs } from '../temp-configs.ts'
 import { settingsOf } from './differences.ts'
 import { type LogRecord, RealNode } from './node.ts'
 
@@ -16,49 +13,37 @@ export interface ClusterEvents {
 }
 
 export class RealCluster {
-  readonly directory: string
+  readonly local: LocalCluster
   readonly nodes: readonly RealNode[]
   /** The group that the role `leader` refers to, as in the simulator. */
   readonly group: string
   readonly #events: ClusterEvents
-  readonly #stopping = new AbortController()
-  /** Ends helper processes together with the nodes. */
-  readonly stopped = this.#stopping.signal
   #latest: { readonly node: RealNode; readonly term: number } | undefined
 
-  private constructor(
-    schedule: Schedule,
-    directory: string,
-    ports: readonly NodePorts[],
-    events: ClusterEvents,
-  ) {
-    this.directory = directory
+  private constructor(schedule: Schedule, local: LocalCluster, events: ClusterEvents) {
+    this.local = local
     this.group = schedule.cluster.flare ? 'system' : 'chainfire'
     this.#events = events
-    const nodeEvents = { onLog: this.#onLog, onFailure: events.onFailure }
-    this.nodes = nodeNames(schedule.cluster).map(
-      (name, i) => new RealNode(name, ports[i] as NodePorts, settingsOf(schedule), nodeEvents),
-    )
-    process.on('exit', this.#discard)
+    const { onFailure } = events
+    const deps = { cluster: local, sets: settingsOf(schedule), onLog: this.#onLog, onFailure }
+    this.nodes = local.nodes.map((node) => new RealNode(node, deps))
+    for (const node of this.nodes.slice(0, schedule.cluster.nodes)) {
+      local.writeConfig(node.local, 'access: open\n')
+      node.files = node.local
+      node.role = 'voter'
+    }
   }
 
   /** Does not start the nodes. They and their files are removed when this process exits. */
   static async create(schedule: Schedule, events: ClusterEvents): Promise<RealCluster> {
-    const { nodes, joiningNodes: spare } = schedule.cluster
-    const { directory, ports } = await createTempConfigs({
-      name: 'real',
-      nodes,
-      spare,
-      access: 'open',
-    })
-    return new RealCluster(schedule, directory, ports, events)
+    const { nodes, joiningNodes } = schedule.cluster
+    const local = await LocalCluster.create({ name: 'real', nodes })
+    for (let i = 0; i < joiningNodes; i++) await local.addNode()
+    return new RealCluster(schedule, local, events)
   }
 
-  /** Starts the initial members. Throws `NodeError` or `ConfigError`. */
+  /** Starts the initial members. Throws `NodeError`. */
   async start(): Promise<void> {
-    for (const configured of loadNodeConfigs(this.directory, [])) {
-      Object.assign(this.node(configured.config.node), { configured, role: 'voter' })
-    }
     await Promise.all(
       this.members.map(async (node) => {
         await node.start()
@@ -103,14 +88,6 @@ export class RealCluster {
   async stop(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.lose()))
     for (const { client } of this.nodes) client.close()
-    process.off('exit', this.#discard)
-    this.#discard()
-  }
-
-  /** Synchronous, because it also runs when this process exits. */
-  readonly #discard = (): void => {
-    this.#stopping.abort()
-    for (const node of this.nodes) void node.lose()
-    rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 })
+    await this.local.stop()
   }
 }

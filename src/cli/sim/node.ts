@@ -3,17 +3,13 @@
 import { rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type PlasmaClient } from '../../client/connect.ts'
-import type { ConfiguredNode } from '../node-configs.ts'
-import type { NodePorts } from '../ports.ts'
-import { TEMP_HOST } from '../temp-configs.ts'
-import { type NodeProcess, startNode } from '../up.ts'
+import type { LocalCluster, LocalNode } from '../../local/cluster.ts'
+import { type Exit, type LocalProcess, nodeArguments, startPlasma } from '../../local/process.ts'
 
 /** As in the simulator. */
 export const CALL_TIMEOUT_MS = 4000
-const READY_TIMEOUT_MS = 60_000
 const STOP_TIMEOUT_MS = 30_000
 const RESTART_MS = 2000
-const RECENT_LINES = 3
 
 /** The fields of a log record that the run uses. */
 export interface LogRecord {
@@ -23,16 +19,21 @@ export interface LogRecord {
   readonly term?: number
 }
 
-export interface NodeEvents {
+interface NodeDeps {
+  readonly cluster: LocalCluster
+  /** Config overrides. */
+  readonly sets: readonly string[]
   onLog(node: RealNode, record: LogRecord): void
   /** The process exited although no step explains it. */
   onFailure(message: string): void
 }
 
-interface Running extends NodeProcess {
+interface Running {
+  readonly child: LocalProcess
   isReady: boolean
   isPaused: boolean
-  isEnding: boolean
+  /** The last signal that a step has sent to end the process. */
+  endedBy?: 'SIGKILL' | 'SIGTERM'
   /** Resolves when the process is ready or has exited. */
   readonly started: Promise<void>
   /** Fault requests are sent one at a time, so that they arrive in order. */
@@ -43,28 +44,24 @@ type FaultRequest = readonly [name: string, body: object]
 
 export class RealNode {
   readonly name: string
-  readonly ports: NodePorts
-  readonly endpoint: string
+  readonly local: LocalNode
   /** Connects to this node only. */
   readonly client: PlasmaClient
   /** Undefined until the node has joined, and once it is lost for good. */
-  configured: ConfiguredNode | undefined
+  files: Pick<LocalNode, 'file' | 'data'> | undefined
   /** Undefined unless it is a member. A node that is being removed may exit at any time. */
   role: string | undefined
-  readonly #sets: readonly string[]
-  readonly #events: NodeEvents
+  readonly #deps: NodeDeps
   /** A process forgets its faults, so they are injected again after a restart. */
   readonly #lasting = new Map<string, FaultRequest>()
   #running: Running | undefined
   #wiped: { rejoin: boolean } | undefined
 
-  constructor(name: string, ports: NodePorts, sets: readonly string[], events: NodeEvents) {
-    this.name = name
-    this.ports = ports
-    this.endpoint = `${TEMP_HOST}:${ports.client}`
-    this.client = connect({ endpoints: [this.endpoint], timeoutMs: CALL_TIMEOUT_MS })
-    this.#sets = sets
-    this.#events = events
+  constructor(local: LocalNode, deps: NodeDeps) {
+    this.name = local.name
+    this.local = local
+    this.client = connect({ endpoints: [local.endpoint], timeoutMs: CALL_TIMEOUT_MS })
+    this.#deps = deps
   }
 
   get isUp(): boolean {
@@ -86,39 +83,28 @@ export class RealNode {
 
   /** Resolves when the process is ready, has exited or has timed out. */
   start(): Promise<void> {
-    if (this.#running || !this.configured) return this.#running?.started ?? Promise.resolve()
-    const started = Promise.withResolvers<void>()
-    const timer = setTimeout(started.resolve, READY_TIMEOUT_MS).unref()
-    const recent: string[] = []
+    if (this.#running || !this.files) return this.#running?.started ?? Promise.resolve()
+    const { cluster, sets, onLog } = this.#deps
     const flags = this.#wiped?.rejoin ? ['--rejoin'] : []
-    const onLine = (line: string): void => {
-      if (recent.push(line) > RECENT_LINES) recent.shift()
-      const record = parseRecord(line)
-      this.#events.onLog(this, record)
-      if (record.msg !== 'ready') return
-      running.isReady = true
-      started.resolve()
-    }
-    const running: Running = {
-      ...startNode(this.configured, this.#sets, onLine, flags),
-      isReady: false,
-      isPaused: false,
-      isEnding: false,
-      started: started.promise,
-      requests: started.promise,
-    }
+    const child = startPlasma([...nodeArguments(this.files.file, sets), ...flags])
+    cluster.processes.set(this.local, child)
+    const started = child.waitUntilReady().catch(() => {})
+    const running: Running = { child, isReady: false, isPaused: false, started, requests: started }
     this.#running = running
-    for (const request of this.#lasting.values()) this.inject(request).catch(() => {})
-    void running.exited.then((code) => {
-      this.#running = undefined
-      clearTimeout(timer)
-      started.resolve()
-      if (!running.isEnding) this.#onUnplannedExit(code, recent)
+    child.onLine((line) => {
+      const record = parseRecord(line)
+      onLog(this, record)
+      if (record.msg === 'ready') running.isReady = true
     })
-    return started.promise
+    for (const request of this.#lasting.values()) this.inject(request).catch(() => {})
+    void child.exit.then((exit) => {
+      this.#running = undefined
+      if (!running.endedBy) this.#onUnplannedExit(exit, child.lines)
+    })
+    return started
   }
 
-  #onUnplannedExit(code: number, recent: readonly string[]): void {
+  #onUnplannedExit({ code, signal }: Exit, recent: readonly string[]): void {
     if (this.role === undefined) return
     if (this.#wiped?.rejoin === false) {
       // As the exit message tells the operator to.
@@ -126,26 +112,24 @@ export class RealNode {
       setTimeout(() => void this.start(), RESTART_MS).unref()
       return
     }
-    this.#events.onFailure([`${this.name} exited with code ${code}:`, ...recent].join('\n    '))
+    this.#deps.onFailure(
+      [`${this.name} exited with ${signal ?? `code ${code}`}:`, ...recent].join('\n    '),
+    )
   }
 
   /** The signal is sent before this returns. Resolves when the process has exited. */
   async end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     const running = this.#running
     if (running === undefined) return
-    running.isEnding = true
-    running.process.kill(signal)
-    const timer = setTimeout(() => {
-      if (!running.isPaused) this.#events.onFailure(`${this.name} did not stop after ${signal}`)
-      running.process.kill('SIGKILL')
-    }, STOP_TIMEOUT_MS)
-    await running.exited
-    clearTimeout(timer)
+    running.endedBy = signal
+    const exit = await running.child.stop(signal, STOP_TIMEOUT_MS)
+    if (running.endedBy === 'SIGTERM' && exit.signal === 'SIGKILL' && !running.isPaused)
+      this.#deps.onFailure(`${this.name} did not stop after SIGTERM`)
   }
 
   /** Kills the process, and never starts it again. */
   lose(): Promise<void> {
-    this.configured = undefined
+    this.files = undefined
     return this.end('SIGKILL')
   }
 
@@ -155,7 +139,7 @@ export class RealNode {
     const setPaused = (isPaused: boolean): void => {
       if (running === undefined) return
       running.isPaused = isPaused
-      running.process.kill(isPaused ? 'SIGSTOP' : 'SIGCONT')
+      running.child.kill(isPaused ? 'SIGSTOP' : 'SIGCONT')
     }
     setPaused(true)
     return () => setPaused(false)
@@ -163,7 +147,7 @@ export class RealNode {
 
   async wipe(rejoin: boolean): Promise<void> {
     await this.end('SIGKILL')
-    if (this.configured) rmSync(this.configured.config.data, { recursive: true, force: true })
+    if (this.files) rmSync(this.files.data, { recursive: true, force: true })
     this.#wiped = { rejoin }
   }
 
@@ -178,8 +162,8 @@ export class RealNode {
     const send = (request: FaultRequest): Promise<void> => {
       const running = this.#running
       return this.inject(request).catch((error: Error) => {
-        if (running?.isReady && !running.isEnding && this.role && !this.#wiped) {
-          this.#events.onFailure(`${this.name} did not accept ${request[0]}: ${error.message}`)
+        if (running?.isReady && !running.endedBy && this.role && !this.#wiped) {
+          this.#deps.onFailure(`${this.name} did not accept ${request[0]}: ${error.message}`)
         }
       })
     }
@@ -195,8 +179,8 @@ export class RealNode {
     const running = this.#running
     if (running === undefined) throw new Error(`${this.name} is down`)
     const request = running.requests.then(async () => {
-      while (running.isPaused && !running.isEnding) await sleep(5)
-      const url = `http://${TEMP_HOST}:${this.ports.http}/debug/faults/${name}`
+      while (running.isPaused && !running.endedBy) await sleep(5)
+      const url = `http://${this.local.http}/debug/faults/${name}`
       const headers = { connection: 'close' }
       const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) })
       const text = await response.text()

@@ -1,18 +1,16 @@
 /** Makes a schedule's administrative requests: membership changes, and region and store operations. */
 
-import { execFile } from 'node:child_process'
 import { mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import type { FaultOf } from '../../../sim/engine/faults/schedule.ts'
 import type { RandomStream } from '../../../sim/engine/world/random.ts'
 import { equalBytes } from '../../base/bytes.ts'
 import type { PlasmaClient } from '../../client/connect.ts'
 import type { FlareClient, Region } from '../../client/flaredb/index.ts'
 import type { ClusterMember, NewMember } from '../../client/membership/members.ts'
-import { loadNodeConfigs } from '../node-configs.ts'
+import { joinArguments, LOOPBACK } from '../../local/cluster.ts'
+import { startPlasma } from '../../local/process.ts'
 import { retryFor } from '../smoke/check.ts'
-import { TEMP_HOST } from '../temp-configs.ts'
 import type { RealCluster } from './cluster.ts'
 import type { RealNode } from './node.ts'
 
@@ -60,7 +58,7 @@ export class Operator {
         if (isStaying) await client.members.remove(id)
       })
     } catch (error) {
-      if (node.configured) node.role = role
+      if (node.files) node.role = role
       throw error
     }
   }
@@ -76,16 +74,18 @@ export class Operator {
         findPlace(members) ?? (await client.members.add({ name: node.name, ...request })).member
       return { ...(await client.invites.create({ member: place.id })), role: place.role }
     })
-    const directory = mkdtempSync(join(this.#cluster.directory, `${node.name}-`))
-    const flags = ['--name', node.name, '--host', TEMP_HOST, '--port', String(node.ports.client)]
-    const args = [process.argv[1] as string, 'join', ticket, directory, '--no-start', ...flags]
+    const { local } = this.#cluster
+    // A node that replaces itself must not find its old files.
+    const directory = mkdtempSync(join(local.directory, `${node.name}-`))
     await node.lose()
-    await promisify(execFile)(process.execPath, args, { signal: this.#cluster.stopped }).catch(
-      (error: { stderr?: string }) => {
-        throw new Error(`plasma join failed: ${error.stderr?.trim().split('\n').at(-1)}`)
-      },
-    )
-    Object.assign(node, { configured: loadNodeConfigs(directory, [])[0], role })
+    const child = startPlasma([...joinArguments(node.local, ticket, directory), '--host', LOOPBACK])
+    local.processes.set(node.local, child)
+    if ((await child.exit).code !== 0) throw new Error(`plasma join failed: ${child.lines.at(-1)}`)
+    node.files = {
+      file: join(directory, `${node.name}.yaml`),
+      data: join(directory, 'data', node.name),
+    }
+    node.role = role
     await node.start()
   }
 

@@ -70,7 +70,9 @@ class RealRun {
     const flare = connectFlare(cluster.nodes)
     let played: { readonly history: History; readonly injector: Injector }
     try {
-      this.#output.message(`starting ${this.#schedule.cluster.nodes} nodes in ${cluster.directory}`)
+      this.#output.message(
+        `starting ${this.#schedule.cluster.nodes} nodes in ${cluster.local.directory}`,
+      )
       if (!(await this.#setUp(cluster, flare))) return EXIT.harness
       played = await this.#play(cluster, flare)
     } finally {
@@ -144,7 +146,7 @@ class RealRun {
 
   async #checkRecovery(cluster: RealCluster, workload: Workload): Promise<void> {
     const endMs = performance.now() + SERVE_TIMEOUT_MS
-    for (const node of cluster.members.filter(({ configured }) => configured)) {
+    for (const node of cluster.members.filter(({ files }) => files)) {
       while (!(await workload.readBack(node))) {
         if (this.#violations.length > 0) return
         if (performance.now() > endMs) {

@@ -24,7 +24,7 @@ const CALLS_PER_CONNECTION = 40
 /** Starts with the node at `first`, and fails over to the others. */
 export const connectFlare = (nodes: readonly RealNode[], first = 0): FlareClient =>
   connect({
-    endpoints: nodes.map((_, i) => (nodes[(first + i) % nodes.length] as RealNode).endpoint),
+    endpoints: nodes.map((_, i) => (nodes[(first + i) % nodes.length] as RealNode).local.endpoint),
     timeoutMs: 2 * CALL_TIMEOUT_MS,
   })
 

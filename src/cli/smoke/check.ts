@@ -40,13 +40,9 @@ export interface AppSmoke {
   readonly checks: readonly { readonly name: string; run(context: SmokeContext): Promise<string> }[]
 }
 
-export class CheckFailed extends Error {
-  override readonly name = 'CheckFailed'
-}
-
 /** Fails a smoke check with `message` unless `condition` holds. */
 export function ensure(condition: boolean, message: string): asserts condition {
-  if (!condition) throw new CheckFailed(message)
+  if (!condition) throw new Error(message)
 }
 
 export const firstEndpoint = ({ endpoints }: SmokeContext): string => endpoints[0] as string

@@ -1,11 +1,11 @@
 /** Smoke checks for the cluster: leader agreement, health probes, metrics and node failures. */
 
 import { textOf } from '../../client/values.ts'
-import type { ConfiguredNode } from '../node-configs.ts'
+import type { LocalCluster, LocalNode } from '../../local/cluster.ts'
+import { nodeArguments, startPlasma } from '../../local/process.ts'
 import { getPage } from '../status/client.ts'
 import { keyPrefix } from './chainfire-checks.ts'
 import { type Check, ensure, retryFor, type Service, type SmokeContext } from './check.ts'
-import type { TempCluster } from './temp-cluster.ts'
 
 const ELECTION_TIMEOUT_MS = 30_000
 
@@ -80,18 +80,26 @@ const STORES: Readonly<Partial<Record<Service, Store>>> = {
   },
 }
 
+export async function startNode(cluster: LocalCluster, node: LocalNode): Promise<void> {
+  const child = startPlasma(nodeArguments(node.file, []))
+  cluster.processes.set(node, child)
+  await child.waitUntilReady().catch(({ message }: Error) => {
+    throw new Error(`${node.name} did not start: ${message}`)
+  })
+}
+
 /** Kills and restarts each node in turn, and checks that it serves every acknowledged write. */
-export function killChecks(cluster: TempCluster, services: readonly Service[]): readonly Check[] {
+export function killChecks(cluster: LocalCluster, services: readonly Service[]): readonly Check[] {
   const stores = services.flatMap((service) => STORES[service] ?? [])
   const acknowledged = new Set<string>()
   return cluster.nodes.map((node) => ({
     service: 'cluster',
-    name: `no data is lost when ${node.config.node} is killed and restarted`,
+    name: `no data is lost when ${node.name} is killed and restarted`,
     async run(context) {
-      await write(context, stores, `${node.config.node}/before`, acknowledged)
-      await cluster.kill(node)
-      await write(context, stores, `${node.config.node}/without`, acknowledged)
-      await cluster.startNode(node)
+      await write(context, stores, `${node.name}/before`, acknowledged)
+      await cluster.processes.get(node)?.stop('SIGKILL')
+      await write(context, stores, `${node.name}/without`, acknowledged)
+      await startNode(cluster, node)
       await readAll(context, stores, node, acknowledged)
       return `${acknowledged.size * stores.length} writes verified`
     },
@@ -116,14 +124,13 @@ async function write(
 async function readAll(
   context: SmokeContext,
   stores: readonly Store[],
-  { config }: ConfiguredNode,
+  { name, endpoint }: LocalNode,
   keys: ReadonlySet<string>,
 ): Promise<void> {
-  const endpoint = `${config.client.host}:${config.client.port}`
   for (const store of stores) {
     for (const key of keys) {
       const value = await retryFor(FAILOVER_TIMEOUT_MS, () => store.get(context, key, endpoint))
-      ensure(value === key, `${key} was acknowledged, but ${config.node} returned ${value}`)
+      ensure(value === key, `${key} was acknowledged, but ${name} returned ${value}`)
     }
   }
 }

@@ -5,25 +5,20 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { connect } from '../../client/connect.ts'
 import { connect as connectFlare } from '../../client/flaredb/index.ts'
+import { LocalCluster } from '../../local/cluster.ts'
 import { APPS, type App } from '../../node/config/apps.ts'
 import { NodeError } from '../../node/error.ts'
 import { credentialsOf, withCredentialFlags } from '../auth/credentials.ts'
 import { tokenOf } from '../auth/token.ts'
 import { type ConnectionFlags, parseEndpoints, withTokenFlag } from '../flags.ts'
+import { actorsText } from '../init/command.ts'
 import { Output } from '../output.ts'
+import { onShutdownSignal } from '../shutdown.ts'
 import { CHAINFIRE_CHECKS } from './chainfire-checks.ts'
-import {
-  type AppSmoke,
-  type Check,
-  CheckFailed,
-  SERVICES,
-  type Service,
-  type SmokeContext,
-} from './check.ts'
-import { CLUSTER_CHECKS, killChecks } from './cluster-checks.ts'
+import { type AppSmoke, type Check, SERVICES, type Service, type SmokeContext } from './check.ts'
+import { CLUSTER_CHECKS, killChecks, startNode } from './cluster-checks.ts'
 import { FLAREDB_CHECKS } from './flaredb-checks.ts'
 import { IAM_CHECKS, tenantRemovals } from './iam-checks.ts'
-import { TempCluster } from './temp-cluster.ts'
 
 interface SmokeFlags extends Partial<ConnectionFlags> {
   readonly only?: string
@@ -114,19 +109,19 @@ async function runOnTempCluster(
   services: readonly Service[],
   apps: ReadonlyMap<App, AppSmoke>,
 ): Promise<readonly Result[]> {
-  const cluster = await TempCluster.create([...apps.keys()])
   const cleanups = new Cleanups()
-  const end = (): void =>
-    void cleanups
-      .run()
-      .then(() => cluster.stop())
-      .then(() => process.exit(130))
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, end)
+  onShutdownSignal(async (force) => {
+    if (!force) await cleanups.run()
+    process.exit(130)
+  })
+  const cluster = await LocalCluster.create({ name: 'smoke', nodes: 3 })
+  const config = `access: iam\n${actorsText({ apps: [...apps.keys()].join() })}`
+  for (const node of cluster.nodes) cluster.writeConfig(node, config)
   try {
     let token = ''
     const started = await resultOf('cluster', 'three nodes start', async () => {
-      await cluster.start()
-      token = await cluster.credential()
+      await Promise.all(cluster.nodes.map((node) => startNode(cluster, node)))
+      token = await cluster.bootstrapCredential()
       return 'bootstrap credential written'
     })
     if (!started.passed) return [started]
@@ -135,7 +130,7 @@ async function runOnTempCluster(
       ...[...apps].map(([service, { checks }]) => checks.map((check) => ({ ...check, service }))),
       killChecks(cluster, services),
     ]
-    const flags = { endpoints: cluster.endpoints.join() }
+    const flags = { endpoints: cluster.nodes.map(({ endpoint }) => endpoint).join() }
     return [started, ...(await runChecks(groups, flags, token, cleanups))]
   } finally {
     await cluster.stop()
@@ -270,6 +265,6 @@ async function removeAll(context: SmokeContext, services: readonly Service[]): P
   for (const step of steps) {
     await step().catch((error: unknown) => failures.push(messageOf(error)))
   }
-  if (failures.length > 0) throw new CheckFailed(failures.join('; '))
+  if (failures.length > 0) throw new Error(failures.join('; '))
   return summary
 }

@@ -14,7 +14,7 @@ import { Authority, type CertificateWithKey } from '../../../src/cli/init/certif
 import { initCluster } from '../../../src/cli/init/command.ts'
 import { joinedFiles, writeJoinedFiles } from '../../../src/cli/join/files.ts'
 import { progressOf } from '../../../src/cli/join/progress.ts'
-import { portsOf } from '../../../src/cli/ports.ts'
+import { portsOf } from '../../../src/local/ports.ts'
 import { loadConfig } from '../../../src/node/config/load.ts'
 import type { NodeConfig, TlsConfig } from '../../../src/node/config/schema.ts'
 import { readIssuer, readTlsFiles } from '../../../src/node/config/tls-files.ts'

@@ -1,5 +1,6 @@
-/** The ports that `plasma init` and `plasma join` give a node, derived from its client port. */
+/** Chooses the ports of nodes: derived from the client port for `plasma init` and `plasma join`, or at random. */
 
+import { randomInt } from 'node:crypto'
 import { createSocket } from 'node:dgram'
 import { NodeError } from '../node/error.ts'
 import { claimPort } from '../node/os/ports.ts'
@@ -42,7 +43,28 @@ export async function findFreePorts(reserved: readonly number[]): Promise<NodePo
   throw new NodeError('the default ports are in use; choose others with --port')
 }
 
-export async function areFree({ client, http, links }: NodePorts): Promise<boolean> {
+/** Below the ephemeral range, so that no connection takes the port of a node that is down. `fetch` refuses 10080. */
+const RANDOM_PORTS = [10_100, 15_000] as const
+const MAX_DRAWS = 1000
+const drawn = new Set<number>()
+
+/** Ports that are free for TCP and UDP. A process gets each port only once. Throws `NodeError`. */
+export async function randomFreePorts(
+  count: number,
+  draw = (): number => randomInt(...RANDOM_PORTS),
+): Promise<number[]> {
+  const ports: number[] = []
+  for (let draws = 0; ports.length < count; draws++) {
+    if (draws === MAX_DRAWS) throw new NodeError(`cannot find ${count} free ports`)
+    const port = draw()
+    if (drawn.has(port)) continue
+    drawn.add(port)
+    if ((await isFreeTcp(port)) && (await isFreeUdp('0.0.0.0', port))) ports.push(port)
+  }
+  return ports
+}
+
+async function areFree({ client, http, links }: NodePorts): Promise<boolean> {
   const free = [isFreeTcp(client), isFreeTcp(http), isFreeUdp('0.0.0.0', links)]
   return (await Promise.all(free)).every(Boolean)
 }
