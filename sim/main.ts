@@ -39,12 +39,17 @@ export function addSimCommands(sim: Command, runReal: RunReal): void {
   addRunCommands(sim, runReal)
   addSearchCommands(sim)
 
-  sim
-    .command('mutants')
+  withJsonFlag(sim.command('mutants'))
     .description('Check that the simulator catches deliberate bugs (needs the sources)')
     .argument('[names...]', 'mutants to run (default: all)')
-    .action((names: string[]) =>
-      exitWith(async () => (await import('./mutants/runner.ts')).runMutants(names)),
+    .option(
+      '--generated <count>',
+      "run this many generated seeds, instead of each mutant's schedule",
+      positiveInteger(1_000_000),
+    )
+    .option('--save', 'shrink the run that catches a mutant, and save it as its schedule')
+    .action((names: string[], flags) =>
+      exitWith(async () => (await import('./mutants/runner.ts')).runMutants(names, flags)),
     )
 
   sim

@@ -116,7 +116,7 @@ async function runRange(
   for (let seed = from; seed <= to; seed++) {
     output.progress(`${seed - from} of ${total} seeds, ${failures.length} failed`)
     const report = await suite.run(suite.scheduleForSeed(seed))
-    marks.merge(report.marks)
+    for (const mark of Object.keys(report.marks)) marks.add(mark)
     vacuity.add(report)
     if (!isEffective(report, suite.name)) ineffective++
     if (report.verdict !== 'pass')
@@ -129,7 +129,7 @@ async function runRange(
   const missing = total >= MIN_COVERAGE_SEEDS ? marks.missing(required) : []
   const lines = [
     `${total} seeds, ${failures.length} failed, ${ineffective} ineffective (${ineffectiveReason(suite.name)})`,
-    ...required.map((mark) => `  ${mark}: ${marks.counts()[mark] ?? 0}`),
+    ...required.map((mark) => `  ${mark}: reached by ${marks.count(mark)}`),
     ...failures,
     ...missing.map((mark) => `no seed reached coverage mark ${mark}`),
   ]

@@ -19,9 +19,7 @@ const MEMBERSHIP_MARKS = [
   'member.refused.would-lose-quorum',
 ] as const
 
-const CHAINFIRE_MARKS = [
-  ...MEMBERSHIP_MARKS,
-  'member.disk-replaced',
+const RAFT_MARKS = [
   'raft.pre-vote-refused',
   'raft.quorum-lost',
   'raft.conflict-truncated',
@@ -31,6 +29,16 @@ const CHAINFIRE_MARKS = [
   'raft.joint-left',
   'raft.leader-transferred',
   'raft.quiesced',
+  'raft.leader-deposed',
+  'raft.deposed-read',
+  'raft.joint-campaign',
+  'raft.joint-half-acknowledged',
+] as const
+
+const CHAINFIRE_MARKS = [
+  ...MEMBERSHIP_MARKS,
+  'member.disk-replaced',
+  ...RAFT_MARKS,
   'snapshot.pipelined',
   'snapshot.chunk-lost',
   'store.load-sliced',
@@ -49,18 +57,11 @@ const CHAINFIRE_MARKS = [
 
 const FLARE_MARKS = [
   ...MEMBERSHIP_MARKS,
-  'raft.pre-vote-refused',
-  'raft.quorum-lost',
-  'raft.conflict-truncated',
-  'raft.snapshot-installed',
-  'raft.learner-promoted',
-  'raft.joint-entered',
-  'raft.joint-left',
-  'raft.leader-transferred',
-  'raft.quiesced',
+  ...RAFT_MARKS,
   'region.lock-wait-woken',
   'region.lock-wait-timeout',
   'region.reservation-expired',
+  'region.scan-met-locks',
   'region.peer-removed',
   'region.merged',
   'driver.source-destroyed',

@@ -4,13 +4,36 @@ import { createHash } from 'node:crypto'
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
-import { type Case, type CaseResult, formatCase, inParallel, runCases } from '../mutants/thread.ts'
-import { SUITES } from '../suites.ts'
+import { parseSchedule } from '../engine/faults/parse.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
+import type { RunReport } from '../engine/report.ts'
+import { inParallel, type ThreadResult, withThread } from '../mutants/thread.ts'
+import { SUITES, type Suite, scheduleForSeed } from '../suites.ts'
 
 export const MEASURED = ['src/core', 'src/actors']
 const LIMIT_SECONDS = 300
 
-export interface MeasuredCase extends Case, CaseResult {}
+/** One run: a suite or a schedule file, relative to the repository. A file has its own seed. */
+export interface Case {
+  readonly source: string
+  readonly seed?: number
+}
+
+export interface MeasuredCase
+  extends Case,
+    Pick<RunReport, 'verdict' | 'hash'>,
+    Pick<ThreadResult, 'blocks'> {
+  readonly events: number
+}
+
+export const formatCase = ({ source, seed }: Case): string =>
+  seed === undefined ? source : `${source}:${seed}`
+
+export function scheduleOf({ source, seed }: Case): Schedule {
+  if (!source.endsWith('.yaml')) return scheduleForSeed(source as Suite, seed ?? 1)
+  const schedule = parseSchedule(source, readSource(source))
+  return { ...schedule, seed: seed ?? schedule.seed }
+}
 
 export const filesIn = (...patterns: string[]): string[] =>
   globSync(patterns, { cwd: PACKAGE_ROOT }).sort()
@@ -32,15 +55,17 @@ export async function measure(cases: readonly Case[], jobs: number): Promise<Mea
   const directory = join(PACKAGE_ROOT, 'coverage', digest.digest('hex').slice(0, 12))
   mkdirSync(directory, { recursive: true })
   const pathOf = (each: Case) => join(directory, `${encodeURIComponent(formatCase(each))}.json`)
-  // The threads share the iterator, so each takes the next case when it is free.
-  const missing = cases.filter((each) => !existsSync(pathOf(each))).values()
-  await inParallel(Array.from({ length: jobs }), jobs, async () => {
-    const results = runCases({ coverage: MEASURED }, missing, () => LIMIT_SECONDS)
-    for await (const [each, result] of results) {
-      const { verdict, events, message } = result
-      console.error(`${formatCase(each)}: ${verdict}, ${events} events ${message}`.trim())
-      writeFileSync(pathOf(each), JSON.stringify({ ...each, ...result }))
-    }
-  })
+  const missing = cases.filter((each) => !existsSync(pathOf(each)))
+  await inParallel(missing, jobs, (share) =>
+    withThread({ coverage: MEASURED }, async (thread) => {
+      for (const each of share) {
+        const { report, blocks } = await thread.run(scheduleOf(each), LIMIT_SECONDS)
+        const { verdict, hash, counts } = report
+        console.error(`${formatCase(each)}: ${verdict}, ${counts.events} events`)
+        const measured: MeasuredCase = { ...each, verdict, hash, events: counts.events, blocks }
+        writeFileSync(pathOf(each), JSON.stringify(measured))
+      }
+    }),
+  )
   return cases.map((each) => JSON.parse(readFileSync(pathOf(each), 'utf8')))
 }

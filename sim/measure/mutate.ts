@@ -1,14 +1,15 @@
 /** Runs generated mutants of `src/core`, each on the cases that execute its change most often. */
 
+import { RunAborted } from '../engine/failure/shrink.ts'
 import {
-  formatCase,
+  checkerFindings,
   inParallel,
-  isCheckerViolation,
   isFailure,
-  runCases,
+  type SimulatorThread,
+  withThread,
 } from '../mutants/thread.ts'
 import { countAt } from './branches.ts'
-import { filesIn, type MeasuredCase, readSource } from './corpus.ts'
+import { filesIn, formatCase, type MeasuredCase, readSource, scheduleOf } from './corpus.ts'
 import { percent } from './coverage.ts'
 import { applyMutation, type Mutation, mutationsOf } from './mutations.ts'
 import { lineAt, lineOf } from './syntax.ts'
@@ -16,8 +17,8 @@ import { lineAt, lineOf } from './syntax.ts'
 /** A run that is several times slower than this is taken to be in an endless loop. */
 const limitSeconds = ({ events }: MeasuredCase): number => Math.ceil(10 + events / 4000)
 
-/** `assertion` is any exception, and `unreached` a mutant that no case executes. */
-const KILLED = ['checker', 'assertion', 'timeout'] as const
+/** `assertion` is any exception, `aborted` an endless loop or a crash, and `unreached` a mutant that no case executes. */
+const KILLED = ['checker', 'assertion', 'aborted'] as const
 const SURVIVED = ['survived', 'unreached'] as const
 type Fate = (typeof KILLED)[number] | (typeof SURVIVED)[number]
 
@@ -31,14 +32,18 @@ export async function runMutations(
   { runs, jobs }: { readonly runs: number; readonly jobs: number },
 ): Promise<void> {
   const fates: Fate[] = []
-  await inParallel(mutations, jobs, async (mutation) => {
-    const { name, file, operator, start } = mutation
-    const text = readSource(file)
-    const mutated = applyMutation(text, mutation)
-    const [fate, detail] = await test(file, mutated, covering(mutation, measured).slice(0, runs))
-    fates.push(fate)
-    console.log(`${name} ${fate} ${file}:${lineOf(text, start)} (${operator}) ${detail}`)
-    console.log(`  - ${lineAt(text, start)}\n  + ${lineAt(mutated, start)}`)
+  await inParallel(mutations, jobs, async (share) => {
+    for (const mutation of share) {
+      const { name, file, operator, start } = mutation
+      const text = readSource(file)
+      const mutated = applyMutation(text, mutation)
+      const [fate, detail] = await withThread({ sources: { [file]: mutated } }, (thread) =>
+        test(thread, covering(mutation, measured).slice(0, runs)),
+      )
+      fates.push(fate)
+      console.log(`${name} ${fate} ${file}:${lineOf(text, start)} (${operator}) ${detail}`)
+      console.log(`  - ${lineAt(text, start)}\n  + ${lineAt(mutated, start)}`)
+    }
   })
   const count = (fate: Fate): number => fates.filter((each) => each === fate).length
   const killed = KILLED.reduce((sum, fate) => sum + count(fate), 0)
@@ -63,23 +68,24 @@ function covering(
 }
 
 async function test(
-  file: string,
-  mutated: string,
+  thread: SimulatorThread,
   cases: readonly MeasuredCase[],
 ): Promise<[Fate, string]> {
   if (cases.length === 0) return ['unreached', '']
   let differing = 0
-  for await (const [each, result] of runCases(
-    { sources: { [file]: mutated } },
-    cases,
-    limitSeconds,
-  )) {
-    const { verdict, invariant, message, hash } = result
-    if (hash !== each.hash) differing++
-    if (!isFailure(result)) continue
-    const fate =
-      verdict === 'timeout' ? verdict : isCheckerViolation(result) ? 'checker' : 'assertion'
-    return [fate, `${formatCase(each)}: ${invariant} ${message.slice(0, 160)}`]
+  for (const each of cases) {
+    try {
+      const { report } = await thread.run(scheduleOf(each), limitSeconds(each))
+      if (report.hash !== each.hash) differing++
+      if (!isFailure(report)) continue
+      const [found] = checkerFindings(report).violations
+      const { invariant, message = '' } = found ?? report.violations[0] ?? {}
+      const detail = `${invariant} ${message.split('\n')[0]?.slice(0, 160)}`
+      return [found ? 'checker' : 'assertion', `${formatCase(each)}: ${detail}`]
+    } catch (error) {
+      if (!(error instanceof RunAborted)) throw error
+      return ['aborted', `${formatCase(each)}: ${error.message}`]
+    }
   }
   return ['survived', `the trace changed in ${differing} of ${cases.length} runs`]
 }

@@ -1,15 +1,8 @@
 /** Mutants of durable actors. */
 
-import { edit, type Mutant } from './mutant.ts'
+import { edit, mutant } from './mutant.ts'
 
-const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
-  name,
-  breaks,
-  edits,
-  suite: 'actors',
-})
-
-export const DURABLE_MUTANTS: readonly Mutant[] = [
+export const DURABLE = [
   mutant(
     'actor-call-repeated',
     'a retried call is applied once',

@@ -1,15 +1,8 @@
-/** Mutants of eventual namespaces. */
+/** Mutants of eventual namespaces and of mode changes. */
 
-import { edit, type Mutant } from './mutant.ts'
+import { edit, mutant } from './mutant.ts'
 
-const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
-  name,
-  breaks,
-  edits,
-  suite: 'eventual',
-})
-
-export const EVENTUAL_MUTANTS: readonly Mutant[] = [
+export const EVENTUAL = [
   mutant(
     'future-timestamp-accepted',
     'rows with timestamps beyond the clock skew bound are rejected',
@@ -53,6 +46,45 @@ export const EVENTUAL_MUTANTS: readonly Mutant[] = [
       'actors/flaredb/region/eventual/row-store.ts',
       'if (order > 0) this.#accept',
       'if (order > 0 || (order < 0 && cached !== undefined)) this.#accept',
+    ),
+  ),
+]
+
+export const MODE = [
+  mutant(
+    'seal-not-waited-for',
+    'rows are converted only after every replica is sealed and has sent its rows',
+    edit(
+      'actors/flaredb/region/mode-change.ts',
+      'if (excludedPeers.includes(peer) || this.#isReady(peer, eventual)) continue',
+      'if (excludedPeers.includes(peer) || peer > 0 || this.#isReady(peer, eventual)) continue',
+    ),
+  ),
+  mutant(
+    'sealed-but-not-compared',
+    'the leader has every row that a replica had when it was sealed',
+    edit(
+      'actors/flaredb/region/mode-change.ts',
+      "return mode === 'strong' || eventual?.hasSealedRowsOf(peer, epoch) === true",
+      "return mode === 'strong' || eventual !== undefined",
+    ),
+  ),
+  mutant(
+    'old-mode-not-wiped',
+    'rows left from an earlier period in the new mode are deleted before conversion',
+    edit(
+      'actors/flaredb/region/mode-conversion.ts',
+      'this.clean = (epoch === 1 && !sealed) || state.conversionTs !== undefined',
+      'this.clean = epoch > 0 || (!sealed && state.conversionTs === undefined)',
+    ),
+  ),
+  mutant(
+    'sealed-takes-writes',
+    'a sealed replica rejects writes',
+    edit(
+      'actors/flaredb/region/replica.ts',
+      "return sealed && access === 'write' ? { reason: 'mode-changes' } : undefined",
+      "return sealed && access === 'write' && requested === 'strong' ? { reason: 'mode-changes' } : undefined",
     ),
   ),
 ]

@@ -1,21 +1,8 @@
 /** Mutants of FlareDB's regions, transactions, timestamp oracle and placement driver. */
 
-import { edit, type Mutant } from './mutant.ts'
+import { edit, mutant } from './mutant.ts'
 
-const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
-  name,
-  breaks,
-  edits,
-  suite: 'flare',
-})
-
-/** Runs a short schedule of busy regions instead of the suite. */
-const onBusyRegions = (...args: Parameters<typeof mutant>): Mutant => ({
-  ...mutant(...args),
-  schedule: 'sim/mutants/schedules/busy-regions.yaml',
-})
-
-export const FLARE_MUTANTS: readonly Mutant[] = [
+export const FLARE = [
   mutant(
     'backup-reads-latest',
     'a backup reads all pages of strong namespaces at one timestamp',
@@ -25,7 +12,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'timestamp < 0n ? timestamp : undefined',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'stale-epoch-served',
     'a region rejects requests with a stale epoch',
     edit(
@@ -39,7 +26,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'this.#leadership.checkServing()',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'split-does-not-freeze',
     'while a split is in the log nothing else is proposed, and epochs are checked at apply',
     edit(
@@ -53,12 +40,12 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'read-timestamp-not-recorded',
     'nothing commits at or below a timestamp that was already read',
     edit('core/flaredb/region/evaluator.ts', '    this.#clock.observeRead(readTs)\n', ''),
   ),
-  onBusyRegions(
+  mutant(
     'read-passes-the-log',
     'a read waits for proposed writes at or below its timestamp',
     edit(
@@ -81,7 +68,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'evaluator.beginRead(query)\n    const { readTs, wait } = request',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'leader-serves-early',
     'a new leader serves only after applying all entries of earlier terms',
     edit(
@@ -122,7 +109,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'value !== undefined && readPeerMarker([key, value]).peer < 0',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'child-starts-too-early',
     "a split child starts only after its parent's writes are durable",
     edit(
@@ -140,7 +127,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       "status.value.op !== 'txn-status'",
     ),
   ),
-  onBusyRegions(
+  mutant(
     'reservation-ignored',
     'a retried transaction gets its turn on its keys, so none starves',
     edit(
@@ -163,7 +150,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'lost-update-accepted',
     "a write after a transaction's start timestamp causes a conflict",
     edit(
@@ -181,7 +168,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'if (status !== undefined) return undefined',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'commit-below-reader',
     'a transaction commits above the timestamps of readers that pushed its lock',
     edit(
@@ -190,7 +177,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'if (commitTs > 0n || minCommitTs > 0n) return undefined',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'deletes-not-remembered',
     "a leader's cache has the latest version of each key that it wrote",
     edit(
@@ -208,7 +195,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'ranges: dataRanges(descriptor).slice(0, 1)',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'read-passes-locks',
     'a read does not bypass a lock that may commit at or below its timestamp',
     edit(
@@ -226,7 +213,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'rows-behind-their-index',
     "an entry's writes are persisted atomically with its applied index",
     edit(
@@ -244,7 +231,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '    if (isVisible(row, physicalMs(this.#safePoint))) this.#seenNewest = true\n    if (!this.#seenNewest) this.#pendingDelete = row\n',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'secondaries-before-the-primary',
     'secondary keys commit only after the primary',
     edit(
@@ -262,7 +249,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'resumeIndex === 0',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'latches-do-not-block',
     'commands on the same key are evaluated serially',
     edit(
@@ -271,7 +258,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'return task.blocked >= 0',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'ids-allocated-twice',
     'a new placement driver allocates ids above all earlier ones',
     edit(
@@ -280,7 +267,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'this.#next = Math.max(1, cluster.ids.next - 1000)\n',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'driver-epoch-not-compared',
     "a placement driver's writes are fenced by its epoch",
     edit('actors/flaredb/placement-driver/persistence.ts', 'write([fence], ops,', 'write([], ops,'),
@@ -294,7 +281,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'const knownPeer = this.#replica.findPeer(peer)',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'session-write-not-deduplicated',
     'a retried session write is applied once',
     edit(
@@ -303,7 +290,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'if (known !== undefined && ops.length === 0) {',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'snapshot-misses-sessions',
     'a snapshot includes the session results',
     edit('actors/flaredb/region/snapshots.ts', 'state.sessions.records()', '[]'),
@@ -317,7 +304,7 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       '',
     ),
   ),
-  onBusyRegions(
+  mutant(
     'newest-for-old-readers',
     'a point read returns only versions that are visible at its timestamp',
     edit(
@@ -325,5 +312,71 @@ export const FLARE_MUTANTS: readonly Mutant[] = [
       'state !== undefined && state.newestTs <= readTs ? state.live',
       'state !== undefined ? state.live',
     ),
+  ),
+  mutant(
+    'time-stands-still',
+    'cluster time keeps advancing after a wall clock that was ahead is corrected',
+    edit(
+      'core/flaredb/clock/cluster-time.ts',
+      'Math.max(medianMs, this.floorMs(nowMs))',
+      'medianMs',
+    ),
+  ),
+  mutant(
+    'page-limit-ignored',
+    'an input receives one bounded page of a scan',
+    edit('runtime/context.ts', 'range, { rows, bytes }, (error', 'range, limit, (error'),
+  ),
+  mutant(
+    'scan-reply-unbounded',
+    'a region replies to a scan with one bounded page',
+    edit('actors/flaredb/region/reads.ts', 'Math.min(query.limit, maxRows)', 'query.limit'),
+  ),
+  mutant(
+    'range-deleted-at-once',
+    'a range delete writes a bounded number of rows per entry',
+    edit('actors/flaredb/region/commands.ts', 'Math.min(command.limit, maxRows)', 'command.limit'),
+  ),
+  mutant(
+    'store-not-drained',
+    'a member leaves the roster only after its replicas have moved',
+    edit('core/membership/plan.ts', "ownStoreOf(observed, member)?.state === 'gone'", 'true'),
+  ),
+  mutant(
+    'scan-passes-first-lock',
+    'a scan stops before the nearest of several locks',
+    edit(
+      'core/flaredb/region/read/readers.ts',
+      'found.at(-1) : found[0]',
+      'found[0] : found.at(-1)',
+    ),
+  ),
+  mutant(
+    'retry-hides-lost-reply',
+    'a write whose reply was lost stays undetermined if its retry fails',
+    edit(
+      'api/flaredb/router/writer.ts',
+      'anyMaybeApplied(items) ? this.#undetermined : failure',
+      'failure',
+    ),
+  ),
+  mutant(
+    'split-reported-early',
+    "a store attributes a child's keys to the parent until the child is registered",
+    edit(
+      'actors/flaredb/region/heartbeat.ts',
+      'if (splitUnregistered || mergeUnregistered) return',
+      'if (mergeUnregistered) return',
+    ),
+  ),
+  mutant(
+    'waiting-leader-sleeps',
+    'a leader keeps asking the oracle until it can serve',
+    edit('actors/flaredb/region/peer.ts', 'this.leadership.waiting ||', ''),
+  ),
+  mutant(
+    'balancer-reverses-moves',
+    'a replica moves only if its store stays fuller than the target',
+    edit('core/flaredb/placement/rules.ts', '> score + MIN_SCORE_GAIN', '> 0'),
   ),
 ]

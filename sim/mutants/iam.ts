@@ -1,15 +1,8 @@
 /** Mutants of IAM's audit log, policy and tokens. */
 
-import { edit, type Mutant } from './mutant.ts'
+import { edit, mutant } from './mutant.ts'
 
-const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
-  name,
-  breaks,
-  edits,
-  suite: 'iam',
-})
-
-export const IAM_MUTANTS: readonly Mutant[] = [
+export const IAM = [
   mutant(
     'audit-answers-early',
     'acknowledged audit records are durable',

@@ -1,15 +1,8 @@
-/** Mutants of region merges. */
+/** Mutants of region merges and of the change feed. */
 
-import { edit, type Mutant } from './mutant.ts'
+import { edit, mutant } from './mutant.ts'
 
-const mutant = (name: string, breaks: string, ...edits: Mutant['edits']): Mutant => ({
-  name,
-  breaks,
-  edits,
-  suite: 'merge',
-})
-
-export const MERGE_MUTANTS: readonly Mutant[] = [
+export const MERGE = [
   mutant(
     'merge-without-locks',
     "a merge target takes over the source's locks",
@@ -99,5 +92,36 @@ export const MERGE_MUTANTS: readonly Mutant[] = [
       'sessions: this.sessions.records(), configuration',
       'sessions: [], configuration',
     ),
+  ),
+  mutant(
+    'cleared-peer-never-ends',
+    'a peer that restarts after deleting its last rows is still destroyed',
+    edit('actors/flaredb/region/destroy.ts', '    finish()\n    return', '    return'),
+  ),
+]
+
+export const FEED = [
+  mutant(
+    'resolved-passes-locks',
+    'the resolved timestamp stays below the earliest commit timestamp of every lock',
+    edit(
+      'core/flaredb/region/read/changes.ts',
+      'if (lock.minCommitTs <= resolved) resolved',
+      'if (lock.minCommitTs <= resolved && lock.minCommitTs === 0n) resolved',
+    ),
+  ),
+  mutant(
+    'feed-skips-disk-history',
+    'changes from before the first subscription are read from disk',
+    edit(
+      'actors/flaredb/region/change-feed.ts',
+      'new ChangeBuffer(state.maxCommitTs, version)',
+      'new ChangeBuffer((0n * state.maxCommitTs) as never, version)',
+    ),
+  ),
+  mutant(
+    'stream-runs-ahead',
+    "a stream's resolved timestamp is the minimum over its regions",
+    edit('api/flaredb/router/change-feed.ts', 'progress.since < lowest', 'progress.since > lowest'),
   ),
 ]

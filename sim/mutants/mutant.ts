@@ -3,8 +3,6 @@
  * occur exactly once in its file, so that a mutant cannot silently stop applying.
  */
 
-import type { Suite } from '../suites.ts'
-
 export interface Edit {
   readonly file: string
   readonly find: string
@@ -12,15 +10,18 @@ export interface Edit {
 }
 
 export interface Mutant {
+  /** Also the name of its schedule, in `schedules`. */
   readonly name: string
   /** The invariant that the mutant breaks. */
   readonly breaks: string
   readonly edits: readonly Edit[]
-  /** The suite that detects it. Defaults to `chainfire`. Unused if it has a file in `schedules`. */
-  readonly suite?: Suite
-  /** The path of a schedule to run instead, which other mutants or tests use too. */
-  readonly schedule?: string
 }
+
+export const mutant = (name: string, breaks: string, ...edits: readonly Edit[]): Mutant => ({
+  name,
+  breaks,
+  edits,
+})
 
 export const edit = (file: string, find: string, put: string): Edit => ({
   file: `src/${file}`,

@@ -1,50 +1,166 @@
 /**
- * Runs seeds on each mutant until a checker catches it. The same run must pass on the unchanged
+ * Runs schedules on each mutant until a checker catches it. The same run must pass on the unchanged
  * source. Runs one mutant per CPU core at a time.
  */
 
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { PACKAGE_ROOT, RUNS_FROM_SOURCE } from '../../src/node/config/own-files.ts'
-import { EXIT } from '../engine/report.ts'
-import { MUTANTS } from './catalogue.ts'
+import { UsageError } from '../commands/arguments.ts'
+import { Output, type OutputFlags } from '../commands/output.ts'
+import type { Failing } from '../engine/failure/reductions.ts'
+import { failureKind, RunAborted, shrink } from '../engine/failure/shrink.ts'
+import { formatSchedule } from '../engine/faults/format.ts'
+import { parseSchedule } from '../engine/faults/parse.ts'
+import { NO_EXPECTATIONS, type Schedule } from '../engine/faults/schedule.ts'
+import { EXIT, type RunReport } from '../engine/report.ts'
+import type { RunSchedule } from '../engine/run.ts'
+import { scheduleForSeed } from '../suites.ts'
+import { type ListedMutant, MUTANTS } from './catalogue.ts'
 import type { Edit, Mutant } from './mutant.ts'
 import {
-  type Case,
-  type CaseResult,
-  formatCase,
+  checkerFindings,
   inParallel,
-  isCheckerViolation,
   isFailure,
-  runCases,
+  type SimulatorThread,
+  withThread,
 } from './thread.ts'
 
-const SEEDS = 200
+/** Any change of the source changes the timing of a run, so a schedule may need another seed. */
+const SEEDS = 100
 const LIMIT_SECONDS = 90
+const SHRINK_ATTEMPTS = 24
+/** A smaller schedule is kept only if one of this many further seeds catches the mutant too. */
+const CONFIRMING_SEEDS = 3
 
-export async function runMutants(names: readonly string[]): Promise<number> {
+export interface MutantOptions {
+  /** Runs this many generated seeds of the mutant's suite, instead of its schedule. */
+  readonly generated?: number
+  /** Shrinks the run that catches the mutant, and saves it as the mutant's schedule. */
+  readonly save?: boolean
+}
+
+export interface Outcome {
+  readonly mutant: string
+  readonly caught: boolean
+  /** The number of schedules that were tried. */
+  readonly runs: number
+  /** The violation, or why there was none. */
+  readonly detail: string
+}
+
+/** `plasma sim mutants`. */
+export async function runMutants(
+  names: readonly string[],
+  flags: MutantOptions & OutputFlags,
+): Promise<number> {
   if (!RUNS_FROM_SOURCE) {
-    console.error(
+    throw new UsageError(
       'mutants need the sources, which the package does not include; use a clone of the repository',
     )
-    return EXIT['invalid-schedule']
   }
   const unknown = names.filter((name) => !MUTANTS.some((mutant) => mutant.name === name))
-  if (unknown.length > 0) {
-    console.error(`unknown mutant: ${unknown.join(', ')}`)
-    return EXIT['invalid-schedule']
-  }
+  if (unknown.length > 0) throw new UsageError(`unknown mutant: ${unknown.join(', ')}`)
   const chosen = MUTANTS.filter(({ name }) => names.length === 0 || names.includes(name))
-  let escaped = 0
-  await inParallel(chosen, availableParallelism(), async (mutant) => {
-    const outcome = await testMutant(mutant)
-    if (outcome.caughtBy === undefined) escaped++
-    console.log(JSON.stringify({ mutant: mutant.name, breaks: mutant.breaks, ...outcome }))
+  const output = new Output(flags)
+  let [done, caught] = [0, 0]
+  output.progress(`0 of ${chosen.length} mutants`)
+  await testMutants(chosen, flags, (outcome) => {
+    if (outcome.caught) caught++
+    const result = `${outcome.caught ? 'caught in' : 'SURVIVED'} run ${outcome.runs}`
+    output.result(outcome, `${outcome.mutant.padEnd(38)} ${result.padEnd(16)} ${outcome.detail}`)
+    output.progress(`${++done} of ${chosen.length} mutants`)
   })
-  console.error(`${chosen.length - escaped} of ${chosen.length} mutants caught`)
-  return escaped === 0 ? EXIT.pass : EXIT.unknown
+  output.message(`${caught} of ${chosen.length} mutants caught`)
+  return caught === chosen.length ? EXIT.pass : EXIT.unknown
 }
+
+export function testMutants(
+  mutants: readonly ListedMutant[],
+  options: MutantOptions,
+  onOutcome: (outcome: Outcome) => void,
+): Promise<void> {
+  return inParallel(mutants, availableParallelism(), (share) =>
+    withThread({}, async (unchanged) => {
+      for (const mutant of share) {
+        const outcome = await withThread({ sources: sourcesOf(mutant) }, (changed) =>
+          testMutant(mutant, options, { changed, unchanged }),
+        )
+        onOutcome(outcome)
+      }
+    }),
+  )
+}
+
+async function testMutant(
+  mutant: ListedMutant,
+  { generated, save }: MutantOptions,
+  { changed, unchanged }: Record<'changed' | 'unchanged', SimulatorThread>,
+): Promise<Outcome> {
+  let runs = 0
+  const outcome = (caught: boolean, detail: string): Outcome => ({
+    mutant: mutant.name,
+    caught,
+    runs,
+    detail,
+  })
+  if (generated === undefined && !existsSync(scheduleFileOf(mutant)))
+    return outcome(false, 'it has no schedule; write one, or use --generated 200 --save')
+  const run: RunSchedule = async (schedule) =>
+    checkerFindings((await changed.run(schedule, LIMIT_SECONDS)).report)
+  try {
+    for (const schedule of schedulesFor(mutant, generated)) {
+      runs++
+      let failing: Failing = { schedule, report: await run(schedule) }
+      if (!isFailure(failing.report)) continue
+      if (save) failing = await shrinkReliably(run, failing)
+      const { report } = await unchanged.run(failing.schedule, LIMIT_SECONDS)
+      if (isFailure(report))
+        return outcome(false, `seed ${report.seed} fails without it too: ${describe(report)}`)
+      if (save) saveSchedule(mutant, failing)
+      return outcome(true, describe(failing.report))
+    }
+    return outcome(false, 'no checker found a violation')
+  } catch (error) {
+    if (error instanceof RunAborted) return outcome(false, error.message)
+    throw error
+  }
+}
+
+function* schedulesFor(mutant: ListedMutant, generated: number | undefined): Iterable<Schedule> {
+  if (generated !== undefined) {
+    for (let seed = 1; seed <= generated; seed++) yield scheduleForSeed(mutant.suite, seed)
+    return
+  }
+  const file = scheduleFileOf(mutant)
+  const schedule = parseSchedule(file, readFileSync(file, 'utf8'))
+  for (let i = 0; i < SEEDS; i++) yield { ...schedule, seed: schedule.seed + i }
+}
+
+/** Unchecked shrinking ends at a schedule that fails by luck, and only until the source changes. */
+function shrinkReliably(run: RunSchedule, failing: Failing): Promise<Failing> {
+  const confirmed: RunSchedule = async (schedule) => {
+    const report = await run(schedule)
+    if (failureKind(report) !== failureKind(failing.report)) return report
+    for (let i = 1; i <= CONFIRMING_SEEDS; i++) {
+      if (isFailure(await run({ ...schedule, seed: schedule.seed + i }))) return report
+    }
+    return { ...report, violations: [] }
+  }
+  return shrink(confirmed, failing, { budget: { attempts: SHRINK_ATTEMPTS } })
+}
+
+function saveSchedule(mutant: Mutant, { schedule }: Failing): void {
+  const text = formatSchedule({ ...schedule, name: mutant.name, expect: NO_EXPECTATIONS })
+  writeFileSync(scheduleFileOf(mutant), text)
+}
+
+const describe = ({ violations: [first] }: RunReport): string =>
+  `${first?.invariant}: ${first?.message.split('\n')[0]?.slice(0, 200)}`
+
+export const scheduleFileOf = ({ name }: Mutant): string =>
+  join(PACKAGE_ROOT, 'sim/mutants/schedules', `${name}.yaml`)
 
 /** Returns the changed files by path. Throws if an edit does not match. */
 export function sourcesOf(mutant: Mutant): Record<string, string> {
@@ -64,55 +180,4 @@ function applyEdit(mutant: Mutant, edit: Edit, text: string): string {
     )
   }
   return text.replace(edit.find, () => edit.put)
-}
-
-/** What the seeds are run on: the schedule file that is named after the mutant, or else its suite. */
-export function sourceOf({ name, schedule, suite = 'chainfire' }: Mutant): string {
-  const file = `sim/mutants/schedules/${name}.yaml`
-  return existsSync(join(PACKAGE_ROOT, file)) ? file : (schedule ?? suite)
-}
-
-interface Outcome {
-  /** The run that caught the mutant. */
-  readonly caughtBy: string | undefined
-  readonly what: string
-}
-
-async function testMutant(mutant: Mutant): Promise<Outcome> {
-  const cases = Array.from({ length: SEEDS }, (_, i) => ({ source: sourceOf(mutant), seed: i + 1 }))
-  let what = 'every run passed'
-  for await (const [each, result] of runCases(
-    { sources: sourcesOf(mutant) },
-    cases,
-    () => LIMIT_SECONDS,
-  )) {
-    if (!isFailure(result)) continue
-    what = describe(result)
-    if (result.verdict === 'crash' || result.verdict === 'timeout') break
-    // An exception would show on a real node too, so it says nothing about the checkers.
-    if (!isCheckerViolation(result)) continue
-    const clean = await cleanRun(each)
-    if (!isFailure(clean)) return { caughtBy: formatCase(each), what }
-    return {
-      caughtBy: undefined,
-      what: `${formatCase(each)} also fails without the mutant: ${describe(clean)}`,
-    }
-  }
-  return { caughtBy: undefined, what }
-}
-
-const describe = ({ verdict, invariant, message }: CaseResult): string =>
-  `${verdict}: ${invariant} ${message.slice(0, 200)}`
-
-const cleanRuns = new Map<string, Promise<CaseResult>>()
-
-/** Runs a case on the unchanged source. Cached, because one case catches many mutants. */
-function cleanRun(each: Case): Promise<CaseResult> {
-  const run = async (): Promise<CaseResult> => {
-    for await (const [, result] of runCases({}, [each], () => LIMIT_SECONDS)) return result
-    throw new Error(`${formatCase(each)} did not run`)
-  }
-  const result = cleanRuns.get(formatCase(each)) ?? run()
-  cleanRuns.set(formatCase(each), result)
-  return result
 }

@@ -1,11 +1,10 @@
-/** The entry point of a `SimulatorThread`. It loads the simulator, and then runs one case per message. */
+/** The entry point of a `SimulatorThread`. It loads the simulator, and then runs one schedule per message. */
 
-import { readFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { enableCompileCache, flushCompileCache, registerHooks } from 'node:module'
 import { parentPort, workerData } from 'node:worker_threads'
-import type { Suite } from '../suites.ts'
-import type { Block, Case, CaseResult, ThreadOptions } from './thread.ts'
+import type { Schedule } from '../engine/faults/schedule.ts'
+import type { Block, ThreadOptions, ThreadResult } from './thread.ts'
 
 const ROOT = new URL('../../', import.meta.url)
 const { sources = {}, coverage = [] } = workerData as ThreadOptions
@@ -29,8 +28,7 @@ if (coverage.length > 0) {
   enableCompileCache()
 }
 
-const { parseSchedule } = await import('../engine/faults/parse.ts')
-const { runSchedule, scheduleForSeed } = await import('../suites.ts')
+const { runSchedule } = await import('../suites.ts')
 flushCompileCache()
 
 /** Returns the counts since the last call. */
@@ -49,25 +47,8 @@ async function takeBlocks(): Promise<Record<string, Block[]>> {
   )
 }
 
-function scheduleOf({ source, seed }: Case) {
-  if (!source.endsWith('.yaml')) return scheduleForSeed(source as Suite, seed ?? 1)
-  const schedule = parseSchedule(source, readFileSync(new URL(source, ROOT), 'utf8'))
-  return { ...schedule, seed: seed ?? schedule.seed }
-}
-
 await takeBlocks()
-parentPort?.on('message', async (each: Case) => {
-  const { verdict, violations, hash, counts } = await runSchedule(scheduleOf(each))
-  const failures = violations.filter(({ invariant }) => !invariant.startsWith('expect.'))
-  const effect = failures.find(({ invariant }) => invariant !== 'exception')
-  const { invariant = '', message = '' } = effect ?? failures[0] ?? violations[0] ?? {}
-  const result: CaseResult = {
-    verdict,
-    invariant,
-    message: message.split('\n')[0] ?? '',
-    hash,
-    events: counts.events,
-    blocks: await takeBlocks(),
-  }
+parentPort?.on('message', async (schedule: Schedule) => {
+  const result: ThreadResult = { report: await runSchedule(schedule), blocks: await takeBlocks() }
   parentPort?.postMessage(result)
 })

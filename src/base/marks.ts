@@ -96,6 +96,7 @@ export const MARKS = [
   'region.refuse-merge',
   'region.reservation-expired',
   'region.rollback-merge',
+  'region.scan-met-locks',
   'region.sealed',
   'region.snapshot-resumed',
   'region.split',

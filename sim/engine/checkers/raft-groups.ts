@@ -15,6 +15,7 @@ import { ChangeDetector, type Member, memberOn } from '../world/inspection.ts'
 import { sameBytes } from './keys.ts'
 import { isQuorum } from './quorums.ts'
 import { RaftSafetyChecker } from './raft-invariants.ts'
+import { type OnMark, RaftSituations } from './raft-situations.ts'
 
 interface ObservedNode {
   readonly name: string
@@ -25,6 +26,7 @@ interface ObservedNode {
 export class RaftChecker {
   readonly violations: Violation[] = []
   readonly #changes = new ChangeDetector('group')
+  readonly #situations: RaftSituations
   readonly #safetyCheckers = new Map<string, RaftSafetyChecker>()
   /** Peers whose disk was wiped, with their last term and log index. */
   readonly #wipedPeers = new Map<string, { readonly term: number; readonly entry: number }>()
@@ -45,7 +47,8 @@ export class RaftChecker {
   readonly #states = new Map<string, { readonly hash: number; readonly node: string }[]>()
 
   /** @param lastDurableIndex Returns the index of a group's last durable entry on a node. */
-  constructor(lastDurableIndex: (node: string, group: string) => number) {
+  constructor(lastDurableIndex: (node: string, group: string) => number, onMark: OnMark) {
+    this.#situations = new RaftSituations(onMark)
     this.#lastDurableIndex = lastDurableIndex
   }
 
@@ -59,7 +62,9 @@ export class RaftChecker {
 
   observe(node: ObservedNode, group: string, member: Member, nowUs: number): void {
     const name = `${group} ${member.raft.core.self}`
-    if (!this.#runsOnWipedDisk(node, name)) this.#checkMember(node.name, group, name, member, nowUs)
+    if (this.#runsOnWipedDisk(node, name)) return
+    this.#checkMember(node.name, group, name, member, nowUs)
+    this.#situations.observe(node.name, group, member.raft.core)
   }
 
   /**

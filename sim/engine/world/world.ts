@@ -142,7 +142,10 @@ export class World {
     )
     this.group = schedule.cluster.flare === undefined ? GROUP : SYSTEM
     this.observer = this.#observerOf(this.group)
-    this.groups = new RaftChecker((node, group) => this.#observerOf(group).lastEntryOn(node))
+    this.groups = new RaftChecker(
+      (node, group) => this.#observerOf(group).lastEntryOn(node),
+      events.mark,
+    )
     this.systemObserver.logs.onEntry = (entry) => {
       const key = unfencedWrite(entry)
       if (key !== undefined)
@@ -157,7 +160,7 @@ export class World {
     }
     const { flare } = schedule.cluster
     this.#options = flare === undefined ? options : flareOptions(flare, schedule.cluster)
-    this.flare = flare && new FlareInvariants((name) => this.#wallMs(name))
+    this.flare = flare && new FlareInvariants((name) => this.#wallMs(name), events.mark)
     this.randomness = new Randomness(schedule.seed)
     this.scheduler = new Scheduler(this.randomness.stream('sched', ''))
     this.recorder = record && new Recorder(this.scheduler, record)

@@ -3,6 +3,7 @@
 import type { Shard } from '../../../../src/runtime/shard.ts'
 import type { StoreOp } from '../../../../src/storage/store.ts'
 import type { Violation } from '../../report.ts'
+import type { OnMark } from '../raft-situations.ts'
 import { EventualObserver } from './eventual-observer.ts'
 import { type ObservedNode, RunningRegionChecker } from './running-regions.ts'
 import { StoredRegionChecker } from './stored-regions.ts'
@@ -12,10 +13,11 @@ export class FlareInvariants {
   readonly versions = new VersionObserver()
   readonly eventual: EventualObserver
   readonly disks = new StoredRegionChecker()
-  readonly running = new RunningRegionChecker(this.disks)
+  readonly running: RunningRegionChecker
 
   /** @param wallMs Returns a node's current view of the wall clock. */
-  constructor(wallMs: (node: string) => number) {
+  constructor(wallMs: (node: string) => number, onMark: OnMark) {
+    this.running = new RunningRegionChecker(this.disks, onMark)
     this.eventual = new EventualObserver(wallMs)
   }
 

@@ -14,6 +14,7 @@ import { mixWords } from '../../world/hash.ts'
 import { ChangeDetector, regionOn } from '../../world/inspection.ts'
 import { overlap } from '../keys.ts'
 import { RaftChecker } from '../raft-groups.ts'
+import type { OnMark } from '../raft-situations.ts'
 import { LockChecker } from './region-locks.ts'
 import { formatRegion, type StoredRegionChecker } from './stored-regions.ts'
 
@@ -33,9 +34,9 @@ export class RunningRegionChecker {
   /** The last observed descriptor by node and region. */
   readonly #lastDescriptors = new Map<string, RegionDescriptor>()
 
-  constructor(disks: StoredRegionChecker) {
+  constructor(disks: StoredRegionChecker, onMark: OnMark) {
     this.#disks = disks
-    this.#groups = new RaftChecker((node, group) => disks.lastEntryOn(node, idOf(group)))
+    this.#groups = new RaftChecker((node, group) => disks.lastEntryOn(node, idOf(group)), onMark)
     this.violations = this.#groups.violations
     this.#locks = new LockChecker(this.violations)
   }

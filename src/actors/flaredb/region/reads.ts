@@ -130,7 +130,10 @@ export class Reads {
     const { readTs, wait } = evaluator.beginRead(query)
     const opened = this.#openReader(query, readTs)
     if (opened.type === 'result') {
-      caller.replyNow(opened.result)
+      const { result } = opened
+      if (query.op === 'scan' && result.op === 'locked' && result.locks.length > 1)
+        this.#replica.context.mark('region.scan-met-locks')
+      caller.replyNow(result)
       return
     }
     const scan = { request, query, readTs, reader: opened.reader }

@@ -1,5 +1,3 @@
-# A short run for the mutants of Raft and Chainfire. Leaders are cut off with entries that they cannot
-# commit, and slow disks make batches long.
 schedule: 1
 name: a busy group changes leaders
 seed: 1

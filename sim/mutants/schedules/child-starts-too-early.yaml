@@ -1,5 +1,3 @@
-# A short run for the mutants of regions and transactions: few keys, late requests, short histories, and
-# regions that keep splitting and changing leaders.
 schedule: 1
 name: busy regions split and change leaders
 seed: 1

@@ -1,4 +1,3 @@
-# Nodes start with a data directory that is outdated, or belongs to another cluster.
 schedule: 1
 name: wrong data directories
 seed: 1

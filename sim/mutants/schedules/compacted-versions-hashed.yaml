@@ -1,5 +1,3 @@
-# yaml-language-server: $schema=../../schedules/schedule.schema.json
-# Clients and the operator, without faults.
 schedule: 1
 name: busy operator
 seed: 1
