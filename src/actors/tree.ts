@@ -65,13 +65,16 @@ export function defineActors(
 /** The ports that request handlers open to receive messages from actors. */
 export const PORTS: readonly ActorKind[] = [watchClientPort]
 
-/** The kinds that users' actors cannot have, whichever services are enabled. */
-export function builtInKinds(): string[] {
+/** The actors and ports of all services, whichever are enabled. */
+export function builtInActors(): ActorKind[] {
   const options = { groups: [], limits: GROUP_LIMITS, flare: FLARE_OPTIONS, audit: AUDIT_DEFAULTS }
   // Definitions use the other options, and their dependencies, only when an actor starts.
   const actors = defineActors(options as never, {} as NodeActorDeps)
-  return [EXTERNAL, ...[...actors, ...PORTS, stuckHandlersActor].map(({ kind }) => kind)]
+  return [...actors, ...PORTS, stuckHandlersActor]
 }
+
+/** The kinds that users' actors cannot have. */
+export const builtInKinds = (): string[] => [EXTERNAL, ...builtInActors().map(({ kind }) => kind)]
 
 /** The actors of a shard that must subscribe again when its failure detector restarts. */
 function livenessSubscribers(

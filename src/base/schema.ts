@@ -29,7 +29,7 @@ export class MalformedMessage extends Error {
 }
 
 export interface Schema<T> {
-  /** Lets tests generate values for the schema. Hand-written schemas have none. */
+  /** Lets tests describe the schema and generate values for it. Hand-written schemas have none. */
   readonly shape?: Shape
   /** Does not validate: it trusts the type of `value`. */
   encode(value: T): unknown
@@ -47,7 +47,7 @@ export type Shape =
   | { readonly type: 'list'; readonly item: Schema<unknown>; readonly max: number }
   | { readonly type: 'oneOf'; readonly values: readonly string[] }
   | { readonly type: 'pair'; readonly first: Schema<unknown>; readonly second: Schema<unknown> }
-  | { readonly type: 'struct'; readonly fields: NamedSchemas }
+  | { readonly type: 'struct'; readonly fields: NamedSchemas; readonly isExtensible?: boolean }
   | { readonly type: 'union'; readonly discriminant: string; readonly variants: NamedSchemas }
   | { readonly type: 'recursive'; outer(): Schema<unknown> }
 
@@ -225,6 +225,7 @@ function decodeAt<T>(position: number, schema: Schema<T>, tuple: readonly unknow
 
 /** A schema whose fields can be embedded in a longer tuple, such as after a union's tag. */
 export interface StructSchema<T> extends Schema<T> {
+  readonly shape: Shape & { readonly type: 'struct' }
   /** Field names, in tuple order. */
   readonly names: readonly string[]
   /** Writes the fields into `tuple`, starting at `offset`. */
@@ -284,6 +285,7 @@ export function struct<T extends object>(
 /** A struct that also decodes the shorter tuples of older versions. Added fields must be optional. */
 export const extensible = <T>(schema: StructSchema<T>): Schema<T> => ({
   ...schema,
+  shape: { ...schema.shape, isExtensible: true },
   decode: (input) => schema.decode(Array.isArray(input) ? pad(input, schema.names.length) : input),
 })
 

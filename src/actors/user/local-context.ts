@@ -44,7 +44,7 @@ export function checkedCopy<T>(schema: Schema<T>, value: T, what: string, isRemo
 const ADDRESS = actorRef() as Schema<Address>
 
 /** `a | kind, 0 | key as JSON, 0`. JSON escapes NUL and unpaired surrogates, so no prefix contains another. */
-const prefixOf = ({ kind, key }: Address): Bytes =>
+export const localRowPrefix = ({ kind, key }: Address): Bytes =>
   new TextEncoder().encode(`a${kind}\0${JSON.stringify(key)}\0`)
 
 function checkBytes(value: Bytes): Bytes {
@@ -67,7 +67,7 @@ export class LocalContext implements Context<Protocol> {
     this.#parent = parent
     this.#protocols = protocols
     this.#run = run
-    this.#prefix = prefixOf(parent.self)
+    this.#prefix = localRowPrefix(parent.self)
   }
 
   get self(): Context<Protocol>['self'] {

@@ -17,7 +17,7 @@ export const INVITES_KEY = 'invites'
 /** The minimum time between two reads for unauthenticated callers. */
 const SHARED_READ_INTERVAL_MS = 200
 
-const record = recordCodec(
+export const invitesRecord = recordCodec(
   struct({
     clusterId: text(16),
     invites: list(
@@ -92,7 +92,9 @@ export class InviteStore {
       const { invites, changed } = write
       const { role, member, expiresMs, claim } = changed
       const summary = JSON.stringify({ role, member, expiresMs, ...claim })
-      const rows = [{ key: INVITES_KEY, value: record.encode({ clusterId, invites }), summary }]
+      const rows = [
+        { key: INVITES_KEY, value: invitesRecord.encode({ clusterId, invites }), summary },
+      ]
       const auditInfo = { ...audit, target: `invite/${inviteId(changed)}`, reason: '' }
       return success({ rows, value, auditInfo })
     })
@@ -103,7 +105,7 @@ export class InviteStore {
 /** A recovered cluster has a new ID, and does not honor the tickets of the old one. */
 function invitesIn(found: StoredRows, clusterId: string): readonly Invite[] {
   const row = found.get(INVITES_KEY)
-  const stored = row && record.decode(row.value)
+  const stored = row && invitesRecord.decode(row.value)
   return stored?.clusterId === clusterId ? stored.invites : []
 }
 

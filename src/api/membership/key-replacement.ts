@@ -21,7 +21,9 @@ import {
 
 /** The last removal that the keys were replaced for, and a roster that recorded it. */
 export const KEYS_REPLACED_KEY = 'keys-replaced'
-const record = recordCodec(struct({ clusterId: text(16), version: count, key: memberKey }))
+export const keysReplacedRecord = recordCodec(
+  struct({ clusterId: text(16), version: count, key: memberKey }),
+)
 
 export interface KeyReplacementDeps {
   readonly store: Pick<RecordStore, 'change'>
@@ -43,13 +45,16 @@ export async function replaceKeysAfterRemoval(
   const ring = await keyring.replacement(nowMs)
   const result = await store.change([KEYS_REPLACED_KEY, BOOTSTRAP_KEY], (found) => {
     const row = found.get(KEYS_REPLACED_KEY)
-    const done = row && record.decode(row.value)
+    const done = row && keysReplacedRecord.decode(row.value)
     if (done?.clusterId === clusterId && (done.key === last.key || done.version >= version)) {
       return success({ rows: [], value: undefined })
     }
     const rows: RowWrite[] = [
       encodeTokenChange({ kind: 'keyring', id: KEYRING_ID, record: ring }),
-      { key: KEYS_REPLACED_KEY, value: record.encode({ clusterId, version, key: last.key }) },
+      {
+        key: KEYS_REPLACED_KEY,
+        value: keysReplacedRecord.encode({ clusterId, version, key: last.key }),
+      },
     ]
     const credential = found.get(BOOTSTRAP_KEY)
     const holder = credential && bootstrapRecord.decode(credential.value).holder

@@ -124,8 +124,8 @@ export interface ChannelBinding {
 
 export const encodeHello = (message: Hello): Bytes => pack(helloSchema.encode(message))
 export const decodeHello = (encoded: Bytes): Hello => helloSchema.decode(unpack(encoded))
-const encodeDecision = (message: Decision): Bytes => pack(decisionSchema.encode(message))
-const decodeDecision = (encoded: Bytes): Decision => decisionSchema.decode(unpack(encoded))
+export const encodeDecision = (message: Decision): Bytes => pack(decisionSchema.encode(message))
+export const decodeDecision = (encoded: Bytes): Decision => decisionSchema.decode(unpack(encoded))
 
 /** Proves knowledge of a secret without revealing the sender's identity. */
 export function proveSecret(secret: string, purpose: Purpose, binding: ChannelBinding): Bytes {

@@ -79,7 +79,7 @@ const signalSchema = union('type', {
 export type Signal = Infer<typeof signalSchema>
 
 /** The sequence number rejects duplicates and replays. */
-const datagramSchema = pair(count, signalSchema)
+export const datagramSchema = pair(count, signalSchema)
 
 export interface Neighbor {
   readonly name: NodeName

@@ -42,11 +42,11 @@ export const MAX_PROBES = 16
 const TIMEOUT_MS = 5_000
 const MAX_SECRETS = 8
 
-const proofs = list(bytes(32), MAX_SECRETS)
-const reply = struct<Reply>({
+export const probeRequest = list(bytes(32), MAX_SECRETS)
+export const probeReply = struct<Reply>({
   min: count,
   max: count,
-  proofs,
+  proofs: probeRequest,
   description: optional(
     struct<Description>({ cluster: text(256), wallMs: count, greeting: bytes(1024 * 1024) }),
   ),
@@ -55,7 +55,11 @@ const reply = struct<Reply>({
 type Step = 'request' | 'reply'
 
 /** Each proof is bound to the connection and the direction, so it cannot be replayed or reflected. */
-function prove(secrets: readonly string[], step: Step, { handshakeHash }: Lane): Bytes[] {
+export function proveProbe(
+  secrets: readonly string[],
+  step: Step,
+  { handshakeHash }: Pick<Lane, 'handshakeHash'>,
+): Bytes[] {
   const sign = (secret: string) =>
     createHmac('sha256', secret).update(`plasma probe ${step}`).update(handshakeHash).digest()
   return secrets.slice(0, MAX_SECRETS).map(sign)
@@ -90,8 +94,8 @@ export class ProbeServer {
       this.#lanes.delete(lane)
     })
     try {
-      const request = proofs.decode(unpack(await lane.readHandshake()))
-      lane.writeHandshake(pack(reply.encode(this.#reply(request, lane))))
+      const request = probeRequest.decode(unpack(await lane.readHandshake()))
+      lane.writeHandshake(pack(probeReply.encode(this.#reply(request, lane))))
     } catch {
       lane.close('invalid probe')
     }
@@ -99,13 +103,13 @@ export class ProbeServer {
 
   #reply(request: readonly Bytes[], lane: Lane): Reply {
     const { cluster, secrets, versions = WIRE_VERSIONS, greeting, clock } = this.#options
-    if (!haveCommon(prove(secrets, 'request', lane), request)) {
+    if (!haveCommon(proveProbe(secrets, 'request', lane), request)) {
       return { ...versions, proofs: [], description: undefined }
     }
     // The acknowledgements of a long reply count as received data.
     lane.markAuthenticated()
     const description = { cluster, wallMs: clock.wallMs(), greeting: greeting() }
-    return { ...versions, proofs: prove(secrets, 'reply', lane), description }
+    return { ...versions, proofs: proveProbe(secrets, 'reply', lane), description }
   }
 }
 
@@ -119,11 +123,11 @@ export async function sendProbe(
   stream.on('open', () => {
     // A greeting can exceed the limit for unauthenticated peers, and only one message is read.
     lane.markAuthenticated()
-    lane.writeHandshake(pack(proofs.encode(prove(secrets, 'request', lane))))
+    lane.writeHandshake(pack(probeRequest.encode(proveProbe(secrets, 'request', lane))))
   })
   try {
-    const { min, max, description, ...rest } = reply.decode(unpack(await lane.readHandshake()))
-    const isProved = haveCommon(prove(secrets, 'reply', lane), rest.proofs)
+    const { min, max, description, ...rest } = probeReply.decode(unpack(await lane.readHandshake()))
+    const isProved = haveCommon(proveProbe(secrets, 'reply', lane), rest.proofs)
     return { versions: { min, max }, description: isProved ? description : undefined }
   } catch {
     return undefined

@@ -29,8 +29,10 @@ export const MAX_JOINERS = 32
 const STEP_TIMEOUT_MS = 5_000
 const REPLY_TIMEOUT_MS = 30_000
 
-const statement = (signer: 'member' | 'ticket' | 'joiner', { handshakeHash }: Lane): Bytes =>
-  concatBytes(Buffer.from(`plasma join ${signer} `), handshakeHash)
+export const joinStatement = (
+  signer: 'member' | 'ticket' | 'joiner',
+  { handshakeHash }: Pick<Lane, 'handshakeHash'>,
+): Bytes => concatBytes(Buffer.from(`plasma join ${signer} `), handshakeHash)
 
 /** Rejects if the lane closes, or if no message arrives in time. */
 async function read(lane: Lane, timeoutMs: number): Promise<unknown> {
@@ -85,7 +87,7 @@ export class RedemptionServer {
 
   async #readApplication(lane: Lane): Promise<ProvedApplication | undefined> {
     const source = lane.remoteAddress?.host ?? ''
-    const proof = this.#signer.sign(statement('member', lane))
+    const proof = this.#signer.sign(joinStatement('member', lane))
     const { min: minVersion, max: maxVersion } = WIRE_VERSIONS
     lane.writeHandshake(
       pack(memberHello.encode({ minVersion, maxVersion, proof, observedHost: source })),
@@ -94,8 +96,8 @@ export class RedemptionServer {
       const request = joinRequest.decode(await read(lane, STEP_TIMEOUT_MS))
       const { application, ticketKey, key } = request
       const isProved =
-        verifySignature(ticketKey, statement('ticket', lane), request.ticketProof) &&
-        verifySignature(key, statement('joiner', lane), request.keyProof)
+        verifySignature(ticketKey, joinStatement('ticket', lane), request.ticketProof) &&
+        verifySignature(key, joinStatement('joiner', lane), request.keyProof)
       if (!isProved) return undefined
       return { ...application, ticketKey, key: Buffer.from(key).toString('hex'), source }
     } catch {
@@ -122,7 +124,7 @@ export class RedemptionClient {
       const lane = new Lane(this.#dht.connect(joinKeys().publicKey, { relayAddresses }), 'outbound')
       const hello = memberHello.decode(await read(lane, STEP_TIMEOUT_MS))
       const isMember = keys.some((key) =>
-        verifySignature(key, statement('member', lane), hello.proof),
+        verifySignature(key, joinStatement('member', lane), hello.proof),
       )
       const isCompatible =
         hello.minVersion <= WIRE_VERSIONS.max && hello.maxVersion >= WIRE_VERSIONS.min
@@ -154,9 +156,9 @@ export async function apply(
   const request = {
     application,
     ticketKey: ticket.publicKey,
-    ticketProof: ticket.sign(statement('ticket', lane)),
+    ticketProof: ticket.sign(joinStatement('ticket', lane)),
     key: node.publicKey,
-    keyProof: node.sign(statement('joiner', lane)),
+    keyProof: node.sign(joinStatement('joiner', lane)),
   }
   lane.markAuthenticated()
   lane.writeHandshake(pack(joinRequest.encode(request)))

@@ -1,0 +1,52 @@
+import { readBackup } from '../../../src/formats/backup/reader.ts'
+import { type BackupRecord, RECORD_SCHEMAS } from '../../../src/formats/backup/records.ts'
+import { writeBackup } from '../../../src/formats/backup/writer.ts'
+import { Section } from '../section.ts'
+import { key, value } from './values.ts'
+
+export const backup = new Section()
+
+const RECORDS: readonly BackupRecord[] = [
+  {
+    type: 'header',
+    clusterId: 'id',
+    clusterName: 'cluster',
+    node: 'node',
+    createdMs: 1,
+    plasmaVersion: 'version',
+    settings: [['setting', 'value']],
+  },
+  { type: 'group', name: 'chainfire', revision: 9 },
+  { type: 'leases', leases: [{ id: 2n, ttl: 3, owner: 'owner' }] },
+  {
+    type: 'pairs',
+    pairs: [{ key, value, createRevision: 5, modRevision: 6, version: 4, lease: 2n }],
+  },
+  { type: 'group', name: 'system', revision: 10 },
+  { type: 'flare', timestamp: 20n },
+  {
+    type: 'namespace',
+    id: 11,
+    name: 'namespace',
+    mode: 'eventual',
+    modeEpoch: 12,
+    quota: { bytes: 13, keys: 14 },
+  },
+  { type: 'rows', rows: [{ key, value, version: 15n, expiryMs: 16 }] },
+]
+
+backup.output('frame types', () => Object.keys(RECORD_SCHEMAS))
+backup.sample(
+  'file',
+  RECORDS,
+  async (records) => {
+    const pieces = []
+    for await (const piece of writeBackup(records)) pieces.push(piece)
+    return pieces
+  },
+  async (pieces) => {
+    const records: BackupRecord[] = []
+    await readBackup(pieces, (record) => void records.push(record))
+    return records
+  },
+)

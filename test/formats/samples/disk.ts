@@ -1,0 +1,211 @@
+import { globSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import {
+  Directory,
+  readIdentity as readPeers,
+} from '../../../src/actors/chainfire/group/directory.ts'
+import {
+  spareStaging,
+  statePrefixes,
+  switchPlan,
+} from '../../../src/actors/chainfire/state-keys.ts'
+import { putEventualState, readEventualState } from '../../../src/actors/flaredb/rows/eventual.ts'
+import * as store from '../../../src/actors/flaredb/rows/store.ts'
+import * as audit from '../../../src/actors/iam/audit/rows.ts'
+import { decodeAuditRecord, encodeAuditRecord } from '../../../src/actors/iam/audit/schemas.ts'
+import type { Disk } from '../../../src/actors/raft-peer/io.ts'
+import * as install from '../../../src/actors/raft-peer/snapshot-install.ts'
+import { localRowPrefix } from '../../../src/actors/user/local-context.ts'
+import { nodeName, peerId } from '../../../src/base/ids.ts'
+import { NOOP_LOG } from '../../../src/base/ports.ts'
+import type { EventualState } from '../../../src/core/flaredb/eventual/types.ts'
+import { type RegionDescriptor, regionId } from '../../../src/core/flaredb/region/types.ts'
+import { roster as rosterSchema } from '../../../src/core/membership/schemas.ts'
+import { publicKeyOf } from '../../../src/net/swarm/node-identity.ts'
+import { ClientUrlStore } from '../../../src/node/cluster/client-urls.ts'
+import {
+  createJoinedDirectory,
+  readIdentity,
+  writeFormat,
+} from '../../../src/node/disk/data-directory.ts'
+import * as starts from '../../../src/node/disk/start-history.ts'
+import { PendingJoin } from '../../../src/node/join/pending-join.ts'
+import { setRecovering } from '../../../src/node/new-cluster/marker.ts'
+import { ringRecord } from '../../../src/storage/batch-ring.ts'
+import { DiskSegmentFiles } from '../../../src/storage/level/segment-files.ts'
+import * as log from '../../../src/storage/raft-log.ts'
+import { sealRecord } from '../../../src/storage/record.ts'
+import { batchOf, encodeRecord, rowsOf } from '../../../src/storage/segments/format.ts'
+import { SegmentLog } from '../../../src/storage/segments/segment-log.ts'
+import type { StoreOp } from '../../../src/storage/store.ts'
+import { valueFor } from '../describe.ts'
+import { Section } from '../section.ts'
+import { configuration, entries, group, key, keys, rowOf, value } from './values.ts'
+
+export const disk = new Section()
+
+const base = { index: 5, term: 6, configuration }
+disk.sample(
+  'Raft row: hard state',
+  { term: 1, vote: peerId(2), commit: 3 },
+  (state) => log.hardStateOp(keys, state),
+  (op) => log.readHardState(keys, rowOf(op)[1]),
+)
+disk.sample(
+  'Raft row: log base',
+  base,
+  (meta) => log.baseOp(keys, meta),
+  (op) => log.readBase(keys, rowOf(op)[1]),
+)
+disk.sample(
+  'Raft row: entries',
+  entries,
+  (all) =>
+    new log.LogRows(keys).persist(
+      { entries: all, hardState: undefined, truncate: undefined },
+      () => undefined,
+    ),
+  ([op]) => log.readEntries(keys, rowOf(op)),
+)
+disk.sample(
+  'Raft row: installation of a snapshot',
+  base,
+  (meta) => {
+    const ops: StoreOp[] = []
+    const io: Partial<Disk> = { write: (batch) => void ops.push(...batch), whenAllDurable() {} }
+    install.installSnapshot(
+      io as Disk,
+      group,
+      meta,
+      { clear: [], copy: false, finalOps: [] },
+      () => {},
+    )
+    return ops
+  },
+  ([op]) => install.interruptedInstall({ read: () => rowOf(op)[1] }, keys),
+)
+disk.output('staged rows of a region', () => install.stagingForCopy(group).puts([[key, value]]))
+disk.output('staged rows of Chainfire', () => [
+  ...spareStaging(group, statePrefixes(group)[0]).puts([
+    [keys.applied(), sealRecord(keys.applied(), value)],
+  ]),
+  ...switchPlan(group, () => undefined).finalOps,
+])
+
+disk.sample(
+  'node row: peers of a group',
+  {
+    self: peerId(1),
+    members: [{ peer: peerId(2), node: nodeName('n1'), incarnation: 'i' }],
+    pins: [[peerId(2), 'i']],
+  },
+  (identity) => new Directory(group, identity).saveOp(),
+  (op) => readPeers(group, rowOf(op)[1]),
+)
+disk.record('node row: peer of a region', store.peerMarkerOp, (op) =>
+  store.readPeerMarker(rowOf(op)),
+)
+disk.sample(
+  'node row: children of a split',
+  valueFor((child: readonly RegionDescriptor[]) => store.pendingChildrenOp(regionId(9), child)),
+  (children) => store.pendingChildrenOp(regionId(9), children),
+  (op) => store.readPendingChildren(regionId(9), () => rowOf(op)[1]),
+)
+disk.record(
+  'region row: state of an eventual replica',
+  (state: EventualState) => putEventualState(keys, state),
+  (op) => readEventualState(keys, rowOf(op)[1]),
+)
+disk.output("prefix of a local actor's rows", () =>
+  localRowPrefix({ node: nodeName('n1'), kind: 'kind', key: 'key' }),
+)
+
+disk.output('node rows: range of the peers of regions', store.peerMarkerRange)
+
+disk.record('audit record', encodeAuditRecord, decodeAuditRecord)
+disk.sample(
+  'audit row: link',
+  { seq: 1, link: value },
+  ({ seq, link }) => audit.linkOp(seq, link),
+  (op) => audit.readLinkRow(rowOf(op)),
+)
+disk.record('audit row: head', audit.auditStateOp, (op) => audit.readAuditState(rowOf(op)[1]))
+disk.record('audit row: checkpoint', audit.checkpointOp, (op) =>
+  audit.readCheckpoint('reached', rowOf(op)[1]),
+)
+disk.output('audit row: key of the start', () => audit.checkpointKey('begins'))
+disk.record('audit row: countersignature', audit.countersignatureOp, (op) =>
+  audit.readCountersignature(rowOf(op)[1]),
+)
+
+disk.sample(
+  'segment record',
+  { batch: 2, rows: [[key, value]] },
+  ({ batch, rows }) =>
+    encodeRecord(
+      rows.map(([key, value]) => ({ type: 'put', key, value })),
+      300,
+      batch,
+    ),
+  (record) => ({
+    batch: batchOf(record),
+    rows: rowsOf(record).map(({ key, offset, length }) => [
+      key,
+      record.subarray(offset - 300, offset - 300 + length),
+    ]),
+  }),
+)
+disk.output('shard row: batch ring', () => ringRecord(0x0102, 11))
+disk.output('segment name, and shard rows about segments', () => {
+  const files = new DiskSegmentFiles({ directory: 'store', sync: true }, 0x0102)
+  const segments = new SegmentLog(files, 0x0102)
+  const segment = { id: 3, bytes: 0, rows: 0, live: new Set<never>(), obsoleteLists: 4 }
+  segments.segments.push(segment)
+  const obsolete = segments.obsoleteOps([{ name: '', segment, offset: 300, length: 5 }])
+  return [files.pathOf(3), segments.rangeOp(), ...obsolete]
+})
+
+const roster = valueFor(rosterSchema.encode)
+const seed = '01'.repeat(32)
+const identity = { seed, publicKey: publicKeyOf(seed), incarnation: '02'.repeat(16) }
+const cluster = {
+  name: 'cluster',
+  members: ['n1'],
+  settings: [['setting', 'value']],
+  roster,
+} as const
+const peer = { name: nodeName('n2'), publicKey: '03'.repeat(32), host: '10.0.0.2', port: 4 }
+
+disk.output('files of a data directory', () => {
+  const path = mkdtempSync(join(tmpdir(), 'plasma-formats-'))
+  try {
+    createJoinedDirectory({ path, node: 'n1', identity, cluster, peers: [peer] })
+    writeFormat(path, {
+      ...readIdentity(path),
+      restore: { clusterId: '05'.repeat(8), isFinished: true },
+      cluster: {
+        ...cluster,
+        provisional: {
+          confirmed: { ...roster, version: 1 },
+          sources: [{ key: 'key', version: 8 }],
+        },
+      },
+    })
+    readIdentity(path)
+    starts.recordStart(path, '06'.repeat(8))
+    starts.writePeerStarts(path, [{ name: 'n2', key: peer.publicKey, start: '07'.repeat(8) }])
+    starts.markSuperseded(path, 'reason')
+    setRecovering(path, true)
+    new ClientUrlStore(join(path, 'members.json'), [], {}).update('n2', 'http://n2', NOOP_LOG)
+    new PendingJoin(path, 'id').save({ identity, name: 'n1' })
+    const files = globSync('**', { cwd: path }).filter((name) =>
+      statSync(join(path, name)).isFile(),
+    )
+    return Object.fromEntries(
+      files.sort().map((name) => [name, readFileSync(join(path, name), 'utf8')]),
+    )
+  } finally {
+    rmSync(path, { recursive: true })
+  }
+})

@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict'
+import * as flare from '../../../src/actors/flaredb/system-records.ts'
+import { checkpointCodec, nodeChainKey } from '../../../src/actors/iam/audit/schemas.ts'
+import * as iam from '../../../src/actors/iam/rows.ts'
+import { ROSTER_KEY, rosterRecord } from '../../../src/actors/membership/rows.ts'
+import { createHashLock, PasswordHasher } from '../../../src/api/chainfire/auth/hasher.ts'
+import * as auth from '../../../src/api/chainfire/auth/records.ts'
+import { recordKey } from '../../../src/api/iam/state/policy-rows.ts'
+import { newApiKey, parseApiKey } from '../../../src/api/iam/tokens/opaque-tokens.ts'
+import * as tokens from '../../../src/api/iam/tokens/records.ts'
+import { INVITES_KEY, invitesRecord } from '../../../src/api/membership/invite-store.ts'
+import {
+  KEYS_REPLACED_KEY,
+  keysReplacedRecord,
+} from '../../../src/api/membership/key-replacement.ts'
+import { createSigner } from '../../../src/base/crypto.ts'
+import type { RecordCodec } from '../../../src/base/record-codec.ts'
+import * as durableKeys from '../../../src/core/durable/keys.ts'
+import { actorRecord, numberRecord, overflowRecord } from '../../../src/core/durable/record.ts'
+import type { StateChange } from '../../../src/core/flaredb/placement/records.ts'
+import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
+import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
+import * as keys from '../../../src/formats/iam/keys.ts'
+import { Section } from '../section.ts'
+import { counting, secret, value } from './values.ts'
+
+export const records = new Section()
+
+function row<T>(name: string, key: string, codec: RecordCodec<T>): void {
+  records.record(
+    name,
+    (record: T) => ({ key, value: codec.encode(record) }),
+    (stored) => codec.decode(stored.value),
+  )
+}
+
+row('roster', ROSTER_KEY, rosterRecord)
+row('invites', INVITES_KEY, invitesRecord)
+row('replaced keys', KEYS_REPLACED_KEY, keysReplacedRecord)
+
+row('FlareDB: timestamp window', flare.WINDOW_KEY, flare.windowRecord)
+records.sample(
+  'FlareDB: epoch',
+  1,
+  (term) => ({ key: flare.EPOCH_KEY, value: flare.encodeEpoch(term) }),
+  (stored) => flare.decodeEpoch(stored.value),
+)
+const DRIVER_RECORDS: Record<StateChange['type'], string> = {
+  store: 'store',
+  namespace: 'namespace',
+  region: 'region',
+  bootstrap: 'new region',
+  move: 'move',
+  merge: 'merge',
+  merged: 'merged region',
+  recovery: 'recovery',
+  ids: 'next IDs',
+  'safe-point': 'safe point',
+}
+for (const [type, name] of Object.entries(DRIVER_RECORDS)) {
+  records.record(
+    `FlareDB: ${name}`,
+    (record) => flare.encodeChange({ type, id: 7, value: record } as StateChange),
+    (stored) => flare.decodeChange(stored.key, stored.value ?? assert.fail())?.value,
+  )
+}
+
+records.record('etcd users and roles', auth.rowsOf, ([state]) => auth.decodeState(state?.value))
+
+records.output("hash of an etcd user's password", () =>
+  new PasswordHasher(createHashLock()).hash('', 'password', counting(16)),
+)
+
+const TOKEN_RECORDS: Record<TokenRecordKind, string> = {
+  keyring: 'key ring',
+  credential: 'credential',
+  issuer: 'issuer',
+  revoked: 'revoked token',
+  cut: 'revoked principal',
+}
+for (const [kind, name] of Object.entries(TOKEN_RECORDS)) {
+  records.record(
+    `IAM: ${name}`,
+    (record) => tokens.encodeTokenChange({ kind, id: 'id', record } as TokenChange),
+    (stored) => tokens.decodeTokenChange(stored.key, stored.value)?.record,
+  )
+}
+row('IAM: session', tokens.sessionKey('id'), tokens.sessionRecord)
+row('IAM: bootstrap credential', tokens.BOOTSTRAP_KEY, tokens.bootstrapRecord)
+row('IAM: checkpoint of an audit chain', nodeChainKey('chain'), checkpointCodec)
+records.output('IAM: key of a policy record', () => recordKey('role', 'id'))
+records.output('IAM: signature of a checkpoint', () => {
+  const unsigned = { kind: 'reached', chain: 'chain', seq: 1, hash: counting(32), atMs: 2 } as const
+  return signCheckpoint(unsigned, createSigner(counting(32))).signature
+})
+const info = { atMs: 2, actor: 'a', action: 'b', target: 'c', source: 'd', reason: 'e' }
+records.sample(
+  'IAM: head, change log and administrative chain',
+  { ...info, number: 1, rows: [{ key: 'iam/key', deleted: false, summary: 'summary' }] },
+  (record) => iam.metadataRows(undefined, [{ key: 'iam/key', value, summary: 'summary' }], record),
+  (rows) => iam.decodeAdminRecord(rows.at(-1)?.value ?? assert.fail()),
+)
+const apiKey = () => newApiKey(counting)
+records.sample(
+  'IAM: API key and its hash',
+  { id: apiKey().id, hash: apiKey().hash },
+  apiKey,
+  ({ text }) => parseApiKey(text),
+)
+records.sample(
+  'IAM: sealed key',
+  value,
+  (plain) =>
+    [
+      keys.secretFingerprint(secret),
+      keys.seal(plain, keys.keyOfSecret(secret), 'label', counting),
+    ] as const,
+  ([, sealed]) => keys.unseal(sealed, keys.keyOfSecret(secret), 'label'),
+)
+records.sample(
+  'IAM: signing key',
+  true,
+  () => keys.newKeyPair(counting(32), counting),
+  async (pair) => (await keys.openKeyPair(pair, counting(32))) !== undefined,
+)
+
+const actor = durableKeys.actorRow({ kind: 'kind', key: 'ké' })
+row('durable actor: record', actor, actorRecord)
+row('durable actor: overflow', durableKeys.overflowRow(actor, 12), overflowRecord)
+records.sample('durable actor: number', 300, numberRecord.encode, numberRecord.decode)
+records.output('durable actor: other keys', () => ({
+  namespace: [durableKeys.ACTORS_NAMESPACE, durableKeys.ACTORS_NAMESPACE_ID],
+  cursor: durableKeys.cursorRow(actor, { kind: 'sender', key: 'b' }),
+  header: durableKeys.headerRow('start'),
+  wake: durableKeys.wakeRow('start', 300, actor),
+}))
