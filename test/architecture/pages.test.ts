@@ -1,25 +1,35 @@
-/** Keeps the Markdown pages well-formed, and their references to the repository current. */
+/** Keeps the Markdown pages well-formed, and the references between them and the code current. */
 
 import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import { checkConfig } from '../../src/node/config/load.ts'
+import { headingsOf } from '../support/markdown.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const paths = globSync('**/*.md', { cwd: ROOT, exclude: ['node_modules', 'dist', '**/data'] })
+const EXCLUDED = ['node_modules', 'dist', '**/data']
+const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
+const paths = globSync('**/*.md', { cwd: ROOT, exclude: EXCLUDED })
 const pages = paths.map((path) => ({
   path,
-  prose: readFileSync(join(ROOT, path), 'utf8').replace(/^```.*?^```$/gms, ''),
+  prose: read(path).replace(/^```.*?^```$/gms, ''),
 }))
 
-/** Returns the matches of `pattern` whose first group is not a file or directory. */
-function missing(pattern: RegExp, baseOf: (page: string) => string): string[] {
-  return pages.flatMap(({ path, prose }) =>
-    [...prose.matchAll(pattern)]
-      .filter(([, target = '']) => !existsSync(join(ROOT, baseOf(path), target)))
-      .map(([, target]) => `${path}: ${target}`),
-  )
+const SOURCES = '{apps,bench,contrib,examples,proto,sim,src,test}/**/*.{ts,js,json,yaml,proto,sh}'
+
+/** `target` is relative to the repository, and may end with the anchor of a heading. */
+function exists(target: string): boolean {
+  const [path = '', anchor] = target.split('#')
+  if (!existsSync(join(ROOT, path))) return false
+  return anchor === undefined || headingsOf(read(path)).some((found) => found.anchor === anchor)
+}
+
+/** Lists the references in `text` that lead nowhere. The first group of `pattern` is the reference. */
+function missing(path: string, text: string, pattern: RegExp, resolve = (to: string) => to) {
+  return [...text.matchAll(pattern)]
+    .filter(([, target = '']) => !exists(resolve(target)))
+    .map(([, target]) => `${path}: ${target}`)
 }
 
 test('every page has exactly one top-level heading', () => {
@@ -31,13 +41,29 @@ test('every page has exactly one top-level heading', () => {
   )
 })
 
-test('every relative link has a target', () => {
-  assert.deepEqual(missing(/\]\(([\w./-]+)(?:#[^)]*)?\)/g, dirname), [])
+test('every relative link has a target, and its anchor a heading', () => {
+  const broken = pages.flatMap(({ path, prose }) =>
+    missing(path, prose, /\]\(([\w./#-]+)\)/g, (target) =>
+      target.startsWith('#') ? path + target : join(dirname(path), target),
+    ),
+  )
+  assert.deepEqual(broken, [])
 })
 
 test('every source path that a page names exists', () => {
+  const pattern = /`((?:src|sim|test|bench|proto)\/[\w./-]+)`/g
   assert.deepEqual(
-    missing(/`((?:src|sim|test|bench|proto)\/[\w./-]+)`/g, () => ''),
+    pages.flatMap(({ path, prose }) => missing(path, prose, pattern)),
+    [],
+  )
+})
+
+test('every page and anchor that a source file names exists', () => {
+  const sources = globSync(SOURCES, { cwd: ROOT, exclude: EXCLUDED })
+  assert.ok(sources.includes('contrib/prometheus/alerts.yaml'))
+  const pattern = /\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g
+  assert.deepEqual(
+    sources.flatMap((path) => missing(path, read(path), pattern)),
     [],
   )
 })
@@ -45,6 +71,6 @@ test('every source path that a page names exists', () => {
 test('the node config in the deployment guide is valid', () => {
   const environment = { PLASMA_SECRET: 'a'.repeat(64) }
   const file = 'docs/guides/running-a-cluster.md'
-  const [, text = ''] = /^```yaml\n(.*?)^```$/ms.exec(readFileSync(join(ROOT, file), 'utf8')) ?? []
+  const [, text = ''] = /^```yaml\n(.*?)^```$/ms.exec(read(file)) ?? []
   checkConfig({ file, text, environment, sets: [] })
 })
