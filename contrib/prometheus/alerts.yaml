@@ -71,7 +71,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Member {{ $labels.server_id }} has the alarm {{ $labels.alarm_type }}"
-          description: See docs/guides/chainfire.md#maintenance.
+          description: See docs/guides/chainfire.md#alarms.
 
       - alert: PlasmaMembersDiffer
         # Twice the default of limits.corruptCheckSeconds.
@@ -79,7 +79,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} found that the members' Chainfire data differs"
-          description: See docs/guides/chainfire.md#maintenance.
+          description: See docs/guides/chainfire.md#corruption.
 
       - alert: PlasmaQuotaNearlyFull
         expr: |
@@ -89,7 +89,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Chainfire uses {{ $value | humanizePercentage }} of its quota on {{ $labels.instance }}"
-          description: Compact the history, or raise the quota. See docs/guides/chainfire.md#maintenance.
+          description: Compact the history, or raise the quota. See docs/guides/chainfire.md#the-quota.
 
       - alert: PlasmaDiskFilling
         expr: predict_linear(plasma_disk_free_bytes[1h], 4 * 3600) < plasma_disk_min_free_bytes
@@ -97,14 +97,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} will run out of disk space within four hours"
-          description: See docs/guides/running-a-cluster.md#operating-environment.
+          description: See docs/guides/troubleshooting.md#disk-space.
 
       - alert: PlasmaDiskFull
         expr: plasma_disk_free_bytes < plasma_disk_min_free_bytes
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} rejects writes for lack of disk space"
-          description: Free space on its volume. See docs/guides/running-a-cluster.md#operating-environment.
+          description: Free space on its volume. See docs/guides/troubleshooting.md#disk-space.
 
       - alert: PlasmaBackupTooOld
         # Twice the default of backup.intervalSeconds. Adapt it to your schedule.

@@ -267,7 +267,7 @@ export class PeerAdmission {
     const [ours, theirs] = [this.confirmedRoster, peer.roster]
     if (!this.#running || rejoin || !ours || !theirs || peer.name === self.name) return undefined
     if (votersOf(ours).join() !== self.name) return undefined
-    const fix = `set data to the directory that ${self.name} last ran on, or if it is lost, see docs/guides/membership.md`
+    const fix = `set data to the directory that ${self.name} last ran on, or if it is lost, see docs/guides/recovery.md`
     const stop = (problem: string): Decision => ({
       type: 'exit',
       reason: `${problem}; ${fix}`,

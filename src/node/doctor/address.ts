@@ -129,7 +129,7 @@ function disagreement(address: string, peer: NodeProfile, { node }: Facts): Verd
   return error(
     'setting',
     `${key} is ${difference.ours} on this node, but ${difference.theirs} on ${peer.name}`,
-    'it must be the same on all nodes; see docs/guides/membership.md',
+    'it must be the same on all nodes; see docs/guides/running-a-cluster.md',
   )
 }
 

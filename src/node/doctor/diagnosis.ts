@@ -181,7 +181,7 @@ function reachableVerdict(target: AddressFacts, link: LinkPeer | undefined, fact
 function refusal(link: LinkPeer | undefined): Verdict | undefined {
   const { cause, reason } = link?.failure ?? {}
   if (cause === undefined || cause === 'no-answer' || cause === 'closed') return undefined
-  const fix = 'run plasma doctor on that node too, and see docs/guides/membership.md'
+  const fix = 'run plasma doctor on that node too, and see docs/guides/recovery.md'
   return error('no-link', `the last handshake ended with: ${reason}`, fix)
 }
 

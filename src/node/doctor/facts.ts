@@ -68,7 +68,7 @@ export interface RemoteDetails {
   readonly profile: NodeProfile | undefined
 }
 
-/** Stable names for scripts. docs/guides/troubleshooting.md explains each. */
+/** Stable names for scripts. docs/guides/troubleshooting.md#causes lists them. */
 export type Cause =
   | 'running'
   | 'not-running'
