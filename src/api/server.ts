@@ -28,7 +28,6 @@ import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
 import { importService } from './chainfire/import-service.ts'
 import { etcdInterceptor, LeaderMonitor } from './chainfire/interceptor.ts'
-import { JSON_PREFIX, JSON_ROUTES } from './chainfire/json-routes.ts'
 import { kvService } from './chainfire/kv-service.ts'
 import { leaseService } from './chainfire/lease-service.ts'
 import { lockServices } from './chainfire/locks/services.ts'
@@ -135,12 +134,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }
-  const gateway = new JsonGateway({
-    prefix: JSON_PREFIX,
-    routes: JSON_ROUTES,
-    maxMessageBytes: grpcOptions.maxMessageBytes,
-    open: (stream) => server.open(stream),
-  })
+  const gateway = etcdJsonGateway(server, grpcOptions)
   const transport = new deps.Transport(options, (stream) =>
     (gateway.handles(stream.fields[':path'] ?? '') ? gateway : server).open(stream),
   )
@@ -155,6 +149,21 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
     },
   }
 }
+
+/** Base64 needs 4/3. The rest is for field names and whitespace. */
+const JSON_BYTES_PER_MESSAGE_BYTE = 2
+
+export const etcdJsonGateway = (
+  server: GrpcServer,
+  { maxMessageBytes, log }: Pick<GrpcServerOptions, 'maxMessageBytes' | 'log'>,
+): JsonGateway =>
+  new JsonGateway({
+    prefix: /^\/v3(?:beta)?\//,
+    load: async () => (await import('./chainfire/json-routes.ts')).ETCD_JSON_API,
+    maxJsonBytes: JSON_BYTES_PER_MESSAGE_BYTE * maxMessageBytes,
+    open: (stream) => server.open(stream),
+    log,
+  })
 
 const chainfireServices = (
   deps: ClientServerOptions & EtcdServiceDeps,

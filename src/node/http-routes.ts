@@ -13,13 +13,15 @@ import { adminPages } from '../api/admin/pages.ts'
 import { CLUSTER_VERSION, ETCD_VERSION, memberIdOf } from '../api/chainfire/membership.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { oauthRoutes } from '../api/iam/oauth/routes.ts'
-import { restRoutes } from '../api/iam/rest/handler.ts'
-import { iamServices } from '../api/iam/services.ts'
+import { iamServices, restGateway } from '../api/iam/services.ts'
 import { type ClusterReportDeps, clusterReport } from '../api/membership/cluster-report.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import { MetricsRegistry, type MetricsSnapshot } from '../base/metrics-registry.ts'
+import type { Log } from '../base/ports.ts'
 import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
+import type { ConnectionSlots } from '../rpc/connection-slots.ts'
 import type { HttpRoutes } from '../rpc/http.ts'
+import type { JsonGateway } from '../rpc/json/gateway.ts'
 import { askAsync } from '../runtime/index.ts'
 import type { NodeShards } from '../runtime/threads/node-shards.ts'
 import type { ControlResponse } from '../runtime/threads/protocol.ts'
@@ -128,7 +130,7 @@ export function nodeRoutes(
     },
     extraRoutes: {
       ...dashboardPages(packageFile('src/api/admin/dashboard')),
-      ...iamRoutes(spec, accessControl),
+      ...(accessControl.gate && oauthRoutes(accessControl.tokens)),
       ...(spec.faults || loadableGroups(spec).length > 1
         ? { '/debug/groups': groupLoadHandler(groupRouters(spec, shards)) }
         : {}),
@@ -148,14 +150,15 @@ function clusterReportDeps({ spec, shards: { external }, roster }: ReportDeps): 
   }
 }
 
-function iamRoutes(
-  { clientLimits }: NodeSpec,
-  { gate, policy, tokens, audit }: AccessControl,
-): HttpRoutes {
-  if (gate === undefined) return {}
-  const services = iamServices({ policy, tokens, audit })
-  const { maxRequestBytes } = clientLimits
-  return { ...oauthRoutes(tokens), ...restRoutes({ gate, services, maxRequestBytes }) }
+/** IAM's REST API. Undefined with `access: open`. */
+export function nodeGateway(
+  { clientLimits: { maxRequestBytes } }: NodeSpec,
+  access: AccessControl,
+  slots: ConnectionSlots,
+  log: Log,
+): JsonGateway | undefined {
+  const { gate } = access
+  return gate && restGateway({ gate, services: iamServices(access), maxRequestBytes, slots, log })
 }
 
 function groupRouters(spec: NodeSpec, shards: NodeShards): ReadonlyMap<GroupId, Chainfire> {

@@ -31,7 +31,7 @@ import type { NodeConfig } from './config/schema.ts'
 import { releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
 import { createPrivateFiles, restrictDataDirectory } from './disk/permissions.ts'
 import { EXIT_FATAL, EXIT_MISCONFIGURED, logAndExit, NodeError } from './error.ts'
-import { nodeRoutes, startHttpAccessControl } from './http-routes.ts'
+import { nodeGateway, nodeRoutes, startHttpAccessControl } from './http-routes.ts'
 import { serveJoiners } from './join/welcome.ts'
 import { checkNotRecovering } from './new-cluster/marker.ts'
 import { connectionLimits, openFileLimit } from './os/file-limit.ts'
@@ -140,13 +140,15 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   )
   maintainCredentials(membership, access, spec, thread.log)
   const httpHandler = serve(nodeRoutes({ spec, thread, shards, links }, access), thread.log)
+  const slots = new ConnectionSlots({ ...thread, port: 'http', limit: maxConnections.http })
   const http = await Listener.open({
     host: httpAddress,
     port: httpPort,
     reusePort: false,
     tls: config.http.tls ? tls?.identity : undefined,
     httpHandler,
-    slots: new ConnectionSlots({ ...thread, port: 'http', limit: maxConnections.http }),
+    gateway: nodeGateway(spec, access, slots, thread.log),
+    slots,
   })
   const certificates = watchCertificates({ config, spec, shards, http, log: thread.log })
   const stopBackups = scheduleBackups(config, backupDeps(spec, shards.external, thread), thread)

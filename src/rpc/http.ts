@@ -1,15 +1,14 @@
 /** A minimal HTTP/1.1 router, with helpers for request bodies and responses. */
 
 import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http'
-import { Readable } from 'node:stream'
-import { pipeline } from 'node:stream/promises'
 import type { Log } from '../base/ports.ts'
+import type { Status } from './grpc/status.ts'
+import { RequestBody } from './request-body.ts'
 
 export interface HttpResponse {
   readonly status: number
   readonly type: string
-  /** An iterable is streamed: each chunk is produced after the previous one was written. */
-  readonly body: string | AsyncIterable<string>
+  readonly body: string
   readonly headers?: Readonly<Record<string, string>>
 }
 
@@ -51,30 +50,24 @@ export type HttpRoutes = Readonly<Record<string, HttpHandler>>
 
 export function serve(routes: HttpRoutes, log: Log): RequestListener {
   return (request, response) => {
-    const url = urlOf(request)
+    const url = urlOf(request.url ?? '/')
     const handler = url && findHandler(routes, url.pathname)
     if (!url || !handler) {
-      void send(response, NOT_FOUND)
+      send(response, NOT_FOUND)
       return
     }
     handler({ method: request.method ?? '', url, request })
       .then((result) => send(response, result))
       .catch((error: unknown) => {
-        if (isDisconnect(error)) return
         log.error({ error, path: url.pathname }, 'HTTP handler failed')
-        // Part of the response was already sent, so closing the connection is the only way to
-        // signal the failure.
-        if (response.headersSent) response.destroy()
-        else void send(response, text(500, `${error instanceof Error ? error.message : error}\n`))
+        send(response, text(500, `${error instanceof Error ? error.message : error}\n`))
       })
   }
 }
 
-const isDisconnect = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && error.code === 'ERR_STREAM_PREMATURE_CLOSE'
-
-function urlOf(request: IncomingMessage): URL | undefined {
-  const url = `http://here${request.url ?? '/'}`
+/** Parses the target of a request. */
+export function urlOf(target: string): URL | undefined {
+  const url = `http://here${target}`
   return URL.canParse(url) ? new URL(url) : undefined
 }
 
@@ -87,19 +80,14 @@ function findHandler(routes: HttpRoutes, path: string): HttpHandler | undefined 
   return undefined
 }
 
-async function send(
-  response: ServerResponse,
-  { status, type, body, headers }: HttpResponse,
-): Promise<void> {
-  const isText = typeof body === 'string'
+function send(response: ServerResponse, { status, type, body, headers }: HttpResponse): void {
   response.writeHead(status, {
     'content-type': type,
     'x-content-type-options': 'nosniff',
-    ...(isText && { 'content-length': Buffer.byteLength(body) }),
+    'content-length': Buffer.byteLength(body),
     ...headers,
   })
-  if (isText) response.end(body)
-  else await pipeline(Readable.from(body, { highWaterMark: 1 }), response)
+  response.end(body)
 }
 
 /**
@@ -109,21 +97,26 @@ async function send(
 const DRAIN_FACTOR = 4
 
 /**
- * Reads a request body. Resolves with undefined if it exceeds `maxBytes`, immediately if
- * Content-Length does. The connection is closed if the body is far too large.
+ * Reads a request body. Resolves with a status as soon as it exceeds `maxBytes`. The connection is
+ * closed if the body is far too large.
  */
-export function readBody(request: IncomingMessage, maxBytes: number): Promise<Buffer | undefined> {
+export function readBody(request: IncomingMessage, maxBytes: number): Promise<Buffer | Status> {
   return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = []
+    const body = new RequestBody(maxBytes)
+    let result: Buffer | Status | undefined
     let bytes = 0
-    if (Number(request.headers['content-length'] ?? 0) > maxBytes) resolve(undefined)
+    const check = (hasEnded: boolean): void => {
+      result ??= body.whole(hasEnded, request.headers['content-length'])
+      if (result !== undefined) resolve(result)
+    }
+    check(false)
     request.on('data', (chunk: Buffer) => {
       bytes += chunk.length
-      if (bytes <= maxBytes) chunks.push(chunk)
+      if (result === undefined) body.add(chunk)
       else if (bytes > DRAIN_FACTOR * maxBytes) request.destroy()
-      else chunks.length = 0
+      check(false)
     })
-    request.on('end', () => resolve(bytes > maxBytes ? undefined : Buffer.concat(chunks)))
+    request.on('end', () => check(true))
     request.on('error', reject)
   })
 }
@@ -132,6 +125,7 @@ export function readBody(request: IncomingMessage, maxBytes: number): Promise<Bu
 export const PRIVATE_HEADERS = {
   'cache-control': 'no-store',
   pragma: 'no-cache',
+  'x-content-type-options': 'nosniff',
   'content-security-policy': "default-src 'none'; frame-ancestors 'none'",
   'strict-transport-security': 'max-age=31536000',
 }

@@ -66,6 +66,15 @@ export class Http1Streams {
   }
 }
 
+export function headerFieldsOf(request: IncomingMessage): HeaderFields {
+  const fields: Record<string, string> = {
+    ':method': request.method ?? '',
+    ':path': request.url ?? '',
+  }
+  for (const [name, value] of Object.entries(request.headers)) fields[name] = String(value)
+  return fields
+}
+
 /** Each `sendData` is one chunk of the response. Trailers are not sent. */
 class Http1Stream implements TransportStream {
   readonly fields: HeaderFields
@@ -79,12 +88,7 @@ class Http1Stream implements TransportStream {
   #discardedBytes = 0
 
   constructor(request: IncomingMessage, response: ServerResponse, peer: Peer, open: StreamHandler) {
-    const fields: Record<string, string> = {
-      ':method': request.method ?? '',
-      ':path': request.url ?? '',
-    }
-    for (const [name, value] of Object.entries(request.headers)) fields[name] = String(value)
-    this.fields = fields
+    this.fields = headerFieldsOf(request)
     this.peer = peer
     this.#request = request
     this.#response = response

@@ -129,7 +129,7 @@ export interface ListenerOptions {
   readonly transport?: Transport
   readonly httpHandler: RequestListener
   /** Serves the HTTP/1.1 requests for its paths, in place of `httpHandler`. */
-  readonly gateway?: JsonGateway
+  readonly gateway?: JsonGateway | undefined
   /** If absent, connections are not limited. */
   readonly slots?: ConnectionSlots
 }
@@ -153,9 +153,9 @@ export class Listener {
       httpHandler(request, response)
       if (slots) pin(slots, request, response)
     })
-    // As in etcd, an idle connection stays open: closing it can race with the client's next
-    // request. The slots limit the number of connections.
-    if (gateway) this.#httpServer.keepAliveTimeout = 0
+    // As in etcd, an idle connection of the client port stays open: closing it can race with the
+    // client's next request. The slots limit the number of connections.
+    if (transport) this.#httpServer.keepAliveTimeout = 0
     // This server never listens itself, but Node tracks connections and enforces request timeouts
     // only after this event.
     this.#httpServer.emit('listening')

@@ -15,7 +15,6 @@ import {
 } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
 import type { Bytes } from '../base/bytes.ts'
-import type { MethodName } from './grpc/service.ts'
 import { DESCRIPTORS } from './proto/descriptors.ts'
 
 const file = DESCRIPTORS.map(({ base64 }) =>
@@ -40,8 +39,8 @@ export class InvalidJsonField extends Error {
 /**
  * Encodes a request. Throws `InvalidJsonField` for an unknown field or a value of the wrong type.
  */
-export function requestFromJson(method: MethodName, json: JsonFields): Bytes {
-  const { input } = describeMethod(method)
+export function requestFromJson(rpc: string, json: JsonFields): Bytes {
+  const { input } = describeMethod(rpc)
   try {
     return toBinary(input, fromJson(input, json as JsonObject))
   } catch (error) {
@@ -52,14 +51,16 @@ export function requestFromJson(method: MethodName, json: JsonFields): Bytes {
 /**
  * Decodes a response. Fields with default values are included, except for absent nested messages.
  */
-export function responseToJson(method: MethodName, bytes: Bytes): JsonFields {
-  const { output } = describeMethod(method)
+export function responseToJson(rpc: string, bytes: Bytes): JsonFields {
+  const { output } = describeMethod(rpc)
   return toJson(output, fromBinary(output, bytes), { alwaysEmitImplicit: true }) as JsonFields
 }
 
-export function describeMethod({ service, name }: MethodName): DescMethod {
+/** `rpc` has the form `service/method`. */
+export function describeMethod(rpc: string): DescMethod {
+  const [service = '', name] = rpc.split('/')
   const found = REGISTRY.getService(service)?.methods.find((method) => method.name === name)
-  if (found === undefined) throw new Error(`no .proto file defines ${service}/${name}`)
+  if (found === undefined) throw new Error(`no .proto file defines ${rpc}`)
   return found
 }
 

@@ -53,6 +53,9 @@ export interface StreamReceiver {
   aborted(reason: AbortReason): void
 }
 
+/** For a stream that was answered at once. */
+export const DISCARD: StreamReceiver = { data() {}, end() {}, drained() {}, aborted() {} }
+
 /** Called for each new stream. Its events are delivered after this returns. */
 export type StreamHandler = (stream: TransportStream) => StreamReceiver
 

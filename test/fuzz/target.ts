@@ -4,10 +4,7 @@
  */
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { createServer, type Server } from 'node:http'
 import { type ClientHttp2Session, connect, constants } from 'node:http2'
-import type { AddressInfo } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
@@ -19,7 +16,6 @@ import type { DurableRouter } from '../../src/api/durable/router.ts'
 import type { ActorServiceDeps } from '../../src/api/durable/service.ts'
 import type { AsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { oauthRoutes } from '../../src/api/iam/oauth/routes.ts'
-import { restRoutes } from '../../src/api/iam/rest/handler.ts'
 import { iamServices } from '../../src/api/iam/services.ts'
 import type { ClientServer } from '../../src/api/server.ts'
 import { EMPTY } from '../../src/base/bytes.ts'
@@ -30,7 +26,7 @@ import type { ActorOutcome, ActorPage, ActorSnapshot } from '../../src/core/dura
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import { type AccessControl, createAccessControl } from '../../src/node/access-control.ts'
 import { flareRouter } from '../../src/node/routers.ts'
-import { serve } from '../../src/rpc/http.ts'
+import type { Listener } from '../../src/rpc/listener.ts'
 import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
 import {
   actorServiceOf,
@@ -39,6 +35,7 @@ import {
   membershipOf,
   openServerOn,
 } from '../support/client-server.ts'
+import { listenRest } from '../support/iam-http.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
 import { testSpec } from '../support/node-spec.ts'
 import { account, binding, user } from '../support/policy-requests.ts'
@@ -81,7 +78,7 @@ export class Target {
   readonly #flare: AsyncFlareRouter
   readonly #actors: ActorServiceDeps
   #server!: ClientServer
-  #http!: Server
+  #http!: Listener
   #session!: ClientHttp2Session
 
   private constructor(access: Access) {
@@ -150,9 +147,8 @@ export class Target {
       flare: this.#flare,
       actors: this.#actors,
     })
-    const rest = restRoutes({ gate, services: iamServices(deps), maxRequestBytes: 1536 * 1024 })
-    this.#http = createServer(serve({ ...oauthRoutes(tokens), ...rest }, this.#log))
-    await once(this.#http.listen(0, '127.0.0.1'), 'listening')
+    const rest = { gate, services: iamServices(deps), maxRequestBytes: 1536 * 1024, log: this.#log }
+    this.#http = await listenRest(rest, oauthRoutes(tokens))
     this.#connect()
   }
 
@@ -245,7 +241,7 @@ export class Target {
   }
 
   http(path: string, init: RequestInit): Promise<{ status: number; text: string }> {
-    const { port } = this.#http.address() as AddressInfo
+    const { port } = this.#http
     const pending = fetch(`http://127.0.0.1:${port}${path}`, init)
     return this.wait(
       pending.then(async (response) => ({ status: response.status, text: await response.text() })),
@@ -324,8 +320,7 @@ export class Target {
       await this.advance(1500)
     } finally {
       this.#session.destroy()
-      this.#http.closeAllConnections()
-      this.#http.close()
+      await this.#http.close(0)
       await this.#server.close()
       for (const name of this.#cluster.names) this.#cluster.crash(name)
     }

@@ -14,7 +14,7 @@ describe('readBody', { timeout: 60_000 }, () => {
   before(async () => {
     server = createServer((request, response) => {
       readBody(request, MAX_BYTES).then(
-        (body) => response.end(body === undefined ? 'too large' : `${body.length} bytes`),
+        (body) => response.end(Buffer.isBuffer(body) ? `${body.length} bytes` : 'too large'),
         () => response.destroy(),
       )
     })

@@ -1,7 +1,7 @@
 /** The HTTP routes of a node with `access: iam`, by the access that they require. */
 
-import { REST_PREFIX } from '../../src/api/iam/rest/handler.ts'
 import { ROUTES } from '../../src/api/iam/rest/routes.ts'
+import { REST_PREFIX } from '../../src/api/iam/services.ts'
 
 /** Pages that need no authentication, with the reason. */
 export const PUBLIC_PAGES: Readonly<Record<string, string>> = {

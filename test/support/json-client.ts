@@ -7,17 +7,16 @@ import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import type { DescMethod } from '@bufbuild/protobuf'
-import { JSON_ROUTES } from '../../src/api/chainfire/json-routes.ts'
+import { ETCD_JSON_API } from '../../src/api/chainfire/json-routes.ts'
 import { describeMethod } from '../../src/rpc/message-json.ts'
 
 /** Every path of the gateway, with its method as `package.Service/Method`. */
-export const JSON_PATHS: readonly { path: string; rpc: string; type: DescMethod }[] = [
-  ...JSON_ROUTES,
-].map(([path, route]) => ({
-  path: `/v3/${path}`,
-  rpc: `${route.service}/${route.name}`,
-  type: describeMethod(route),
-}))
+export const JSON_PATHS: readonly { path: string; rpc: string; type: DescMethod }[] =
+  ETCD_JSON_API.routes.map(({ path, rpc }) => ({
+    path: `/v3/${path}`,
+    rpc,
+    type: describeMethod(rpc),
+  }))
 
 export interface JsonOptions {
   readonly version?: 1 | 2

@@ -3,13 +3,8 @@
  * message.
  */
 
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { restRoutes } from '../../src/api/iam/rest/handler.ts'
-import { NOOP_LOG } from '../../src/base/ports.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
-import { serve } from '../../src/rpc/http.ts'
+import { listenRest } from './iam-http.ts'
 import type { IamServer } from './iam-server.ts'
 import { authorizeRequestOf, user } from './policy-requests.ts'
 
@@ -33,12 +28,9 @@ export const overGrpc = async (node: IamServer): Promise<TenantClient> => ({
   close() {},
 })
 
-export async function overHttp({ gate, services }: IamServer): Promise<TenantClient> {
-  const server = createServer(
-    serve(restRoutes({ gate, services, maxRequestBytes: 10_000 }), NOOP_LOG),
-  )
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const base = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1/iam`
+export async function overHttp(node: IamServer): Promise<TenantClient> {
+  const server = await listenRest(node)
+  const base = `http://127.0.0.1:${server.port}/v1/iam`
   async function send(caller: string, path: string, sent?: object) {
     const response = await fetch(`${base}/${path}`, {
       method: sent === undefined ? 'GET' : 'POST',
@@ -63,10 +55,7 @@ export async function overHttp({ gate, services }: IamServer): Promise<TenantCli
       const request = { principal, action, resource: VM, consistency: { full: true } }
       return (await send(caller, 'authorize', request)).allowed === true
     },
-    close() {
-      server.closeAllConnections()
-      server.close()
-    },
+    close: () => void server.close(0),
   }
 }
 

@@ -1,8 +1,13 @@
-/** The paths of etcd's JSON gateway. */
+/** The routes of etcd's JSON gateway: each gRPC method is a POST request. */
 
+import { parseTimeout } from '../../rpc/grpc/deadlines.ts'
 import type { ServiceDefinition } from '../../rpc/grpc/service.ts'
-import { Code } from '../../rpc/grpc/status.ts'
-import type { JsonRoute } from '../../rpc/json/call.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
+import { errorResponse, okResponse } from '../../rpc/json/etcd-responses.ts'
+import { messageText, requestMessage } from '../../rpc/json/messages.ts'
+import { ResponseWriter } from '../../rpc/json/response-writer.ts'
+import type { JsonApi, JsonRoute } from '../../rpc/json/route.ts'
+import { describeMethod } from '../../rpc/message-json.ts'
 import { AuthDefinition } from '../../rpc/proto/etcdserverpb/auth.ts'
 import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
 import { KVDefinition } from '../../rpc/proto/etcdserverpb/kv.ts'
@@ -11,30 +16,67 @@ import { MaintenanceDefinition } from '../../rpc/proto/etcdserverpb/maintenance.
 import { WatchDefinition } from '../../rpc/proto/etcdserverpb/watch.ts'
 import { ElectionDefinition } from '../../rpc/proto/v3electionpb/v3election.ts'
 import { LockDefinition } from '../../rpc/proto/v3lockpb/v3lock.ts'
+import type { HeaderFields } from '../../rpc/transport.ts'
 
-export const JSON_PREFIX = /^\/v3(?:beta)?\//
-
+const METADATA_PREFIX = 'grpc-metadata-'
+const NOT_FOUND = new Status(Code.NOT_FOUND, 'Not Found')
+const NOT_POST = new Status(Code.UNIMPLEMENTED, 'Method Not Allowed')
 /**
- * etcd 3.5 checks no token on a keep-alive, so Patroni treats a 401 there as the loss of its leader
- * lock. After a 200 without a result, it logs in again and moves the lock to a new lease.
+ * Browsers add an Origin header to every POST, and a page cannot remove it. Comparing it with Host
+ * would not be safe: a page can make its own host name resolve to this node.
  */
-const optionsOf = (name: string): Pick<JsonRoute, 'inStreamCode'> =>
-  name === LeaseDefinition.methods.leaseKeepAlive.name ? { inStreamCode: Code.UNAUTHENTICATED } : {}
+const FROM_BROWSER = new Status(
+  Code.PERMISSION_DENIED,
+  'requests from web pages are not accepted; other clients must not send an Origin header',
+)
+
+function metadata(headers: HeaderFields): HeaderFields | Status {
+  if (headers.origin !== undefined) return FROM_BROWSER
+  const timeout = headers['grpc-timeout']
+  if (timeout !== undefined && parseTimeout(timeout) === undefined) {
+    return new Status(Code.INVALID_ARGUMENT, `invalid grpc-timeout: ${timeout}`)
+  }
+  const fields: Record<string, string> = {}
+  for (const [header, value] of Object.entries(headers)) {
+    if (header === 'authorization' || header === 'grpc-timeout') fields[header] = value
+    else if (header.startsWith(METADATA_PREFIX))
+      fields[header.slice(METADATA_PREFIX.length)] = value
+  }
+  return fields
+}
+
+function route(service: string, name: string, path: string): JsonRoute {
+  const rpc = `${service}/${name}`
+  const method = describeMethod(rpc)
+  // etcd 3.5 checks no token on a keep-alive, so Patroni treats a 401 there as the loss of its leader
+  // lock. After a 200 without a result, it logs in again and moves the lock to a new lease.
+  const isKeepAlive = name === LeaseDefinition.methods.leaseKeepAlive.name
+  const inStreamCode = isKeepAlive ? Code.UNAUTHENTICATED : undefined
+  return {
+    verb: 'POST',
+    path,
+    rpc,
+    body: method.methodKind === 'bidi_streaming' ? 'each-object' : 'first-object',
+    metadata,
+    request: (json) => (json instanceof Status ? json : requestMessage(method.input, json)),
+    response: (message) => okResponse(messageText(method.output, message)),
+    error: errorResponse,
+    writer: (http, budget, onDrained) =>
+      new ResponseWriter(http, method, budget, onDrained, inStreamCode),
+  }
+}
 
 /** Every method needs at least one path. */
 function routes<D extends ServiceDefinition>(
   { fullName, methods }: D,
   paths: { readonly [Name in keyof D['methods']]: string | readonly string[] },
-): [string, JsonRoute][] {
+): JsonRoute[] {
   return Object.entries(methods).flatMap(([key, { name }]) =>
-    [paths[key] as string | string[]]
-      .flat()
-      .map((path): [string, JsonRoute] => [path, { service: fullName, name, ...optionsOf(name) }]),
+    [paths[key] as string | string[]].flat().map((path) => route(fullName, name, path)),
   )
 }
 
-/** By the path after `JSON_PREFIX`. */
-export const JSON_ROUTES: ReadonlyMap<string, JsonRoute> = new Map([
+const ROUTES = [
   ...routes(KVDefinition, {
     range: 'kv/range',
     put: 'kv/put',
@@ -94,4 +136,13 @@ export const JSON_ROUTES: ReadonlyMap<string, JsonRoute> = new Map([
     observe: 'election/observe',
     resign: 'election/resign',
   }),
-])
+]
+
+export const ETCD_JSON_API: JsonApi = {
+  routes: ROUTES,
+  pathOf: (target) => target.split('?', 1)[0] as string,
+  noRoute(verbs, { origin }) {
+    if (origin !== undefined) return errorResponse(FROM_BROWSER)
+    return errorResponse(verbs.length === 0 ? NOT_FOUND : NOT_POST)
+  },
+}

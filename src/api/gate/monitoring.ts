@@ -8,8 +8,10 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Clock } from '../../base/ports.ts'
 import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
 import type { HttpHandler } from '../../rpc/http.ts'
+import { headerFieldsOf } from '../../rpc/http1-streams.ts'
+import { SocketPeer } from '../../rpc/transport.ts'
 import type { Gate } from '../access/gate.ts'
-import { errorResponse, toGateCall } from '../iam/rest/http.ts'
+import { errorResponse } from '../iam/rest/errors.ts'
 import { bearerCredentialOf } from '../iam/tokens/authenticator.ts'
 import { HTTP_SERVICE } from './rules.ts'
 
@@ -53,7 +55,12 @@ export const guardMonitoringPage =
   ({ gate, secrets, clock }: MonitoringDeps) =>
   (path: string, page: HttpHandler): HttpHandler =>
   async (http) => {
-    const call = toGateCall(http.request, { service: HTTP_SERVICE, name: path.slice(1) }, 0)
+    const call = {
+      method: { service: HTTP_SERVICE, name: path.slice(1) },
+      fields: headerFieldsOf(http.request),
+      peer: new SocketPeer(http.request.socket),
+      caller: undefined,
+    }
     const credential = bearerCredentialOf(call.fields) ?? ''
     if (isMonitoringToken(credential, secrets, clock.wallMs())) return page(http)
     const rejection = await gate.admit(call, undefined)

@@ -3,14 +3,18 @@
  * rejected with the same messages as in grpc-go.
  */
 
-import type { HeaderFields, StreamReceiver, TransportStream } from '../transport.ts'
+import {
+  DISCARD,
+  type HeaderFields,
+  type StreamReceiver,
+  type TransportStream,
+} from '../transport.ts'
 import { type CallContext, countHandled, countStarted, ServerStream, UnaryCall } from './calls.ts'
 import { Deadlines, parseTimeout } from './deadlines.ts'
 import type { Method } from './service.ts'
 import { Code, Status } from './status.ts'
 
 const ENCODINGS = new Set([undefined, 'identity', 'gzip'])
-const DISCARD: StreamReceiver = { data() {}, end() {}, drained() {}, aborted() {} }
 const NOT_POST: HeaderFields = { ':status': '405', 'content-type': 'text/plain' }
 const NOT_GRPC: HeaderFields = { ':status': '415', 'content-type': 'text/plain' }
 

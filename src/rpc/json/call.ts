@@ -3,12 +3,11 @@
  * of a gRPC call, so flow control and cancellation pass through in both directions.
  */
 
-import type { DescMethod } from '@bufbuild/protobuf'
 import type { Bytes } from '../../base/bytes.ts'
+import type { Log } from '../../base/ports.ts'
 import { PREFIX_BYTES } from '../grpc/framing.ts'
-import type { MethodName } from '../grpc/service.ts'
-import { Code, type CodeNumber, Status } from '../grpc/status.ts'
-import { describeMethod } from '../message-json.ts'
+import { Code, type CodeNumber, OK_TRAILERS, Status } from '../grpc/status.ts'
+import { RequestBody } from '../request-body.ts'
 import type {
   AbortReason,
   HeaderFields,
@@ -18,16 +17,15 @@ import type {
   StreamReceiver,
   TransportStream,
 } from '../transport.ts'
-import { messageText, requestFrame } from './messages.ts'
-import { RequestSplitter } from './request-splitter.ts'
-import { ResponseWriter } from './response-writer.ts'
-import { errorBody, errorHeaders, OK_HEADERS, respond } from './responses.ts'
+import {
+  headersOf,
+  type JsonResponse,
+  type JsonRoute,
+  type RoutedRequest,
+  respond,
+  type StreamWriter,
+} from './route.ts'
 import type { TurnBudget } from './turn-budget.ts'
-
-export interface JsonRoute extends MethodName {
-  /** A stream that fails with this code has the HTTP status 200, even before its first message. */
-  readonly inStreamCode?: CodeNumber
-}
 
 /** State shared by all calls of a gateway. */
 export interface JsonCallContext {
@@ -36,11 +34,11 @@ export interface JsonCallContext {
   /** The size limit of the JSON text of a request message. */
   readonly maxJsonBytes: number
   readonly budget: TurnBudget
+  readonly log: Log
 }
 
-const METADATA_PREFIX = 'grpc-metadata-'
 const UNEXPECTED_EOF = new Status(Code.INVALID_ARGUMENT, 'unexpected EOF')
-const EMPTY_MESSAGE = Buffer.alloc(PREFIX_BYTES)
+const EMPTY_MESSAGE = Buffer.alloc(0)
 
 export class JsonCall implements StreamReceiver, TransportStream {
   readonly fields: HeaderFields
@@ -48,13 +46,17 @@ export class JsonCall implements StreamReceiver, TransportStream {
   readonly #context: JsonCallContext
   readonly #http: TransportStream
   readonly #route: JsonRoute
-  readonly #method: DescMethod
-  readonly #splitter: RequestSplitter
-  #writer: ResponseWriter | undefined
+  readonly #routed: RoutedRequest
+  readonly #body: RequestBody
+  #writer: StreamWriter | undefined
+  /** The parts of a large response, if the route has no writer. */
+  readonly #parts: Bytes[] = []
   /** The gRPC call. It starts with the first message of a stream, or else at the end of the body. */
   #grpc: StreamReceiver | undefined
   /** The message of a call that takes only one. */
   #request: Bytes | undefined
+  #nextPage: Bytes | undefined
+  #hasSentPage = false
   #ignoredBytes = 0
   #bodyEnded = false
   #halfClosed = false
@@ -65,20 +67,34 @@ export class JsonCall implements StreamReceiver, TransportStream {
   /** The gRPC call has ended or was aborted. Its responses may still be unsent. */
   #done = false
 
-  constructor(context: JsonCallContext, route: JsonRoute, http: TransportStream) {
-    this.fields = grpcFields(route, http.fields)
+  constructor(
+    context: JsonCallContext,
+    route: JsonRoute,
+    request: RoutedRequest,
+    metadata: HeaderFields,
+    http: TransportStream,
+  ) {
+    this.fields = {
+      ...metadata,
+      ':method': 'POST',
+      ':path': `/${route.rpc}`,
+      'content-type': 'application/grpc',
+    }
     this.peer = http.peer
     this.#context = context
     this.#http = http
     this.#route = route
-    this.#method = describeMethod(route)
-    this.#splitter = new RequestSplitter(context.maxJsonBytes)
+    this.#routed = request
+    this.#body = new RequestBody(context.maxJsonBytes)
+    // Content-Length alone may exceed the limit.
+    const tooLarge = route.body === 'whole' ? this.#nextJson() : undefined
+    if (tooLarge !== undefined) this.#onMessage(tooLarge)
   }
 
   data(chunk: Bytes): void {
     if (this.#done) return
     if (this.#request === undefined) {
-      this.#splitter.add(chunk)
+      this.#body.add(chunk)
       this.#read()
       return
     }
@@ -95,17 +111,23 @@ export class JsonCall implements StreamReceiver, TransportStream {
 
   drained(): void {
     this.#writer?.drained()
+    this.#requestPage()
   }
 
   aborted(reason: AbortReason): void {
     this.#writer?.discard()
+    this.#nextPage = undefined
     this.#abortCall(reason)
   }
 
   sendHeaders(): void {}
 
   sendData(bytes: Bytes): boolean {
-    return this.#done || this.#responses().write(bytes)
+    if (this.#done) return true
+    const writer = this.#streamWriter()
+    if (writer !== undefined) return writer.write(bytes)
+    this.#parts.push(bytes)
+    return true
   }
 
   sendTrailers(trailers: HeaderFields): void {
@@ -113,8 +135,11 @@ export class JsonCall implements StreamReceiver, TransportStream {
     this.#done = true
     const code = Number(trailers['grpc-status']) as CodeNumber
     const message = decodeURIComponent(trailers['grpc-message'] ?? '')
-    if (code === this.#route.inStreamCode) this.#responses().start()
-    this.#responses().end(code === Code.OK ? undefined : new Status(code, message))
+    const error = code === Code.OK ? undefined : new Status(code, message)
+    const writer = this.#streamWriter()
+    if (writer !== undefined) writer.end(error)
+    else if (error !== undefined) this.#fail(error)
+    else this.#respond(Buffer.concat(this.#parts.splice(0)))
   }
 
   sendTrailersOnly(headers: HeaderFields): void {
@@ -125,8 +150,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
   sendResponse(_headers: HeaderFields, frame: Bytes): void {
     if (this.#done) return
     this.#done = true
-    const text = messageText(this.#method.output, frame.subarray(PREFIX_BYTES))
-    respond(this.#http, OK_HEADERS, text)
+    this.#respond(frame)
   }
 
   reset(code: ResetCode): void {
@@ -146,11 +170,54 @@ export class JsonCall implements StreamReceiver, TransportStream {
     this.#read()
   }
 
-  #responses(): ResponseWriter {
-    this.#writer ??= new ResponseWriter(this.#http, this.#method, this.#context.budget, () => {
+  #streamWriter(): StreamWriter | undefined {
+    this.#writer ??= this.#route.writer?.(this.#http, this.#context.budget, () => {
       if (!this.#done) this.#grpc?.drained()
     })
     return this.#writer
+  }
+
+  #respond(frame: Bytes): void {
+    const message = frame.subarray(PREFIX_BYTES)
+    const response = this.#guarded(() => this.#route.response(message, this.#routed))
+    if (response instanceof Status) this.#fail(response)
+    else if (response.next !== undefined || this.#hasSentPage) this.#sendPage(response)
+    else respond(this.#http, response)
+  }
+
+  #sendPage(page: JsonResponse): void {
+    if (!this.#hasSentPage) this.#http.sendHeaders(headersOf(page))
+    this.#hasSentPage = true
+    this.#nextPage = page.next
+    const writable = this.#http.sendData(Buffer.from(page.body))
+    if (page.next === undefined) this.#http.sendTrailers(OK_TRAILERS)
+    // In a later turn, so that a disconnect is noticed even if all pages are empty.
+    else if (writable) setImmediate(() => this.#requestPage())
+  }
+
+  #requestPage(): void {
+    const request = this.#nextPage
+    if (request === undefined) return
+    this.#nextPage = undefined
+    this.#grpc = undefined
+    this.#done = false
+    this.#call().data(framed(request))
+    this.#call().end()
+  }
+
+  #fail(status: Status): void {
+    if (this.#hasSentPage) this.#http.reset('internal')
+    else respond(this.#http, this.#route.error(status))
+  }
+
+  /** An exception in a route is a bug, which must not reach the transport. */
+  #guarded<T>(convert: () => T): T | Status {
+    try {
+      return convert()
+    } catch (error) {
+      this.#context.log.error({ error, path: this.#route.path }, 'HTTP handler failed')
+      return new Status(Code.UNKNOWN, error instanceof Error ? error.message : String(error))
+    }
   }
 
   readonly #read = (): void => {
@@ -178,33 +245,37 @@ export class JsonCall implements StreamReceiver, TransportStream {
     while (this.#request === undefined) {
       if (this.#done || this.#paused) return false
       if (!budget.allows(this.#read)) return false
-      const json = this.#splitter.next()
+      const json = this.#nextJson()
       if (json === undefined) break
-      if (json instanceof Status) this.#reject(json)
-      else this.#onMessage(json)
+      this.#onMessage(json)
     }
     return true
   }
 
-  #onMessage(json: Buffer): void {
-    this.#context.budget.spend(json.length)
-    const frame = requestFrame(this.#method.input, json)
-    if (frame instanceof Status) this.#reject(frame)
-    else if (this.#method.methodKind !== 'bidi_streaming') this.#request = frame
-    else this.#call().data(frame)
+  #nextJson(): Buffer | Status | undefined {
+    if (this.#route.body !== 'whole') return this.#body.next()
+    return this.#body.whole(this.#bodyEnded, this.#routed.headers['content-length'])
+  }
+
+  #onMessage(json: Buffer | Status): void {
+    if (!(json instanceof Status)) this.#context.budget.spend(json.length)
+    const message = this.#guarded(() => this.#route.request(json, this.#routed))
+    if (message instanceof Status) this.#reject(message)
+    else if (this.#route.body !== 'each-object') this.#request = message
+    else this.#call().data(framed(message))
   }
 
   #halfClose(): void {
     if (this.#halfClosed) return
     this.#halfClosed = true
-    if (this.#splitter.partial) {
+    if (this.#body.partial) {
       this.#reject(UNEXPECTED_EOF)
       return
     }
-    if (this.#method.methodKind !== 'bidi_streaming') {
+    if (this.#route.body !== 'each-object') {
       const request = this.#request ?? EMPTY_MESSAGE
       this.#request = EMPTY_MESSAGE
-      this.#call().data(request)
+      this.#call().data(framed(request))
     }
     this.#call().end()
   }
@@ -216,8 +287,9 @@ export class JsonCall implements StreamReceiver, TransportStream {
 
   /** Ends the call because its body is invalid. */
   #reject(status: Status): void {
-    if (this.#grpc === undefined) respond(this.#http, errorHeaders(status), errorBody(status))
-    else this.#responses().end(status)
+    const writer = this.#grpc && this.#streamWriter()
+    if (writer === undefined) this.#fail(status)
+    else writer.end(status)
     this.#abortCall('reset-by-peer')
   }
 
@@ -228,15 +300,10 @@ export class JsonCall implements StreamReceiver, TransportStream {
   }
 }
 
-function grpcFields({ service, name }: MethodName, headers: HeaderFields): HeaderFields {
-  const fields: Record<string, string> = {}
-  for (const [header, value] of Object.entries(headers)) {
-    if (header === 'authorization' || header === 'grpc-timeout') fields[header] = value
-    else if (header.startsWith(METADATA_PREFIX))
-      fields[header.slice(METADATA_PREFIX.length)] = value
-  }
-  fields[':method'] = 'POST'
-  fields[':path'] = `/${service}/${name}`
-  fields['content-type'] = 'application/grpc'
-  return fields
+function framed(message: Bytes): Bytes {
+  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
+  frame[0] = 0
+  frame.writeUInt32BE(message.length, 1)
+  frame.set(message, PREFIX_BYTES)
+  return frame
 }

@@ -11,7 +11,6 @@ import {
   toJsonString,
 } from '@bufbuild/protobuf'
 import type { Bytes } from '../../base/bytes.ts'
-import { PREFIX_BYTES } from '../grpc/framing.ts'
 import { Code, Status } from '../grpc/status.ts'
 
 const READ = { ignoreUnknownFields: true }
@@ -19,22 +18,16 @@ const WRITE = { useProtoFieldName: true }
 /** Converting millions of digits to a bigint would block the thread for seconds. */
 const MAX_INTEGER_CHARACTERS = 4096
 
-/** Returns a length-prefixed message, or INVALID_ARGUMENT. */
-export function requestFrame(type: DescMessage, json: Buffer): Bytes | Status {
+/** Returns the encoded message, or INVALID_ARGUMENT. */
+export function requestMessage(type: DescMessage, json: Buffer): Bytes | Status {
   if (!isUtf8(json)) return new Status(Code.INVALID_ARGUMENT, 'the request is not valid UTF-8')
-  let message: Bytes
   try {
     const value = parse(json.toString())
     if (json.length > MAX_INTEGER_CHARACTERS) checkIntegerLengths(type, value)
-    message = toBinary(type, fromJson(type, value, READ))
+    return toBinary(type, fromJson(type, value, READ))
   } catch (error) {
     return new Status(Code.INVALID_ARGUMENT, error instanceof Error ? error.message : String(error))
   }
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
-  frame[0] = 0
-  frame.writeUInt32BE(message.length, 1)
-  frame.set(message, PREFIX_BYTES)
-  return frame
 }
 
 /** Fields with default values are omitted. */

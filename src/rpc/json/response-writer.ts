@@ -1,22 +1,25 @@
-/** Writes a call's responses as JSON, as fast as the client reads them and the turn budget allows. */
+/** Writes a call's responses as etcd's gateway does, as fast as the client reads them and the turn budget allows. */
 
 import type { DescMethod } from '@bufbuild/protobuf'
 import type { Bytes } from '../../base/bytes.ts'
-import { OK_TRAILERS, type Status } from '../grpc/status.ts'
+import { type CodeNumber, OK_TRAILERS, type Status } from '../grpc/status.ts'
 import type { TransportStream } from '../transport.ts'
+import { errorResponse, okResponse, streamErrorBody } from './etcd-responses.ts'
 import { END_OF_MESSAGE, ResponseText } from './response-text.ts'
-import { errorBody, errorHeaders, OK_HEADERS, respond, streamErrorBody } from './responses.ts'
+import { headersOf, respond, type StreamWriter } from './route.ts'
 import type { TurnBudget } from './turn-budget.ts'
 
 const UNARY_CHUNK_BYTES = 64 * 1024
 /** Some clients, such as etcd3gw, expect each message of a stream in one chunk. */
 const STREAM_CHUNK_BYTES = 4 * 1024 * 1024
+const OK_HEADERS = headersOf(okResponse(''))
 
-export class ResponseWriter {
+export class ResponseWriter implements StreamWriter {
   readonly #http: TransportStream
   readonly #budget: TurnBudget
   readonly #onDrained: () => void
   readonly #isStream: boolean
+  readonly #inStreamCode: CodeNumber | undefined
   /** Undefined once the response has ended. */
   #source: ResponseText | undefined
   #chunk = ''
@@ -27,12 +30,15 @@ export class ResponseWriter {
   #needsDrain = false
   #outcome: { readonly error: Status | undefined } | undefined
 
+  /** A stream that fails with `inStreamCode` has the HTTP status 200, even before its first message. */
   constructor(
     http: TransportStream,
     method: DescMethod,
     budget: TurnBudget,
     onDrained: () => void,
+    inStreamCode?: CodeNumber,
   ) {
+    this.#inStreamCode = inStreamCode
     this.#http = http
     this.#budget = budget
     this.#onDrained = onDrained
@@ -41,31 +47,28 @@ export class ResponseWriter {
   }
 
   /** Sends the status 200, unless it was sent. */
-  start(): void {
+  #start(): void {
     if (!this.#headersSent) this.#http.sendHeaders(OK_HEADERS)
     this.#headersSent = true
   }
 
-  /** Takes part of a length-prefixed message. Returns false under backpressure: wait for `onDrained`. */
   write(bytes: Bytes): boolean {
     this.#source?.add(bytes)
     this.#needsDrain ||= !this.#convert()
     return !this.#needsDrain
   }
 
-  /** Ends the response after the messages written so far. */
   end(error: Status | undefined): void {
+    if (error !== undefined && error.code === this.#inStreamCode) this.#start()
     this.#outcome ??= { error }
     this.#resume()
   }
 
-  /** The client has read what was sent. */
   drained(): void {
     this.#writable = true
     this.#resume()
   }
 
-  /** Drops what was not sent. */
   discard(): void {
     this.#source = undefined
     this.#chunk = ''
@@ -106,16 +109,16 @@ export class ResponseWriter {
   }
 
   #flush(): void {
-    this.start()
+    this.#start()
     this.#writable = this.#http.sendData(Buffer.from(this.#chunk))
     this.#chunk = ''
   }
 
   #finish(error: Status | undefined): void {
     this.discard()
-    const headers = error ? errorHeaders(error) : OK_HEADERS
+    const headers = error ? headersOf(errorResponse(error)) : OK_HEADERS
     if (error && !this.#isStream && !this.#headersSent) {
-      respond(this.#http, headers, errorBody(error))
+      respond(this.#http, errorResponse(error))
       return
     }
     // A stream is chunked even if it fails at once, because clients read it by its chunks.

@@ -1,16 +1,16 @@
 /** IAM's REST API: records, ETags, pagination, decisions, audit export and errors. */
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { createServer } from 'node:http'
-import { type AddressInfo, connect } from 'node:net'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate, setTimeout } from 'node:timers/promises'
-import { auditLines, restRoutes } from '../../../src/api/iam/rest/handler.ts'
+import type { Gate } from '../../../src/api/access/gate.ts'
+import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { ROUTES } from '../../../src/api/iam/rest/routes.ts'
-import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { service } from '../../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
-import { serve } from '../../../src/rpc/http.ts'
+import type { Listener } from '../../../src/rpc/listener.ts'
+import { IamAuditDefinition, ListAuditResponse } from '../../../src/rpc/proto/iam/v1/audit.ts'
+import { listenRest } from '../../support/iam-http.ts'
 import { type IamServer, startIamServer } from '../../support/iam-server.ts'
 import { account, binding, user } from '../../support/policy-requests.ts'
 import { RPCS } from '../../support/rpcs.ts'
@@ -29,79 +29,66 @@ interface JsonResponse {
   readonly body: any
 }
 
-it('an export is aborted, not completed, if the permission is lost midway', async (context) => {
-  const page = (number: string, next: string) => ({
-    node: 'n1',
-    records: [{ number }],
-    damaged: [],
-    next,
+/** Serves an endless audit log, whose page N has only the damaged records `damagedOf(N)`. */
+async function endlessExport(t: TestContext, gate: Gate, damagedOf: (from: bigint) => bigint[]) {
+  const requested: bigint[] = []
+  const audit = service(IamAuditDefinition, {
+    async listAudit({ from }) {
+      requested.push(from)
+      const empty = ListAuditResponse.decode(new Uint8Array())
+      return { ...empty, node: 'n1', damaged: damagedOf(from), next: from + 1n }
+    },
   })
-  const laterPages = [page('2', '3'), new Status(Code.PERMISSION_DENIED, 'no more')]
-  const requested: string[] = []
-  const pages = {
-    '/lines': async () => ({
-      status: 200,
-      type: 'application/x-ndjson',
-      body: auditLines(page('1', '2'), async (from) => {
-        requested.push(from)
-        return laterPages.shift() as Status
-      }),
-    }),
+  const server = await listenRest({ gate, services: [audit] })
+  t.after(() => server.close(0))
+  const abort = new AbortController()
+  const url = `http://127.0.0.1:${server.port}/v1/iam/audit/export`
+  return { requested, abort, response: await fetch(url, { signal: abort.signal }) }
+}
+
+/** Resolves once no page was requested during 1,000 turns of the event loop. */
+async function untilIdle(requested: readonly bigint[]): Promise<void> {
+  for (let seen = -1; seen !== requested.length; ) {
+    seen = requested.length
+    assert.ok(seen < 5_000, 'the export does not stop')
+    for (let i = 0; i < 1_000; i++) await setImmediate()
   }
-  const server = createServer(serve(pages, NOOP_LOG))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  context.after(() => {
-    server.closeAllConnections()
-    server.close()
-  })
-  const { port } = server.address() as AddressInfo
-  const response = await fetch(`http://127.0.0.1:${port}/lines`)
+}
+
+it('an export is aborted, not completed, if the permission is lost midway', async (t) => {
+  let calls = 0
+  const gate = { admit: () => (++calls > 2 ? new Status(Code.PERMISSION_DENIED, 'no') : undefined) }
+  const { response, requested } = await endlessExport(t, gate, (from) => [from])
   let received = ''
   await assert.rejects(async () => {
     for await (const piece of response.body ?? []) received += Buffer.from(piece).toString()
   })
-  assert.equal(received, '{"node":"n1","number":"1"}\n{"node":"n1","number":"2"}\n')
-  assert.deepEqual(requested, ['2', '3'])
+  const line = (number: number) => `{"node":"n1","number":"${number}","damaged":true}\n`
+  assert.equal(received, line(0) + line(1))
+  assert.deepEqual(requested, [0n, 1n])
 })
 
-it('an export stops when the client disconnects, even if no record matches', async (context) => {
-  const emptyPage = { node: 'n1', records: [], damaged: [], next: '2' }
-  let reads = 0
-  const pages = {
-    '/lines': async () => ({
-      status: 200,
-      type: 'application/x-ndjson',
-      body: auditLines(emptyPage, async () => {
-        reads++
-        await setImmediate()
-        return reads < 1_000 ? emptyPage : { ...emptyPage, next: '0' }
-      }),
-    }),
-  }
-  const server = createServer(serve(pages, NOOP_LOG))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  context.after(() => {
-    server.closeAllConnections()
-    server.close()
+it('an export stops when the client disconnects, even if no record matches', async (t) => {
+  const { requested, abort } = await endlessExport(t, OPEN_GATE, () => [])
+  while (requested.length < 10) await setImmediate()
+  abort.abort()
+  await untilIdle(requested)
+})
+
+it('an export of large pages waits for a client that does not read', async (t) => {
+  const page = new Array(10_000).fill(2n ** 60n)
+  const { requested, response } = await endlessExport(t, OPEN_GATE, (from) => {
+    assert.ok(from < 100n)
+    return page
   })
-  const { port } = server.address() as AddressInfo
-  const socket = connect(port, '127.0.0.1')
-  const [requestEvent] = await Promise.all([
-    once(server, 'request'),
-    once(socket, 'connect').then(() => socket.write('GET /lines HTTP/1.1\r\nhost: x\r\n\r\n')),
-  ])
-  while (reads < 10) await setImmediate()
-  socket.destroy()
-  const [, response] = requestEvent
-  if (!response.closed) await once(response, 'close')
-  for (let i = 0; i < 10; i++) await setImmediate()
-  const readsAfterClose = reads
-  for (let i = 0; i < 100; i++) await setImmediate()
-  assert.equal(reads, readsAfterClose)
+  await untilIdle(requested)
+  const stalledAt = requested.length
+  for await (const _ of response.body ?? []) if (requested.length > stalledAt + 1) return
+  assert.fail('the export ended')
 })
 
 describe('IAM over HTTP', { timeout: 120_000 }, () => {
-  const server = createServer()
+  let server: Listener
   let node: IamServer
   let base: string
 
@@ -110,14 +97,11 @@ describe('IAM over HTTP', { timeout: 120_000 }, () => {
       ...['root', 'bob'].map(account),
       binding('root', user('root'), 'SystemAdmin'),
     )
-    const { gate, services } = node
-    server.on('request', serve(restRoutes({ gate, services, maxRequestBytes: 10_000 }), NOOP_LOG))
-    await once(server.listen(0, '127.0.0.1'), 'listening')
-    base = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1/iam`
+    server = await listenRest(node)
+    base = `http://127.0.0.1:${server.port}/v1/iam`
   })
   after(async () => {
-    server.closeAllConnections()
-    server.close()
+    await server.close(0)
     await node.close()
   })
 

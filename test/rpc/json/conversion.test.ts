@@ -5,19 +5,21 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { fromJson, type JsonObject, toBinary } from '@bufbuild/protobuf'
 import fc from 'fast-check'
+import { ETCD_JSON_API } from '../../../src/api/chainfire/json-routes.ts'
+import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
 import { JsonCall } from '../../../src/rpc/json/call.ts'
-import { messageText, requestFrame } from '../../../src/rpc/json/messages.ts'
-import { MAX_DEPTH, MAX_VALUES, RequestSplitter } from '../../../src/rpc/json/request-splitter.ts'
+import { messageText, requestMessage } from '../../../src/rpc/json/messages.ts'
 import { END_OF_MESSAGE, ResponseText } from '../../../src/rpc/json/response-text.ts'
 import { ResponseWriter } from '../../../src/rpc/json/response-writer.ts'
 import { TurnBudget } from '../../../src/rpc/json/turn-budget.ts'
 import { describeMethod } from '../../../src/rpc/message-json.ts'
+import { MAX_DEPTH, MAX_VALUES, RequestBody } from '../../../src/rpc/request-body.ts'
 import type { TransportStream } from '../../../src/rpc/transport.ts'
 import { frame } from '../../support/raw-grpc.ts'
 
 const methodOf = (service: string, name: string) =>
-  describeMethod({ service: `etcdserverpb.${service}`, name })
+  describeMethod(`etcdserverpb.${service}/${name}`)
 
 function* chunksOf(bytes: Buffer, sizes: readonly number[]): Generator<Buffer> {
   for (let from = 0, i = 0; from < bytes.length; i++) {
@@ -28,7 +30,7 @@ function* chunksOf(bytes: Buffer, sizes: readonly number[]): Generator<Buffer> {
 }
 
 function split(chunks: Iterable<Buffer>, maxBytes = 1e6): string[] {
-  const splitter = new RequestSplitter(maxBytes)
+  const splitter = new RequestBody(maxBytes)
   const objects: string[] = []
   for (const chunk of chunks) {
     splitter.add(chunk)
@@ -66,8 +68,8 @@ test('the limits apply to each object, before it is complete', () => {
 test('a 64-bit integer keeps its digits, also as a JSON number', () => {
   const { input } = methodOf('Lease', 'LeaseGrant')
   for (const id of ['9223372036854775807', '-9007199254740993']) {
-    const bytes = requestFrame(input, Buffer.from(`{"ID":${id}}`)) as Uint8Array
-    assert.equal(messageText(input, bytes.subarray(5)), `{"ID":"${id}"}`)
+    const bytes = requestMessage(input, Buffer.from(`{"ID":${id}}`)) as Uint8Array
+    assert.equal(messageText(input, bytes), `{"ID":"${id}"}`)
   }
 })
 
@@ -75,7 +77,7 @@ test('a very long integer is rejected before it is converted, but not a value of
   const { input } = methodOf('KV', 'Txn')
   const digits = '9'.repeat(100_000)
   const convert = (put: object) =>
-    requestFrame(input, Buffer.from(JSON.stringify({ success: [{ requestPut: put }] })))
+    requestMessage(input, Buffer.from(JSON.stringify({ success: [{ requestPut: put }] })))
   assert.match((convert({ lease: digits }) as Status).message, /PutRequest.lease is too long/)
   assert.ok(convert({ value: digits, other: digits }) instanceof Uint8Array)
 })
@@ -154,9 +156,11 @@ test('the unary requests of a thread take turns too', async () => {
   const http = { fields: {}, pause() {}, resume() {} } as unknown as TransportStream
   let ended = 0
   const open = () => ({ data() {}, end: () => void ended++, drained() {}, aborted() {} })
-  const context = { open, maxJsonBytes: 1e6, budget: new TurnBudget() }
+  const context = { open, maxJsonBytes: 1e6, budget: new TurnBudget(), log: NOOP_LOG }
+  const put = ETCD_JSON_API.routes.find(({ path }) => path === 'kv/put')
+  assert.ok(put)
   for (let i = 0; i < 10; i++) {
-    const call = new JsonCall(context, { service: 'etcdserverpb.KV', name: 'Put' }, http)
+    const call = new JsonCall(context, put, { id: '', headers: {} }, {}, http)
     call.data(body)
     call.end()
   }

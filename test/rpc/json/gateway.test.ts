@@ -6,7 +6,7 @@ import { connect } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { JSON_PREFIX, JSON_ROUTES } from '../../../src/api/chainfire/json-routes.ts'
+import { etcdJsonGateway } from '../../../src/api/server.ts'
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import { ConnectionSlots } from '../../../src/rpc/connection-slots.ts'
 import { GrpcServer } from '../../../src/rpc/grpc/server.ts'
@@ -14,7 +14,6 @@ import { type Call, type StreamingCall, service } from '../../../src/rpc/grpc/se
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
 import { MAX_PIPELINED_REQUESTS } from '../../../src/rpc/http1-streams.ts'
-import { JsonGateway } from '../../../src/rpc/json/gateway.ts'
 import { Listener } from '../../../src/rpc/listener.ts'
 import { KVDefinition } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
 import {
@@ -92,12 +91,7 @@ async function start(t: TestContext, version: 1 | 2) {
     },
     [kv, lease, watch],
   )
-  const gateway = new JsonGateway({
-    prefix: JSON_PREFIX,
-    routes: JSON_ROUTES,
-    maxMessageBytes: MIB,
-    open: (stream) => server.open(stream),
-  })
+  const gateway = etcdJsonGateway(server, { maxMessageBytes: MIB, log: NOOP_LOG })
   const open = gateway.open.bind(gateway)
   t.mock.method(gateway, 'open', (stream: TransportStream): StreamReceiver => {
     const receiver = open(stream)

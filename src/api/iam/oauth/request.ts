@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http'
 import type { Outcome, Problem } from '../../../core/iam/outcome.ts'
+import { Status } from '../../../rpc/grpc/status.ts'
 import { readBody } from '../../../rpc/http.ts'
 import type {
   AuditedTokenService,
@@ -63,7 +64,7 @@ export async function readForm(request: IncomingMessage): Promise<Form> {
     throw new OAuthError('invalid_request', 'send the fields as application/x-www-form-urlencoded')
   }
   const body = await readBody(request, MAX_FORM_BYTES)
-  if (body === undefined) throw new OAuthError('invalid_request', 'the request is too large')
+  if (body instanceof Status) throw new OAuthError('invalid_request', 'the request is too large')
   const form = new Map<string, string>()
   for (const [name, value] of new URLSearchParams(body.toString('utf8'))) {
     if (form.has(name)) throw new OAuthError('invalid_request', `${name} appears twice`)

@@ -6,7 +6,15 @@
 import { RECORD_KINDS } from '../../../core/iam/policy/records.ts'
 import { InvalidField } from '../../../formats/iam/fields.ts'
 import type { JsonFields } from '../../../rpc/message-json.ts'
-import type { RestRequest } from './http.ts'
+
+export interface RestRequest {
+  /** The text matched by the route's `*`, or empty. */
+  readonly id: string
+  readonly query: JsonFields
+  readonly body: JsonFields
+  /** From `If-Match`; undefined matches any revision. */
+  readonly revision: string | undefined
+}
 
 export interface Route {
   readonly verb: 'GET' | 'POST' | 'PUT' | 'DELETE'

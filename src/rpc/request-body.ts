@@ -1,10 +1,11 @@
 /**
- * Splits a request body into its JSON objects. It bounds their size, depth and number of values
- * before they are parsed, and leaves all other checks to the parser.
+ * Holds the unfinished body of an HTTP request, for the JSON gateway and for `readBody`. It yields the
+ * whole body, or splits it into JSON objects. It bounds their size, depth and number of values before
+ * they are parsed, and leaves all other checks to the parser.
  */
 
-import type { Bytes } from '../../base/bytes.ts'
-import { Code, Status } from '../grpc/status.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { Code, Status } from './grpc/status.ts'
 
 /** Protobuf allows 100 levels of messages, and a list adds one level to each. */
 export const MAX_DEPTH = 200
@@ -23,7 +24,7 @@ const NOT_AN_OBJECT = invalid('a request must be a JSON object')
 const TOO_DEEP = invalid(`a request must not be nested more than ${MAX_DEPTH} deep`)
 const TOO_MANY_VALUES = invalid(`a request must not have more than ${MAX_VALUES} JSON values`)
 
-export class RequestSplitter {
+export class RequestBody {
   readonly #maxBytes: number
   #buffer: Buffer = EMPTY
   /** The current object starts at `#from`. Bytes up to `#to` were received. */
@@ -34,7 +35,7 @@ export class RequestSplitter {
   #values = 0
   #inString = false
 
-  /** `maxBytes` limits the text of one object. */
+  /** `maxBytes` limits the whole body, or the text of one object. */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes
   }
@@ -44,13 +45,26 @@ export class RequestSplitter {
     return this.#depth > 0
   }
 
-  /** Copies the chunk. Call `next` afterwards. */
+  /** Copies the chunk. Call `whole` or `next` afterwards. */
   add(chunk: Bytes): void {
     if (this.#to + chunk.length > this.#buffer.length) {
       this.#moveTo(Buffer.allocUnsafe(2 * (this.#to - this.#from) + chunk.length))
     }
     this.#buffer.set(chunk, this.#to)
     this.#to += chunk.length
+  }
+
+  /**
+   * Returns the body once it has ended, and until then undefined. Returns a status as soon as the body
+   * or its Content-Length exceeds the limit.
+   */
+  whole(hasEnded: boolean, contentLength = '0'): Buffer | Status | undefined {
+    const isTooLarge = Math.max(this.#to, Number(contentLength)) > this.#maxBytes
+    if (!isTooLarge && !hasEnded) return undefined
+    const body = this.#buffer.subarray(0, this.#to)
+    this.#buffer = EMPTY
+    this.#to = 0
+    return isTooLarge ? invalid(`must be at most ${this.#maxBytes} bytes`) : body
   }
 
   /** Returns the next object, undefined if more bytes are needed, or a status that must end the call. */

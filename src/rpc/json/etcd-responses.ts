@@ -1,14 +1,18 @@
-/** The gateway's HTTP responses. Errors have the bodies and statuses of etcd 3.5. */
+/** The HTTP responses of etcd's gateway. Errors have the bodies and statuses of etcd 3.5. */
 
 import { STATUS_CODES } from 'node:http'
-import { Code, type CodeNumber, OK_TRAILERS, percentEncode, type Status } from '../grpc/status.ts'
-import type { HeaderFields, TransportStream } from '../transport.ts'
+import { Code, type CodeNumber, percentEncode, type Status } from '../grpc/status.ts'
+import type { HttpResponse } from '../http.ts'
 
-export const OK_HEADERS: HeaderFields = {
-  ':status': '200',
-  'content-type': 'application/json',
-  'grpc-metadata-content-type': 'application/grpc',
-}
+const JSON_TYPE = 'application/json'
+const OK_HEADERS = { 'grpc-metadata-content-type': 'application/grpc' }
+
+export const okResponse = (body: string): HttpResponse => ({
+  status: 200,
+  type: JSON_TYPE,
+  body,
+  headers: OK_HEADERS,
+})
 
 const HTTP_STATUSES: Readonly<Record<CodeNumber, number>> = {
   [Code.OK]: 200,
@@ -31,8 +35,12 @@ const HTTP_STATUSES: Readonly<Record<CodeNumber, number>> = {
 }
 
 /** Clients read either `error` or `message`, depending on the etcd version they were written for. */
-export const errorBody = ({ code, message }: Status): string =>
-  JSON.stringify({ error: message, code, message })
+export const errorResponse = ({ code, message }: Status): HttpResponse => ({
+  status: HTTP_STATUSES[code],
+  type: JSON_TYPE,
+  body: JSON.stringify({ error: message, code, message }),
+  headers: code === Code.UNAUTHENTICATED ? { 'www-authenticate': percentEncode(message) } : {},
+})
 
 /** The last line of a stream that failed. Clients read either `grpc_code` or `code`. */
 export function streamErrorBody({ code, message }: Status): string {
@@ -45,18 +53,4 @@ export function streamErrorBody({ code, message }: Status): string {
     code,
   }
   return `${JSON.stringify({ error })}\n`
-}
-
-export function errorHeaders({ code, message }: Status): HeaderFields {
-  return {
-    ':status': String(HTTP_STATUSES[code]),
-    'content-type': 'application/json',
-    ...(code === Code.UNAUTHENTICATED && { 'www-authenticate': percentEncode(message) }),
-  }
-}
-
-/** Sends a complete response. */
-export function respond(stream: TransportStream, headers: HeaderFields, text: string): void {
-  const body = Buffer.from(text)
-  stream.sendResponse({ ...headers, 'content-length': String(body.length) }, body, OK_TRAILERS)
 }
