@@ -176,7 +176,7 @@ const PACKAGES = {
     'sim/engine/faults',
     'src/actors/index.ts',
     'src/actors/durable',
-    'src/cli/service/config-file.ts',
+    'src/cli/service/environment.ts',
     'bench/actors.ts',
   ],
   asn1js: ['src/cli'],

@@ -6,10 +6,12 @@ import type { Command } from 'commander'
 import {
   type ClusterFlags,
   CommandError,
+  checkName,
   connectOptionsOf,
   EXIT,
   openLog,
   parseDurationMs,
+  printSetup,
   type Session,
   shutdownSignal,
   useLocalNode,
@@ -18,21 +20,20 @@ import {
 } from 'plasma/cli'
 import { stringify } from 'yaml'
 import { cluster, type Status } from './actors.ts'
-import { kubeconfigOf } from './kubeconfig.ts'
+import { kubeconfigOf } from './api-client.ts'
 import { parseKey } from './names.ts'
-import { issueToken, statusOf, summaryOf, type WaitOptions, waitFor } from './planes.ts'
+import { issueToken, statusOf, summaryOf, waitForPhase } from './planes.ts'
 import { loadServerConfig } from './server/config.ts'
 import { runServer } from './server/server.ts'
 import { type SetupFlags, setUp } from './setup.ts'
 
 const EXEC_API = 'client.authentication.k8s.io/v1'
-const NAME = ['<org/project/name>', 'the control plane'] as const
-const COLUMNS = [
-  ['name', 'left'],
-  ['phase', 'left'],
-  ['url', 'left'],
-  ['error', 'left'],
+const NAME = [
+  '<org/project/name>',
+  'the control plane',
+  (text: string) => checkName(text, 'ORG/PROJECT/NAME'),
 ] as const
+const COLUMNS = ['name', 'phase', 'url', 'error']
 
 interface WaitFlags extends ClusterFlags {
   readonly wait: boolean
@@ -73,31 +74,23 @@ export function defineCommand(k8s: Command): void {
     )
 }
 
-function checkKey(key: string): void {
-  if (parseKey(key) !== undefined) return
-  throw new CommandError(
-    `${key} is not ORG/PROJECT/NAME; each part has up to 63 lowercase letters, digits and inner dashes`,
-  )
-}
-
 const notFound = (key: string): CommandError =>
   new CommandError(`control plane ${key} does not exist`, EXIT.notFound)
-
-const waitOptionsOf = ({ timeout }: WaitFlags, key: string): WaitOptions => ({
-  timeoutMs: parseDurationMs('--timeout', timeout),
-  onProgress: (summary) => console.error(`${key} is ${summary}`),
-})
 
 const rowOf = (key: string, { ca: _ca, ...status }: Status) => ({ name: key, ...status })
 
 async function create({ client, out }: Session, flags: WaitFlags, key: string): Promise<void> {
-  checkKey(key)
-  const options = waitOptionsOf(flags, key)
+  const timeoutMs = parseDurationMs('--timeout', flags.timeout)
+  if (parseKey(key) === undefined) {
+    throw new CommandError(
+      `each part of ${key} must have up to 63 lowercase letters, digits and inner dashes`,
+    )
+  }
   if (!(await client.actor(cluster, key).create())) {
     throw new CommandError(`control plane ${key} already exists`, EXIT.mismatch)
   }
   if (!flags.wait) return out.result({ name: key, phase: 'pending' }, `${key} is pending`)
-  const status = await waitFor(client, key, ['ready', 'rejected', 'deleting'], options)
+  const status = await waitForPhase(client, key, ['ready', 'rejected', 'deleting'], { timeoutMs })
   if (status === undefined) throw notFound(key)
   if (status.phase !== 'ready') throw new CommandError(`${key} is ${summaryOf(status)}`)
   const next = `to use it: plasma k8s kubeconfig ${key} > kubeconfig`
@@ -105,31 +98,25 @@ async function create({ client, out }: Session, flags: WaitFlags, key: string): 
 }
 
 async function remove({ client, out }: Session, flags: WaitFlags, key: string): Promise<void> {
-  checkKey(key)
-  const options = waitOptionsOf(flags, key)
+  const timeoutMs = parseDurationMs('--timeout', flags.timeout)
   if (!(await client.actor(cluster, key).delete())) throw notFound(key)
   if (!flags.wait) return out.result({ name: key, phase: 'deleting' }, `${key} is deleting`)
   // Any other phase belongs to a new control plane with this name.
-  await waitFor(client, key, ['pending', 'rejected', 'starting', 'ready'], options)
+  await waitForPhase(client, key, ['pending', 'rejected', 'starting', 'ready'], { timeoutMs })
   out.result({ name: key, deleted: true }, `deleted ${key}`)
 }
 
 async function list({ client, out }: Session, _: ClusterFlags, project?: string): Promise<void> {
-  const prefix = project === undefined ? '' : `${project}/`
-  if (prefix !== '' && parseKey(`${prefix}a`) === undefined)
-    throw new CommandError(`${project} is not ORG/PROJECT`)
+  const prefix = project === undefined ? '' : `${checkName(project, 'ORG/PROJECT')}/`
   const planes = []
   for await (const key of client.actors.list(cluster, { prefix })) {
     const status = await statusOf(client, key)
     if (status !== undefined) planes.push(rowOf(key, status))
   }
-  const rows = planes.map(({ name, phase, url = '', error }) => [name, phase, url, error])
-  if (out.json) for (const plane of planes) out.line(plane)
-  else out.table(COLUMNS, rows)
+  out.list(planes, COLUMNS, ({ name, phase, url, error }) => [name, phase, url, error])
 }
 
 async function kubeconfig({ client }: Session, flags: ClusterFlags, key: string): Promise<void> {
-  checkKey(key)
   const status = await statusOf(client, key)
   if (status === undefined) throw notFound(key)
   if (status.url === undefined || status.ca === undefined) {
@@ -151,7 +138,6 @@ async function kubeconfig({ client }: Session, flags: ClusterFlags, key: string)
 }
 
 async function token({ client, out }: Session, flags: ClusterFlags, key: string): Promise<void> {
-  checkKey(key)
   const source = (await connectOptionsOf(flags)).token
   const credential = typeof source === 'function' ? await source() : source
   if (!credential) throw new CommandError('set PLASMA_TOKEN, or run "plasma iam login"')
@@ -164,7 +150,5 @@ async function token({ client, out }: Session, flags: ClusterFlags, key: string)
 }
 
 async function setup({ client, out }: Session, flags: SetupFlags, directory: string) {
-  const files = await setUp(client, flags, directory)
-  const next = `start the server: plasma k8s server -c ${files[0]}`
-  out.result({ files }, [...files.map((file) => `wrote ${file}`), next].join('\n'))
+  printSetup(out, await setUp(client, flags, directory), 'plasma k8s server')
 }

@@ -1,13 +1,10 @@
 /** What a tenant does with control planes. The commands and the smoke check share it. */
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { CallFailed } from 'plasma/chainfire'
-import { CommandError, EXIT } from 'plasma/cli'
+import { CommandError, waitFor } from 'plasma/cli'
 import type { PlasmaClient } from 'plasma/client'
 import { cluster, type Status } from './actors.ts'
 import { scopeFor } from './permissions.ts'
-
-const POLL_MS = 500
 
 /** Undefined if the control plane does not exist. */
 export const statusOf = async (client: PlasmaClient, key: string): Promise<Status | undefined> =>
@@ -16,32 +13,21 @@ export const statusOf = async (client: PlasmaClient, key: string): Promise<Statu
 export const summaryOf = ({ phase, error }: Status): string =>
   error === '' ? phase : `${phase}: ${error}`
 
-export interface WaitOptions {
-  readonly timeoutMs: number
-  onProgress?(summary: string): void
-}
-
-/** Polls until the control plane is in one of `phases`, or does not exist. Throws a `CommandError` on timeout. */
-export async function waitFor(
+/** Waits until the control plane is in one of `phases`, or does not exist. Throws a `CommandError` on timeout. */
+export const waitForPhase = (
   client: PlasmaClient,
   key: string,
   phases: readonly Status['phase'][],
-  { timeoutMs, onProgress }: WaitOptions,
-): Promise<Status | undefined> {
-  const deadlineMs = performance.now() + timeoutMs
-  for (let last = ''; ; await sleep(POLL_MS)) {
-    const status = await statusOf(client, key)
-    if (status === undefined || phases.includes(status.phase)) return status
-    const summary = summaryOf(status)
-    if (summary !== last) onProgress?.(summary)
-    last = summary
-    if (performance.now() < deadlineMs) continue
-    throw new CommandError(
-      `${key} is still ${summary}\nthe operation continues; follow it with "plasma k8s list"`,
-      EXIT.unavailable,
-    )
-  }
-}
+  options: { readonly timeoutMs: number; readonly quiet?: boolean },
+): Promise<Status | undefined> =>
+  waitFor({
+    ...options,
+    name: key,
+    read: () => statusOf(client, key),
+    pending: (status) =>
+      status === undefined || phases.includes(status.phase) ? undefined : summaryOf(status),
+    advice: 'the operation continues; follow it with "plasma k8s list"',
+  })
 
 /** Exchanges a credential for an access token that only this control plane accepts. */
 export async function issueToken(

@@ -12,14 +12,14 @@ import {
   type SmokeContext,
 } from 'plasma/cli'
 import { cluster, registry } from './actors.ts'
-import { requestApi } from './api-request.ts'
+import { requestApi } from './api-client.ts'
 import { objectPrefix, REGISTRY_KEY } from './names.ts'
-import { issueToken, statusOf, summaryOf, waitFor } from './planes.ts'
+import { issueToken, statusOf, summaryOf, waitForPhase } from './planes.ts'
 import { loadServerConfig, PROGRAMS } from './server/config.ts'
 import { runServer } from './server/server.ts'
 import { setUp } from './setup.ts'
 
-const WAIT = { timeoutMs: 120_000 }
+const WAIT = { timeoutMs: 120_000, quiet: true }
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} }
 
 const keyOf = ({ name }: SmokeContext): string => `${name}-k8s/main/smoke`
@@ -59,7 +59,7 @@ async function create(context: SmokeContext): Promise<string> {
   })
   await Promise.race([online, stopped])
   await client.actor(cluster, key).create()
-  const status = await waitFor(client, key, ['ready', 'rejected'], WAIT)
+  const status = await waitForPhase(client, key, ['ready', 'rejected'], WAIT)
   ensure(status?.phase === 'ready', `it is ${status && summaryOf(status)}`)
   return `ready at ${status.url}`
 }
@@ -84,7 +84,7 @@ async function remove(context: SmokeContext): Promise<string> {
   const { client } = context
   const { id = '' } = (await statusOf(client, keyOf(context))) ?? {}
   await client.actor(cluster, keyOf(context)).delete()
-  await waitFor(client, keyOf(context), [], WAIT)
+  await waitForPhase(client, keyOf(context), [], WAIT)
   const { count } = await client.kv.get(objectPrefix(id), { prefix: true, countOnly: true })
   ensure(count === 0, `${count} keys remain`)
   return 'no keys remain'

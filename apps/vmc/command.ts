@@ -1,7 +1,7 @@
 /** `plasma vm`. */
 
 import type { Command } from 'commander'
-import { openLog, shutdownSignal, useLocalNode, withClusterFlags } from 'plasma/cli'
+import { openLog, printSetup, shutdownSignal, useLocalNode, withClusterFlags } from 'plasma/cli'
 import { runAgentFrom } from './agent/main.ts'
 import { addConsoleCommand } from './commands/console.ts'
 import { addHostCommands } from './commands/hosts.ts'
@@ -23,9 +23,7 @@ export function defineCommand(command: Command): void {
     .argument('<directory>', "the agent's directory")
     .action(
       withVmSession(async ({ client, out, flags }, directory) => {
-        const files = await setUpAgent(client, flags, directory)
-        const next = `start the agent: plasma vm agent -c ${files[0]}`
-        out.result({ files }, [...files.map((file) => `wrote ${file}`), next].join('\n'))
+        printSetup(out, await setUpAgent(client, flags, directory), 'plasma vm agent')
       }),
     )
 

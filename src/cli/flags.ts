@@ -2,8 +2,8 @@
 
 import { type Command, Option } from 'commander'
 import { NodeError } from '../node/error.ts'
+import type { UserFlags } from './auth/credentials.ts'
 import { type CredentialFlags, withCredentialFlags } from './auth/credentials.ts'
-import type { UserFlags } from './auth/user.ts'
 
 export interface ConnectionFlags extends CredentialFlags, UserFlags {
   readonly endpoints: string
@@ -78,6 +78,19 @@ export const MAX_TIMEOUT_SECONDS = 2_000_000
 /** Parses seconds into milliseconds. The result is never 0, which would mean no limit. */
 export const parseDurationMs = (name: string, text: string, maxSeconds?: number): number =>
   Math.max(1, Math.round(1000 * parseNumber(name, text, maxSeconds)))
+
+/** An option that is given in seconds, and whose value is in milliseconds. */
+export const secondsOption = (name: string, description: string, byDefault: number): Option =>
+  new Option(`${name} <seconds>`, description)
+    .argParser((text) => parseDurationMs(name, text, MAX_TIMEOUT_SECONDS))
+    .default(1000 * byDefault, String(byDefault))
+
+/** The suffixes of durations such as `90m`. */
+export const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 }
+
+/** How far a new cluster's revision starts above its predecessor's: over a week of 1,000 writes per second. */
+export const DEFAULT_BUMP_REVISION = 1_000_000_000
+export const MAX_BUMP_REVISION = 1_000_000_000_000
 
 export function parseUint64(name: string, text: string): bigint {
   if (!/^\d{1,20}$/.test(text)) throw new NodeError(`${name} ${text} is not an unsigned integer`)

@@ -1,21 +1,27 @@
 /** `plasma/cli`: flags, output, config files and logging for programs that are built on Plasma. */
 
 export type { Log, LogLevel } from '../base/ports.ts'
-export { confirm } from './confirm.ts'
 export { CommandError, reportError } from './error.ts'
 export { parseCount, parseDurationMs, parseSize } from './flags.ts'
 export { Authority, type CertificateRequest, type CertificateWithKey } from './init/certificates.ts'
 export { useLocalNode } from './local-node.ts'
 export { EXIT, formatSize, Output } from './output.ts'
+export { confirm } from './prompt.ts'
 export {
   type ClusterSection,
   clusterSection,
   connectOptionsOfSection,
+  findProgram,
   loadConfigFile,
-} from './service/config-file.ts'
-export { findProgram } from './service/find-program.ts'
-export { openLog } from './service/log.ts'
-export { type ServiceSetup, setUpService } from './service/setup.ts'
+  openLog,
+} from './service/environment.ts'
+export { checkName, type Waiting, waitFor } from './service/resources.ts'
+export {
+  printSetup,
+  type ServiceSetup,
+  serviceAccountRecords,
+  setUpService,
+} from './service/setup.ts'
 export {
   type ClusterFlags,
   connectOptionsOf,

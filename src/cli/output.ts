@@ -1,9 +1,12 @@
 /** Command output as tables or JSON. Bytes are printed as text if they are valid UTF-8. */
 
+import Table from 'cli-table3'
 import colors from 'picocolors'
 import type { Text } from '../client/flaredb/index.ts'
 import { NodeError } from '../node/error.ts'
-import { type Column, plainTable } from './status/tables.ts'
+
+/** A heading. The column is aligned to the left unless an alignment is given. */
+export type Column = string | readonly [head: string, align: 'left' | 'right']
 
 /** Prints results as tables, or as JSON with one object per line. */
 export class Output {
@@ -60,9 +63,17 @@ export class Output {
   }
 
   table(columns: readonly Column[], rows: readonly (readonly unknown[])[]): void {
-    const table = plainTable(columns)
-    for (const row of rows) table.push(row.map(String))
-    console.log(table.toString())
+    console.log(formatTable(columns, rows))
+  }
+
+  /** Prints one JSON line, or one row of a table, for each item. */
+  list<T extends object>(
+    items: readonly T[],
+    columns: readonly Column[],
+    rowOf: (item: T) => readonly unknown[],
+  ): void {
+    if (this.json) for (const item of items) this.line(item)
+    else this.table(columns, items.map(rowOf))
   }
 
   /** Prints nothing in JSON mode. */
@@ -74,6 +85,31 @@ export class Output {
     if (this.json) console.error(jsonOf({ error: { reason, text: message } }))
     else console.error(`flaredb: ${colors.red(message)}`)
   }
+}
+
+/** JSON with `--json`, and if standard output is not a terminal. */
+export const outputOf = ({ json }: { readonly json?: boolean }): Output =>
+  new Output(json === true || !process.stdout.isTTY)
+
+/** The names of cli-table3's border characters. */
+const BORDER_CHARS = ['top', 'bottom', 'left', 'right', 'mid']
+  .flatMap((line) => [line, ...['mid', 'left', 'right'].map((side) => `${line}-${side}`)])
+  .concat('middle')
+
+/** A borderless table with upper-case headings, like kubectl's. Missing cells are empty. */
+export function formatTable(
+  columns: readonly Column[],
+  rows: readonly (readonly unknown[])[],
+): string {
+  const heads = columns.map((each) => (typeof each === 'string' ? ([each, 'left'] as const) : each))
+  const table = new Table({
+    head: heads.map(([head]) => colors.dim(head.toUpperCase())),
+    colAligns: heads.map(([, align]) => align),
+    style: { head: [], border: [], 'padding-left': 1, 'padding-right': 1 },
+    chars: Object.fromEntries(BORDER_CHARS.map((line) => [line, ''])),
+  })
+  for (const row of rows) table.push(columns.map((_, i) => String(row[i] ?? '')))
+  return table.toString()
 }
 
 /** Encodes bigints as strings, as the protobuf JSON mapping does. */

@@ -2,8 +2,7 @@
 
 import { Argument, Command, Option } from 'commander'
 import { APPS, type App } from '../node/config/apps.ts'
-import { versionOfPackage } from '../node/config/own-files.ts'
-import { preferSources } from '../node/config/prefer-sources.ts'
+import { preferSources, versionOfPackage } from '../node/config/own-files.ts'
 import { NodeError } from '../node/error.ts'
 import { withCredentialFlags } from './auth/credentials.ts'
 import type { Shell } from './completion.ts'

@@ -4,16 +4,15 @@ import type { Command } from 'commander'
 import { ActorError, type ActorFailureCode } from '../client/actors/error.ts'
 import { type ConnectOptions, connect, type PlasmaClient } from '../client/connect.ts'
 import { CallFailed } from '../client/failure.ts'
-import { credentialsOf } from './auth/credentials.ts'
+import { credentialsOf, userOf } from './auth/credentials.ts'
 import { renewedTokenOf } from './auth/token.ts'
-import { userOf } from './auth/user.ts'
 import {
   type ConnectionFlags,
   parseEndpoints,
   withConnectionFlags,
   withUserFlags,
 } from './flags.ts'
-import { EXIT, escapeBytes, jsonOf, Output } from './output.ts'
+import { EXIT, escapeBytes, jsonOf, Output, outputOf } from './output.ts'
 
 export interface ClusterFlags extends ConnectionFlags {
   readonly json?: boolean
@@ -30,6 +29,10 @@ export interface Session<Flags extends ClusterFlags = ClusterFlags> {
 export function withClusterFlags(command: Command): Command {
   return withUserFlags(withConnectionFlags(command)).option('--json', 'print JSON')
 }
+
+/** Adds a subcommand that has the flags of `withClusterFlags`. */
+export const clusterCommand = (parent: Command, usage: string, description: string): Command =>
+  withClusterFlags(parent.command(usage).description(description))
 
 /** The endpoints and credentials that the flags of `withClusterFlags` or the saved login select. */
 export async function connectOptionsOf(flags: ConnectionFlags): Promise<ConnectOptions> {
@@ -49,7 +52,7 @@ export const withSession =
   ) =>
   async (...args: unknown[]): Promise<void> => {
     const flags = (args.at(-1) as Command).optsWithGlobals<Flags>()
-    const out = new Output(flags.json === true || !process.stdout.isTTY, false)
+    const out = outputOf(flags)
     await reportFailures(flags, async () => {
       const client = connect(await optionsOf(flags))
       try {
@@ -99,3 +102,21 @@ export function printActorError(
   const text = thrown ? `the handler threw ${thrown.name}: ${message}` : message
   for (const line of text.split('\n')) console.error(`plasma: ${escapeBytes(Buffer.from(line))}`)
 }
+
+export interface ChangeFlags extends ClusterFlags {
+  readonly reason?: string
+}
+
+export const withChangeFlags = (command: Command): Command =>
+  command.option('--reason <text>', 'reason to record in the audit log')
+
+/** For the administrative commands: like `withSession`, but prints JSON only with `--json`. */
+export const withAdminSession = <Flags extends ClusterFlags>(
+  run: (session: Session, flags: Flags, ...args: string[]) => Promise<void>,
+  optionsOf?: (flags: Flags) => Promise<ConnectOptions>,
+) =>
+  withSession<Flags>(
+    (session, flags, ...args) =>
+      run({ ...session, out: new Output(flags.json === true) }, flags, ...args),
+    optionsOf,
+  )

@@ -5,7 +5,7 @@
  */
 
 import { nodeArguments, startPlasma } from '../local/process.ts'
-import { wasRemoved } from '../node/cluster/removal.ts'
+import { wasRemoved } from '../node/disk/data-directory.ts'
 import { openStandardOutput } from '../node/telemetry/log-writer.ts'
 import { type ConfiguredNode, loadNodeConfigs } from './node-configs.ts'
 import { onParentExit, onShutdownSignal } from './shutdown.ts'

@@ -15,12 +15,15 @@ import type { PolicyCache } from '../api/iam/state/policy-cache.ts'
 import { Bootstrap } from '../api/iam/tokens/bootstrap.ts'
 import { createTokenComponents, type TokenComponents } from '../api/iam/tokens/components.ts'
 import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
+import { replaceKeysAfterRemoval } from '../api/membership/key-replacement.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Clock, Log, Meter } from '../base/ports.ts'
 import type { KindAccess } from '../core/durable/iam.ts'
 import type { Roster } from '../core/membership/roster.ts'
+import { memberNamed } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
+import type { NodeMembership } from './cluster/membership.ts'
 import { writeAtomically } from './disk/data-directory.ts'
 import { policyCache } from './routers.ts'
 import type { NodeSpec } from './spec.ts'
@@ -116,7 +119,7 @@ const BOOTSTRAP_RETRY_MS = 5_000
  * node created it. Retries until the cluster responds. The file appears only once the credential is
  * valid, even across a crash.
  */
-export async function writeBootstrapCredential(
+async function writeBootstrapCredential(
   bootstrap: Bootstrap,
   { data, tree }: NodeSpec,
   log: Log,
@@ -147,4 +150,44 @@ export async function writeBootstrapCredential(
     await pause(pauseMs, undefined, { ref: false })
     if (created.ok && attempt(publish)) return
   }
+}
+
+const RETRY_MS = 1_000
+
+/**
+ * Creates the credentials that a cluster generates for itself, and replaces them after a removal. Also checks
+ * for a removal at start, because the cluster may have stopped right after one.
+ */
+export function maintainCredentials(
+  membership: NodeMembership,
+  { gate, policy, bootstrap, tokens: { keyring } }: AccessControl,
+  spec: NodeSpec,
+  log: Log,
+): void {
+  if (gate === undefined) return
+  const write = () => writeBootstrapCredential(bootstrap, spec, log)
+  // The signing keys are created ahead of the first login, which etcdctl allows only two seconds.
+  let writing: Promise<unknown> = write().then(() => keyring.signingError(Date.now()))
+  let lastRemoved: string | undefined
+  let isRunning = false
+  const check = async (): Promise<void> => {
+    if (isRunning) return
+    isRunning = true
+    for (let roster = membership.roster; roster !== undefined; roster = membership.roster) {
+      // The new credentials must not come from the removed node.
+      if (memberNamed(roster, spec.tree.node) === undefined) break
+      if (!(await replaceKeysAfterRemoval({ store: policy.store, keyring }, roster, Date.now()))) {
+        await pause(RETRY_MS, undefined, { ref: false })
+        continue
+      }
+      const removed = roster.removed.at(-1)?.id
+      // Writes share a temporary file, so they run one at a time.
+      if (removed !== lastRemoved) writing = writing.then(write)
+      lastRemoved = removed
+      if (roster === membership.roster) break
+    }
+    isRunning = false
+  }
+  membership.onRoster(() => void check())
+  void check()
 }

@@ -24,13 +24,12 @@ import {
   closeAudit,
   createAccessControl,
 } from './access-control.ts'
-import { actorServiceDeps } from './actor-service.ts'
 import { type BackupThread, backupDeps } from './backup/wiring.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
 import { applyPendingRecovery } from './offline/recovery.ts'
-import { chainfireRouter, flareRouter, routerTimeoutMs } from './routers.ts'
+import { actorServiceDeps, chainfireRouter, flareRouter, routerTimeoutMs } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 import { requestMetrics } from './telemetry/metrics-channel.ts'
 

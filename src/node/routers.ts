@@ -2,14 +2,18 @@
  * Creates the promise-based clients through which one thread's request handlers reach the actors.
  */
 
+import type { UserActorDeps } from '../actors/user/definitions.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../api/chainfire/router/router.ts'
+import { DurableRouter } from '../api/durable/router.ts'
+import type { ActorServiceDeps } from '../api/durable/service.ts'
 import {
   type AsyncFlareRouter,
   createAsyncFlareRouter,
 } from '../api/flaredb/router/async-router.ts'
 import { PolicyCache } from '../api/iam/state/policy-cache.ts'
-import type { GroupId } from '../base/ids.ts'
+import { LocalActorRouter } from '../api/local-actors/router.ts'
+import type { GroupId, NodeName } from '../base/ids.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
@@ -42,4 +46,40 @@ export function policyCache(
 ): PolicyCache {
   const timeoutMs = routerTimeoutMs(tree)
   return new PolicyCache(external, { node: tree.node, roster, timeoutMs, maxStalenessMs })
+}
+
+interface ActorServiceOptions extends UserActorDeps {
+  readonly node: NodeName
+  readonly timeoutMs: number
+  readonly hasFlare: boolean
+  readonly secrets: readonly string[]
+  roster(): Roster | undefined
+}
+
+export function actorServiceDeps(
+  external: ExternalCaller,
+  options: ActorServiceOptions,
+): ActorServiceDeps {
+  const { node, timeoutMs, durableActors, localActors, secrets, roster } = options
+  const describe = (kind: string, durable: boolean, handlers: object) => ({
+    kind,
+    durable,
+    handlers: Object.keys(handlers),
+  })
+  return {
+    durable: options.hasFlare
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: durableActors })
+      : undefined,
+    local: new LocalActorRouter(external, { node, timeoutMs, actors: localActors }),
+    kinds: [
+      ...durableActors.map(({ kind, handlers, iam }) => ({
+        ...describe(kind, true, iam?.actions ?? handlers),
+        iam,
+      })),
+      ...localActors.map(({ kind, protocol }) => describe(kind, false, protocol)),
+    ],
+    secrets,
+    isMember: (name) =>
+      name === node || !!roster()?.members.some((each) => name !== '' && each.name === name),
+  }
 }

@@ -68,10 +68,13 @@ describe('PlasmaVMC', { skip }, () => {
   const waitForConsole = (name: string, text: string) =>
     waitForOutput(`plasma vm console acme/shop/${name}`, (output) => output.includes(text))
 
+  const parseVms = (output: string): (VmStatus & { name: string })[] =>
+    output.split('\n').flatMap((line) => (line === '' ? [] : JSON.parse(line)))
+
   /** `expected` is like `web running h1`, for all VMs in order. */
   const waitForVms = (...expected: string[]) =>
     waitForOutput('plasma vm list acme/shop', (output) => {
-      const vms: (VmStatus & { name: string })[] = JSON.parse(output).vms
+      const vms = parseVms(output)
       const found = vms.map(({ name, observed, host }) => `${name} ${observed} ${host}`)
       return found.join() === expected.map((vm) => `acme/shop/${vm}`).join()
     })
@@ -155,7 +158,8 @@ sharedDisks: ../shared\n${name === 'h2' ? 'fence: { command: [../fence], afterSe
     await fails(`${create}big --image hello`, /no host has room for 1 CPU and 512 MiB/)
     await fails(`${create}lost --image nil --memory 16MiB`, /h1: the host has no image "nil"/)
     await fails(`${create}bad --image broken --memory 16MiB`, /h1: .*not in qcow2 format/)
-    const { vms } = JSON.parse(await shell('plasma vm list acme/lab'))
+    const vms = parseVms(await shell('plasma vm list acme/lab'))
+    assert.equal(vms.length, 3)
     for (const { observed, error } of vms) assert.deepEqual([observed, !!error], ['failed', true])
     await shell('for vm in big lost bad; do plasma vm delete acme/lab/$vm; done')
   })

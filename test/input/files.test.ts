@@ -16,8 +16,13 @@ import {
   parseTime,
   parseUint64,
 } from '../../src/cli/flags.ts'
-import { ExpiryTimes } from '../../src/cli/flaredb/expiry-times.ts'
-import { type FileRow, formatOf, lineOf, recordsOf } from '../../src/cli/flaredb/records.ts'
+import {
+  ExpiryTimes,
+  type FileRow,
+  formatOf,
+  lineOf,
+  recordsOf,
+} from '../../src/cli/flaredb/records.ts'
 import { MAX_EXPIRY_MS } from '../../src/client/flaredb/index.ts'
 import { loadPolicy } from '../../src/node/config/policy-file.ts'
 

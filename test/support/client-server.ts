@@ -23,7 +23,7 @@ import {
 } from '../../src/api/server.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
-import { actorServiceDeps } from '../../src/node/actor-service.ts'
+import { actorServiceDeps } from '../../src/node/routers.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'

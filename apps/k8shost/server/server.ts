@@ -1,16 +1,16 @@
 /** k8shost-server: while it holds the lock, it runs the control planes that the registry lists. */
 
 import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { CallFailed } from 'plasma/chainfire'
+import { CallFailed, type PlasmaClient, textOf } from 'plasma/chainfire'
 import { CommandError, type Log } from 'plasma/cli'
 import { connect } from 'plasma/client'
 import { type Entry, registry } from '../actors.ts'
-import { REGISTRY_KEY } from '../names.ts'
+import { LOCK_KEY, REGISTRY_KEY } from '../names.ts'
 import type { ServerConfig } from './config.ts'
 import { type Deps, planesDirectory } from './instance.ts'
-import { ServerLock } from './lock.ts'
 import { Reconciler } from './reconciler.ts'
 
 const POLL_MS = 1000
@@ -168,5 +168,37 @@ export async function requireSupport(client: Deps['client']): Promise<void> {
     throw new CommandError(
       'the cluster lacks the actors of k8shost; add plasma/apps/k8shost to "actors" on every node',
     )
+  }
+}
+
+const LOCK_TTL_SECONDS = 10
+
+/** The Chainfire lock that makes one server the active one. */
+class ServerLock {
+  readonly #client: PlasmaClient
+  #lease: bigint | undefined
+
+  constructor(client: PlasmaClient) {
+    this.#client = client
+  }
+
+  /** Takes or renews the lock. Returns the other server's name if that holds it. Rejects if Plasma fails. */
+  async otherHolder(): Promise<string | undefined> {
+    const { kv, lease } = this.#client
+    const ttl = this.#lease && (await lease.keepAlive(this.#lease, { timeoutMs: 2000 }))
+    if (this.#lease === undefined || !ttl) this.#lease = (await lease.grant(LOCK_TTL_SECONDS)).id
+    for (const key = LOCK_KEY; ; ) {
+      const [held] = (await kv.get(key)).kvs
+      if (held !== undefined) return held.lease === this.#lease ? undefined : textOf(held.value)
+      const value = `${hostname()}, process ${process.pid}`
+      await kv.txn({
+        compare: [{ key, target: 'version', is: '=', to: 0 }],
+        success: [{ op: 'put', key, value, lease: this.#lease }],
+      })
+    }
+  }
+
+  async release(): Promise<void> {
+    if (this.#lease !== undefined) await this.#client.lease.revoke(this.#lease)
   }
 }

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { CallFailed, type PlasmaClient, textOf } from 'plasma/chainfire'
+import { serviceAccountRecords } from 'plasma/cli'
 import { ACCOUNT_PREFIX, objectPrefix, portKey, recordKey } from '../names.ts'
 import { hostsOf, type ServerConfig } from './config.ts'
 import { createPki, needsRenewal, type Pki, renewPki } from './pki.ts'
@@ -93,12 +94,7 @@ export async function replaceApiKey(
     // With `*`, a tenant's `who-can` query about its own resources would show the account.
     { actions: ['chainfire:lease:grant'], resources: ['lease/*'] },
   ]
-  const principal = { kind: 'service-account', id } as const
-  for (const record of [
-    { of: 'service-account', record: { id, title, disabled: false, deleted: false } },
-    { of: 'role', record: { id, title, permissions } },
-    { of: 'binding', record: { id, principal, role: id, scope: {}, effect: 'allow' } },
-  ] as const) {
+  for (const record of serviceAccountRecords(id, permissions, title)) {
     await unless('ALREADY_EXISTS', client.iam.create(record))
   }
   await revokeKeys(client, id)

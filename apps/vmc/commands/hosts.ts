@@ -42,14 +42,10 @@ async function list({ client, out }: Session): Promise<void> {
     ...host,
     state: downSinceMs === null ? 'up' : 'down',
   }))
-  out.show(
-    { hosts },
-    COLUMNS.map((title) => [title, 'left'] as const),
-    hosts.map(({ name, state, runs, used, capacity, sharedDisks }) => [
-      ...[name, state, runs, `${used.cpus} of ${capacity.cpus}`],
-      ...[`${used.memoryMiB} of ${capacity.memoryMiB} MiB`, sharedDisks ? 'yes' : 'no'],
-    ]),
-  )
+  out.list(hosts, COLUMNS, ({ name, state, runs, used, capacity, sharedDisks }) => [
+    ...[name, state, runs, `${used.cpus} of ${capacity.cpus}`],
+    ...[`${used.memoryMiB} of ${capacity.memoryMiB} MiB`, sharedDisks ? 'yes' : 'no'],
+  ])
 }
 
 const isUp = (name: string): CommandError =>

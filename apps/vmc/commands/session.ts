@@ -1,6 +1,13 @@
 /** Shared by the commands: keys, reading a VM, and errors in the user's terms. */
 
-import { type ClusterFlags, CommandError, EXIT, type Session, withSession } from 'plasma/cli'
+import {
+  type ClusterFlags,
+  CommandError,
+  checkName,
+  EXIT,
+  type Session,
+  withSession,
+} from 'plasma/cli'
 import { ActorError, type PlasmaClient } from 'plasma/client'
 import { NO_SUCH_VM, vm } from '../actors/vm.ts'
 import { statusOf, type VmStatus } from '../status.ts'
@@ -25,10 +32,7 @@ export const withVmSession = <Flags extends ClusterFlags>(
     }
   })
 
-export function checkKey(key: string): string {
-  if (/^[^/]+\/[^/]+\/[^/]+$/.test(key)) return key
-  throw new CommandError(`${key} is not a VM's full name; use ORG/PROJECT/NAME, like acme/shop/web`)
-}
+export const checkKey = (key: string): string => checkName(key, 'ORG/PROJECT/NAME')
 
 export const readStatus = async (
   client: PlasmaClient,

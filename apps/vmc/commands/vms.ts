@@ -1,16 +1,16 @@
 /** The tenant's commands that change and list VMs. */
 
-import { setTimeout as pause } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
 import type { Calls } from 'plasma/actors'
 import {
   type ClusterFlags,
   CommandError,
-  EXIT,
+  checkName,
   parseCount,
   parseDurationMs,
   parseSize,
   type Session,
+  waitFor,
 } from 'plasma/cli'
 import {
   DISK_KINDS,
@@ -22,8 +22,6 @@ import {
 import { vm } from '../actors/vm.ts'
 import type { VmStatus } from '../status.ts'
 import { checkKey, readStatus, withVmSession } from './session.ts'
-
-const POLL_MS = 200
 
 interface WaitFlags extends ClusterFlags {
   readonly wait: boolean
@@ -97,51 +95,44 @@ function changing<Flags extends WaitFlags>(
     const timeoutMs = parseDurationMs('--timeout', flags.timeout)
     await call(client.actor(vm, key), flags)
     if (!flags.wait) return out.result({ name: key, desired: goal }, `${key} will be ${goal}`)
-    const status = await waitFor(session, key, goal, timeoutMs)
+    const status = await waitForGoal(session, key, goal, timeoutMs)
     const where = goal === 'running' ? ` on ${status?.host}` : ''
     out.result({ name: key, desired: goal, ...status }, `${key} is ${goal}${where}`)
   })
 }
 
-async function waitFor({ client }: Session, key: string, goal: Goal, timeoutMs: number) {
-  const endMs = performance.now() + timeoutMs
-  for (let shown = ''; ; await pause(POLL_MS)) {
-    const status = await readStatus(client, key)
+function waitForGoal({ client }: Session, key: string, goal: Goal, timeoutMs: number) {
+  const advice = `The request stays in effect; see plasma vm list ${key.replace(/\/[^/]*$/, '')}`
+  const pending = (status: VmStatus | undefined) => {
     const { desired = 'deleted', observed = 'deleted', error = null } = status ?? {}
-    if (observed === goal) return status
+    if (observed === goal) return undefined
     if (desired !== goal) {
       throw new CommandError(
         `${key} is ${observed}: the guest or another user has changed its state`,
       )
     }
-    const later = `The request stays in effect; see plasma vm list ${key.replace(/\/[^/]*$/, '')}`
-    if (error !== null) throw new CommandError(`${key}: ${error}\n${later}`)
-    if (performance.now() > endMs) {
-      throw new CommandError(`${key} is still ${observed}\n${later}`, EXIT.unavailable)
-    }
-    if (observed !== shown && process.stderr.isTTY) console.error(`${key} is ${observed}…`)
-    shown = observed
+    if (error !== null) throw new CommandError(`${key}: ${error}\n${advice}`)
+    return observed
   }
+  const read = () => readStatus(client, key)
+  return waitFor({ name: key, read, pending, timeoutMs, advice, quiet: !process.stderr.isTTY })
 }
 
 const COLUMNS = ['name', 'desired', 'observed', 'host', 'cpus', 'memory', 'disk', 'image', 'error']
 
 async function list({ client, out }: Session, project?: string): Promise<void> {
-  if (project !== undefined && !/^[^/]+\/[^/]+$/.test(project)) {
-    throw new CommandError(`${project} is not a project; use ORG/PROJECT, like acme/shop`)
-  }
   const vms: (VmStatus & { name: string })[] = []
-  const prefix = project === undefined ? '' : `${project}/`
+  const prefix = project === undefined ? '' : `${checkName(project, 'ORG/PROJECT')}/`
   for await (const name of client.actors.list(vm, { prefix })) {
     const status = await readStatus(client, name)
     if (status !== undefined) vms.push({ name, ...status })
   }
-  out.show(
-    { vms },
-    COLUMNS.map((title) => [title, 'left'] as const),
-    vms.map(({ name, desired, observed, host, cpus, memoryMiB, disk, image, error }) => [
+  out.list(
+    vms,
+    COLUMNS,
+    ({ name, desired, observed, host, cpus, memoryMiB, disk, image, error }) => [
       ...[name, desired, observed, host ?? '', cpus],
       ...[`${memoryMiB} MiB`, disk, image, out.format(Buffer.from(error ?? ''))],
-    ]),
+    ],
   )
 }

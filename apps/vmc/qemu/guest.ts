@@ -6,8 +6,7 @@ import { summarize } from './errors.ts'
 import type { QemuOptions } from './options.ts'
 import { exists, kill, killAll, type ProcessId } from './processes.ts'
 import type { Exit } from './programs.ts'
-import { Qmp } from './qmp.ts'
-import { QemuSocket } from './socket.ts'
+import { QemuSocket, Qmp } from './sockets.ts'
 
 const POLL_MS = 1000
 const RECONNECT_MS = 50

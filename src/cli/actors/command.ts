@@ -1,17 +1,58 @@
 /** `plasma actor`: calls, lists and inspects the actors that the nodes have loaded. */
 
 import { type Command, Option } from 'commander'
-import { ActorError, type InspectedActor } from '../../client/index.ts'
+import { ActorError, type Actors, type InspectedActor } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
-import { parseCount, withConnectionFlags } from '../flags.ts'
+import { MAX_TIMEOUT_SECONDS, parseCount, parseDurationMs, withConnectionFlags } from '../flags.ts'
+import { chunksOf } from '../flaredb/input.ts'
 import { useLocalNode } from '../local-node.ts'
-import { EXIT, type Output, printNotice } from '../output.ts'
-import { printActorError } from '../session.ts'
-import { readInput } from './input.ts'
-import { type Session, withActors } from './run.ts'
+import { decodeUtf8, EXIT, type Output, printNotice } from '../output.ts'
+import {
+  type ClusterFlags,
+  connectOptionsOf,
+  exitCodeOf,
+  printActorError,
+  withSession,
+} from '../session.ts'
 
 /** A terminal gets a table, which is built in memory. */
 const TERMINAL_LIMIT = 100
+
+interface Options extends ClusterFlags {
+  readonly timeout: string
+  readonly node?: string
+  readonly callId?: string
+  readonly prefix?: string
+  readonly after?: string
+  readonly limit?: string
+}
+
+interface Session {
+  readonly actors: Actors
+  readonly out: Output
+  readonly options: Options
+}
+
+/** Wraps a command as a commander action. The command returns its exit code. */
+const withActors = (run: (session: Session, ...args: string[]) => Promise<number>) =>
+  withSession<Options>(
+    async ({ client, out }, options, ...args) => {
+      try {
+        process.exitCode = await run({ actors: client.actors, out, options }, ...args)
+      } catch (error) {
+        if (error instanceof NodeError) throw new ActorError('invalid', error.message)
+        if (!(error instanceof ActorError) || error.callId === undefined || options.json)
+          throw error
+        printActorError(options, error)
+        console.error(`plasma: to apply it once, repeat the command with --call-id ${error.callId}`)
+        process.exitCode = exitCodeOf(error)
+      }
+    },
+    async (options) => ({
+      timeoutMs: parseDurationMs('--timeout', options.timeout, MAX_TIMEOUT_SECONDS),
+      ...(await connectOptionsOf(options)),
+    }),
+  )
 
 export function defineCommand(actor: Command): void {
   withConnectionFlags(actor)
@@ -71,7 +112,7 @@ async function list(session: Session, kind?: string) {
     if (out.json) out.line({ kind, key })
     else rows.push([out.format(Buffer.from(key))])
   }
-  if (rows.length > 0) out.table([['key', 'left']], rows)
+  if (rows.length > 0) out.table(['key'], rows)
   if (count === 0) {
     await checkLoaded(session, kind)
     out.print(`no actors of kind ${kind}${options.prefix ? ' with this prefix' : ''}`)
@@ -149,7 +190,7 @@ function printActor(out: Output, actor: InspectedActor): void {
 function printTable(out: Output, titles: readonly string[], rows: readonly string[][]): void {
   if (rows.length === 0) return
   out.table(
-    titles.map((title) => [title, 'left']),
+    titles,
     rows.map((row) => row.map((cell) => out.format(Buffer.from(cell)))),
   )
 }
@@ -160,3 +201,38 @@ const indentedJson = (value: unknown): string =>
     /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
+
+/** More than a node accepts. */
+const MAX_INPUT_BYTES = 4 * 1024 * 1024
+
+/** `-` is standard input. Returns undefined if there is no argument. */
+async function readInput(argument: string | undefined): Promise<unknown> {
+  if (argument === undefined) return undefined
+  const text = argument === '-' ? await readStandardInput() : argument
+  try {
+    return JSON.parse(text, rejectRounding)
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error
+    const fix = `quote it for the shell, as in '{"amount": 5}' or '"text"'`
+    throw new NodeError(`the input is not JSON (${error.message}); ${fix}`)
+  }
+}
+
+function rejectRounding(_: string, value: unknown, context?: { source?: string }): unknown {
+  const source = context?.source ?? ''
+  if (!/^-?\d+$/.test(source) || Number.isSafeInteger(value)) return value
+  throw new NodeError(`the number ${source} in the input would be rounded; pass it as a string`)
+}
+
+async function readStandardInput(): Promise<string> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of chunksOf('-')) {
+    bytes += chunk.length
+    if (bytes > MAX_INPUT_BYTES) throw new NodeError(`the input exceeds ${MAX_INPUT_BYTES} bytes`)
+    chunks.push(chunk)
+  }
+  const text = decodeUtf8(Buffer.concat(chunks))
+  if (text === undefined) throw new NodeError('the input is not valid UTF-8')
+  return text
+}

@@ -1,13 +1,15 @@
-/** The CLI's TLS credentials, from flags or from a node's config. */
+/** The CLI's credentials: TLS files from flags or from a node's config, and etcd's users. */
 
 import { readFileSync } from 'node:fs'
 import type { RequestOptions } from 'node:https'
 import { checkServerIdentity } from 'node:tls'
 import { type Command, Option } from 'commander'
 import type { ClientTls } from '../../client/endpoints.ts'
+import type { UserCredentials } from '../../client/password-login.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { certificatesIn, readTlsFiles } from '../../node/config/tls-files.ts'
 import { NodeError } from '../../node/error.ts'
+import { askPassword } from '../prompt.ts'
 
 export type Credentials = Pick<
   RequestOptions,
@@ -84,4 +86,34 @@ export function readFlagFile(flag: string, file: string | undefined): string | u
     const code = error instanceof Error && 'code' in error ? error.code : error
     throw new NodeError(`cannot read ${flag} ${file} (${code})`)
   }
+}
+
+/** The same flags as etcdctl. */
+export interface UserFlags {
+  /** `NAME[:PASSWORD]`, or only the name if `password` is set. */
+  readonly user?: string | undefined
+  readonly password?: string | undefined
+}
+
+/** By user name, so that a command with several connections asks once. */
+const typedPasswords = new Map<string, string>()
+
+/**
+ * Returns undefined without a user. Asks for a missing password on the terminal, and throws
+ * `NodeError` if there is none. `flag` is the option's name in errors.
+ */
+export async function userOf(
+  { user, password }: UserFlags,
+  flag = '--user',
+): Promise<UserCredentials | undefined> {
+  if (!user) return undefined
+  if (password) return { name: user, password }
+  const colon = user.indexOf(':')
+  if (colon >= 0) return { name: user.slice(0, colon), password: user.slice(colon + 1) }
+  if (!process.stdin.isTTY) {
+    throw new NodeError(`${flag} ${user} has no password; use ${flag} NAME:PASSWORD`)
+  }
+  const typed = typedPasswords.get(user) ?? (await askPassword(`Password of ${user}: `))
+  typedPasswords.set(user, typed)
+  return { name: user, password: typed }
 }

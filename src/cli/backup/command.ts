@@ -1,6 +1,6 @@
 /** `plasma backup` and `plasma backup verify`. */
 
-import { type Command, Option } from 'commander'
+import type { Command } from 'commander'
 import { createLogUpdate } from 'log-update'
 import type { BackupChunk } from '../../client/backup.ts'
 import { CallFailed } from '../../client/failure.ts'
@@ -12,12 +12,11 @@ import {
   saveBackupFile,
 } from '../../node/backup/file.ts'
 import { NodeError } from '../../node/error.ts'
-import { MAX_TIMEOUT_SECONDS, parseDurationMs } from '../flags.ts'
-import { barOf } from '../flaredb/progress.ts'
-import { withIamSession } from '../iam/run.ts'
+import { secondsOption } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
 import { formatSize } from '../output.ts'
-import { type ClusterFlags, type Session, withClusterFlags } from '../session.ts'
+import { barOf } from '../progress.ts'
+import { type ClusterFlags, type Session, withAdminSession, withClusterFlags } from '../session.ts'
 import { onShutdownSignal } from '../shutdown.ts'
 import { formatSummary } from './summary.ts'
 
@@ -27,23 +26,18 @@ interface BackupFlags extends ClusterFlags {
   readonly timeout: number
 }
 
-const DEFAULT_TIMEOUT_MS = 60_000
 const RENDER_INTERVAL_MS = 100
 
 export function defineCommand(backup: Command): void {
   withClusterFlags(backup)
     .argument('<file>', 'the file to create, or - for the standard output')
     .option('--force', 'replace the file if it exists')
-    .addOption(
-      new Option('--timeout <seconds>', 'how long the node may send nothing')
-        .argParser((text) => parseDurationMs('--timeout', text, MAX_TIMEOUT_SECONDS))
-        .default(DEFAULT_TIMEOUT_MS, String(DEFAULT_TIMEOUT_MS / 1000)),
-    )
+    .addOption(secondsOption('--timeout', 'how long the node may send nothing', 60))
     .hook('preAction', async (_, command) => {
       if (!process.stdout.isTTY && command.args[0] !== '-') backup.setOptionValue('json', true)
       if (command === backup) await useLocalNode(backup)
     })
-    .action(withIamSession(create))
+    .action(withAdminSession(create))
   backup
     .command('verify')
     .description('Check a backup file without a cluster, and print what it contains')

@@ -1,9 +1,15 @@
 /** Prints what a backup contains. */
 
 import type { BackupSummary } from '../../node/backup/file.ts'
-import { dateOf, formatSize, jsonOf } from '../output.ts'
-import { plainTable } from '../status/tables.ts'
+import { dateOf, formatSize, formatTable, jsonOf } from '../output.ts'
 
+const COLUMNS = [
+  'section',
+  'as of',
+  ['keys', 'right'],
+  ['leases', 'right'],
+  ['size', 'right'],
+] as const
 const ONE_REPLICA = "one replica's copy"
 
 /** The manifest as one line of JSON, or as a table. */
@@ -30,24 +36,21 @@ function summaryObject(file: string, { header, manifest, bytes, sha256 }: Backup
 
 function summaryText(file: string, { header, manifest, bytes, sha256 }: BackupSummary): string {
   const { groups, namespaces, timestamp = 0n } = manifest
-  const table = plainTable([
-    ['section', 'left'],
-    ['as of', 'left'],
-    ['keys', 'right'],
-    ['leases', 'right'],
-    ['size', 'right'],
+  const rows = groups.map(({ name, revision, keys, leases, bytes }) => [
+    name,
+    `revision ${revision}`,
+    keys,
+    leases,
+    formatSize(bytes),
   ])
-  for (const { name, revision, keys, leases, bytes } of groups) {
-    table.push([name, `revision ${revision}`, String(keys), String(leases), formatSize(bytes)])
-  }
   for (const { name, mode, keys, bytes } of namespaces) {
     const asOf = mode === 'strong' ? dateOf(timestamp) : ONE_REPLICA
-    table.push([`flare/${name}`, asOf, String(keys), '', formatSize(bytes)])
+    rows.push([`flare/${name}`, asOf, keys, '', formatSize(bytes)])
   }
   const lines = [
     `${file}: verified, ${formatSize(bytes)}, SHA-256 ${sha256}`,
     `cluster ${header.clusterName} (${header.clusterId}), taken on ${header.node} at ${new Date(header.createdMs).toJSON()} by Plasma ${header.plasmaVersion}`,
-    table.toString(),
+    formatTable(COLUMNS, rows),
   ]
   if (namespaces.some(({ mode }) => mode === 'eventual')) {
     lines.push(`An eventual namespace is ${ONE_REPLICA}, which may lack recent writes.`)

@@ -5,15 +5,11 @@ import colors from 'picocolors'
 import { type BatchOp, VersionMismatch } from '../../client/flaredb/index.ts'
 import { EXIT } from '../output.ts'
 import type { BatchOutcome } from './any-namespace.ts'
-import { ExpiryTimes } from './expiry-times.ts'
 import { type JsonLine, jsonLines } from './json-lines.ts'
+import { ExpiryTimes } from './records.ts'
 import { type Session, withSession } from './run.ts'
 
-const COLUMNS = [
-  ['operations', 'left'],
-  ['outcome', 'left'],
-  ['version', 'right'],
-] as const
+const COLUMNS = ['operations', 'outcome', ['version', 'right']] as const
 
 export function addBatchCommand(flare: Command): void {
   flare

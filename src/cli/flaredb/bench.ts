@@ -2,14 +2,15 @@
 
 import type { Command } from 'commander'
 import { MAX_VALUE_BYTES } from '../../client/flaredb/index.ts'
+import { NodeError } from '../../node/error.ts'
 import { parseCount, parseNumber } from '../flags.ts'
 import { EXIT } from '../output.ts'
+import { Progress } from '../progress.ts'
 import type { AnyNamespace } from './any-namespace.ts'
-import { Progress } from './progress.ts'
 import { type Session, withSession } from './run.ts'
 
 const COLUMNS = [
-  ['operation', 'left'],
+  'operation',
   ['clients', 'right'],
   ['operations/s', 'right'],
   ['p50 ms', 'right'],
@@ -42,8 +43,7 @@ export function addBenchCommand(flare: Command): void {
 
 async function bench({ keyspace, out, options }: Session, operation: string) {
   if (!OPERATIONS.includes(operation as Operation)) {
-    out.error('invalid', `unknown operation ${operation}; expected one of ${OPERATIONS.join(', ')}`)
-    return EXIT.refused
+    throw new NodeError(`unknown operation ${operation}; expected one of ${OPERATIONS.join(', ')}`)
   }
   const clients = parseCount('--clients', `${options.clients}`, 100_000)
   const seconds = parseNumber('--seconds', `${options.seconds}`)

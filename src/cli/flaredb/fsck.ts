@@ -27,12 +27,12 @@ interface CheckedReplica {
 
 const COLUMNS = [
   ['region', 'right'],
-  ['replica', 'left'],
+  'replica',
   ['index', 'right'],
   ['rows', 'right'],
   ['size', 'right'],
-  ['hash', 'left'],
-  ['status', 'left'],
+  'hash',
+  'status',
 ] as const
 
 /** Attempts for a digest that a split or garbage collection interrupted. */

@@ -7,16 +7,12 @@ import {
   type Row,
   VersionMismatch,
 } from '../../client/flaredb/index.ts'
+import { NodeError } from '../../node/error.ts'
 import { parseCount, parseDurationMs, parseUint64 } from '../flags.ts'
 import { dateOf, EXIT, expiryField, field, printNotice } from '../output.ts'
 import { type Session, withSession } from './run.ts'
 
-export const ROW_COLUMNS = [
-  ['key', 'left'],
-  ['value', 'left'],
-  ['version', 'right'],
-  ['written', 'left'],
-] as const
+export const ROW_COLUMNS = ['key', 'value', ['version', 'right'], 'written'] as const
 
 export function addKeyCommands(flare: Command): void {
   flare
@@ -68,7 +64,6 @@ export function addKeyCommands(flare: Command): void {
 async function put({ keyspace, out, options }: Session, key: string, value: string) {
   const version = await keyspace.put(out.bytes(key), out.bytes(value), ttlOf(options))
   out.result({ version }, `version ${version}`)
-  return EXIT.ok
 }
 
 async function get({ keyspace, out, options }: Session, key: string) {
@@ -85,17 +80,15 @@ async function get({ keyspace, out, options }: Session, key: string) {
 async function del({ keyspace, out, options }: Session, key: string | undefined) {
   const range = rangeOf(out, options, undefined)
   if ((key === undefined) === (range === undefined)) {
-    out.error('invalid', 'specify either a key or a range (--prefix, --from, --to)')
-    return EXIT.refused
+    throw new NodeError('specify either a key or a range (--prefix, --from, --to)')
   }
   if (range !== undefined) {
     const deleted = await keyspace.deleteRange(range)
     out.result({ deleted }, `${deleted} ${deleted === 1 ? 'key' : 'keys'} deleted`)
-    return EXIT.ok
+    return
   }
   await keyspace.delete(out.bytes(key as string))
   out.result({ deleted: true }, 'deleted')
-  return EXIT.ok
 }
 
 async function cas(
@@ -150,7 +143,6 @@ async function scan({ keyspace, out, options }: Session, prefix: string | undefi
     )
   }
   if (more) printNotice('more rows available; raise --limit or use --all')
-  return EXIT.ok
 }
 
 export const rowOf = ({ key, value, version, expiresMs }: Row): object => ({

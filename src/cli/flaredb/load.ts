@@ -5,13 +5,19 @@ import type { Command } from 'commander'
 import { type BatchOp, FlareError, Undetermined } from '../../client/flaredb/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseCount, parseUint64 } from '../flags.ts'
-import { EXIT, printNotice } from '../output.ts'
+import { printNotice } from '../output.ts'
+import { Progress } from '../progress.ts'
 import type { AnyNamespace } from './any-namespace.ts'
-import { ExpiryTimes } from './expiry-times.ts'
 import { rangeOf } from './kv.ts'
-import { writePrivateFile } from './private-file.ts'
-import { Progress } from './progress.ts'
-import { bytesOfFile, type FileRow, formatOf, lineOf, recordsOf } from './records.ts'
+import {
+  bytesOfFile,
+  ExpiryTimes,
+  type FileRow,
+  formatOf,
+  lineOf,
+  recordsOf,
+  writePrivateFile,
+} from './records.ts'
 import { type Session, withSession } from './run.ts'
 
 const BATCH_BYTES = 512 * 1024
@@ -107,7 +113,6 @@ async function load({ db, keyspace, out, options }: Session, file: string) {
   for (const result of results) if (result.status === 'rejected') throw result.reason
   if (out.json) out.line({ rows: progress.rows, expired, seconds: progress.seconds })
   else if (expired > 0) printNotice(`${expired} rows had expired and were skipped`)
-  return EXIT.ok
 }
 
 /** A key appears once per batch, with its last value. */
@@ -193,5 +198,4 @@ async function exportAll({ db, keyspace, out, options }: Session, file: string) 
     progress.stop()
   }
   if (out.json && file !== '-') out.line({ rows: progress.rows, at: snapshotTs })
-  return EXIT.ok
 }

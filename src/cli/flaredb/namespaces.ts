@@ -4,18 +4,18 @@ import type { Command } from 'commander'
 import type { ModeName, NamespaceInfo } from '../../client/flaredb/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseSize, parseUint64 } from '../flags.ts'
-import { EXIT, formatSize, printNotice } from '../output.ts'
+import { formatSize, printNotice } from '../output.ts'
 import { type Session, withSession } from './run.ts'
 
 const COLUMNS = [
-  ['namespace', 'left'],
+  'namespace',
   ['id', 'right'],
-  ['mode', 'left'],
+  'mode',
   ['regions', 'right'],
   ['keys', 'right'],
   ['size', 'right'],
-  ['limits', 'left'],
-  ['operation', 'left'],
+  'limits',
+  'operation',
 ] as const
 
 export function addNamespaceCommands(flare: Command): void {
@@ -47,24 +47,19 @@ export function addNamespaceCommands(flare: Command): void {
 async function list({ db, out }: Session, name: string | undefined) {
   const found = await db.admin.namespaces(name)
   out.show({ namespaces: found }, COLUMNS, found.map(rowOf))
-  return EXIT.ok
 }
 
 async function create({ db, out, options }: Session, name: string) {
-  const { mode } = options
-  if (!isMode(mode)) return rejectMode(out, mode)
-  const created = await db.admin.createNamespace(name, mode)
+  const created = await db.admin.createNamespace(name, modeOf(options.mode))
   out.result(created, `namespace ${created.name} created: ${created.mode}, id ${created.id}`)
-  return EXIT.ok
 }
 
 async function set({ db, out, options }: Session, name: string) {
-  const { maxBytes, maxKeys, mode } = options
+  const { maxBytes, maxKeys } = options
+  const mode = options.mode === undefined ? undefined : modeOf(options.mode)
   if (mode === undefined && maxBytes === undefined && maxKeys === undefined) {
-    out.error('invalid', 'specify at least one of --mode, --max-bytes and --max-keys')
-    return EXIT.refused
+    throw new NodeError('specify at least one of --mode, --max-bytes and --max-keys')
   }
-  if (mode !== undefined && !isMode(mode)) return rejectMode(out, mode)
   if (maxBytes !== undefined || maxKeys !== undefined) {
     await db.admin.limitNamespace(name, {
       maxBytes: maxBytes === undefined ? undefined : parseSize('--max-bytes', `${maxBytes}`),
@@ -75,7 +70,6 @@ async function set({ db, out, options }: Session, name: string) {
   const info = await pollNamespace({ db, out }, name, options.wait === true)
   const quota = limitsOf(info) || 'no limit'
   out.result(info, `namespace ${name}: ${info.doing === '' ? info.mode : info.doing}, ${quota}`)
-  return EXIT.ok
 }
 
 /** Returns the namespace's state. With `wait`, polls until no mode change is in progress. */
@@ -96,21 +90,17 @@ async function pollNamespace(
 
 const POLL_INTERVAL_MS = 500
 
-function rejectMode(out: Session['out'], mode: unknown): number {
-  out.error('invalid', `invalid mode ${mode}; expected strong or eventual`)
-  return EXIT.refused
+function modeOf(mode: unknown): ModeName {
+  if (mode === 'strong' || mode === 'eventual') return mode
+  throw new NodeError(`invalid mode ${mode}; expected strong or eventual`)
 }
-
-const isMode = (mode: unknown): mode is ModeName => mode === 'strong' || mode === 'eventual'
 
 async function drop({ db, out, options }: Session, name: string) {
   if (!options.yes) {
-    out.error('invalid', `this deletes all data in namespace ${name}; add --yes to confirm`)
-    return EXIT.refused
+    throw new NodeError(`this deletes all data in namespace ${name}; add --yes to confirm`)
   }
   await db.admin.dropNamespace(name)
   out.result({ dropped: name }, `namespace ${name} dropped`)
-  return EXIT.ok
 }
 
 const rowOf = (info: NamespaceInfo): readonly unknown[] => [

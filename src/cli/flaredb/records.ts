@@ -1,10 +1,21 @@
 /**
- * The file formats of `load` and `export`. CSV has a key column and a value column. JSON Lines has
+ * The files of `load` and `export`. CSV has a key column and a value column. JSON Lines has
  * `key` and `value` (or `key64` and `value64` in base64), and optionally `expires`.
  */
 
-import { statSync } from 'node:fs'
+import { once } from 'node:events'
+import {
+  createWriteStream,
+  fchmodSync,
+  fstatSync,
+  lstatSync,
+  statSync,
+  type WriteStream,
+} from 'node:fs'
+import { rename, rm } from 'node:fs/promises'
+import { pipeline } from 'node:stream/promises'
 import type { Row } from '../../client/flaredb/index.ts'
+import { type FlareClient, MAX_EXPIRY_MS } from '../../client/flaredb/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { expiryField, field } from '../output.ts'
 import { type CsvRecord, csvRecords } from './csv.ts'
@@ -100,3 +111,77 @@ async function* jsonRows(file: string): AsyncGenerator<FileRow, void, void> {
 
 export const lineOf = ({ key, value, expiresMs }: Row): string =>
   `${JSON.stringify({ ...field('key', key), ...field('value', value), ...expiryField(expiresMs) })}\n`
+
+/**
+ * Writes a file that only its owner can read. If `content` throws, an existing file is kept and no partial one is
+ * left. A device, pipe or symbolic link is written in place.
+ */
+export async function writePrivateFile(
+  path: string,
+  content: AsyncIterable<string>,
+): Promise<void> {
+  const isFile = lstatSync(path, { throwIfNoEntry: false })?.isFile() ?? true
+  const outputPath = isFile ? `${path}.${process.pid}.part` : path
+  const stream = createPrivateWriteStream(outputPath)
+  await once(stream, 'ready')
+  try {
+    await pipeline(content, stream)
+    if (isFile) await rename(outputPath, path)
+  } finally {
+    if (isFile) await rm(outputPath, { force: true })
+  }
+}
+
+/** Creates or truncates a file that only its owner can read. A device or pipe keeps its mode. */
+export function createPrivateWriteStream(path: string): WriteStream {
+  const stream = createWriteStream(path, { mode: 0o600 })
+  // `mode` applies only to a new file. This runs before the first write.
+  return stream.once('open', (fd) => {
+    try {
+      const stat = fstatSync(fd)
+      if (stat.isFile() && (stat.mode & 0o077) !== 0) fchmodSync(fd, 0o600)
+    } catch {
+      // Another user's file, or a file system without modes.
+    }
+  })
+}
+
+/** A smaller offset is ignored, so that times are copied exactly. */
+const TOLERANCE_MS = 5000
+
+/**
+ * Converts expiry times between cluster time and the local clock. Cluster time can stay ahead after
+ * a wrong clock was corrected, and files must not carry that offset into another cluster. Times are
+ * Unix milliseconds; 0 means no expiry.
+ */
+export class ExpiryTimes {
+  readonly #db: Pick<FlareClient, 'timestamp'>
+  #offsetMs: Promise<number> | undefined
+
+  constructor(db: Pick<FlareClient, 'timestamp'>) {
+    this.#db = db
+  }
+
+  toFile(ms: bigint): Promise<bigint> {
+    return this.#shifted(ms, -1)
+  }
+
+  toCluster(ms: bigint): Promise<bigint> {
+    return this.#shifted(ms, 1)
+  }
+
+  async #shifted(ms: bigint, sign: number): Promise<bigint> {
+    if (ms === 0n) return 0n
+    this.#offsetMs ??= this.#measure()
+    const shifted = Number(ms) + sign * (await this.#offsetMs)
+    return BigInt(Math.min(Math.max(shifted, 1), MAX_EXPIRY_MS))
+  }
+
+  async #measure(): Promise<number> {
+    const before = Date.now()
+    const clusterMs = Number((await this.#db.timestamp()) >> 16n)
+    const after = Date.now()
+    const agrees = clusterMs > before - TOLERANCE_MS && clusterMs < after + TOLERANCE_MS
+    return agrees ? 0 : clusterMs - after
+  }
+}

@@ -9,8 +9,8 @@ import {
   type RecoverResponse,
   type RecoveryRange,
 } from '../../client/flaredb/index.ts'
-import { confirm } from '../confirm.ts'
 import { EXIT, field, type Output } from '../output.ts'
+import { confirm } from '../prompt.ts'
 import { type Session, withSession } from './run.ts'
 
 const POLL_INTERVAL_MS = 500
@@ -18,12 +18,7 @@ const POLL_INTERVAL_MS = 500
 const SURVEY_ATTEMPTS = 20
 const MAX_POLLS = 240
 
-const COLUMNS = [
-  ['namespace', 'left'],
-  ['keys', 'left'],
-  ['region', 'right'],
-  ['surviving replica', 'left'],
-] as const
+const COLUMNS = ['namespace', 'keys', ['region', 'right'], 'surviving replica'] as const
 
 export function addRecoverCommand(flare: Command): void {
   flare

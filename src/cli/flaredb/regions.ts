@@ -4,27 +4,23 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { Region } from '../../client/flaredb/index.ts'
 import { parseUint64 } from '../flags.ts'
-import { EXIT, field, formatSize } from '../output.ts'
+import { field, formatSize } from '../output.ts'
 import { type Session, withSession } from './run.ts'
 
 const COLUMNS = [
   ['region', 'right'],
   ['ns', 'right'],
-  ['from', 'left'],
-  ['to', 'left'],
-  ['epoch', 'left'],
-  ['leader', 'left'],
-  ['replicas', 'left'],
+  'from',
+  'to',
+  'epoch',
+  'leader',
+  'replicas',
   ['keys', 'right'],
   ['size', 'right'],
-  ['operation', 'left'],
+  'operation',
 ] as const
 
-const RULE_COLUMNS = [
-  ['rule', 'left'],
-  ['active', 'left'],
-  ['reason', 'left'],
-] as const
+const RULE_COLUMNS = ['rule', 'active', 'reason']
 
 export function addRegionCommands(flare: Command): void {
   const region = flare.command('region').description('Manage regions')
@@ -72,32 +68,28 @@ async function list({ db, namespace, out, options }: Session) {
     else rows.push(rowOf(region, out))
   }
   if (!out.json) out.table(COLUMNS, rows)
-  return EXIT.ok
 }
 
 async function split({ db, out }: Session, id: string, ...rest: unknown[]) {
   const keys = (rest[0] as string[]).map((key) => out.bytes(key))
   await db.admin.split(idOf(id), keys)
-  return reportStarted(out, `region ${id} is being split`)
+  out.result(STARTED, `region ${id} is being split`)
 }
 
 async function merge({ db, out }: Session, id: string, into: string) {
   await db.admin.merge(idOf(id), idOf(into))
-  return reportStarted(
-    out,
-    `region ${id} is being merged into ${into}; check progress with "region ls"`,
-  )
+  out.result(STARTED, `region ${id} is being merged into ${into}; check progress with "region ls"`)
 }
 
 async function transfer({ db, out }: Session, id: string, to: string) {
   await db.admin.transfer(idOf(id), to)
-  return reportStarted(out, `leadership of region ${id} is being transferred to ${to}`)
+  out.result(STARTED, `leadership of region ${id} is being transferred to ${to}`)
 }
 
 async function move({ db, out }: Session, id: string, from: string, to: string) {
   await db.admin.move(idOf(id), from, to)
-  return reportStarted(
-    out,
+  out.result(
+    STARTED,
     `region ${id} is being moved from ${from} to ${to}; check progress with "region ls"`,
   )
 }
@@ -106,7 +98,7 @@ async function explain({ db, out }: Session, id: string) {
   const { region, verdicts } = await db.admin.explain(idOf(id))
   if (out.json) {
     out.line({ region: region && objectOf(region), verdicts })
-    return EXIT.ok
+    return
   }
   if (region !== undefined) out.table(COLUMNS, [rowOf(region, out)])
   out.print('')
@@ -114,13 +106,9 @@ async function explain({ db, out }: Session, id: string) {
     RULE_COLUMNS,
     verdicts.map(({ rule, acts, reason }) => [rule, acts ? colors.yellow('yes') : 'no', reason]),
   )
-  return EXIT.ok
 }
 
-function reportStarted(out: Session['out'], message: string): number {
-  out.result({ begun: true }, message)
-  return EXIT.ok
-}
+const STARTED = { begun: true }
 
 const idOf = (text: string): bigint => parseUint64('region', text)
 

@@ -46,7 +46,6 @@ interface SharedOptions extends ConnectionFlags {
 export function withSharedOptions(command: Command): Command {
   command
     .configureOutput({ outputError: (text, write) => write(formatUsageError(text)) })
-
     .option('-n, --namespace <name>', 'namespace to use', 'default')
     .option('--timeout <seconds>', 'timeout per request, including retries', '10')
     .option('--json', 'print JSON instead of tables')
@@ -61,9 +60,9 @@ function formatUsageError(text: string): string {
   return `${jsonOf({ error: { reason: 'invalid', text: message } })}\n`
 }
 
-type Run = (session: Session, ...args: string[]) => Promise<number | undefined>
+type Run = (session: Session, ...args: string[]) => Promise<number> | Promise<void>
 
-/** Wraps a command as a commander action. The command returns its exit code. */
+/** Wraps a command as a commander action. The command may return an exit code. */
 export const withSession =
   (run: Run) =>
   async (...actionArgs: unknown[]): Promise<void> => {
@@ -82,8 +81,8 @@ export const withSession =
       const keyspace = new AnyNamespace(db, options.namespace)
       // Commander passes undefined for omitted optional arguments.
       const args = actionArgs.slice(0, -2) as string[]
-      process.exitCode =
-        (await run({ db, namespace, keyspace, out, options: { ...options } }, ...args)) ?? 0
+      const code = await run({ db, namespace, keyspace, out, options: { ...options } }, ...args)
+      if (typeof code === 'number') process.exitCode = code
     } catch (error) {
       process.exitCode = reportError(error, out)
     } finally {

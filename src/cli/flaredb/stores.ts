@@ -4,20 +4,20 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { StoreInfo, StoreStateName } from '../../client/flaredb/index.ts'
 import { parseCount } from '../flags.ts'
-import { dateOf, EXIT, formatSize } from '../output.ts'
+import { dateOf, formatSize } from '../output.ts'
 import { type Session, withSession } from './run.ts'
 
 const COLUMNS = [
-  ['store', 'left'],
-  ['state', 'left'],
-  ['contact', 'left'],
+  'store',
+  'state',
+  'contact',
   ['replicas', 'right'],
   ['leaders', 'right'],
   ['size', 'right'],
   ['free', 'right'],
   ['writes/s', 'right'],
   ['reads/s', 'right'],
-  ['labels', 'left'],
+  'labels',
 ] as const
 
 export function addStoreCommands(flare: Command): void {
@@ -52,13 +52,11 @@ async function list({ db, out }: Session) {
   const response = await db.admin.stores()
   out.show(response, COLUMNS, response.stores.map(rowOf))
   out.print(` ${colors.dim('driver')} ${response.driver}, epoch ${response.driverEpoch}`)
-  return EXIT.ok
 }
 
 async function set({ db, out }: Session, name: string, state: StoreStateName) {
   await db.admin.setStore(name, state)
   out.result({ store: name, state }, `store ${name} is ${state}`)
-  return EXIT.ok
 }
 
 async function allocateTimestamps({ db, out }: Session, count: string) {
@@ -67,7 +65,6 @@ async function allocateTimestamps({ db, out }: Session, count: string) {
     { ...timestamps, date: dateOf(timestamps.first) },
     `${timestamps.first}  ${colors.dim(dateOf(timestamps.first))}`,
   )
-  return EXIT.ok
 }
 
 const rowOf = (store: StoreInfo): readonly unknown[] => [

@@ -2,7 +2,6 @@
 
 import type { Command } from 'commander'
 import { Conflict, type Row, type TxnNamespace } from '../../client/flaredb/index.ts'
-import { EXIT } from '../output.ts'
 import { type JsonLine, jsonLines } from './json-lines.ts'
 import { columnsOf, ROW_COLUMNS, rowOf } from './kv.ts'
 import { type Session, withSession } from './run.ts'
@@ -45,7 +44,6 @@ async function txn({ db, namespace, out }: Session, file: string) {
     }
     out.print(`version ${version}`)
   }
-  return EXIT.ok
 }
 
 /** Runs a step and returns the rows it read. A version mismatch aborts the transaction. */

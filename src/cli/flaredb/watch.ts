@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { Change } from '../../client/flaredb/index.ts'
 import { parseCount, parseDurationMs, parseUint64 } from '../flags.ts'
-import { dateOf, EXIT, field, jsonOf, printNotice } from '../output.ts'
+import { dateOf, field, jsonOf, printNotice } from '../output.ts'
 import { onShutdownSignal } from '../shutdown.ts'
 import { rangeOf } from './kv.ts'
 import { type Session, withSession } from './run.ts'
@@ -45,13 +45,12 @@ async function watch({ namespace, out, options }: Session, prefix: string | unde
       console.log(json ? jsonOf(objectOf(change)) : lineOf(change, out))
     }
     printedCount += changes.length
-    if (printedCount >= limit) return EXIT.ok
+    if (printedCount >= limit) return
     if (printResolved) console.log(jsonOf({ resolved }))
   }
   printNotice(
     `resolved up to ${subscription.resolved}; resume with --since ${subscription.resolved}`,
   )
-  return EXIT.ok
 }
 
 const objectOf = ({ type, key, value, version, expires, previous }: Change): object => ({

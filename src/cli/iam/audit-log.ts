@@ -5,7 +5,7 @@ import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/iam/client.ts'
 import { NodeError } from '../../node/error.ts'
-import { parseTime } from '../flags.ts'
+import { parseTime, UNIT_SECONDS } from '../flags.ts'
 import { EXIT, printNotice } from '../output.ts'
 import type { ClusterFlags } from '../session.ts'
 
@@ -96,11 +96,9 @@ function filterOf({ since, until, kind, principal, action, outcome }: AuditFlags
   }
 }
 
-const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 }
-
 function timeOf(flag: string, text: string): bigint {
   const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? []
-  const ago = Number(count) * (UNITS[unit] ?? 0) * 1000
+  const ago = Number(count) * (UNIT_SECONDS[unit] ?? 0) * 1000
   const ms = count === undefined ? parseTime(text) : Date.now() - ago
   if (Number.isNaN(ms)) {
     throw new NodeError(

@@ -5,9 +5,8 @@ import colors from 'picocolors'
 import { NodeError } from '../../node/error.ts'
 import { type DiskAuditResult, verifyAudits } from '../../node/offline/verify-audit.ts'
 import { EXIT, escapeText, jsonOf, Output } from '../output.ts'
-import { type Session, withClusterFlags } from '../session.ts'
+import { clusterCommand, type Session, withAdminSession } from '../session.ts'
 import { type AuditFlags, type NodeRecord, readAuditLog, withAuditFlags } from './audit-log.ts'
-import { withIamSession } from './run.ts'
 
 interface ListFlags extends AuditFlags {
   readonly limit?: string
@@ -16,13 +15,13 @@ interface ListFlags extends AuditFlags {
 export function addAuditCommands(iam: Command): void {
   const audit = iam.command('audit').description('Read and verify the audit log')
   const add = (name: string, description: string): Command =>
-    withAuditFlags(withClusterFlags(audit.command(name).description(description)))
+    withAuditFlags(clusterCommand(audit, name, description))
       .option('--kind <kind>', 'filter by kind: authn, authz, token, admin or audit')
       .option('--outcome <outcome>', 'filter by outcome: allowed, denied or failed')
   add('list', 'List matching records, newest first')
     .option('--limit <count>', 'maximum number of records per node', '50')
-    .action(withIamSession(list))
-  add('export', 'Export all matching records as JSON lines').action(withIamSession(exportAll))
+    .action(withAdminSession(list))
+  add('export', 'Export all matching records as JSON lines').action(withAdminSession(exportAll))
   audit
     .command('verify')
     .description('Verify the audit chains of stopped nodes (exit code 6 if one is damaged)')
@@ -35,15 +34,15 @@ export function addAuditCommands(iam: Command): void {
 }
 
 const COLUMNS = [
-  ['time', 'left'],
-  ['node', 'left'],
+  'time',
+  'node',
   ['record', 'right'],
-  ['principal', 'left'],
-  ['action', 'left'],
-  ['resource', 'left'],
-  ['outcome', 'left'],
-  ['reason', 'left'],
-  ['source', 'left'],
+  'principal',
+  'action',
+  'resource',
+  'outcome',
+  'reason',
+  'source',
 ] as const
 
 async function list({ client, out }: Session, flags: ListFlags): Promise<void> {
@@ -97,7 +96,7 @@ async function verify(
   data: readonly string[],
   { json = false }: { json?: boolean },
 ): Promise<void> {
-  const out = new Output(json, false)
+  const out = new Output(json)
   const results = await verifyAudits(data)
   for (const result of results) {
     if (json) out.line(result)

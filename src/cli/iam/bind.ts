@@ -5,9 +5,14 @@ import type { Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'
-import { type Session, withClusterFlags } from '../session.ts'
+import {
+  type ChangeFlags,
+  clusterCommand,
+  type Session,
+  withAdminSession,
+  withChangeFlags,
+} from '../session.ts'
 import { resourceOf } from './query-flags.ts'
-import { type ChangeFlags, withChangeFlags, withIamSession } from './run.ts'
 
 interface BindFlags extends ChangeFlags {
   readonly at?: string
@@ -18,14 +23,14 @@ interface BindFlags extends ChangeFlags {
 }
 
 export function addBindCommand(iam: Command): void {
-  const command = iam.command('bind <principal> <role>').description('Grant a role to a principal')
-  withChangeFlags(withClusterFlags(command))
+  const command = clusterCommand(iam, 'bind <principal> <role>', 'Grant a role to a principal')
+  withChangeFlags(command)
     .option('--at <scope>', 'org or project, such as acme/shop (default: the whole system)')
     .option('--on <resource>', 'limit the binding to one resource, such as vm/web-1')
     .option('--deny', "deny the role's permissions instead of granting them")
     .option('--until <time>', 'expiry time, such as 2026-12-24T12:00Z')
     .option('--id <name>', 'binding id (default: generated)')
-    .action(withIamSession(bind))
+    .action(withAdminSession(bind))
 }
 
 async function bind(
@@ -47,8 +52,7 @@ async function bind(
     ...(expiresAt !== undefined && { expiresAt }),
   } as const
   const [created] = await client.iam.withReason(reason).create({ of: 'binding', record: binding })
-  if (out.json) out.line({ id: created?.record.record.id })
-  else console.log(created?.record.record.id)
+  out.result({ id: created?.record.record.id }, `${created?.record.record.id}`)
 }
 
 function parseScope(text: string | undefined): Scope {

@@ -8,8 +8,7 @@ import { loadConfig } from '../../node/config/load.ts'
 import { requestRecovery } from '../../node/offline/recovery.ts'
 import { collect } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
-import { withClusterFlags } from '../session.ts'
-import { withIamSession } from './run.ts'
+import { withAdminSession, withClusterFlags } from '../session.ts'
 
 export function addBootstrapCommand(iam: Command): void {
   const command = iam
@@ -19,7 +18,7 @@ export function addBootstrapCommand(iam: Command): void {
     )
     .hook('preAction', useLocalNode)
   withClusterFlags(command).action(
-    withIamSession(async ({ client, out }, _, id = '') => {
+    withAdminSession(async ({ client, out }, _, id = '') => {
       const record = { id, title: '', disabled: false, deleted: false }
       await client.iam.create({ of: 'user', record })
       // Create the key first: the binding invalidates the bootstrap credential.

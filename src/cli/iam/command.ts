@@ -4,10 +4,9 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { ConsideredRule } from '../../core/iam/explain.ts'
 import type { WhoCan } from '../../core/iam/reverse.ts'
-import type { PrincipalRef, Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
 import { Output } from '../output.ts'
-import { withClusterFlags } from '../session.ts'
+import { withAdminSession, withClusterFlags } from '../session.ts'
 import { addAuditCommands } from './audit.ts'
 import { type Authorizer, clusterAuthorizer, fileAuthorizer } from './authorizer.ts'
 import { addBindCommand } from './bind.ts'
@@ -17,8 +16,7 @@ import { addKeyCommands } from './keys.ts'
 import { addLoginCommands } from './login.ts'
 import { addApplyCommand, addSimulateCommand } from './policy-changes.ts'
 import { contextOf, type QueryFlags, resourceOf, withQueryFlags } from './query-flags.ts'
-import { addRecordCommands } from './records.ts'
-import { withIamSession } from './run.ts'
+import { addRecordCommands, formatScope, nameOf } from './records.ts'
 
 /** The exit code for a denied request. See docs/reference/cli.md. */
 const NOT_ALLOWED = 7
@@ -60,7 +58,7 @@ const withAuthorizer =
     const args = actionArgs.slice(0, -2) as string[]
     if (flags.policy !== undefined) await query(fileAuthorizer(flags.policy), flags, ...args)
     else {
-      const run = withIamSession(({ client }) =>
+      const run = withAdminSession(({ client }) =>
         query(clusterAuthorizer(client.iam), flags, ...args),
       )
       await run(...actionArgs)
@@ -72,19 +70,14 @@ async function can(authorizer: Authorizer, flags: QueryFlags, ...args: string[])
   const { allowed, reason, rule, role } = decision
   const ruleText = rule === undefined ? '' : ` by ${rule}${role === undefined ? '' : ` (${role})`}`
   const label = allowed ? colors.green('allowed') : colors.red('denied')
-  if (flags.json === true) new Output(true, false).line(decision)
-  else console.log(`${label}${allowed ? ruleText : `: ${reason}${ruleText}`}`)
+  new Output(flags.json === true).result(
+    decision,
+    `${label}${allowed ? ruleText : `: ${reason}${ruleText}`}`,
+  )
   if (!allowed) process.exitCode = NOT_ALLOWED
 }
 
-const COLUMNS = [
-  ['rule', 'left'],
-  ['kind', 'left'],
-  ['scope', 'left'],
-  ['principal', 'left'],
-  ['role', 'left'],
-  ['result', 'left'],
-] as const
+const COLUMNS = ['rule', 'kind', 'scope', 'principal', 'role', 'result']
 
 async function explain(
   authorizer: Authorizer,
@@ -92,7 +85,7 @@ async function explain(
   ...args: string[]
 ): Promise<void> {
   const result = await authorizer.explain(parseRequest(flags, args))
-  const out = new Output(flags.json === true, false)
+  const out = new Output(flags.json === true)
   out.show(
     result,
     COLUMNS,
@@ -124,7 +117,7 @@ async function whoCan(
   resource = '',
 ): Promise<void> {
   const args = { action, resource: resourceOf(resource, flags), context: contextOf(flags) }
-  const out = new Output(flags.json === true, false)
+  const out = new Output(flags.json === true)
   for (let after: string | undefined = ''; after !== undefined; ) {
     const page: WhoCan = await authorizer.whoCan(args, after)
     for (const principal of page.principals) {
@@ -143,13 +136,7 @@ async function whatCan(
   const { nowMs } = contextOf(flags)
   const target = resourceOf(resource, flags)
   const result = await authorizer.whatCan(parsePrincipal(principal), target, nowMs)
-  const columns = [
-    ['effect', 'left'],
-    ['actions', 'left'],
-    ['resources', 'left'],
-    ['scope', 'left'],
-    ['binding', 'left'],
-  ] as const
+  const columns = ['effect', 'actions', 'resources', 'scope', 'binding']
   const rows = result.held.map(({ effect, permission, scope, binding, condition }) => [
     effect === 'deny' ? colors.red(effect) : effect,
     permission.actions.join(' '),
@@ -159,7 +146,7 @@ async function whatCan(
       ? binding
       : `${binding} (conditional)`,
   ])
-  const out = new Output(flags.json === true, false)
+  const out = new Output(flags.json === true)
   out.show(result, columns, rows)
   if (result.guardrails.length > 0) out.print(`within guardrails ${result.guardrails.join(', ')}`)
 }
@@ -173,11 +160,3 @@ const parseRequest = (
   resource: resourceOf(resource, flags),
   context: contextOf(flags),
 })
-
-const nameOf = ({ kind, id }: PrincipalRef): string => `${kind}/${id}`
-
-function formatScope({ org, project, resource }: Scope): string {
-  const parts = [org, project, resource && `${resource.kind}/${resource.id}`]
-  const named = parts.filter((part) => part !== undefined)
-  return named.length === 0 ? 'system' : named.join('/')
-}

@@ -3,8 +3,7 @@
 import type { Command } from 'commander'
 import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
-import { type ClusterFlags, type Session, withClusterFlags } from '../session.ts'
-import { withIamSession } from './run.ts'
+import { type ClusterFlags, clusterCommand, type Session, withAdminSession } from '../session.ts'
 
 interface PutFlags extends ClusterFlags {
   readonly client: string
@@ -15,9 +14,7 @@ interface PutFlags extends ClusterFlags {
 
 export function addIssuerCommands(iam: Command): void {
   const issuer = iam.command('issuer').description('Manage external OIDC issuers')
-  const add = (text: string, description: string): Command =>
-    withClusterFlags(issuer.command(text).description(description))
-  add('put <id> <url>', 'Trust an issuer; its users become federated/ID#SUBJECT')
+  clusterCommand(issuer, 'put <id> <url>', 'Trust an issuer; its users become federated/ID#SUBJECT')
     .option('--client <id>', "this cluster's client id at the issuer", 'plasma')
     .option(
       '--claim <name>',
@@ -30,9 +27,9 @@ export function addIssuerCommands(iam: Command): void {
       'private network origin at which the issuer may be reached (repeatable)',
       collect,
     )
-    .action(withIamSession(put))
-  add('ls', 'List trusted issuers').action(withIamSession(list))
-  add('rm <id>', 'Remove a trusted issuer').action(withIamSession(remove))
+    .action(withAdminSession(put))
+  clusterCommand(issuer, 'ls', 'List trusted issuers').action(withAdminSession(list))
+  clusterCommand(issuer, 'rm <id>', 'Remove a trusted issuer').action(withAdminSession(remove))
 }
 
 async function put(
@@ -60,13 +57,8 @@ async function put(
 
 async function list({ client, out }: Session): Promise<void> {
   const issuers = await client.tokens.issuers()
-  const columns = [
-    ['id', 'left'],
-    ['issuer', 'left'],
-    ['client', 'left'],
-  ] as const
   const rows = issuers.map(({ id, issuer, audience }) => [id, issuer, audience])
-  out.show(issuers, columns, rows)
+  out.show(issuers, ['id', 'issuer', 'client'], rows)
 }
 
 async function remove({ client }: Session, _: ClusterFlags, id = ''): Promise<void> {

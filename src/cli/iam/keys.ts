@@ -6,8 +6,7 @@ import colors from 'picocolors'
 import { newKeyFile, publicKeyOf } from '../../client/iam/key-file.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseNumber } from '../flags.ts'
-import { type ClusterFlags, type Session, withClusterFlags } from '../session.ts'
-import { withIamSession } from './run.ts'
+import { type ClusterFlags, clusterCommand, type Session, withAdminSession } from '../session.ts'
 
 interface CreateFlags extends ClusterFlags {
   readonly label?: string
@@ -17,24 +16,26 @@ interface CreateFlags extends ClusterFlags {
 }
 
 export function addKeyCommands(iam: Command): void {
-  withClusterFlags(
-    iam
-      .command('revoke <principal>')
-      .description('Revoke all sessions, tokens and keys of a principal'),
-  ).action(withIamSession(revoke))
+  clusterCommand(
+    iam,
+    'revoke <principal>',
+    'Revoke all sessions, tokens and keys of a principal',
+  ).action(withAdminSession(revoke))
   const key = iam.command('key').description('Manage API keys and key pairs')
-  const add = (text: string, description: string): Command =>
-    withClusterFlags(key.command(text).description(description))
-  add('create <principal>', 'Create an API key (shown only once) or a key pair')
+  clusterCommand(key, 'create <principal>', 'Create an API key (shown only once) or a key pair')
     .option('--pair <file>', 'create a key pair and write it to this file')
     .option('--label <text>', 'description of the key')
     .option('--scope <scope>', 'restrict the key to this scope')
     .option('--days <number>', 'days until the key expires')
-    .action(withIamSession(create))
-  add('ls <principal>', 'List the keys of a principal').action(withIamSession(list))
-  add('rm <principal> <id>', 'Delete a key and revoke the tokens issued for it').action(
-    withIamSession(remove),
+    .action(withAdminSession(create))
+  clusterCommand(key, 'ls <principal>', 'List the keys of a principal').action(
+    withAdminSession(list),
   )
+  clusterCommand(
+    key,
+    'rm <principal> <id>',
+    'Delete a key and revoke the tokens issued for it',
+  ).action(withAdminSession(remove))
 }
 
 const MAX_DAYS = 100_000
@@ -69,13 +70,7 @@ function writeNew(file: string, text: string): void {
   }
 }
 
-const COLUMNS = [
-  ['id', 'left'],
-  ['kind', 'left'],
-  ['label', 'left'],
-  ['scope', 'left'],
-  ['expires', 'left'],
-] as const
+const COLUMNS = ['id', 'kind', 'label', 'scope', 'expires']
 
 async function list({ client, out }: Session, _: ClusterFlags, principal = ''): Promise<void> {
   const credentials = await client.tokens.credentials(principal)

@@ -7,11 +7,16 @@ import { signAssertion } from '../../client/iam/key-file.ts'
 import type { IssueTokenRequest } from '../../client/iam/tokens.ts'
 import { NodeError } from '../../node/error.ts'
 import { tokenOf } from '../auth/token.ts'
-import { Output } from '../output.ts'
-import { type ClusterFlags, reportFailures, type Session, withClusterFlags } from '../session.ts'
+import {
+  type ClusterFlags,
+  clusterCommand,
+  reportFailures,
+  type Session,
+  withAdminSession,
+  withClusterFlags,
+} from '../session.ts'
 import { loadLogin, saveLogin } from './login-file.ts'
-import { connectAnonymously, readKeyFile, storeTokens } from './renewal.ts'
-import { withIamSession } from './run.ts'
+import { anonymousOptions, readKeyFile, storeTokens } from './renewal.ts'
 
 interface LoginFlags extends ClusterFlags {
   readonly keyFile?: string
@@ -26,9 +31,7 @@ interface LoginFlags extends ClusterFlags {
 }
 
 export function addLoginCommands(iam: Command): void {
-  withClusterFlags(
-    iam.command('login').description('Log in and save the session for later commands'),
-  )
+  clusterCommand(iam, 'login', 'Log in and save the session for later commands')
     .option('--key-file <file>', 'key pair file from `plasma iam key create --pair`')
     .option(
       '--secret-file <file>',
@@ -48,33 +51,27 @@ export function addLoginCommands(iam: Command): void {
     )
     .option('--id-token-file <file>', 'file with an existing ID token (- for stdin)')
     .option('--scope <scope>', 'restrict the session, such as "chainfire:kv:read@key/app/*"')
-    .action(login)
+    .action(withAdminSession(login, anonymousOptions))
   withClusterFlags(
     iam.command('logout').description("Log out and revoke the session's tokens"),
-  ).action(logout)
-  withClusterFlags(iam.command('whoami').description('Show the authenticated principal')).action(
-    withIamSession(whoAmI),
-  )
-  withClusterFlags(
-    iam
-      .command('token')
-      .description('Print an access token for curl or etcdctl (valid for 15 minutes)'),
+  ).action(withAdminSession(logout, anonymousOptions))
+  clusterCommand(iam, 'whoami', 'Show the authenticated principal').action(withAdminSession(whoAmI))
+  clusterCommand(
+    iam,
+    'token',
+    'Print an access token for curl or etcdctl (valid for 15 minutes)',
   ).action(printToken)
 }
 
-async function login(flags: LoginFlags): Promise<void> {
-  const out = new Output(flags.json === true, false)
-  const anonymous = connectAnonymously(flags)
-  await reportFailures(flags, async () => {
-    const proof = await proofOf(flags)
-    const issued = await anonymous.tokens.issue({ proof, scope: flags.scope ?? '' })
-    const { expiresMs } = storeTokens(flags.endpoints, issued, flags.keyFile ?? '')
-    const renewable = issued.refreshToken !== '' || flags.keyFile !== undefined
-    if (out.json) out.line({ expiresMs, renews: renewable })
-    else
-      console.log(renewable ? 'logged in' : `logged in until ${new Date(expiresMs).toISOString()}`)
+async function login({ client, out }: Session, flags: LoginFlags): Promise<void> {
+  const issued = await client.tokens.issue({
+    proof: await proofOf(flags),
+    scope: flags.scope ?? '',
   })
-  anonymous.close()
+  const { expiresMs } = storeTokens(flags.endpoints, issued, flags.keyFile ?? '')
+  const renews = issued.refreshToken !== '' || flags.keyFile !== undefined
+  const until = renews ? '' : ` until ${new Date(expiresMs).toISOString()}`
+  out.result({ expiresMs, renews }, `logged in${until}`)
 }
 
 async function proofOf(flags: LoginFlags): Promise<IssueTokenRequest['proof']> {
@@ -109,26 +106,21 @@ function readSecret(file: string): string {
   }
 }
 
-async function logout(flags: ClusterFlags): Promise<void> {
-  const login = loadLogin(flags.endpoints)
+async function logout({ client }: Session, { endpoints }: ClusterFlags): Promise<void> {
+  const login = loadLogin(endpoints)
   if (login === undefined) return
-  const anonymous = connectAnonymously(flags)
-  await reportFailures(flags, async () => {
-    await anonymous.tokens.revoke(login.refreshToken || login.accessToken)
-    saveLogin(flags.endpoints, undefined)
-  })
-  anonymous.close()
+  await client.tokens.revoke(login.refreshToken || login.accessToken)
+  saveLogin(endpoints, undefined)
 }
 
 async function whoAmI({ client, out }: Session): Promise<void> {
   const identity = await client.tokens.whoAmI()
   const { principal, method, scope, expiresMs } = identity
-  if (out.json) {
-    out.line(identity)
-    return
-  }
   const until = expiresMs === 0n ? '' : `, until ${new Date(Number(expiresMs)).toISOString()}`
-  console.log(`${principal || 'anonymous'} by ${method}${until}${scope && `, within ${scope}`}`)
+  out.result(
+    identity,
+    `${principal || 'anonymous'} by ${method}${until}${scope && `, within ${scope}`}`,
+  )
 }
 
 async function printToken(flags: ClusterFlags): Promise<void> {

@@ -14,9 +14,14 @@ import { loadPolicy, parsePrincipal } from '../../node/config/policy-file.ts'
 import { NodeError } from '../../node/error.ts'
 import { collect } from '../flags.ts'
 import { escapeText } from '../output.ts'
-import { type Session, withClusterFlags } from '../session.ts'
+import {
+  type ChangeFlags,
+  clusterCommand,
+  type Session,
+  withAdminSession,
+  withChangeFlags,
+} from '../session.ts'
 import { type AuditFlags, readAuditLog, withAuditFlags } from './audit-log.ts'
-import { type ChangeFlags, withChangeFlags, withIamSession } from './run.ts'
 
 interface SimulateFlags extends AuditFlags {
   readonly rm?: readonly string[]
@@ -32,12 +37,14 @@ interface Replayed {
 const MAX_REQUESTS = 50_000
 
 export function addSimulateCommand(iam: Command): void {
-  const command = iam
-    .command('simulate')
-    .description('Show which audited decisions a policy change would alter (dry run)')
+  const command = clusterCommand(
+    iam,
+    'simulate',
+    'Show which audited decisions a policy change would alter (dry run)',
+  )
     .argument('[file]', 'policy file with records to create or update')
     .option('--rm <record>', 'record to delete, such as binding/acme/ada (repeatable)', collect)
-  withAuditFlags(withClusterFlags(command)).action(withIamSession(simulate))
+  withAuditFlags(command).action(withAdminSession(simulate))
 }
 
 async function simulate(
@@ -75,13 +82,7 @@ async function simulate(
   )
 }
 
-const COLUMNS = [
-  ['principal', 'left'],
-  ['action', 'left'],
-  ['resource', 'left'],
-  ['count', 'right'],
-  ['new decision', 'left'],
-] as const
+const COLUMNS = ['principal', 'action', 'resource', ['count', 'right'], 'new decision'] as const
 
 interface Row {
   readonly principal: string
@@ -137,11 +138,12 @@ function addRecord(decisions: Map<string, Replayed>, record: AuditRecord): void 
 }
 
 export function addApplyCommand(iam: Command): void {
-  const command = iam
-    .command('apply')
-    .description('Create or update the records in a policy file')
-    .argument('<file>', 'policy file; preview its effect with "simulate"')
-  withChangeFlags(withClusterFlags(command)).action(withIamSession(apply))
+  const command = clusterCommand(
+    iam,
+    'apply',
+    'Create or update the records in a policy file',
+  ).argument('<file>', 'policy file; preview its effect with "simulate"')
+  withChangeFlags(command).action(withAdminSession(apply))
 }
 
 async function apply({ client, out }: Session, { reason }: ChangeFlags, file = '') {

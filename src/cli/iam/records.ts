@@ -10,11 +10,16 @@ import type {
   PolicyRecord,
   RecordKind,
 } from '../../core/iam/policy/records.ts'
-import type { Permission } from '../../core/iam/types.ts'
+import type { Permission, PrincipalRef, Scope } from '../../core/iam/types.ts'
 import { parsePrincipal } from '../../node/config/policy-file.ts'
-import { type Session, withClusterFlags } from '../session.ts'
+import {
+  type ChangeFlags,
+  clusterCommand,
+  type Session,
+  withAdminSession,
+  withChangeFlags,
+} from '../session.ts'
 import { BUILDERS, buildRecord, isBuildable, type RecordFlags } from './record-builders.ts'
-import { type ChangeFlags, withChangeFlags, withIamSession } from './run.ts'
 
 interface ListFlags extends ChangeFlags {
   readonly within?: string
@@ -37,17 +42,16 @@ type Add = (text: string, description: string) => Command
 export function addRecordCommands(iam: Command): void {
   for (const [name, kind] of Object.entries(KINDS)) {
     const group = iam.command(name).description(`Manage ${kind}s`)
-    const addCommand: Add = (text, description) =>
-      withClusterFlags(group.command(text).description(description))
+    const addCommand: Add = (text, description) => clusterCommand(group, text, description)
     const change: Add = (text, description) => withChangeFlags(addCommand(text, description))
     addCommand('ls', `List ${kind}s`)
       .option('--within <scope>', 'limit to an org or project, such as acme/shop')
-      .action(withIamSession((session, flags) => list(session, flags, kind)))
+      .action(withAdminSession((session, flags) => list(session, flags, kind)))
     addCommand('show <id>', `Show the given ${kind}`).action(
-      withIamSession((session, _, id) => show(session, kind, id ?? '')),
+      withAdminSession((session, _, id) => show(session, kind, id ?? '')),
     )
     change('rm <id>', `Delete the given ${kind}`).action(
-      withIamSession<ChangeFlags>(({ client }, { reason }, id = '') =>
+      withAdminSession<ChangeFlags>(({ client }, { reason }, id = '') =>
         client.iam.withReason(reason).remove(kind, id),
       ),
     )
@@ -66,7 +70,7 @@ function addCreateCommands(kind: RecordKind, name: string, change: Add): void {
       `Create a new ${kind}; the id starts with its org or project, such as acme/${name}-1`,
     ),
   ).action(
-    withIamSession<ChangeFlags & RecordFlags>(async ({ client, out }, flags, id = '') => {
+    withAdminSession<ChangeFlags & RecordFlags>(async ({ client, out }, flags, id = '') => {
       const [created] = await client.iam
         .withReason(flags.reason)
         .create(buildRecord(kind, id, flags))
@@ -74,7 +78,7 @@ function addCreateCommands(kind: RecordKind, name: string, change: Add): void {
     }),
   )
   options(change('set <id>', 'Update the specified fields')).action(
-    withIamSession<ChangeFlags & RecordFlags>((session, flags, id = '') =>
+    withAdminSession<ChangeFlags & RecordFlags>((session, flags, id = '') =>
       rewrite(
         session,
         flags,
@@ -90,7 +94,7 @@ function addMemberCommands(change: Add): void {
   const parsePrincipals = (names: unknown) =>
     [names].flat().map((name) => parsePrincipal(String(name)))
   change('add <id> <principal...>', 'Add members to a group').action(
-    withIamSession<ChangeFlags>((session, flags, id = '', names) =>
+    withAdminSession<ChangeFlags>((session, flags, id = '', names) =>
       rewrite(session, flags, 'group', id, ({ record }) => {
         const { members } = record as GroupRecord
         const added = parsePrincipals(names).filter((each) => !members.some(isSame(each)))
@@ -99,7 +103,7 @@ function addMemberCommands(change: Add): void {
     ),
   )
   change('drop <id> <principal...>', 'Remove members from a group').action(
-    withIamSession<ChangeFlags>((session, flags, id = '', names) =>
+    withAdminSession<ChangeFlags>((session, flags, id = '', names) =>
       rewrite(session, flags, 'group', id, ({ record }) => {
         const removed = parsePrincipals(names)
         const { members } = record as GroupRecord
@@ -110,14 +114,14 @@ function addMemberCommands(change: Add): void {
 }
 
 const isSame =
-  (member: GroupRecord['members'][number]) =>
-  ({ kind, id }: GroupRecord['members'][number]): boolean =>
+  (member: PrincipalRef) =>
+  ({ kind, id }: PrincipalRef): boolean =>
     kind === member.kind && id === member.id
 
 function addEnableCommands(kind: 'user' | 'service-account', change: Add): void {
   const add = (name: string, description: string, disabled: boolean): void => {
     change(`${name} <id>`, description).action(
-      withIamSession<ChangeFlags>((session, flags, id = '') =>
+      withAdminSession<ChangeFlags>((session, flags, id = '') =>
         rewrite(session, flags, kind, id, ({ record }) => ({
           ...(record as AccountRecord),
           disabled,
@@ -150,14 +154,10 @@ async function list(
 ): Promise<void> {
   const found: StoredRecord[] = []
   for await (const stored of client.iam.records(kind, within)) found.push(stored)
-  const columns = [
-    ['id', 'left'],
-    ['description', 'left'],
-  ] as const
   if (out.json) for (const stored of found) out.line(toJson(stored))
   else
     out.table(
-      columns,
+      ['id', 'description'],
       found.map(({ record }) => [record.record.id, describeRecord(record)]),
     )
 }
@@ -171,12 +171,10 @@ async function show({ client, out }: Session, kind: RecordKind, id: string): Pro
 
 function describeRecord({ of, record }: PolicyRecord): string {
   switch (of) {
-    case 'binding': {
-      const { kind, id } = record.principal
-      return `${record.effect} ${kind}/${id} ${record.role} at ${formatScope(record.scope)}`
-    }
+    case 'binding':
+      return `${record.effect} ${nameOf(record.principal)} ${record.role} at ${formatScope(record.scope)}`
     case 'group': {
-      const members = record.members.map(({ kind, id }) => `${kind}/${id}`)
+      const members = record.members.map(nameOf)
       const memberSummary =
         members.length > 3 ? [...members.slice(0, 3), `${members.length - 3} more`] : members
       return joined(record.title, record.deleted ? '(deleted)' : memberSummary.join(', '))
@@ -206,10 +204,10 @@ const joined = (...fields: readonly string[]): string =>
 const actionsOf = (permissions: readonly Permission[]): string =>
   permissions.flatMap(({ actions }) => actions).join(' ')
 
-const formatScope = ({
-  org,
-  project,
-}: {
-  readonly org?: string
-  readonly project?: string
-}): string => [org, project].filter((each) => each !== undefined).join('/') || 'system'
+export const nameOf = ({ kind, id }: PrincipalRef): string => `${kind}/${id}`
+
+export function formatScope({ org, project, resource }: Scope): string {
+  const parts = [org, project, resource && `${resource.kind}/${resource.id}`]
+  const named = parts.filter((part) => part !== undefined)
+  return named.length === 0 ? 'system' : named.join('/')
+}

@@ -1,7 +1,7 @@
 /** Renews a saved login with its refresh token or key pair. */
 
 import { readFileSync } from 'node:fs'
-import { connect, type PlasmaClient } from '../../client/connect.ts'
+import { type ConnectOptions, connect } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { type KeyFile, signAssertion } from '../../client/iam/key-file.ts'
 import type { IssueTokenRequest, IssueTokenResponse } from '../../client/iam/tokens.ts'
@@ -14,8 +14,10 @@ import { type Login, loadLogin, saveLogin } from './login-file.ts'
 const RENEWAL_MARGIN_MS = 30_000
 
 /** Connects without a token. */
-export const connectAnonymously = (flags: ConnectionFlags): PlasmaClient =>
-  connect({ endpoints: parseEndpoints(flags), tls: credentialsOf(flags) })
+export const anonymousOptions = async (flags: ConnectionFlags): Promise<ConnectOptions> => ({
+  endpoints: parseEndpoints(flags),
+  tls: credentialsOf(flags),
+})
 
 /** Returns a valid access token, or undefined if the user is not logged in. */
 export async function currentAccessToken(flags: ConnectionFlags): Promise<string | undefined> {
@@ -24,7 +26,7 @@ export async function currentAccessToken(flags: ConnectionFlags): Promise<string
     return login?.accessToken
   const proof = await proofOf(login)
   if (proof === undefined) throw new NodeError('the login has expired; run `plasma iam login`')
-  const anonymous = connectAnonymously(flags)
+  const anonymous = connect(await anonymousOptions(flags))
   try {
     const issued = await anonymous.tokens.issue({ proof, scope: '' })
     return storeTokens(flags.endpoints, issued, login.keyFile).accessToken

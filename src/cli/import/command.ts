@@ -8,12 +8,17 @@ import { Reader } from '../../client/import/reader.ts'
 import { Remote } from '../../client/import/remote.ts'
 import { abortImport, runImport } from '../../client/import/run.ts'
 import { NodeError } from '../../node/error.ts'
-import { credentialsOf } from '../auth/credentials.ts'
-import { userOf } from '../auth/user.ts'
-import { confirm } from '../confirm.ts'
-import { MAX_TIMEOUT_SECONDS, parseCount, parseDurationMs, parseEndpoints } from '../flags.ts'
+import { credentialsOf, userOf } from '../auth/credentials.ts'
+import {
+  DEFAULT_BUMP_REVISION,
+  MAX_BUMP_REVISION,
+  parseCount,
+  parseEndpoints,
+  secondsOption,
+} from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
-import { EXIT } from '../output.ts'
+import { EXIT, outputOf } from '../output.ts'
+import { confirm } from '../prompt.ts'
 import { type ClusterFlags, connectOptionsOf, withClusterFlags } from '../session.ts'
 import { ConsoleReport } from './report.ts'
 
@@ -35,9 +40,6 @@ interface ImportFlags extends ClusterFlags {
   readonly timeout: number
 }
 
-/** A client that writes to etcd after the cutover must not get revisions that Plasma also issues. */
-const DEFAULT_BUMP_REVISION = 1_000_000_000
-const MAX_BUMP_REVISION = 1_000_000_000_000
 /** All other calls have their own timeout. */
 const LOGIN_TIMEOUT_MS = 5000
 
@@ -52,11 +54,6 @@ const EXIT_CODES: Readonly<Record<ImportError['reason'], number>> = {
   'source-changed': EXIT.mismatch,
   unavailable: EXIT.unavailable,
 }
-
-const seconds = (name: string, description: string, byDefault: number): Option =>
-  new Option(`${name} <seconds>`, description)
-    .argParser((text) => parseDurationMs(name, text, MAX_TIMEOUT_SECONDS))
-    .default(1000 * byDefault, String(byDefault))
 
 export function defineCommand(command: Command): void {
   command
@@ -73,8 +70,11 @@ export function defineCommand(command: Command): void {
     )
     .option('--keep-data', 'with --abort: keep what was copied, for example if etcd is lost')
     .option('--yes', 'with --abort: do not ask for confirmation')
-    .addOption(seconds('--quiet-period', 'how long etcd must be unchanged for a cutover', 5))
-    .addOption(seconds('--timeout', 'how long to wait for a cluster, and for writes to stop', 60))
+    .addOption(secondsOption('--quiet-period', 'how long etcd must be unchanged for a cutover', 5))
+    .addOption(
+      secondsOption('--timeout', 'how long to wait for a cluster, and for writes to stop', 60),
+    )
+    // A client that writes to etcd after the cutover must not get revisions that Plasma also issues.
     .option(
       '--bump-revision <count>',
       "how far Plasma's revision ends above etcd's",
@@ -99,7 +99,7 @@ async function run(flags: ImportFlags): Promise<void> {
   const { fromEtcd, bumpRevision, timeout: timeoutMs } = flags
   if (!fromEtcd && !flags.abort) throw new NodeError('--from-etcd ENDPOINTS is required')
   if (flags.keepData && !flags.abort) throw new NodeError('--keep-data requires --abort')
-  const report = new ConsoleReport(flags.json === true || !process.stdout.isTTY)
+  const report = new ConsoleReport(outputOf(flags).json)
   const opened: Endpoints[] = []
   const open = (name: Remote['name'], options: ConnectOptions) => {
     const endpoints = new Endpoints({ ...options, tls: options.tls, timeoutMs: LOGIN_TIMEOUT_MS })

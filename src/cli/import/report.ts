@@ -3,8 +3,8 @@
 import { createLogUpdate } from 'log-update'
 import colors from 'picocolors'
 import type { Phase, Report, Totals } from '../../client/import/report.ts'
-import { barOf } from '../flaredb/progress.ts'
 import { jsonOf } from '../output.ts'
+import { barOf } from '../progress.ts'
 
 const RENDER_INTERVAL_MS = 100
 const JSON_INTERVAL_MS = 1000

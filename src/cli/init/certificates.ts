@@ -104,41 +104,35 @@ export class Authority {
    * able to name an IAM principal: its name constraints allow no URI, and thus no SPIFFE ID.
    */
   async issueNodeAuthority(name: string, days: number): Promise<CertificateWithKey> {
-    const keys = await newKeys()
-    const certificate = await unsignedCertificate({ name, hosts: [], days }, keys.publicKey)
-    certificate.issuer = this.#certificate.subject
     // X.509 has no pattern for all URIs, so the only permitted host is also excluded.
     const none = [new GeneralSubtree({ base: new GeneralName({ type: 6, value: 'none.invalid' }) })]
     const names = new NameConstraints({ permittedSubtrees: none, excludedSubtrees: none })
     const constraints = new BasicConstraints({ cA: true, pathLenConstraint: 0 })
-    certificate.extensions = [
+    return this.#sign({ name, hosts: [], days }, [
       extension(OID.basicConstraints, true, constraints.toSchema()),
       keyUsage(SIGN_CERTIFICATES),
       extension(OID.nameConstraints, true, names.toSchema()),
-      extension(OID.subjectKey, false, keyIdentifier(certificate)),
-      this.#authorityKey(),
-    ]
-    await certificate.sign(this.#key, 'SHA-256')
-    return toPem(certificate, keys)
+    ])
   }
 
   /** Server certificates also allow client authentication, because nodes act as both. */
   async issue(request: CertificateRequest): Promise<CertificateWithKey> {
-    const keys = await newKeys()
-    const certificate = await unsignedCertificate(request, keys.publicKey)
-    certificate.issuer = this.#certificate.subject
-    const keyPurposes =
-      request.hosts.length === 0 ? [OID.clientAuth] : [OID.serverAuth, OID.clientAuth]
-    certificate.extensions = [
+    const isServer = request.hosts.length > 0
+    const keyPurposes = isServer ? [OID.serverAuth, OID.clientAuth] : [OID.clientAuth]
+    return this.#sign(request, [
       extension(OID.basicConstraints, true, new BasicConstraints({ cA: false }).toSchema()),
       keyUsage(SIGN),
       extension(OID.extendedKeyUsage, false, new ExtKeyUsage({ keyPurposes }).toSchema()),
-      extension(OID.subjectKey, false, keyIdentifier(certificate)),
-      this.#authorityKey(),
-      ...(request.hosts.length === 0 && request.uri === undefined
-        ? []
-        : [alternativeNames(request)]),
-    ]
+      ...(isServer || request.uri !== undefined ? [alternativeNames(request)] : []),
+    ])
+  }
+
+  async #sign(request: CertificateRequest, extensions: Extension[]): Promise<CertificateWithKey> {
+    const keys = await newKeys()
+    const certificate = await unsignedCertificate(request, keys.publicKey)
+    certificate.issuer = this.#certificate.subject
+    const subjectKey = extension(OID.subjectKey, false, keyIdentifier(certificate))
+    certificate.extensions = [...extensions, subjectKey, this.#authorityKey()]
     await certificate.sign(this.#key, 'SHA-256')
     return toPem(certificate, keys)
   }

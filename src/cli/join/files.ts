@@ -9,9 +9,8 @@ import {
   parseAdvertised,
   withoutZone,
 } from '../../node/config/addresses.ts'
-import { checkConfig } from '../../node/config/load.ts'
+import { checkConfig, formatConfig } from '../../node/config/load.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
-import { formatConfig } from '../../node/config/write.ts'
 import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-directory.ts'
 import { syncDirectory } from '../../node/disk/start-history.ts'
 import type { Redeemed } from '../../node/join/redeem.ts'

@@ -4,12 +4,10 @@ import { type Command, Option } from 'commander'
 import colors from 'picocolors'
 import type { CreatedInvite, Invite, NewInvite } from '../../client/membership/invites.ts'
 import { NodeError } from '../../node/error.ts'
-import { collect } from '../flags.ts'
-import { withIamSession } from '../iam/run.ts'
+import { collect, UNIT_SECONDS } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
 import type { Output } from '../output.ts'
-import { type ClusterFlags, withClusterFlags } from '../session.ts'
-import type { Column } from '../status/tables.ts'
+import { type ClusterFlags, withAdminSession, withClusterFlags } from '../session.ts'
 
 interface InviteFlags extends ClusterFlags {
   readonly role?: NewInvite['role']
@@ -32,7 +30,7 @@ export function defineCommand(invite: Command): void {
     )
     .hook('preAction', useLocalNode)
     .action(
-      withIamSession<InviteFlags>(async ({ client, out }, { role, expires, member, address }) => {
+      withAdminSession<InviteFlags>(async ({ client, out }, { role, expires, member, address }) => {
         const lifetimeSeconds = expires === undefined ? undefined : parseLifetime(expires)
         printTicket(
           out,
@@ -46,7 +44,7 @@ export function defineCommand(invite: Command): void {
     .alias('ls')
     .description('List open and recent invites')
     .action(
-      withIamSession(async ({ client, out }) => {
+      withAdminSession(async ({ client, out }) => {
         const invites = await client.invites.list()
         out.show({ invites }, COLUMNS, invites.map(rowOf))
       }),
@@ -56,7 +54,7 @@ export function defineCommand(invite: Command): void {
     .command('revoke <id>')
     .description('Invalidate a ticket that has not been used')
     .action(
-      withIamSession(async ({ client, out }, _, id = '') => {
+      withAdminSession(async ({ client, out }, _, id = '') => {
         out.result({ invite: await client.invites.revoke(id) }, `revoked invite ${id}`)
       }),
     )
@@ -77,8 +75,6 @@ export function printTicket(out: Output, created: CreatedInvite, json: object = 
   for (const warning of warnings) console.error(colors.yellow(`warning: ${warning}`))
 }
 
-const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 }
-
 function parseLifetime(text: string): number {
   const [, digits, unit = ''] = /^([1-9]\d{0,3})([smhd])$/.exec(text) ?? []
   if (digits !== undefined) return Number(digits) * (UNIT_SECONDS[unit] as number)
@@ -88,9 +84,7 @@ function parseLifetime(text: string): number {
 const timeOf = (unixMs: bigint): string =>
   new Date(Number(unixMs)).toISOString().replace(/\.\d+/, '')
 
-const COLUMNS = ['id', 'role', 'state', 'expires', 'created by', 'member', 'used by'].map(
-  (head): Column => [head, 'left'],
-)
+const COLUMNS = ['id', 'role', 'state', 'expires', 'created by', 'member', 'used by']
 
 function rowOf({ id, role, state, expiresMs, createdBy, member, usedBy }: Invite): string[] {
   return [id, role, state, timeOf(expiresMs), createdBy, member, usedBy]

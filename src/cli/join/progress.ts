@@ -5,15 +5,10 @@ import logUpdate from 'log-update'
 import colors from 'picocolors'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { readIdentity } from '../../node/disk/data-directory.ts'
-import {
-  type ClusterReport,
-  monitoringTokenFor,
-  type StatusReport,
-} from '../../node/telemetry/status-report.ts'
-import { credentialsOfNode } from '../auth/credentials.ts'
-import { barOf } from '../flaredb/progress.ts'
+import type { ClusterReport, StatusReport } from '../../node/telemetry/status-report.ts'
 import { formatSize } from '../output.ts'
-import { getPage, httpUrl } from '../status/client.ts'
+import { barOf } from '../progress.ts'
+import { fetchStatus, targetOf } from '../status/client.ts'
 import type { Startup } from '../up.ts'
 
 export interface CatchUp extends Startup {
@@ -48,29 +43,15 @@ export async function showCatchUp({ config, dataBytes, exited, onLine }: CatchUp
     }
     if (!isTTY) continue
     const [status, cluster] = await Promise.all([
-      fetchReport<StatusReport>(config, '/status'),
-      fetchReport<ClusterReport>(config, '/cluster'),
+      fetchStatus(targetOf(config)),
+      fetchStatus<ClusterReport>(targetOf(config), '/cluster'),
     ])
-    const { share, text } = progressOf(status, cluster, dataBytes)
+    const { share, text } = progressOf(status.report, cluster.report, dataBytes)
     const isStuck = share === 0 && performance.now() - startMs > HINT_AFTER_MS
     const hint = isStuck ? colors.dim('\n if this does not change, run plasma doctor') : ''
     logUpdate(` ${barOf(share)}  ${text}${hint}`)
   }
   if (isTTY) logUpdate.done()
-}
-
-async function fetchReport<T>(config: NodeConfig, path: string): Promise<T | undefined> {
-  try {
-    const url = `${httpUrl(config)}${path}`
-    const { status, body } = await getPage(
-      url,
-      credentialsOfNode(config),
-      monitoringTokenFor(config),
-    )
-    return status === 200 ? (JSON.parse(body) as T) : undefined
-  } catch {
-    return undefined
-  }
 }
 
 /** The bar is full only once the node has its role. */

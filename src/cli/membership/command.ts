@@ -5,12 +5,17 @@ import colors from 'picocolors'
 import { connect } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import type { MemberChange, NewMember } from '../../client/membership/members.ts'
-import { parseDurationMs } from '../flags.ts'
-import { withIamSession } from '../iam/run.ts'
+import { secondsOption } from '../flags.ts'
 import { printTicket } from '../join/invite.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, printNotice } from '../output.ts'
-import { type ClusterFlags, connectOptionsOf, type Session, withClusterFlags } from '../session.ts'
+import {
+  type ClusterFlags,
+  connectOptionsOf,
+  type Session,
+  withAdminSession,
+  withClusterFlags,
+} from '../session.ts'
 import { membersTable, nameOf } from './format.ts'
 import { waitForChange } from './wait.ts'
 
@@ -21,8 +26,6 @@ interface ChangeFlags extends ClusterFlags {
   readonly timeout: number
 }
 
-const DEFAULT_TIMEOUT_MS = 3_600_000
-
 export function defineCommand(member: Command): void {
   withClusterFlags(member).configureHelp({ showGlobalOptions: true })
   member.hook('preAction', useLocalNode).hook('preAction', () => {
@@ -32,7 +35,7 @@ export function defineCommand(member: Command): void {
     .command('list')
     .alias('ls')
     .description('List all members with their role, state and health')
-    .action(withIamSession(list))
+    .action(withAdminSession(list))
   changeCommand(member, 'add')
     .description('Reserve a place for a new node, and print its ticket')
     .argument('[name]', 'name of the new node')
@@ -42,24 +45,24 @@ export function defineCommand(member: Command): void {
         .default('voter'),
     )
     .action(
-      withIamSession<ChangeFlags>((session, flags, name) =>
+      withAdminSession<ChangeFlags>((session, flags, name) =>
         reserve(session, flags, { name, role: flags.role }),
       ),
     )
   changeCommand(member, 'promote')
     .description('Make a learner a voter')
     .argument('<member>', 'name or ID')
-    .action(withIamSession(promote))
+    .action(withAdminSession(promote))
   changeCommand(member, 'remove')
     .description('Remove a member, after moving its vote and its regions to others')
     .argument('<member>', 'name or ID')
-    .action(withIamSession(remove))
+    .action(withAdminSession(remove))
   changeCommand(member, 'replace')
     .description('Print a ticket for a new node that takes the place of a member')
     .argument('<member>', 'name or ID')
     .argument('[name]', 'name of the new node')
     .action(
-      withIamSession<ChangeFlags>((session, flags, replaces, name) =>
+      withAdminSession<ChangeFlags>((session, flags, replaces, name) =>
         reserve(session, flags, { name, replaces }),
       ),
     )
@@ -70,11 +73,7 @@ const changeCommand = (parent: Command, name: string): Command =>
     .command(name)
     .option('--wait', 'wait until the change is complete')
     .option('--no-wait', 'return once the change is recorded')
-    .addOption(
-      new Option('--timeout <seconds>', 'how long to wait')
-        .argParser((text) => parseDurationMs('--timeout', text))
-        .default(DEFAULT_TIMEOUT_MS, String(DEFAULT_TIMEOUT_MS / 1000)),
-    )
+    .addOption(secondsOption('--timeout', 'how long to wait', 3600))
 
 async function list({ client, out }: Session): Promise<void> {
   const response = await client.members.list()

@@ -3,17 +3,17 @@
 import colors from 'picocolors'
 import type { ClusterMember } from '../../client/membership/members.ts'
 import { isLoopback } from '../../node/config/addresses.ts'
-import { type Column, plainTable } from '../status/tables.ts'
+import { type Column, formatTable } from '../output.ts'
 
 const COLUMNS: readonly Column[] = [
-  ['id', 'left'],
-  ['name', 'left'],
-  ['role', 'left'],
-  ['state', 'left'],
-  ['health', 'left'],
+  'id',
+  'name',
+  'role',
+  'state',
+  'health',
   ['replicas', 'right'],
-  ['peer', 'left'],
-  ['client', 'left'],
+  'peer',
+  'client',
 ]
 
 /** Members report at slightly different times, so a smaller lag is normal under load. */
@@ -22,20 +22,17 @@ const LAG_WARNING_ENTRIES = 1_000
 export const nameOf = ({ name, id }: ClusterMember): string => name || `member ${id}`
 
 export function membersTable(members: readonly ClusterMember[]): string {
-  const table = plainTable(COLUMNS)
-  for (const member of members) {
-    table.push([
-      member.id,
-      member.name,
-      member.health?.leader ? `${member.role}, ${colors.green('leader')}` : member.role,
-      stateText(member, members),
-      healthText(member),
-      member.health?.replicas,
-      member.peerUrls.join(' '),
-      member.clientUrls.map(clientText).join(' '),
-    ])
-  }
-  return table.toString()
+  const rows = members.map((member) => [
+    member.id,
+    member.name,
+    member.health?.leader ? `${member.role}, ${colors.green('leader')}` : member.role,
+    stateText(member, members),
+    healthText(member),
+    member.health?.replicas,
+    member.peerUrls.join(' '),
+    member.clientUrls.map(clientText).join(' '),
+  ])
+  return formatTable(COLUMNS, rows)
 }
 
 /** By default, all machines have the same loopback URL. */

@@ -2,11 +2,8 @@
 
 import { type Command, InvalidArgumentError } from 'commander'
 import type { ForceOptions } from '../../node/new-cluster/force.ts'
-import { collect } from '../flags.ts'
+import { collect, DEFAULT_BUMP_REVISION, MAX_BUMP_REVISION } from '../flags.ts'
 
-/** More than a week of 1,000 writes per second. */
-const DEFAULT_BUMP_REVISION = 1_000_000_000
-const MAX_BUMP_REVISION = 1_000_000_000_000
 /** The oracle's window of 3 s, and some clock skew. */
 const DEFAULT_BUMP_SECONDS = 10
 const MAX_BUMP_SECONDS = 86_400

@@ -3,8 +3,8 @@
 import type { Command } from 'commander'
 import colors from 'picocolors'
 import type { Assessment } from '../../node/new-cluster/force.ts'
-import { confirm } from '../confirm.ts'
-import { field, Output } from '../output.ts'
+import { field, type Output, outputOf } from '../output.ts'
+import { confirm } from '../prompt.ts'
 import {
   type NewClusterFlags,
   newClusterOptions,
@@ -35,7 +35,7 @@ async function recover(flags: Flags): Promise<void> {
   const { forceNewCluster } = await import('../../node/new-cluster/force.ts')
   const { config: file, set = [], bumpRevision } = flags
   const config = loadConfig({ file, environment: process.env, sets: set })
-  const out = new Output(flags.json === true || !process.stdout.isTTY, false)
+  const out = outputOf(flags)
   const options = newClusterOptions(flags)
   out.print('Reading the data directory, and checking whether the other nodes answer...\n')
   const clusterId = await forceNewCluster(config, options, async (assessment) => {
@@ -79,7 +79,7 @@ function warningsOf(assessment: Assessment, bumpRevision: number): string[] {
 }
 
 const GROUP_COLUMNS = [
-  ['group', 'left'],
+  'group',
   ['term', 'right'],
   ['last index', 'right'],
   ['unconfirmed', 'right'],
@@ -88,11 +88,7 @@ const GROUP_COLUMNS = [
   ['leases', 'right'],
 ] as const
 
-const NAMESPACE_COLUMNS = [
-  ['namespace', 'left'],
-  ['regions held', 'right'],
-  ['keys not held', 'left'],
-] as const
+const NAMESPACE_COLUMNS = ['namespace', ['regions held', 'right'], 'keys not held'] as const
 
 function printAssessment(out: Output, assessment: Assessment, warnings: readonly string[]): void {
   const { node, oldClusterId, groups, namespaces } = assessment

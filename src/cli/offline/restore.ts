@@ -5,7 +5,7 @@ import type { Command } from 'commander'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
 import type { BackupPass, Restored } from '../../node/restore/restore.ts'
-import { Output } from '../output.ts'
+import { outputOf } from '../output.ts'
 import {
   type NewClusterFlags,
   newClusterOptions,
@@ -38,7 +38,7 @@ async function restore(file: string, flags: Flags): Promise<void> {
     newClusterOptions(flags),
   )
   const { clusterId, config, backup } = restored
-  const out = new Output(flags.json === true || !process.stdout.isTTY, false)
+  const out = outputOf(flags)
   out.result({ clusterId, node: config.node, data: config.data, backup }, messageOf(restored))
 }
 
@@ -49,7 +49,7 @@ function passesOver(file: string): BackupPass {
   }
   return async (pass, onRecord) => {
     const { readBackupFile } = await import('../../node/backup/file.ts')
-    const { Progress } = await import('../flaredb/progress.ts')
+    const { Progress } = await import('../progress.ts')
     const verb = pass === 'verify' ? 'verified' : 'restored'
     const progress = new Progress(verb, { totalBytes: stats?.size ?? 0, quiet: false })
     const counted: typeof onRecord = (record) => {

@@ -9,6 +9,7 @@ import type { PolicyRecord } from '../../core/iam/policy/records.ts'
 import type { Permission } from '../../core/iam/types.ts'
 import { CommandError } from '../error.ts'
 import { type ConnectionFlags, parseEndpoints } from '../flags.ts'
+import type { Output } from '../output.ts'
 
 export interface ServiceSetup {
   /** The ID of the service account, its role and their binding, which belong to the system. */
@@ -64,6 +65,12 @@ export async function setUpService(
   return [file, keyFile]
 }
 
+/** Prints the files of `setUpService`, and how to start `command` with the first one as its config. */
+export function printSetup(out: Output, files: readonly string[], command: string): void {
+  const lines = [...files.map((file) => `wrote ${file}`), `start it: ${command} -c ${files[0]}`]
+  out.result({ files }, lines.join('\n'))
+}
+
 function clusterText(flags: ConnectionFlags, keyFile: string): string {
   const tlsFiles = (['cacert', 'cert', 'key'] as const).flatMap((name) => {
     const path = flags[name]
@@ -89,20 +96,28 @@ function createFiles(files: readonly { path: string; text: string; mode: number 
   }
 }
 
+/** A service account, a role with these permissions, and their binding on the system. All have the ID `id`. */
+export function serviceAccountRecords(
+  id: string,
+  permissions: readonly Permission[],
+  title = '',
+): PolicyRecord[] {
+  const principal = { kind: 'service-account', id } as const
+  return [
+    { of: 'service-account', record: { id, title, disabled: false, deleted: false } },
+    { of: 'role', record: { id, title, permissions } },
+    { of: 'binding', record: { id, principal, role: id, scope: {}, effect: 'allow' } },
+  ]
+}
+
 async function createAccount(
   { iam }: PlasmaClient,
   id: string,
   permissions: readonly Permission[],
 ): Promise<void> {
-  const principal = { kind: 'service-account', id } as const
-  const records: PolicyRecord[] = [
-    { of: 'service-account', record: { id, title: '', disabled: false, deleted: false } },
-    { of: 'role', record: { id, title: '', permissions } },
-    { of: 'binding', record: { id, principal, role: id, scope: {}, effect: 'allow' } },
-  ]
   const changes: Change[] = []
   const found: PolicyRecord[] = []
-  for (const record of records) {
+  for (const record of serviceAccountRecords(id, permissions)) {
     const stored = await iam.record(record.of, id).catch((error: unknown) => {
       if (error instanceof CallFailed && error.codeName === 'NOT_FOUND') return undefined
       throw error

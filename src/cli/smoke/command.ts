@@ -89,13 +89,7 @@ async function runSmoke(flags: SmokeFlags, load: SmokeLoader): Promise<number> {
   return failed === 0 ? 0 : 1
 }
 
-const COLUMNS = [
-  ['status', 'left'],
-  ['service', 'left'],
-  ['check', 'left'],
-  ['time', 'right'],
-  ['detail', 'left'],
-] as const
+const COLUMNS = ['status', 'service', 'check', ['time', 'right'], 'detail'] as const
 
 function namesIn(only = NAMES.join()): readonly string[] {
   return only.split(',').map((text) => {

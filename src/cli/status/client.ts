@@ -8,7 +8,9 @@ import { text } from 'node:stream/consumers'
 import { localAddress, withoutZone } from '../../node/config/addresses.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import type { StatusReport } from '../../node/telemetry/status-report.ts'
+import { monitoringTokenFor } from '../../node/telemetry/status-report.ts'
 import type { Credentials } from '../auth/credentials.ts'
+import { credentialsOfNode } from '../auth/credentials.ts'
 
 const REQUEST_TIMEOUT_MS = 2000
 
@@ -20,8 +22,8 @@ export interface StatusTarget {
   readonly token?: string | undefined
 }
 
-export interface StatusResult {
-  readonly report: StatusReport | undefined
+export interface StatusResult<Report = StatusReport> {
+  readonly report: Report | undefined
   /** Why there is no report, if the user can fix the cause. */
   readonly failure?: string | undefined
 }
@@ -29,19 +31,29 @@ export interface StatusResult {
 const AUTH_REQUIRED = 'authentication required; use --token or set PLASMA_TOKEN'
 
 /** Never rejects: the report is undefined if the node is unreachable or denies the request. */
-export async function fetchStatus({
-  url,
-  credentials,
-  token,
-}: StatusTarget): Promise<StatusResult> {
+export async function fetchStatus<Report = StatusReport>(
+  { url, credentials, token }: StatusTarget,
+  path = '/status',
+): Promise<StatusResult<Report>> {
   try {
-    const { status, body } = await getPage(`${url}/status`, credentials(), token)
-    if (status === 200) return { report: JSON.parse(body) as StatusReport }
+    const { status, body } = await getPage(`${url}${path}`, credentials(), token)
+    if (status === 200) return { report: JSON.parse(body) as Report }
     return { report: undefined, failure: status === 401 ? AUTH_REQUIRED : body.trim() }
   } catch (error) {
     return { report: undefined, failure: describeTlsError(error) }
   }
 }
+
+/** How to reach a configured node. By default its own certificate and secret authenticate the request. */
+export const targetOf = (
+  config: NodeConfig,
+  given?: Credentials,
+  token?: string,
+): StatusTarget => ({
+  url: httpUrl(config),
+  credentials: () => given ?? credentialsOfNode(config),
+  token: token || monitoringTokenFor(config),
+})
 
 /** The node's HTTP URL, from its config or, if the port is 0, from its `ready.json`. */
 export function httpUrl({ data, http, tls }: NodeConfig): string {

@@ -1,9 +1,8 @@
 /** `plasma status`: prints the status of each node as tables or JSON. */
 
-import { monitoringTokenFor } from '../../node/telemetry/status-report.ts'
-import { type CredentialFlags, credentialsOf, credentialsOfNode } from '../auth/credentials.ts'
+import { type CredentialFlags, credentialsOf } from '../auth/credentials.ts'
 import { loadNodeConfigs } from '../node-configs.ts'
-import { fetchStatus, httpUrl } from './client.ts'
+import { fetchStatus, targetOf } from './client.ts'
 import { linksTable, type NodeStatus, nodesTable, shardsTable } from './tables.ts'
 
 export interface StatusOptions extends CredentialFlags {
@@ -34,10 +33,6 @@ function fetchAll(location: string, flags: StatusOptions): Promise<NodeStatus>[]
   }
   return loadNodeConfigs(location, []).map(async ({ config }) => ({
     name: config.node,
-    ...(await fetchStatus({
-      url: httpUrl(config),
-      credentials: () => given ?? credentialsOfNode(config),
-      token: token || monitoringTokenFor(config),
-    })),
+    ...(await fetchStatus(targetOf(config, given, token))),
   }))
 }

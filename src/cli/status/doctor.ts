@@ -4,11 +4,10 @@ import colors from 'picocolors'
 import { collectFacts } from '../../node/doctor/collect.ts'
 import { diagnose } from '../../node/doctor/diagnosis.ts'
 import type { Finding } from '../../node/doctor/facts.ts'
-import { monitoringTokenFor } from '../../node/telemetry/status-report.ts'
-import { type CredentialFlags, credentialsOf, credentialsOfNode } from '../auth/credentials.ts'
+import { type CredentialFlags, credentialsOf } from '../auth/credentials.ts'
 import { type ConfiguredNode, loadNodeConfigs } from '../node-configs.ts'
 import { printNotice } from '../output.ts'
-import { fetchStatus, httpUrl } from './client.ts'
+import { fetchStatus, targetOf } from './client.ts'
 
 export interface DoctorOptions extends CredentialFlags {
   readonly set?: readonly string[]
@@ -35,12 +34,7 @@ export async function runDoctor(location: string, options: DoctorOptions): Promi
 }
 
 async function examine({ file, config }: ConfiguredNode, flags: CredentialFlags): Promise<Report> {
-  const given = credentialsOf(flags)
-  const status = await fetchStatus({
-    url: httpUrl(config),
-    credentials: () => given ?? credentialsOfNode(config),
-    token: monitoringTokenFor(config),
-  })
+  const status = await fetchStatus(targetOf(config, credentialsOf(flags)))
   return { node: config.node, file, findings: diagnose(await collectFacts(config, status)) }
 }
 

@@ -5,10 +5,8 @@
 
 import logUpdate from 'log-update'
 import colors from 'picocolors'
-import { monitoringTokenFor } from '../../node/telemetry/status-report.ts'
-import { credentialsOfNode } from '../auth/credentials.ts'
 import type { ConfiguredNode } from '../node-configs.ts'
-import { fetchStatus, httpUrl } from './client.ts'
+import { fetchStatus, targetOf } from './client.ts'
 import { chainfireLine, chainfireOf, type NodeStatus, nodesTable } from './tables.ts'
 
 interface LogRecord {
@@ -137,11 +135,7 @@ export class LiveView {
     this.#statuses = await Promise.all(
       this.#nodes.map(async ({ config }) => ({
         name: config.node,
-        ...(await fetchStatus({
-          url: httpUrl(config),
-          credentials: () => credentialsOfNode(config),
-          token: monitoringTokenFor(config),
-        })),
+        ...(await fetchStatus(targetOf(config))),
       })),
     )
     if (this.#stopped) return

@@ -1,9 +1,9 @@
 /** Formats status reports as tables. */
 
-import Table, { type HorizontalAlignment } from 'cli-table3'
 import colors from 'picocolors'
-import { describePath, formatRtt } from '../../node/telemetry/link-text.ts'
 import type { GroupReport, ShardReport, StatusReport } from '../../node/telemetry/status-report.ts'
+import { describePath, formatRtt } from '../../node/telemetry/status-report.ts'
+import { type Column, formatTable } from '../output.ts'
 import type { StatusResult } from './client.ts'
 
 export interface NodeStatus extends StatusResult {
@@ -36,28 +36,26 @@ export function chainfireLine(statuses: readonly NodeStatus[], putsPerSecond: nu
 }
 
 const NODE_COLUMNS: readonly Column[] = [
-  ['node', 'left'],
-  ['role', 'left'],
+  'node',
+  'role',
   ['term', 'right'],
   ['committed', 'right'],
   ['applied', 'right'],
   ['revision', 'right'],
-  ['links', 'left'],
+  'links',
   ['memory', 'right'],
-  ['client', 'left'],
-  ['http', 'left'],
+  'client',
+  'http',
 ]
 
 export function nodesTable(statuses: readonly NodeStatus[]): string {
-  const table = plainTable(NODE_COLUMNS)
-  for (const { name, report } of statuses) {
+  const rows = statuses.map(({ name, report }) => {
     const group = report && chainfireOf(report)
     const member = report?.members.find((each) => each.name === name && each.state !== 'added')
     if (report === undefined || (group === undefined && member?.role !== 'store')) {
-      table.push([name, colors.red('down'), ...NODE_COLUMNS.slice(2).map(() => '')])
-      continue
+      return [name, colors.red('down')]
     }
-    table.push([
+    return [
       name,
       (group === undefined ? 'store' : roleText(group)) + changeText(member?.state),
       group?.term,
@@ -68,8 +66,8 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
       `${(report.memoryBytes / 2 ** 20).toFixed(0)} MB`,
       report.client,
       report.http,
-    ])
-  }
+    ]
+  })
   const warnings = statuses
     .filter(({ report }) => report?.noSync)
     .map(({ name }) =>
@@ -80,7 +78,9 @@ export function nodesTable(statuses: readonly NodeStatus[]): string {
     .map(({ name, failure }) => colors.red(` ${name}: ${failure}`))
   const isImporting = statuses.some(({ report }) => report && chainfireOf(report)?.isImporting)
   if (isImporting) warnings.push(colors.yellow(IMPORTING))
-  return [table.toString(), ...alarmLines(statuses), ...warnings, ...failures].join('\n')
+  return [formatTable(NODE_COLUMNS, rows), ...alarmLines(statuses), ...warnings, ...failures].join(
+    '\n',
+  )
 }
 
 const IMPORTING =
@@ -102,33 +102,29 @@ function alarmLines(statuses: readonly NodeStatus[]): string[] {
   return [...new Set(lines)]
 }
 
-const LINK_COLUMNS: readonly Column[] = [
-  ['node', 'left'],
-  ['peer', 'left'],
-  ['link', 'left'],
-  ['rtt', 'right'],
-  ['address', 'left'],
-]
+const LINK_COLUMNS: readonly Column[] = ['node', 'peer', 'link', ['rtt', 'right'], 'address']
 
 /** Empty if no node has a peer. */
 export function linksTable(statuses: readonly NodeStatus[]): string {
-  const table = plainTable(LINK_COLUMNS)
-  let isBroken = false
-  for (const { name, report } of statuses) {
-    for (const link of sortedLinks(report)) {
-      const state = link.connected
-        ? [describePath(link), formatRtt(link.rttMs)]
-        : [colors.red('down'), '']
-      table.push([name, link.name, ...state, link.address ?? ''])
-      isBroken ||= !link.connected
-    }
-  }
-  if (table.length === 0) return ''
-  return table.toString() + (isBroken ? '\n plasma doctor explains why a link is down' : '')
+  const links = statuses.flatMap(({ name, report }) =>
+    sortedLinks(report).map((link) => ({ node: name, ...link })),
+  )
+  if (links.length === 0) return ''
+  const rows = links.map((link) => {
+    const state = link.connected
+      ? [describePath(link), formatRtt(link.rttMs)]
+      : [colors.red('down'), '']
+    return [link.node, link.name, ...state, link.address]
+  })
+  const isBroken = links.some(({ connected }) => !connected)
+  return (
+    formatTable(LINK_COLUMNS, rows) +
+    (isBroken ? '\n plasma doctor explains why a link is down' : '')
+  )
 }
 
 const SHARD_COLUMNS: readonly Column[] = [
-  ['node', 'left'],
+  'node',
   ['shard', 'right'],
   ['turns', 'right'],
   ['batches', 'right'],
@@ -136,50 +132,29 @@ const SHARD_COLUMNS: readonly Column[] = [
   ['clients', 'right'],
   ['regions', 'right'],
   ['leaders', 'right'],
-  ['groups', 'left'],
+  'groups',
 ]
 
 export function shardsTable(statuses: readonly NodeStatus[]): string {
-  const table = plainTable(SHARD_COLUMNS)
-  for (const { name, report } of statuses) {
-    for (const shard of report?.shards ?? []) {
-      table.push([
-        name,
-        shard.shard,
-        shard.turns,
-        shard.batches,
-        actorsText(shard),
-        shard.connections,
-        shard.regions.peers,
-        shard.regions.leaders,
-        shard.groups.map(groupText).join(' '),
-      ])
-    }
-  }
-  return table.toString()
+  const rows = statuses.flatMap(({ name, report }) =>
+    (report?.shards ?? []).map((shard) => [
+      name,
+      shard.shard,
+      shard.turns,
+      shard.batches,
+      actorsText(shard),
+      shard.connections,
+      shard.regions.peers,
+      shard.regions.leaders,
+      shard.groups.map(groupText).join(' '),
+    ]),
+  )
+  return formatTable(SHARD_COLUMNS, rows)
 }
 
 export function chainfireOf(report: StatusReport): GroupReport | undefined {
   return report.shards.flatMap(({ groups }) => groups).find(({ group }) => group === 'chainfire')
 }
-
-export type Column = readonly [head: string, align: HorizontalAlignment]
-
-/** A borderless table with upper-case headings, like kubectl's. */
-export function plainTable(columns: readonly Column[]): Table.Table {
-  const none = Object.fromEntries(BORDER_CHARS.map((line) => [line, '']))
-  return new Table({
-    head: columns.map(([head]) => colors.dim(head.toUpperCase())),
-    colAligns: columns.map(([, align]) => align),
-    style: { head: [], border: [], 'padding-left': 1, 'padding-right': 1 },
-    chars: none,
-  })
-}
-
-/** The names of cli-table3's border characters. */
-const BORDER_CHARS = ['top', 'bottom', 'left', 'right', 'mid']
-  .flatMap((line) => [line, ...['mid', 'left', 'right'].map((side) => `${line}-${side}`)])
-  .concat('middle')
 
 function roleText({ role, quiescent }: GroupReport): string {
   const text = quiescent ? `${role}, quiescent` : role

@@ -10,10 +10,10 @@ import {
   userActorDeps,
 } from '../../actors/user/definitions.ts'
 import type { ParsedConfig } from '../config/load.ts'
-import { preferSources } from '../config/prefer-sources.ts'
+import { preferSources } from '../config/own-files.ts'
 import { ConfigError } from '../config/problem.ts'
+import { runAs } from './guard.ts'
 import { explainImportError, locateText } from './import-error.ts'
-import { runAs } from './stray-errors.ts'
 
 /** For the main thread, before the node touches its data. */
 export async function loadConfiguredActors(parsed: ParsedConfig): Promise<UserActorDeps> {

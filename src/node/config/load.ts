@@ -1,9 +1,10 @@
 /**
- * Loads and validates a node config. A `ConfigError` lists each problem with its location and a
+ * Loads, validates and writes a node config. A `ConfigError` lists each problem with its location and a
  * fix. Precedence, lowest first: defaults, file, environment, `--set`.
  */
 
 import { dirname, resolve } from 'node:path'
+import { Document, visit } from 'yaml'
 import { appActorsFile } from './apps.ts'
 import { readTextFile } from './document.ts'
 import { ConfigError, type Violation } from './problem.ts'
@@ -81,3 +82,27 @@ function withAbsolutePaths(config: NodeConfig, directory: string): NodeConfig {
   }
   return { ...config, data, actors, backup, tls }
 }
+
+/** YAML for `values` after the `key=value` overrides in `sets`. Throws `ConfigError` for an unknown key. */
+export function formatConfig(comment: string, values: object, sets: readonly string[]): string {
+  const text = toYaml(values, comment)
+  return toYaml(mergeSources({ file: 'config', text, environment: {}, sets }).values, comment)
+}
+
+function toYaml(values: unknown, comment: string): string {
+  const document = new Document(values, { aliasDuplicateObjects: false })
+  document.commentBefore = ` ${comment}`
+  visit(document, {
+    Seq(_, list) {
+      list.flow = true
+    },
+    Scalar(_, scalar) {
+      // The loader would expand a variable. A default value is the only way to write a literal `$`.
+      if (typeof scalar.value === 'string')
+        scalar.value = scalar.value.replaceAll('$', () => DOLLAR)
+    },
+  })
+  return document.toString({ lineWidth: 0 })
+}
+
+const DOLLAR = `\${PLASMA_DOLLAR:-$}`

@@ -4,6 +4,7 @@
  */
 
 import { existsSync, readFileSync } from 'node:fs'
+import { registerHooks } from 'node:module'
 import { dirname, join } from 'node:path'
 
 /** False in a built package. */
@@ -26,8 +27,30 @@ function nearestPackage(directory: string): string {
 }
 
 /** Reads the version from package.json. */
-
 export function versionOfPackage(): string {
   const manifest = readFileSync(join(PACKAGE_ROOT, 'package.json'), 'utf8')
   return (JSON.parse(manifest) as { version: string }).version
+}
+
+let isRegistered = false
+
+/**
+ * Makes imports of `plasma/…` on this thread resolve to the sources, if the program runs from them. In a clone,
+ * the package's exports name a build that may be missing or older than the program.
+ */
+export function preferSources(): void {
+  if (!RUNS_FROM_SOURCE || isRegistered) return
+  isRegistered = true
+  registerHooks({
+    resolve(specifier, context, next) {
+      if (!specifier.startsWith('plasma/')) return next(specifier, context)
+      const { conditions } = context
+      try {
+        return next(specifier, { ...context, conditions: [...conditions, 'plasma-source'] })
+      } catch {
+        // The file has its own installation of the package, which has no sources.
+        return next(specifier, { ...context, conditions })
+      }
+    },
+  })
 }

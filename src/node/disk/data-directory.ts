@@ -22,6 +22,7 @@ import type { ClusterConfig } from '../../core/membership/identity.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { RosterCache } from '../../core/membership/roster-cache.ts'
 import { roster as rosterSchema } from '../../core/membership/schemas.ts'
+import { removalOf } from '../../core/membership/standing.ts'
 import { createIdentity, type NodeIdentity, publicKeyOf } from '../../net/swarm/node-identity.ts'
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import type { CachedPeer } from '../../net/swarm/swarm-options.ts'
@@ -201,6 +202,31 @@ export function createJoinedDirectory(options: JoinedDirectoryOptions): void {
   })
 }
 
+/**
+ * Exists while a forced recovery changes the store and then `FORMAT`. In between, the node would lead its
+ * groups alone under the old cluster's ID.
+ */
+const markerOf = (data: string): string => join(data, 'store', 'RECOVERING')
+
+export const isRecovering = (data: string): boolean => existsSync(markerOf(data))
+
+/** Durable when it returns. Throws `NodeError`. */
+export function setRecovering(data: string, recovering: boolean): void {
+  withDirectoryErrors(data, () => {
+    if (recovering) writeFileSync(markerOf(data), '', { flush: true })
+    else rmSync(markerOf(data))
+    syncDirectory(join(data, 'store'))
+  })
+}
+
+/** Throws `NodeError` if the node must not start. */
+export function checkNotRecovering(data: string): void {
+  if (!isRecovering(data)) return
+  throw new NodeError(
+    `the recovery of ${data} is not finished; run plasma recover --force-new-cluster again`,
+  )
+}
+
 /** Replaces `FORMAT` durably. Throws `NodeError`. */
 export function writeFormat(path: string, identity: Identity): void {
   const { cluster } = identity
@@ -277,6 +303,16 @@ export function readIdentity(path: string): Identity {
   const cache = parseCache(cluster)
   if (cache === undefined || checksumOf(cache) !== rosterChecksum) throw damaged
   return { ...identity, cluster: { ...cluster, ...cache } }
+}
+
+/** Whether the data directory records that its node was removed. False if it cannot be read. */
+export function wasRemoved(data: string): boolean {
+  try {
+    const { cluster, node: name, publicKey: key } = readIdentity(data)
+    return cluster !== undefined && removalOf(cluster.roster, { name, key }) !== undefined
+  } catch {
+    return false
+  }
 }
 
 /** Also restores the undefined fields, which JSON omits. */

@@ -102,10 +102,7 @@ async function processFacts(config: NodeConfig, status: Status): Promise<Process
 
 function entriesOf({ links, data }: NodeConfig, node: NodeFacts, process: ProcessFacts): Entry[] {
   const lastSeen = [
-    ...(process.type === 'running' ? process.links : []).map(({ name, address }) => ({
-      name,
-      address,
-    })),
+    ...(process.type === 'running' ? process.links : []),
     ...openPeerCache(join(data, 'peers.json')).known.map(({ name, host, port }) => ({
       name,
       address: `${host}:${port}`,

@@ -5,7 +5,7 @@ import { nodesOf } from '../../core/membership/roster.ts'
 import { removalOf } from '../../core/membership/standing.ts'
 import type { LinkPeer, NatType } from '../../net/link.ts'
 import { isLoopback } from '../config/addresses.ts'
-import { describePath, formatRtt } from '../telemetry/link-text.ts'
+import { describePath, formatRtt } from '../telemetry/status-report.ts'
 import { obstacleAt } from './address.ts'
 import {
   type AddressFacts,

@@ -11,11 +11,15 @@ import { nodesOf, type Roster } from '../../core/membership/roster.ts'
 import { cacheAtStart } from '../../core/membership/roster-cache.ts'
 import { removalOf } from '../../core/membership/standing.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import { withDirectoryErrors, writeFormat } from '../disk/data-directory.ts'
+import {
+  isRecovering,
+  setRecovering,
+  withDirectoryErrors,
+  writeFormat,
+} from '../disk/data-directory.ts'
 import { collectFacts } from '../doctor/collect.ts'
 import { NodeError } from '../error.ts'
 import { withStoppedNode } from '../offline/stopped-node.ts'
-import { isRecovering, setRecovering } from './marker.ts'
 import { planNewCluster, type StorePlan } from './plan.ts'
 
 export interface ForceOptions {

@@ -10,6 +10,7 @@ import {
   decodeChange,
   encodeChange,
   WINDOW_KEY,
+  type WindowRecord,
   windowRecord,
 } from '../../actors/flaredb/system-records.ts'
 import { HEAD_KEY, metadataRows, type RowWrite } from '../../actors/iam/rows.ts'
@@ -29,7 +30,6 @@ import { NodeError } from '../error.ts'
 import { rowsIn } from '../offline/stopped-node.ts'
 import { CHAINFIRE } from '../spec.ts'
 import { type GroupFacts, StoppedGroup } from './group.ts'
-import { type TimestampBump, windowAfter } from './window.ts'
 
 export interface Survivor {
   readonly node: NodeName
@@ -156,3 +156,26 @@ const commandOf = ({ key, value }: RowWrite): Command => ({
     failure: [],
   },
 })
+
+export interface TimestampBump {
+  /** Unix time. */
+  readonly nowMs: number
+  /** Timestamps resume this long after `nowMs`, or after the latest one that is known. */
+  readonly bumpMs: number
+}
+
+/**
+ * The timestamp oracle's window in a cluster that succeeds another.
+ * The old oracle ran at most one window ahead of the clock. The floor of cluster time stays as it is,
+ * because raising it would expire keys early.
+ *
+ * @param latestMs The physical time of the latest timestamp in the data.
+ */
+export function windowAfter(
+  stored: Bytes | undefined,
+  latestMs: number,
+  { nowMs, bumpMs }: TimestampBump,
+): WindowRecord {
+  const { endMs = 0, timeMs = 0 } = stored === undefined ? {} : windowRecord.decode(stored)
+  return { endMs: Math.max(endMs, nowMs, latestMs + 1) + bumpMs, timeMs }
+}

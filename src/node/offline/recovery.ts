@@ -5,7 +5,7 @@
  * audit chain, with the operator's reason.
  */
 
-import { chownSync, existsSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { chownSync, existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
@@ -21,6 +21,7 @@ import type { NodeConfig } from '../config/schema.ts'
 import { openDataDirectory, releaseDataDirectory, writeAtomically } from '../disk/data-directory.ts'
 import { NodeError } from '../error.ts'
 import type { NodeSpec } from '../spec.ts'
+import { ownerOf } from './stopped-node.ts'
 
 const FILE = 'recovery'
 /** Counted from when the node applies the request. */
@@ -54,11 +55,7 @@ export function requestRecovery(config: NodeConfig, reason: string): string {
       `--reason has ${reason.length} characters; give at most ${MAX_REASON_LENGTH}`,
     )
   }
-  if (!existsSync(join(path, 'FORMAT'))) {
-    throw new NodeError(
-      `${path} is not an initialized data directory; use the config of a node that has run`,
-    )
-  }
+  const { uid, gid } = ownerOf(path)
   openDataDirectory({ path, clusterName: cluster.name, node })
   try {
     const key = newApiKey(secureRandomBytes)
@@ -75,7 +72,6 @@ export function requestRecovery(config: NodeConfig, reason: string): string {
     const file = join(path, FILE)
     writeAtomically(file, Buffer.from(sealed).toString('base64'), 0o600)
     // The command may run as root while the node runs as another user.
-    const { uid, gid } = statSync(join(path, 'FORMAT'))
     chownSync(file, uid, gid)
     return key.text
   } finally {

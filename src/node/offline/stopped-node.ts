@@ -34,14 +34,8 @@ export async function withStoppedNode<T>(
   use: (store: Store, directory: DataDirectory) => Promise<T>,
 ): Promise<T> {
   const { data: path, node, cluster } = config
-  const format = join(path, 'FORMAT')
-  if (!existsSync(format)) {
-    throw new NodeError(
-      `${path} is not an initialized data directory; use the config of a node that has run`,
-    )
-  }
   // Opening LevelDB creates files, which the node could not use if another user owned them.
-  const { uid } = statSync(format)
+  const { uid } = ownerOf(path)
   if (uid !== (process.geteuid?.() ?? uid)) {
     throw new NodeError(`${path} belongs to user ID ${uid}; run this command as that user`)
   }
@@ -56,6 +50,17 @@ export async function withStoppedNode<T>(
   } finally {
     releaseDataDirectory(path)
   }
+}
+
+/** The user and group of a data directory. Throws `NodeError` if no node has run on it. */
+export function ownerOf(path: string): { readonly uid: number; readonly gid: number } {
+  const format = join(path, 'FORMAT')
+  if (!existsSync(format)) {
+    throw new NodeError(
+      `${path} is not an initialized data directory; use the config of a node that has run`,
+    )
+  }
+  return statSync(format)
 }
 
 /** Opens the store of a locked data directory. Throws `StoreOpenError` and `CorruptRecord`. */
@@ -82,13 +87,17 @@ export async function withStore<T>(
   }
 }
 
-/** Reads a range in key order, one page at a time. */
-export async function* rowsIn(store: Store, range: KeyRange): AsyncGenerator<Row> {
+/** Reads a range in key order. */
+export async function* pagesIn(store: Store, range: KeyRange): AsyncGenerator<readonly Row[]> {
   const scan = promisify(store.scan.bind(store))
   for (let rest = range; ; ) {
     const page = await scan(rest, DEFAULT_PAGE_LIMIT)
-    yield* page?.rows ?? []
+    yield page?.rows ?? []
     if (!page?.more) return
     rest = rangeAfter(rest, page.rows)
   }
+}
+
+export async function* rowsIn(store: Store, range: KeyRange): AsyncGenerator<Row> {
+  for await (const page of pagesIn(store, range)) yield* page
 }

@@ -22,9 +22,10 @@ import type { ChainReport } from '../../core/iam/audit/verify.ts'
 import { type LevelStore, openLevelStore, StoreOpenError } from '../../storage/level/level-store.ts'
 import { findLogDamage } from '../../storage/level/log-check.ts'
 import { CorruptRecord } from '../../storage/record.ts'
-import type { KeyRange, Row, Store } from '../../storage/store.ts'
+import type { Store } from '../../storage/store.ts'
 import { type Identity, readIdentity } from '../disk/data-directory.ts'
 import { NodeError } from '../error.ts'
+import { pagesIn } from './stopped-node.ts'
 
 export interface DiskAuditResult extends ChainReport {
   /**
@@ -43,8 +44,6 @@ interface Disk {
   readonly damage: string | undefined
   readonly store: LevelStore
 }
-
-const PAGE = { rows: 10_000, bytes: 4 * 1024 * 1024 }
 
 /** Throws `NodeError` if a path is not a data directory, or if its node is running. */
 export async function verifyAudits(
@@ -96,7 +95,7 @@ async function readSystemRows(store: Store): Promise<LatestValues> {
   const read = (key: Bytes) => store.get(key)
   const keys = currentStateKeys(SYSTEM, read)
   const rows = new LatestValues(keys, read, [NODE_CHAINS.from, ADMIN_CHAIN.from, HEAD_KEY])
-  for await (const page of scanPages(store, rows.range)) rows.add(page)
+  for await (const page of pagesIn(store, rows.range)) rows.add(page)
   return rows
 }
 
@@ -125,24 +124,8 @@ async function verify(disk: Disk, checkpoints: readonly Checkpoint[]): Promise<D
   const owner = { chain, publicKey: new Uint8Array(Buffer.from(publicKey, 'hex')) }
   const own = checkpoints.filter((checkpoint) => checkpoint.chain === chain)
   const check = new NodeChainVerifier(owner, (key) => store.get(key), own)
-  for await (const page of scanPages(store, linkRange(1, Number.MAX_SAFE_INTEGER - 1))) {
+  for await (const page of pagesIn(store, linkRange(1, Number.MAX_SAFE_INTEGER - 1))) {
     check.add(page)
   }
   return { chain: 'decisions', node, data, damage, ...check.finish() }
-}
-
-async function* scanPages(store: Store, range: KeyRange): AsyncGenerator<readonly Row[]> {
-  let { from } = range
-  for (let more = true; more; ) {
-    const page = await new Promise<{ rows: readonly Row[]; more: boolean }>((resolve, reject) =>
-      store.scan({ from, to: range.to }, PAGE, (error, found) =>
-        found === undefined ? reject(error) : resolve(found),
-      ),
-    )
-    yield page.rows
-    more = page.more
-    const last = page.rows.at(-1)
-    // Continue at the successor of the last key.
-    if (last !== undefined) from = new Uint8Array([...last[0], 0])
-  }
 }

@@ -32,7 +32,7 @@ import {
 import type { FlareRecord, RecordOf } from '../../formats/backup/records.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import { NodeError } from '../error.ts'
-import { type TimestampBump, windowAfter } from '../new-cluster/window.ts'
+import { type TimestampBump, windowAfter } from '../new-cluster/plan.ts'
 import { NamespaceRegions, type RegionContents } from './regions.ts'
 
 export interface FlareTarget {

@@ -1,4 +1,4 @@
-/** The JSON format of `/status`, and the token with which the CLI reads it. */
+/** The JSON format of `/status`, the token with which the CLI reads it, and the words for its links. */
 
 import type { AccessStats } from '../../api/admin/metrics.ts'
 import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
@@ -63,3 +63,9 @@ export function monitoringTokenFor({ cluster }: NodeConfig): string {
   const [secret] = [cluster.secret].flat()
   return createMonitoringToken(secret as string, Date.now())
 }
+
+export const describePath = ({ path = 'direct', relay }: LinkPeer): string =>
+  relay === undefined ? path : `${path} through ${relay}`
+
+/** Round trips are measured in whole milliseconds. */
+export const formatRtt = (rttMs = 0): string => (rttMs < 1 ? '<1 ms' : `${rttMs} ms`)

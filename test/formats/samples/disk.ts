@@ -27,11 +27,11 @@ import { ClientUrlStore } from '../../../src/node/cluster/client-urls.ts'
 import {
   createJoinedDirectory,
   readIdentity,
+  setRecovering,
   writeFormat,
 } from '../../../src/node/disk/data-directory.ts'
 import * as starts from '../../../src/node/disk/start-history.ts'
 import { PendingJoin } from '../../../src/node/join/pending-join.ts'
-import { setRecovering } from '../../../src/node/new-cluster/marker.ts'
 import { ringRecord } from '../../../src/storage/batch-ring.ts'
 import { DiskSegmentFiles } from '../../../src/storage/level/segment-files.ts'
 import * as log from '../../../src/storage/raft-log.ts'

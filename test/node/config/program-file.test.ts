@@ -10,7 +10,7 @@ import {
   clusterSection,
   connectOptionsOfSection,
   loadConfigFile,
-} from '../../../src/cli/service/config-file.ts'
+} from '../../../src/cli/service/environment.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-program-'))
 after(() => rmSync(directory, { recursive: true }))

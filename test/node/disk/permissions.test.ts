@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { finished } from 'node:stream/promises'
 import { after, it } from 'node:test'
-import { createPrivateWriteStream } from '../../../src/cli/flaredb/private-file.ts'
+import { createPrivateWriteStream } from '../../../src/cli/flaredb/records.ts'
 import { restrictDataDirectory } from '../../../src/node/disk/permissions.ts'
 import { recordingLog } from '../../support/recording-log.ts'
 

@@ -1,11 +1,14 @@
-/** The config file of a program that runs beside a cluster. */
+/** The environment of a program that runs beside a cluster: its config file, its log and other programs. */
 
-import { dirname, resolve } from 'node:path'
+import { accessSync, constants, statSync } from 'node:fs'
+import { delimiter, dirname, resolve } from 'node:path'
 import { z } from 'zod'
+import { type Log, type LogLevel, NOOP_METER } from '../../base/ports.ts'
 import type { ConnectOptions } from '../../client/connect.ts'
 import { readTextFile } from '../../node/config/document.ts'
 import { readExpanded } from '../../node/config/sources.ts'
 import { validate } from '../../node/config/validate.ts'
+import { openLogger } from '../../node/telemetry/logger.ts'
 import { credentialsOf, readFlagFile } from '../auth/credentials.ts'
 import { CommandError } from '../error.ts'
 
@@ -59,4 +62,29 @@ export function connectOptionsOfSection(section: ClusterSection, file: string): 
   }
   const tls = credentialsOf({ cacert, cert, key }, 'cluster.')
   return { endpoints: section.endpoints, tls, token }
+}
+
+/**
+ * Logs JSON lines to standard output as a node does, with `name` in the field `node`. Call it once.
+ * Logging never blocks and never throws. An `Error` belongs in the field `error`.
+ */
+export const openLog = (name: string, level: LogLevel = 'info'): Log =>
+  openLogger({ level, node: name, meter: NOOP_METER })
+
+/** The absolute path of an executable file, or undefined. A name without a slash is searched on PATH. */
+export function findProgram(name: string): string | undefined {
+  const directories = name.includes('/') ? ['.'] : (process.env.PATH ?? '').split(delimiter)
+  return directories
+    .filter((directory) => directory !== '')
+    .map((directory) => resolve(directory, name))
+    .find(isExecutable)
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return statSync(path).isFile()
+  } catch {
+    return false
+  }
 }

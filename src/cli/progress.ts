@@ -3,7 +3,7 @@
 import type logUpdate from 'log-update'
 import { createLogUpdate } from 'log-update'
 import colors from 'picocolors'
-import { formatSize } from '../output.ts'
+import { formatSize } from './output.ts'
 
 const RENDER_INTERVAL_MS = 100
 const WIDTH = 30
