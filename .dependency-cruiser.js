@@ -22,6 +22,7 @@ const GENERATED = 'src/rpc/proto'
 
 /** What each directory may import, besides itself. The most specific entry applies. */
 const LAYERS = {
+  'main.ts': ['src/cli/program.ts', 'apps/*/command.ts', 'apps/*/smoke.ts'],
   'src/base': [],
   'src/core': ['src/base'],
   'src/storage': ['src/base', 'src/core/raft'],
@@ -70,7 +71,6 @@ const LAYERS = {
     'src/node',
     'sim/main.ts',
     'bench/main.ts',
-    'apps/*/command.ts',
   ],
   'src/cli/sim': [
     'src/base',
