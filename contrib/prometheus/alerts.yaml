@@ -136,7 +136,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The audit log of administrative changes fails verification
-          description: See docs/reference/iam-audit.md.
+          description: See docs/reference/iam.md#audit-log.
 
   - name: plasma-hosts
     rules:

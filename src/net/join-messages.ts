@@ -1,4 +1,4 @@
-/** The messages with which a node redeems a ticket. See docs/internals/invites.md. */
+/** The messages with which a node redeems a ticket. See docs/internals/membership.md#invites. */
 
 import type { Bytes } from '../base/bytes.ts'
 import {

@@ -1,4 +1,4 @@
-/** The compatibility table has exactly one row for each RPC of etcd's services. */
+/** The compatibility table lists each RPC of etcd's services exactly once. */
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -7,12 +7,13 @@ import { RPCS } from '../support/rpcs.ts'
 
 const PAGE = new URL('../../docs/reference/etcd-compatibility.md', import.meta.url)
 
-it('the compatibility table has one row for each RPC of etcd', () => {
+it('the compatibility table lists each RPC of etcd once', () => {
   const sections = readFileSync(PAGE, 'utf8').split(/^## /m)
   const rows = sections.flatMap((section) => {
     const [service] = section.split('\n')
     const tables = section.match(/^\| RPC \|.*(\n\|.*)+/gm)?.join('\n') ?? ''
-    return [...tables.matchAll(/^\| `(\w+)` \| \S.* \|$/gm)].map(([, rpc]) => `${service}/${rpc}`)
+    const cells = tables.match(/^\| `.+?`(?= \| \S.* \|$)/gm)?.join() ?? ''
+    return (cells.match(/\w+/g) ?? []).map((rpc) => `${service}/${rpc}`)
   })
   const rpcs = RPCS.flatMap((rpc) => /^(?:etcdserver|v3\w+)pb\.(.+)/.exec(rpc)?.[1] ?? [])
   assert.ok(rpcs.includes('Lock/Unlock'))

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { test } from 'node:test'
+import { MUTANTS } from '../../sim/mutants/catalogue.ts'
 import { checkConfig } from '../../src/node/config/load.ts'
 import { headingsOf } from '../support/markdown.ts'
 
@@ -64,6 +65,16 @@ test('every page and anchor that a source file names exists', () => {
   const pattern = /\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)/g
   assert.deepEqual(
     sources.flatMap((path) => missing(path, read(path), pattern)),
+    [],
+  )
+})
+
+test('every mutant that the guarantees cite exists', () => {
+  const lists = readFileSync(join(ROOT, 'GUARANTEES.md'), 'utf8').match(/Mutants:[^.]+/g) ?? []
+  const cited = lists.flatMap((list) => list.match(/(?<=`)[\w-]+(?=`)/g) ?? [])
+  assert.ok(cited.length > 0)
+  assert.deepEqual(
+    cited.filter((name) => !MUTANTS.some((mutant) => mutant.name === name)),
     [],
   )
 })

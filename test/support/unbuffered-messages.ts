@@ -1,6 +1,5 @@
-/** Records which messages actors send without waiting for the disk, to compare with the docs. */
+/** Records which messages actors send without waiting for the disk. */
 
-import { readFileSync } from 'node:fs'
 import {
   type ActorDefinition,
   type Address,
@@ -10,13 +9,6 @@ import {
   shardOfKey,
 } from '../../src/runtime/index.ts'
 import type { Message } from '../../src/runtime/protocol.ts'
-
-/** Returns the `kind:message` names in a section of a docs page. */
-export function documentedMessages(name: string, heading: string): Set<string> {
-  const page = readFileSync(new URL(`../../docs/${name}`, import.meta.url), 'utf8')
-  const section = page.split(`## ${heading}`)[1]?.split('\n## ')[0] ?? ''
-  return new Set([...section.matchAll(/`([a-z-]+:[a-z-]+)`/g)].map((match) => match[1] as string))
-}
 
 const EACH_SHARD = new Set(['failure-detector', 'clock', 'watch-server', 'region-supervisor'])
 const MAIN = new Set(['store', 'snapshot-limiter'])

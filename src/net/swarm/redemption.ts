@@ -1,7 +1,7 @@
 /**
  * The handshake that redeems a ticket: the member proves its key, the joiner proves the ticket and its
  * own key, and the member replies. Each proof signs the connection's Noise handshake hash, so it is
- * useless on another connection. See docs/internals/invites.md.
+ * useless on another connection. See docs/internals/membership.md#invites.
  */
 
 import { lookup } from 'node:dns/promises'

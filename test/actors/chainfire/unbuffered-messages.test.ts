@@ -1,4 +1,4 @@
-/** Checks that docs/internals/actors.md lists exactly the messages that do not wait for the disk. */
+/** Lists the messages of Chainfire that do not wait for the disk. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -7,9 +7,44 @@ import type { NodeName } from '../../../src/base/ids.ts'
 import type { TxnRequest } from '../../../src/core/chainfire/kv/types.ts'
 import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
 import { put, range, watchFrom } from '../../support/requests.ts'
-import { documentedMessages, recordUnbuffered } from '../../support/unbuffered-messages.ts'
+import { recordUnbuffered } from '../../support/unbuffered-messages.ts'
 
 const WORKERS = 2
+
+/** Each of these must stay true if the batch is lost. */
+const UNBUFFERED = [
+  // Consensus. Only a leader sends appends early.
+  'raft:append',
+  'raft:commit',
+  'raft:heartbeat',
+  'raft:heartbeat-response',
+  'raft:pre-vote',
+  // Results of applied entries, which are durable on a majority.
+  'reply:write',
+  'reply:write-batch',
+  'watch-client:deliver',
+  'watch-client:reached',
+  // Reads of applied state.
+  'reply:range',
+  'reply:read-txn',
+  'reply:lease-keys',
+  'reply:write-result',
+  'reply:next-page',
+  'reply:close-cursor',
+  'reply:wait-for-compaction',
+  // Lease deadlines, which are never stored.
+  'lease-expirer:keep-alive',
+  'lease-expirer:time-to-live',
+  'reply:keep-alive',
+  'reply:time-to-live',
+  // Messages that promise nothing.
+  'reply:forward',
+  'reply:knows-peer',
+  'reply:status',
+  'failure-detector:ping',
+  'failure-detector:pong',
+  'watch-server:resubscribe',
+]
 
 /** Sends every kind of client and operator request, wipes a disk and crashes the leader. */
 async function runWorkload(cluster: InlineCluster): Promise<void> {
@@ -60,7 +95,7 @@ async function runWorkload(cluster: InlineCluster): Promise<void> {
   await cluster.resolve(cluster.router(cluster.names[0] as NodeName).write(put('b', '1')))
 }
 
-test('Chainfire sends only the documented messages without waiting for the disk', async () => {
+test('Chainfire sends only the listed messages without waiting for the disk', async () => {
   const seen = new Set<string>()
   const cluster = new InlineCluster({
     nodes: 3,
@@ -69,8 +104,5 @@ test('Chainfire sends only the documented messages without waiting for the disk'
     wrapActor: recordUnbuffered(seen, WORKERS),
   })
   await runWorkload(cluster)
-  assert.deepEqual(
-    [...seen].sort(),
-    [...documentedMessages('internals/actors.md', 'Messages that do not wait for the disk')].sort(),
-  )
+  assert.deepEqual([...seen].sort(), UNBUFFERED.toSorted())
 })

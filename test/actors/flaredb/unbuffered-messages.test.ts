@@ -1,4 +1,4 @@
-/** Checks that docs/internals/flaredb.md lists exactly the messages that do not wait for the disk. */
+/** Lists the messages of regions and stores that do not wait for the disk. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -7,10 +7,26 @@ import { regionId } from '../../../src/core/flaredb/region/types.ts'
 import type { ActorDefinition } from '../../../src/runtime/index.ts'
 import { FIRST, put, RegionCluster, silenceDriver } from '../../support/region-cluster.ts'
 import { bytes } from '../../support/requests.ts'
-import { documentedMessages, recordUnbuffered } from '../../support/unbuffered-messages.ts'
+import { recordUnbuffered } from '../../support/unbuffered-messages.ts'
 
 const WORKERS = 2
 const RECORDED_KINDS = new Set(['region', 'store', 'region-supervisor'])
+
+/** Each of these must stay true if the batch is lost. */
+const UNBUFFERED = [
+  // Consensus. Only a leader sends appends early.
+  'raft:append',
+  'raft:commit',
+  'raft:heartbeat',
+  'raft:heartbeat-response',
+  'raft:pre-vote',
+  // Results of applied entries, and reads of applied state.
+  'reply:write',
+  'reply:read',
+  // Messages that promise nothing.
+  'reply:status',
+  'timestamp-oracle:get-timestamps',
+]
 
 /** Sends router and driver requests, causes a snapshot and a split, and crashes the leader. */
 async function runWorkload(cluster: RegionCluster): Promise<void> {
@@ -50,17 +66,12 @@ async function crashFollowersDuringWrite(cluster: RegionCluster, leader: NodeNam
   assert.deepEqual(result, { ok: false, reason: 'rejected', error: { reason: 'undetermined' } })
 }
 
-test('regions and stores send only the documented messages without waiting for the disk', async () => {
+test('regions and stores send only the listed messages without waiting for the disk', async () => {
   const seen = new Set<string>()
   const record = recordUnbuffered(seen, WORKERS)
   const wrapActor = (kind: ActorDefinition): ActorDefinition =>
     RECORDED_KINDS.has(kind.kind) ? record(kind) : silenceDriver(kind)
   const cluster = new RegionCluster({ nodes: 4, workers: WORKERS, wrapActor })
   await runWorkload(cluster)
-  assert.deepEqual(
-    [...seen].sort(),
-    [
-      ...documentedMessages('internals/flaredb.md', 'Messages that do not wait for the disk'),
-    ].sort(),
-  )
+  assert.deepEqual([...seen].sort(), UNBUFFERED.toSorted())
 })

@@ -1,11 +1,10 @@
 /**
  * RFC conformance, checked by an independent client: `cases.py`, built on Debian's `hpack` and
- * `hyperframe`. docs/internals/http2.md lists the cases.
+ * `hyperframe`.
  */
 
 import assert from 'node:assert/strict'
 import { execFile, spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { after, before, describe, it } from 'node:test'
 import { fileURLToPath } from 'node:url'
@@ -21,7 +20,6 @@ import {
 /** The system Python, because other installations do not see Debian's packages. */
 const PYTHON = '/usr/bin/python3'
 const CASES = fileURLToPath(new URL('./cases.py', import.meta.url))
-const PAGE = fileURLToPath(new URL('../../../docs/internals/http2.md', import.meta.url))
 const installed = spawnSync(PYTHON, ['-c', 'import hpack, hyperframe']).status === 0
 const skip = !installed && process.env.CI === undefined && 'needs python3-h2'
 
@@ -85,17 +83,11 @@ describe('HTTP/2 conformance', { timeout: 90_000, skip }, () => {
     await transport.close(0)
   })
 
+  it('has cases', () => assert.ok(listed.length > 0))
+
   for (const testCase of listed) {
     it(nameOf(testCase), () => assert.equal(found.get(nameOf(testCase)), ''))
   }
-
-  it('the documentation lists exactly these cases', () => {
-    const rows = readFileSync(PAGE, 'utf8').matchAll(
-      /^\| (?<section>\S+ \S+|limit) \| (?<text>.+) \|$/gm,
-    )
-    const documented = [...rows].map(({ groups }) => `${groups?.section}: ${groups?.text}`)
-    assert.deepEqual(documented, listed.map(nameOf))
-  })
 })
 
 function run(port: number): Promise<string> {

@@ -1,7 +1,7 @@
 /**
  * A thread's copy of etcd's users and roles. It may be used for a fixed time from the start of the
  * read that confirmed it, and `AuthStore` waits for that time after a change. Only requests cause
- * reads. See docs/internals/etcd-auth.md.
+ * reads. See docs/internals/chainfire.md#etcds-users.
  */
 
 import type { AskMember } from '../../../actors/chainfire/group/answers.ts'

@@ -1,6 +1,6 @@
 /**
  * Reads and changes etcd's users and roles, from any node. A change returns only when no thread can
- * still use an earlier state. See docs/internals/etcd-auth.md.
+ * still use an earlier state. See docs/internals/chainfire.md#etcds-users.
  */
 
 import { groupActor } from '../../../actors/chainfire/group/protocol.ts'

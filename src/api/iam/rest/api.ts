@@ -23,7 +23,7 @@ export const REST_API: JsonApi = {
   noRoute(verbs) {
     if (verbs.length === 0) {
       return errorResponse(
-        new Status(Code.NOT_FOUND, 'unknown path; see docs/reference/iam-rest.md'),
+        new Status(Code.NOT_FOUND, 'unknown path; see docs/reference/iam.md#rest-api'),
       )
     }
     const allow = verbs.join(', ')

@@ -46,7 +46,7 @@ export interface Role {
   readonly permissions: readonly Permission[]
 }
 
-/** `enabling` allows everything, like `disabled`. See docs/internals/etcd-auth.md. */
+/** `enabling` allows everything, like `disabled`. See docs/internals/chainfire.md#etcds-users. */
 export type AuthMode = 'disabled' | 'enabling' | 'enabled'
 
 export interface AuthState {

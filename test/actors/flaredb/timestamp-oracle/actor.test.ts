@@ -11,7 +11,7 @@ import type { GroupLimits } from '../../../../src/actors/options.ts'
 import { type NodeName, nodeName } from '../../../../src/base/ids.ts'
 import { type ActorDefinition, askAsync, type Caller } from '../../../../src/runtime/index.ts'
 import { InlineCluster } from '../../../support/inline-cluster.ts'
-import { documentedMessages, recordUnbuffered } from '../../../support/unbuffered-messages.ts'
+import { recordUnbuffered } from '../../../support/unbuffered-messages.ts'
 
 const NON_MEMBER = nodeName('n4')
 
@@ -116,7 +116,7 @@ test('an expired request is not forwarded to another node', async () => {
   assert.equal(fault.dropped, 1)
 })
 
-test('the oracle and driver send only the documented messages without waiting for the disk', async () => {
+test('the oracle and driver send only timestamps and requests for them without waiting for the disk', async () => {
   const seen = new Set<string>()
   const record = recordUnbuffered(seen, 1)
   const wrapActor = (definition: ActorDefinition) =>
@@ -127,13 +127,7 @@ test('the oracle and driver send only the documented messages without waiting fo
   const leader = await cluster.leader(20_000, SYSTEM)
   for (const node of cluster.names) if (node !== leader) cluster.crash(node)
   await request(cluster, leader, 1, 12_000)
-  assert.deepEqual(
-    seen,
-    documentedMessages(
-      'internals/flaredb.md',
-      'Oracle and driver messages that do not wait for the disk',
-    ),
-  )
+  assert.deepEqual(seen, new Set(['reply:get-timestamps', 'timestamp-oracle:get-timestamps']))
 })
 
 test('timestamps keep increasing when leaders crash', async () => {
