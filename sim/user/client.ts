@@ -1,7 +1,7 @@
 /** The production client, with think times and a history of its calls. */
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import { strictJson } from '../../src/base/strict-json.ts'
+import { strictJson } from '../../src/base/json.ts'
 import { ActorClient, type CallOptions } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import type { Scheduler } from '../engine/world/scheduler.ts'

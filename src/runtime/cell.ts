@@ -1,11 +1,10 @@
 /** Cells, which hold the part of an actor that survives restarts, and the queue that schedules them. */
 
 import { Fifo } from '../base/fifo.ts'
-import type { Actor, ActorDefinition } from './actor.ts'
+import type { Actor, ActorDefinition, RestartPolicy } from './actor.ts'
 import type { LaneLimit } from './limits.ts'
 import { Mailbox } from './mailbox.ts'
 import type { Address, Lane, Protocol } from './protocol.ts'
-import { RestartWindow } from './restart-window.ts'
 
 export type CellState =
   | 'running'
@@ -97,5 +96,30 @@ export class RunQueue {
     const normal = this.#normal.shift()
     if (normal !== undefined) normal.queuedNormal = false
     return normal
+  }
+}
+
+/** Applies a `RestartPolicy`: exponential backoff within a sliding window. */
+export class RestartWindow {
+  readonly #policy: RestartPolicy
+  /** Monotonic times of the restarts within the last period. */
+  #times: number[] = []
+
+  constructor(policy: RestartPolicy) {
+    this.#policy = policy
+  }
+
+  get count(): number {
+    return this.#times.length
+  }
+
+  /** Records a crash. Returns the restart delay in milliseconds, or `failed` after too many. */
+  next(nowMs: number): number | 'failed' {
+    const { delayMs, maxDelayMs, intensity, periodMs } = this.#policy
+    this.#times = this.#times.filter((timeMs) => timeMs > nowMs - periodMs)
+    if (this.#times.length >= intensity) return 'failed'
+    const delay = Math.min(maxDelayMs, delayMs * 2 ** this.#times.length)
+    this.#times.push(nowMs)
+    return delay
   }
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
 import fc from 'fast-check'
-import { jsonMembers } from '../../src/base/json-members.ts'
+import { jsonMembers } from '../../src/base/json.ts'
 import {
   parseCount,
   parseDurationMs,

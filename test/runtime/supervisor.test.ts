@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { RestartWindow } from '../../src/runtime/cell.ts'
 import { type AskResult, askAsync } from '../../src/runtime/index.ts'
-import { RestartWindow } from '../../src/runtime/restart-window.ts'
 import {
   add,
   bytes,

@@ -6,7 +6,6 @@
 import type { Chainfire, Outcome } from '../../../src/api/chainfire/router/chainfire.ts'
 import type { WatchMemory } from '../../../src/api/chainfire/watch-sender.ts'
 import { assert } from '../../../src/base/assert.ts'
-import { isReadOnly } from '../../../src/core/chainfire/kv/read-txn.ts'
 import type {
   Command,
   CommandResult,
@@ -18,7 +17,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '../../../src/core/chainfire/kv/types.ts'
-import { checkPut, checkTxn } from '../../../src/core/chainfire/kv/validate.ts'
+import { checkPut, checkTxn, isReadOnly } from '../../../src/core/chainfire/kv/validate.ts'
 import { keyText } from '../../engine/checkers/timeline.ts'
 import { hashText } from '../../engine/world/hash.ts'
 import type { RandomStream } from '../../engine/world/random.ts'

@@ -15,7 +15,7 @@ import { type Bytes, exactBytes } from '../../../src/base/bytes.ts'
 import type { Mark } from '../../../src/base/marks.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { batchRingKey, groupSection } from '../../../src/storage/keyspace.ts'
-import type { SegmentFiles } from '../../../src/storage/segments/files.ts'
+import type { SegmentFiles } from '../../../src/storage/segments/segment-log.ts'
 import { type SegmentLimits, ShardStore } from '../../../src/storage/segments/shard-store.ts'
 import type {
   Callback,

@@ -19,11 +19,10 @@ import { DateVerification } from '../flaredb/clock/verification.ts'
 import type { FlareOptions } from '../flaredb/options.ts'
 import { regionActor } from '../flaredb/region/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
-import { Host, type HostOptions } from './host.ts'
+import { Host, type HostOptions, ShardUsage } from './host.ts'
 import type { UserCode } from './invoke.ts'
 import { durableRequests, type HostProtocol, hostActor } from './protocol.ts'
 import { NOT_READY, RegionClient } from './region-client.ts'
-import { ShardUsage } from './shard-usage.ts'
 
 const RETRY_MS = 50
 /** Added to the region's request timeout, so that its more specific error arrives first. */

@@ -3,6 +3,7 @@
 import type { KeyText } from '../../base/bytes.ts'
 import { applyCall, applyMessages } from '../../core/durable/apply.ts'
 import type { Batch } from '../../core/durable/batch.ts'
+import type { RowCache } from '../../core/durable/cache.ts'
 import { actorOfRow, actorRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
 import { numberRecord, overflowRecord, snapshotOf } from '../../core/durable/record.ts'
@@ -17,7 +18,6 @@ import { MessageSender } from './message-sender.ts'
 import { OverflowReader } from './overflow-reader.ts'
 import type { DurableRequests } from './protocol.ts'
 import { BUSY, NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
-import type { ShardUsage } from './shard-usage.ts'
 import { WakeIndex } from './wake-index.ts'
 
 /** The memory of a queued call or message, besides its input. */
@@ -189,6 +189,39 @@ export class Host {
     if (rows === EVICTIONS_PER_INPUT) this.#sweepTimer.start(0)
     else if (cache.bytes > 0 && !this.#sweepTimer.pending) {
       this.#sweepTimer.start(limits.idleMs / SWEEPS_PER_IDLE_TIME)
+    }
+  }
+}
+
+/** The caches of a shard's hosts, which share one memory limit and one set of gauges. */
+export class ShardUsage {
+  readonly #shard: number
+  readonly #kinds: readonly string[]
+  /** By region, so that a host that restarts replaces its entry. */
+  readonly #caches = new Map<string, RowCache>()
+
+  constructor(shard: number, kinds: readonly string[]) {
+    this.#shard = shard
+    this.#kinds = kinds
+  }
+
+  get hosts(): number {
+    return Math.max(1, this.#caches.size)
+  }
+
+  add(context: Context, cache: RowCache): void {
+    this.#caches.set(context.self.key, cache)
+  }
+
+  remove(context: Context): void {
+    if (this.#caches.delete(context.self.key)) this.report(context)
+  }
+
+  report({ meter }: Context): void {
+    for (const kind of this.#kinds) {
+      let count = 0
+      for (const { active } of this.#caches.values()) count += active.get(kind) ?? 0
+      meter.gauge(`plasma_actor_active{kind="${kind}",shard="${this.#shard}"}`, count)
     }
   }
 }

@@ -5,7 +5,7 @@
  */
 
 import type { z } from 'zod'
-import { strictJson } from '../../base/strict-json.ts'
+import { strictJson } from '../../base/json.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import type { DurableActor } from './definition.ts'
 import { describeIssues, rejectPromise } from './values.ts'

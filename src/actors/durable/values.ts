@@ -1,7 +1,7 @@
 /** Checks of the values that pass between user code and the host. */
 
 import type { z } from 'zod'
-import { strictJson } from '../../base/strict-json.ts'
+import { strictJson } from '../../base/json.ts'
 import { checkSize } from '../../core/durable/limits.ts'
 
 const MAX_ISSUES = 3

@@ -1,7 +1,7 @@
 /** The configuration of a node's FlareDB actors. It is plain data, and the same on all shards. */
 
 import { DURABLE_LIMITS, type DurableLimits } from '../../core/durable/limits.ts'
-import { STEP_AFTER_MS } from '../../core/flaredb/clock/step-filter.ts'
+import { STEP_AFTER_MS } from '../../core/flaredb/clock/cluster-time.ts'
 import { PLACEMENT_LIMITS, type PlacementLimits } from '../../core/flaredb/placement/limits.ts'
 import type { StoreLabel } from '../../core/flaredb/placement/types.ts'
 import { MAX_PAGE_ROWS } from '../../core/flaredb/region/limits.ts'

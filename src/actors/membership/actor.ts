@@ -21,8 +21,7 @@ import { groupActor } from '../chainfire/group/protocol.ts'
 import { SYSTEM, subscribeToLeadership } from '../chainfire/system/group.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
 import { Distributor } from './distributor.ts'
-import { NO_LEADER, UNDETERMINED } from './errors.ts'
-import { Leader } from './leader.ts'
+import { Leader, NO_LEADER, UNDETERMINED } from './leader.ts'
 import {
   type MembershipProtocol,
   type MembershipRequests,

@@ -37,7 +37,6 @@ import {
 import { driverActor } from '../flaredb/placement-driver/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
 import type { Distributor } from './distributor.ts'
-import { BUSY, NO_LEADER, UNDETERMINED, WRITE_ERRORS } from './errors.ts'
 import { ASK_OPTIONS, observe } from './observe.ts'
 import type { MembershipError, MembershipRequests } from './protocol.ts'
 import { ROSTER_KEY, rosterRecord } from './rows.ts'
@@ -311,3 +310,26 @@ export class Leader {
     )
   }
 }
+
+export const NO_LEADER: MembershipError = {
+  code: 'no-leader',
+  message: 'no leader can be reached; make sure that a majority of the voters runs, and try again',
+}
+
+const BUSY: MembershipError = {
+  code: 'no-leader',
+  message: 'too many membership requests are waiting; try again',
+}
+
+export const UNDETERMINED: MembershipError = {
+  code: 'timeout',
+  message: 'the change may or may not have been made; check with plasma member list',
+}
+
+const WRITE_REFUSED: MembershipError = {
+  code: 'no-leader',
+  message: 'the leader is overloaded or low on disk space; check with plasma status, and try again',
+}
+
+/** By the outcome of the roster's write. */
+const WRITE_ERRORS = { fenced: NO_LEADER, refused: WRITE_REFUSED, unknown: UNDETERMINED }

@@ -1,6 +1,6 @@
 /** Adapts users' node-local actors to the runtime, so that their mistakes fail only their own calls. */
 
-import { strictJson } from '../../base/strict-json.ts'
+import { strictJson } from '../../base/json.ts'
 import type { RunUserCode } from '../../core/durable/types.ts'
 import {
   type Actor,

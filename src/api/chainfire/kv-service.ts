@@ -4,11 +4,11 @@
  */
 
 import { assert } from '../../base/assert.ts'
-import { isReadOnly } from '../../core/chainfire/kv/read-txn.ts'
 import type { Command, CommandResult } from '../../core/chainfire/kv/types.ts'
 import {
   checkPut,
   checkTxn,
+  isReadOnly,
   MAX_OVERLAPS,
   type RequestError,
 } from '../../core/chainfire/kv/validate.ts'

@@ -1,6 +1,6 @@
 /** A strict JSON Lines reader: it rejects any input that it would otherwise alter or ignore. */
 
-import { jsonMembers } from '../../base/json-members.ts'
+import { jsonMembers } from '../../base/json.ts'
 import { MAX_EXPIRY_MS } from '../../client/flaredb/index.ts'
 import type { NodeError } from '../../node/error.ts'
 import { parseTime } from '../flags.ts'

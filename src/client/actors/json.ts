@@ -1,6 +1,6 @@
 /** Converts inputs and replies between values and the JSON text that a transport carries. */
 
-import { strictJson } from '../../base/strict-json.ts'
+import { strictJson } from '../../base/json.ts'
 import type { CallResult } from '../../core/durable/types.ts'
 import { ActorError } from './error.ts'
 

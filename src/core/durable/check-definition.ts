@@ -1,6 +1,6 @@
 /** Checks definitions and declarations of durable actors. Node runs TypeScript without checking its types. */
 
-import { strictJson } from '../../base/strict-json.ts'
+import { strictJson } from '../../base/json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
 import { RECORD_KINDS } from '../iam/policy/records.ts'
 import { checkKind } from './keys.ts'

@@ -215,7 +215,6 @@ export class RaftMachine {
       configuration: core.configuration,
       learner: core.isLearner,
       quiescent: core.quiescent,
-      transferringTo: core.leadership?.transferee,
       followers: followers.map((progress) => progress.status(core.down.has(progress.peer))),
     }
   }

@@ -141,7 +141,6 @@ export interface RaftStatus {
   readonly configuration: Configuration
   readonly learner: boolean
   readonly quiescent: boolean
-  readonly transferringTo: PeerId | undefined
   /** Empty except on the leader. */
   readonly followers: readonly FollowerStatus[]
 }

@@ -13,7 +13,7 @@ import {
   type ProtectedHeaderParameters,
   SignJWT,
 } from 'jose'
-import { jsonMembers } from '../../base/json-members.ts'
+import { jsonMembers } from '../../base/json.ts'
 import type { AccessClaims } from '../../core/iam/token/claims.ts'
 
 /** Whether valid JSON repeats a key in one object. Parsers disagree on such input. */

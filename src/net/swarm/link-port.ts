@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto'
 import { must } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
-import type { GuardedUdx } from './guarded-udx.ts'
+import type { GuardedUdx } from './guarded-dht.ts'
 import type { Endpoint, RawStream, UdxSocket } from './hyperswarm-types.ts'
 import { classifyDatagram, RequestBudget } from './port-filter.ts'
 

@@ -13,7 +13,7 @@ import {
 import { Piscina } from 'piscina'
 import type { Log } from '../../base/ports.ts'
 import type { RestartPolicy } from '../actor.ts'
-import { RestartWindow } from '../restart-window.ts'
+import { RestartWindow } from '../cell.ts'
 import { ActivitySlot, OverrunDetector } from './activity-slot.ts'
 import type { WorkerTask } from './deps.ts'
 import { type ControlResponse, FATAL_EXIT, type ToMain, type ToWorker } from './protocol.ts'

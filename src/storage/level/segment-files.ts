@@ -19,7 +19,7 @@ import {
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
-import type { SegmentFiles } from '../segments/files.ts'
+import type { SegmentFiles } from '../segments/segment-log.ts'
 import type { Callback } from '../store.ts'
 import type { LevelStoreOptions } from './level-store.ts'
 

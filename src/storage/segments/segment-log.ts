@@ -14,7 +14,6 @@ import type { Log } from '../../base/ports.ts'
 import { obsoleteRowsKey, segmentRangeKey } from '../keyspace.ts'
 import { DamagedStore, openRecord, sealRecord } from '../record.ts'
 import { type Callback, keyToString, type PutOp, type Store, type StoreOp } from '../store.ts'
-import type { SegmentFiles } from './files.ts'
 import { batchOf, encodeRecord, parseSegment, rowsOf } from './format.ts'
 
 export interface Segment {
@@ -191,4 +190,24 @@ function readNumbers(store: Store, key: Bytes): number[] | undefined {
   const numbers: number[] = []
   while (reader.remaining > 0) numbers.push(reader.varint())
   return numbers
+}
+
+/**
+ * The interface of one shard's segment files. The shard's records are numbered consecutively, and a
+ * segment is identified by the number of its first record. Methods without a callback block the
+ * thread, and throw if they fail.
+ */
+export interface SegmentFiles {
+  /** The existing segments, ascending. */
+  list(): readonly number[]
+  /** For messages. */
+  pathOf(segment: number): string
+  readAll(segment: number): Bytes
+  read(segment: number, offset: number, length: number): Bytes
+  /** Cuts a file to `length` bytes, and makes it and its name durable. Only for recovery. */
+  truncate(segment: number, length: number): void
+  /** Writes at the end of a file, which is at `offset`, and syncs. Creates the file if needed. */
+  append(segment: number, offset: number, bytes: Bytes, done: Callback<void>): void
+  /** The file may reappear after a crash. */
+  remove(segment: number, done: Callback<void>): void
 }

@@ -9,14 +9,13 @@
  * oldest segment is retired: its live rows move to LevelDB, and then its file is removed.
  */
 
-import type { Bytes } from '../../base/bytes.ts'
+import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
 import type { Mark } from '../../base/marks.ts'
 import type { Log } from '../../base/ports.ts'
-import { readRing, ringRecord } from '../batch-ring.ts'
-import { isLogKey, isLogPut } from '../keyspace.ts'
+import { batchRingKey, isLogKey, isLogPut } from '../keyspace.ts'
 import { fetchMerged, scanMerged } from '../merge.ts'
-import { DamagedStore } from '../record.ts'
+import { DamagedStore, openRecord, sealRecord } from '../record.ts'
 import {
   type Callback,
   type KeyRange,
@@ -28,8 +27,7 @@ import {
   type StoreOp,
   type StoreStats,
 } from '../store.ts'
-import type { SegmentFiles } from './files.ts'
-import { type LiveRow, type Segment, SegmentLog } from './segment-log.ts'
+import { type LiveRow, type Segment, type SegmentFiles, SegmentLog } from './segment-log.ts'
 
 export interface SegmentLimits {
   /** A segment is full at either size. The row limit bounds the memory of the index. */
@@ -257,4 +255,43 @@ function reportErrors(done: (error: Error) => void, start: () => void): void {
   } catch (error) {
     done(error as Error)
   }
+}
+
+/**
+ * Every batch that a shard writes to LevelDB puts its own number into a small ring of slots, so a
+ * batch that the disk has lost shows up as a gap at the next start.
+ */
+export const RING_SLOTS = 8
+
+/** The operation that records a batch's number. It must be part of that batch. */
+export function ringRecord(shard: number, batch: number): StoreOp {
+  const key = batchRingKey(shard, batch % RING_SLOTS)
+  const payload = new Uint8Array(8)
+  putUint64(payload, 0, batch)
+  return { type: 'put', key, value: sealRecord(key, payload) }
+}
+
+/** The number of the last batch on disk (0 if there is none), or a description of the gap. */
+type RingState =
+  | { readonly ok: true; readonly last: number }
+  | { readonly ok: false; readonly gap: string }
+
+export function readRing(store: Store, shard: number): RingState {
+  const batches: number[] = []
+  for (let slot = 0; slot < RING_SLOTS; slot++) {
+    const key = batchRingKey(shard, slot)
+    const record = store.get(key)
+    try {
+      batches.push(record === undefined ? 0 : getUint64(openRecord(key, record), 0))
+    } catch (error) {
+      return { ok: false, gap: `batch ring slot ${slot}: ${(error as Error).message}` }
+    }
+  }
+  const last = Math.max(...batches)
+  for (let batch = last; batch > Math.max(0, last - RING_SLOTS); batch--) {
+    if (batches[batch % RING_SLOTS] !== batch) {
+      return { ok: false, gap: `batch ${batch} is not on disk, but batch ${last} is` }
+    }
+  }
+  return { ok: true, last }
 }

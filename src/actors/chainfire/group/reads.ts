@@ -5,9 +5,9 @@
 
 import { must } from '../../../base/assert.ts'
 import type { Selection } from '../../../core/chainfire/kv/range.ts'
-import { isSerializable } from '../../../core/chainfire/kv/read-txn.ts'
 import { EMPTY_RANGE, type PendingResult } from '../../../core/chainfire/kv/results.ts'
 import type { Budget, Sliced } from '../../../core/chainfire/kv/slices.ts'
+import { isSerializable } from '../../../core/chainfire/kv/validate.ts'
 import type { KeyLists } from '../../../core/chainfire/lease/lessor.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { revokedLeaseOf } from '../command.ts'

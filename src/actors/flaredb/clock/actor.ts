@@ -4,8 +4,7 @@
  */
 
 import { nodeName } from '../../../base/ids.ts'
-import { ClusterTime } from '../../../core/flaredb/clock/cluster-time.ts'
-import { StepFilter } from '../../../core/flaredb/clock/step-filter.ts'
+import { ClusterTime, StepFilter } from '../../../core/flaredb/clock/cluster-time.ts'
 import { votersOf } from '../../../core/membership/roster.ts'
 import {
   type Actor,

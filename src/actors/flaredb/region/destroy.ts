@@ -12,8 +12,7 @@ import { deleteRanges } from '../../raft-peer/io.ts'
 import { stagingRange } from '../../raft-peer/snapshot-install.ts'
 import { regionGroup, regionKeys } from '../peer-bootstrap.ts'
 import { EventualKeys } from '../rows/eventual.ts'
-import { descriptorKey } from '../rows/group-keys.ts'
-import { NamespaceKeys } from '../rows/keyspace.ts'
+import { descriptorKey, NamespaceKeys } from '../rows/keyspace.ts'
 import { storeActor } from '../store/protocol.ts'
 
 const ASK_TIMEOUT_MS = 3000

@@ -7,7 +7,7 @@ import type { Timestamp } from '../../../core/flaredb/region/types.ts'
 import { type KeyRange, rangeAfter } from '../../../storage/store.ts'
 import { deleteRanges, type RewriteDisk } from '../../raft-peer/io.ts'
 import { EventualKeys, readEventualRow } from '../rows/eventual.ts'
-import { eventualStateKey } from '../rows/group-keys.ts'
+import { eventualStateKey } from '../rows/keyspace.ts'
 import { readVersionRow } from '../rows/region.ts'
 import type { Replica } from './replica.ts'
 

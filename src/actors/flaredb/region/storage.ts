@@ -13,8 +13,7 @@ import type { RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { scanRanges } from '../../raft-peer/io.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
-import { descriptorKey } from '../rows/group-keys.ts'
-import { NamespaceKeys } from '../rows/keyspace.ts'
+import { descriptorKey, NamespaceKeys } from '../rows/keyspace.ts'
 import { readLockRow, readReplicaMeta, readSession } from '../rows/region.ts'
 
 /** Returns undefined if the peer has no rows, for example because it was destroyed. */

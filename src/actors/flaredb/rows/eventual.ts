@@ -29,7 +29,7 @@ import {
   sealRecord,
 } from '../../../storage/record.ts'
 import type { KeyRange, Row, StoreOp } from '../../../storage/store.ts'
-import { eventualStateKey } from './group-keys.ts'
+import { eventualStateKey } from './keyspace.ts'
 import { decodeOrCorrupt } from './payloads.ts'
 
 const EVENTUAL = 0x65

@@ -7,11 +7,18 @@
  */
 
 import { assert } from '../../../base/assert.ts'
-import { type Bytes, getInverted, prefixEnd, putInverted } from '../../../base/bytes.ts'
+import {
+  type Bytes,
+  getInverted,
+  prefixEnd,
+  putBigUint64,
+  putInverted,
+} from '../../../base/bytes.ts'
 import type { Range } from '../../../core/flaredb/region/descriptor.ts'
 import type { Position, VersionSpan } from '../../../core/flaredb/region/rows.ts'
 import { MAX_TS } from '../../../core/flaredb/region/timestamps.ts'
 import { type NamespaceId, type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
+import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { CorruptRecord, formatKey } from '../../../storage/record.ts'
 import type { KeyRange } from '../../../storage/store.ts'
 
@@ -143,3 +150,19 @@ function unescapeKey(row: Bytes, end: number): Bytes {
 
 const malformed = (row: Bytes): CorruptRecord =>
   new CorruptRecord(`malformed data key: ${formatKey(row)}`)
+
+// The keys of a region's metadata rows follow the group prefix of storage/keyspace.ts:
+//
+//     d                 the region descriptor
+//     s | session (8)   the recorded results of a session's writes, for deduplication
+//     v                 the replica's state in an eventual namespace
+
+export const descriptorKey = (keys: GroupKeys): Bytes => keys.key('d')
+
+export const eventualStateKey = (keys: GroupKeys): Bytes => keys.key('v')
+
+export function sessionKey(keys: GroupKeys, id: bigint): Bytes {
+  const key = keys.key('s', 8)
+  putBigUint64(key, keys.suffixOffset, id)
+  return key
+}

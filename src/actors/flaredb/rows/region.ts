@@ -48,8 +48,13 @@ import {
 import type { Row, StoreOp } from '../../../storage/store.ts'
 import { descriptor, regionMode, regionPeer, timestamp as timestampSchema } from '../schemas.ts'
 import { EventualKeys, eventualRow } from './eventual.ts'
-import { descriptorKey, sessionKey } from './group-keys.ts'
-import { lockedKeyOf, type NamespaceKeys, versionOf } from './keyspace.ts'
+import {
+  descriptorKey,
+  lockedKeyOf,
+  type NamespaceKeys,
+  sessionKey,
+  versionOf,
+} from './keyspace.ts'
 import {
   decodeOrCorrupt,
   lockPayloadBytes,

@@ -14,7 +14,7 @@ import {
   type StoreOp,
 } from '../../../storage/store.ts'
 import { regionKeys } from '../peer-bootstrap.ts'
-import { descriptorKey } from '../rows/group-keys.ts'
+import { descriptorKey } from '../rows/keyspace.ts'
 import { readReplicaMeta } from '../rows/region.ts'
 import { type PeerMarker, peerMarkerOp, peerMarkerRange, readPeerMarker } from '../rows/store.ts'
 import type { StoreReport } from './protocol.ts'

@@ -10,8 +10,8 @@
 import {
   MAX_TIMESTAMPS_PER_REQUEST,
   TimestampAllocator,
+  TimestampRateLimit,
 } from '../../../core/flaredb/oracle/allocator.ts'
-import { TimestampRateLimit } from '../../../core/flaredb/oracle/rate-limit.ts'
 import { timestamp } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import type { Bytes } from '../../../base/bytes.ts'
-import { jsonMembers } from '../../../base/json-members.ts'
+import { jsonMembers } from '../../../base/json.ts'
 import { InvalidField } from '../../../formats/iam/fields.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
 import { type HttpResponse, json, PRIVATE_HEADERS, urlOf } from '../../../rpc/http.ts'

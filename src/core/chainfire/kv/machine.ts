@@ -26,8 +26,7 @@ import {
 import { deletedKv, execute, executeReadTxn } from './apply.ts'
 import { DataHash, hashPair } from './data-hash.ts'
 import { endOfVersions } from './import.ts'
-import type { Selection } from './range.ts'
-import { RangeCounts } from './range-counts.ts'
+import { RangeCounts, type Selection } from './range.ts'
 import { ALL_SUBS, EMPTY_RANGE, type PendingResult, type Query } from './results.ts'
 import type { Sliced } from './slices.ts'
 import type {

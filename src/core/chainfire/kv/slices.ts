@@ -118,3 +118,34 @@ export function* sort<T>(items: T[], budget: Budget, compare: (a: T, b: T) => nu
 
 /** The default of `limits.maxResponseBytes`, which both the groups and the request handlers enforce. */
 export const DEFAULT_MAX_RESPONSE_BYTES = 256 * 1024 * 1024
+
+/** Merging an item costs about a tenth of what sorting it in a run does. */
+const MERGES_PER_ITEM = 10
+
+/** A merge sort that yields after the work of sorting `slice` items. It may overwrite `items`. */
+export function* sortInSlices<T>(
+  items: T[],
+  compare: (a: T, b: T) => number,
+  slice: number,
+): Generator<void, T[]> {
+  let source: T[] = []
+  for (let from = 0; from < items.length; from += slice) {
+    if (from > 0) yield
+    for (const item of items.slice(from, from + slice).sort(compare)) source.push(item)
+  }
+  let target = items
+  for (let run = slice; run < source.length; run *= 2) {
+    for (let from = 0; from < source.length; from += 2 * run) {
+      const middle = Math.min(from + run, source.length)
+      const to = Math.min(middle + run, source.length)
+      for (let next = from, left = from, right = middle; next < to; next++) {
+        if (next % (slice * MERGES_PER_ITEM) === 0) yield
+        const takesLeft =
+          right === to || (left < middle && compare(source[left] as T, source[right] as T) <= 0)
+        target[next] = source[takesLeft ? left++ : right++] as T
+      }
+    }
+    ;[source, target] = [target, source]
+  }
+  return source
+}

@@ -1,11 +1,11 @@
 /**
  * Stateless validation of transactions, in etcd's order: operation limits, then each operation,
  * then keys that are written twice. Last comes a limit of Plasma's own, on overlapping ranges.
+ * Transactions that only read are recognized here, and bypass the Raft log.
  */
 
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import { type KeySpan, spanContains, spanIsEmpty, spanOf } from '../mvcc/keys.ts'
-import { isReadOnly } from './read-txn.ts'
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from './types.ts'
 
 /** A growing union of key spans with logarithmic lookup. */
@@ -179,4 +179,22 @@ function addPut(writes: WriteSet, key: KeyText): boolean {
   if (writes.puts.has(key) || writes.deletes.contains(key)) return false
   writes.puts.add(key)
   return true
+}
+
+/**
+ * Whether both branches contain only ranges. As in etcd, a nested transaction counts as a write.
+ */
+export function isReadOnly(request: TxnRequest): boolean {
+  const isRange = ({ op }: RequestOp): boolean => op === 'range'
+  return request.success.every(isRange) && request.failure.every(isRange)
+}
+
+/**
+ * Whether a transaction is read-only and may be served from local, possibly stale, state. One that only
+ * compares has not asked for that, although etcd serves it so.
+ */
+export function isSerializable(request: TxnRequest): boolean {
+  const isLocal = (op: RequestOp): boolean => op.op === 'range' && op.request.serializable
+  const ops = [...request.success, ...request.failure]
+  return ops.length > 0 && ops.every(isLocal)
 }

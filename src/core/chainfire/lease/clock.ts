@@ -14,9 +14,8 @@
 
 import { assert } from '../../../base/assert.ts'
 import { Heap } from '../../../base/heap.ts'
-import { sortInSlices } from '../../../base/sliced-sort.ts'
+import { sortInSlices } from '../kv/slices.ts'
 import type { LeaseRecord, LeaseRemaining } from '../kv/types.ts'
-import { DeadlineSpreader, MIN_LEASES_TO_SPREAD } from './spread.ts'
 
 export interface LeaseClockOptions {
   /** Added to every deadline on promotion. */
@@ -463,3 +462,27 @@ interface Listed {
 
 const byDeadline = (a: Listed, b: Listed): number =>
   a.deadline - b.deadline || (a.lease.id < b.lease.id ? -1 : 1)
+
+/** As in etcd, fewer leases keep their deadlines. */
+const MIN_LEASES_TO_SPREAD = 1000
+const EXPIRIES_PER_SECOND = 750
+
+/** Postpones deadlines so that a leader change does not make many leases expire at once. */
+export class DeadlineSpreader {
+  /** The number of deadlines in each second. */
+  readonly #counts = new Map<number, number>()
+  /** For a second that is full, the later one at which the search for room continues. */
+  readonly #skips = new Map<number, number>()
+
+  /** Returns the deadline, postponed by whole seconds to the first second that has room. */
+  place(deadlineMs: number): number {
+    const wanted = Math.floor(deadlineMs / 1000)
+    let second = this.#skips.get(wanted) ?? wanted
+    while (this.#counts.get(second) === EXPIRIES_PER_SECOND) {
+      second = Math.max(second + 1, this.#skips.get(second) ?? 0)
+    }
+    if (second !== wanted) this.#skips.set(wanted, second)
+    this.#counts.set(second, (this.#counts.get(second) ?? 0) + 1)
+    return deadlineMs + (second - wanted) * 1000
+  }
+}

@@ -4,18 +4,18 @@
  */
 
 import { assert } from '../../../base/assert.ts'
+import { GenerationCache } from '../../../base/generation-cache.ts'
 import { COUNTERS, composeTs } from '../region/timestamps.ts'
 import type { Timestamp } from '../region/types.ts'
-import { BOUND_AHEAD_MS, MAX_CLOCK_SKEW_MS } from './limits.ts'
+import { BOUND_AHEAD_MS, MAX_CLOCK_SKEW_MS, RECENT_GENERATION_SIZE } from './limits.ts'
 import type { HybridTimestamp } from './types.ts'
 
 /** Sorts before every other timestamp. */
-export const MIN_TIMESTAMP: HybridTimestamp = { ms: 0, counter: 0, writer: 0 }
 
 export const compareTimestamps = (a: HybridTimestamp, b: HybridTimestamp): number =>
   a.ms - b.ms || a.counter - b.counter || a.writer - b.writer
 
-export const maxTimestamp = (a: HybridTimestamp, b: HybridTimestamp): HybridTimestamp =>
+const maxTimestamp = (a: HybridTimestamp, b: HybridTimestamp): HybridTimestamp =>
   compareTimestamps(a, b) >= 0 ? a : b
 
 /** The version that clients see: the timestamp without its writer. */
@@ -107,3 +107,26 @@ export class HybridClock {
 /** Whether a time is too far ahead of cluster time to be accepted. */
 export const isTooFarAhead = (ms: number, wallMs: number): boolean =>
   ms > wallMs + MAX_CLOCK_SKEW_MS
+
+/**
+ * Caches the timestamps of recently written keys, so that most replicated rows can be merged
+ * without a disk read. Pin it while a disk read must be checked against later writes.
+ */
+export class RecentTimestamps extends GenerationCache<HybridTimestamp> {
+  #floor: HybridTimestamp
+
+  constructor(floor: HybridTimestamp) {
+    super(RECENT_GENERATION_SIZE, (evicted) => this.raiseFloor(evicted))
+    this.#floor = floor
+  }
+
+  /** An upper bound on the timestamps of all keys that are not cached. */
+  get floor(): HybridTimestamp {
+    return this.#floor
+  }
+
+  /** Accounts for rows that are not cached, with timestamps up to `floor`. */
+  raiseFloor(floor: HybridTimestamp): void {
+    this.#floor = maxTimestamp(this.#floor, floor)
+  }
+}

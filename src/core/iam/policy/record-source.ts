@@ -3,7 +3,7 @@
 import type { Binding, Permission, Policy, PrincipalRef, Role } from '../types.ts'
 import { BUILT_IN_RECORDS, BUILT_IN_ROLES } from './built-in-roles.ts'
 import type { PolicyRecord, RecordKind, RecordTypes, RoleRecord } from './records.ts'
-import { References, type Referent, type ReferrerKind } from './references.ts'
+import { References, type Referent, type ReferrerKind } from './store.ts'
 
 export interface RecordSource {
   get<K extends RecordKind>(kind: K, id: string): RecordTypes[K] | undefined

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Connectivity } from '../../../../src/actors/chainfire/group/connectivity.ts'
+import { Connectivity } from '../../../../src/actors/chainfire/group/replica.ts'
 import { peerId } from '../../../../src/base/ids.ts'
 
 const [one, two, three] = [peerId(1), peerId(2), peerId(3)]

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fetchValues } from '../../../../src/actors/flaredb/region/fetch-values.ts'
+import { fetchValues } from '../../../../src/actors/flaredb/region/eventual/row-store.ts'
 import type { Context } from '../../../../src/runtime/index.ts'
 import { bytes } from '../../../support/requests.ts'
 

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { descriptorKey } from '../../../../src/actors/flaredb/rows/group-keys.ts'
 import {
+  descriptorKey,
   lockedKeyOf,
   NamespaceKeys,
   versionOf,

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { isReadOnly, isSerializable } from '../../../../src/core/chainfire/kv/read-txn.ts'
 import type { KvError, TxnRequest, TxnResponse } from '../../../../src/core/chainfire/kv/types.ts'
+import { isReadOnly, isSerializable } from '../../../../src/core/chainfire/kv/validate.ts'
 import {
   compareOf,
   errorOf,

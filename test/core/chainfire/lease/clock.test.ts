@@ -3,8 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LeaseRecord } from '../../../../src/core/chainfire/kv/types.ts'
-import { LeaseClock, type LeaseEffect } from '../../../../src/core/chainfire/lease/clock.ts'
-import { DeadlineSpreader } from '../../../../src/core/chainfire/lease/spread.ts'
+import {
+  DeadlineSpreader,
+  LeaseClock,
+  type LeaseEffect,
+} from '../../../../src/core/chainfire/lease/clock.ts'
 
 const lease = (id: bigint, ttl: number, remaining = 0): LeaseRecord => ({
   id,

@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ClusterTime } from '../../../../src/core/flaredb/clock/cluster-time.ts'
-import { StepFilter } from '../../../../src/core/flaredb/clock/step-filter.ts'
+import { ClusterTime, StepFilter } from '../../../../src/core/flaredb/clock/cluster-time.ts'
 
 const DATE = 1_700_000_000_000
 const DAY = 86_400_000

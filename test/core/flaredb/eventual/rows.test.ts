@@ -9,6 +9,7 @@ import {
   compareTimestamps,
   HybridClock,
   isTooFarAhead,
+  RecentTimestamps,
   timestampOfVersion,
   versionOf,
   writerOf,
@@ -17,7 +18,6 @@ import {
   BOUND_AHEAD_MS,
   RECENT_GENERATION_SIZE,
 } from '../../../../src/core/flaredb/eventual/limits.ts'
-import { RecentTimestamps } from '../../../../src/core/flaredb/eventual/recent-timestamps.ts'
 import {
   canHandOff,
   isLive,

@@ -20,13 +20,12 @@ import type { RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf, Timer } from '../../../../runtime/index.ts'
 import type { Row } from '../../../../storage/store.ts'
 import { readEventualRow } from '../../rows/eventual.ts'
-import { fetchValues } from '../fetch-values.ts'
 import type { Replica } from '../replica.ts'
 import type { PeerTracker, SessionStart, TrackedPeer } from './peer-tracker.ts'
 import type { EventualProtocol } from './protocol.ts'
 import { lastKeyOf, listRows, RepairSession } from './repair-session.ts'
 import { packRows, rowBytes } from './row-block.ts'
-import { diskBytesOf, type RowStore } from './row-store.ts'
+import { diskBytesOf, fetchValues, type RowStore } from './row-store.ts'
 
 type Message<K extends keyof EventualProtocol> = MessageOf<EventualProtocol, K>
 type Sender<K extends keyof EventualProtocol> = SenderOf<EventualProtocol, K>

@@ -34,10 +34,9 @@ import {
 import { DateVerification } from '../../clock/verification.ts'
 import { eventualKeyOf, readEventualRow } from '../../rows/eventual.ts'
 import type { Admission } from '../admission.ts'
-import { fetchValues } from '../fetch-values.ts'
 import type { Replica } from '../replica.ts'
 import type { EventualProtocol } from './protocol.ts'
-import type { RowStore } from './row-store.ts'
+import { fetchValues, type RowStore } from './row-store.ts'
 
 type WriteRequest = MessageOf<EventualProtocol, 'eventual-write'>
 type WriteCaller = SenderOf<EventualProtocol, 'eventual-write'>

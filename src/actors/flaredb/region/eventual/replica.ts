@@ -15,12 +15,17 @@ import {
 import type { Range } from '../../../../core/flaredb/region/descriptor.ts'
 import type { ChildState } from '../../../../core/flaredb/region/replica-state.ts'
 import type { RegionError, RegionId } from '../../../../core/flaredb/region/types.ts'
-import type { Caller, Context, Handlers, Task } from '../../../../runtime/index.ts'
-import { ScopedContext } from '../../../../runtime/index.ts'
+import {
+  type Caller,
+  type Context,
+  type Handlers,
+  ScopedContext,
+  type Task,
+} from '../../../../runtime/index.ts'
 import type { Row, StoreOp } from '../../../../storage/store.ts'
 import { regionKeys } from '../../peer-bootstrap.ts'
 import { putEventualState, readEventualState } from '../../rows/eventual.ts'
-import { eventualStateKey } from '../../rows/group-keys.ts'
+import { eventualStateKey } from '../../rows/keyspace.ts'
 import type { Admission } from '../admission.ts'
 import type { Replica } from '../replica.ts'
 import { AntiEntropy } from './anti-entropy.ts'

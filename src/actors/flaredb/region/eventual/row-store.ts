@@ -6,16 +6,17 @@
 
 import { must } from '../../../../base/assert.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
+import { ReadWindow } from '../../../../base/read-window.ts'
 import { MalformedMessage } from '../../../../base/schema.ts'
 import { RowSetHash } from '../../../../core/flaredb/eventual/anti-entropy.ts'
 import {
   compareTimestamps,
   HybridClock,
   isTooFarAhead,
+  RecentTimestamps,
   writerOf,
 } from '../../../../core/flaredb/eventual/hybrid-clock.ts'
 import { Outbox } from '../../../../core/flaredb/eventual/outbox.ts'
-import { RecentTimestamps } from '../../../../core/flaredb/eventual/recent-timestamps.ts'
 import { deletionTimeOf, laterRow, purgeHorizon } from '../../../../core/flaredb/eventual/rows.ts'
 import {
   bootstrapState,
@@ -40,8 +41,7 @@ import {
   putEventualState,
   readEventualRow,
 } from '../../rows/eventual.ts'
-import { eventualStateKey } from '../../rows/group-keys.ts'
-import { fetchValues } from '../fetch-values.ts'
+import { eventualStateKey } from '../../rows/keyspace.ts'
 import type { EventualData, Replica } from '../replica.ts'
 import { rowBytes, unpackRows } from './row-block.ts'
 
@@ -332,4 +332,27 @@ export class EventualDigest {
     this.#hash.add({ timestamp: row.timestamp, checksum: checksumOf(stored[1]) })
     this.#bytes += diskBytesOf(stored)
   }
+}
+
+export interface ValueVisitor {
+  /** Receives the values of the keys from index `first` on. Returns false to stop. */
+  onValues(values: readonly (Bytes | undefined)[], first: number): boolean
+  onEnd(): void
+}
+
+/** Reads the values of `keys` in order, a few at a time, because each may be large. */
+export function fetchValues(
+  context: Pick<Context, 'fetch'>,
+  keys: readonly Bytes[],
+  visitor: ValueVisitor,
+): void {
+  const window = new ReadWindow()
+  const fetchFrom = (first: number): void =>
+    context.fetch(keys.slice(first, first + window.size), (values) => {
+      for (const value of values) window.observe(value?.length ?? 0)
+      const next = first + values.length
+      if (visitor.onValues(values, first) && next < keys.length) fetchFrom(next)
+      else visitor.onEnd()
+    })
+  fetchFrom(0)
 }
