@@ -7,6 +7,7 @@
  * rows may start before the log does.
  */
 
+import { binarySearch } from '../base/binary-search.ts'
 import { type Bytes, getUint64, putUint64 } from '../base/bytes.ts'
 import { type PeerId, peerId } from '../base/ids.ts'
 import { decodeEntries, encodedEntryBytes, encodeEntriesInto } from '../core/raft/entry-block.ts'
@@ -172,14 +173,8 @@ export class LogRows {
 
   /** The position of the last row that starts at or before `index`, or -1. */
   #rowAt(index: number): number {
-    let low = 0
-    let high = this.#firstIndexes.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#firstIndexes[middle] as number) <= index) low = middle + 1
-      else high = middle
-    }
-    return low - 1
+    const firsts = this.#firstIndexes
+    return binarySearch(firsts.length, (i) => (firsts[i] as number) > index) - 1
   }
 }
 

@@ -1,5 +1,6 @@
 /** Decides which keys a user may read and write. The union of the user's roles must cover a range. */
 
+import { binarySearch } from '../../../base/binary-search.ts'
 import type { KeyText } from '../../../base/bytes.ts'
 import { type AuthState, type KeyRange, type Permission, ROOT, type User } from './state.ts'
 
@@ -75,12 +76,7 @@ function merge(permissions: readonly Permission[]): Interval[] {
 
 /** The end of the interval that contains `key`, or else `key`. */
 function coveredFrom(intervals: readonly Interval[], key: KeyText): string {
-  let low = 0
-  for (let high = intervals.length; low < high; ) {
-    const middle = (low + high) >>> 1
-    if ((intervals[middle] as Interval).from <= key) low = middle + 1
-    else high = middle
-  }
-  const end = intervals[low - 1]?.to ?? key
+  const next = binarySearch(intervals.length, (i) => (intervals[i] as Interval).from > key)
+  const end = intervals[next - 1]?.to ?? key
   return end > key ? end : key
 }

@@ -4,6 +4,7 @@
  * Transactions that only read are recognized here, and bypass the Raft log.
  */
 
+import { binarySearch } from '../../../base/binary-search.ts'
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import { type KeySpan, spanContains, spanIsEmpty, spanOf } from '../mvcc/keys.ts'
 import type { DeleteRangeRequest, PutRequest, RequestOp, TxnRequest } from './types.ts'
@@ -27,14 +28,8 @@ class KeyIntervals {
 
   contains(key: KeyText): boolean {
     if (!this.#normalized) this.#normalize()
-    let low = 0
-    let high = this.#spans.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#spans[middle] as KeySpan).from <= key) low = middle + 1
-      else high = middle
-    }
-    const span = this.#spans[low - 1]
+    const spans = this.#spans
+    const span = spans[binarySearch(spans.length, (i) => (spans[i] as KeySpan).from > key) - 1]
     return span !== undefined && spanContains(span, key)
   }
 

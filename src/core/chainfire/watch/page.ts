@@ -1,5 +1,6 @@
 /** Pages: the bounded runs of consecutive events in which watchers are served. */
 
+import { binarySearch } from '../../../base/binary-search.ts'
 import { type KeyText, keyText } from '../../../base/bytes.ts'
 import type { Event, KeyValue } from '../kv/types.ts'
 import { compareRevisions, type RevisionId } from '../mvcc/key-index.ts'
@@ -23,21 +24,12 @@ export const watchEventOf = (
   prevKv?: KeyValue,
 ): WatchEvent => ({ type, kv, previousRevision, sub, prevKv })
 
-/** Returns the first index in [0, length) for which `holds` is true, as it must be for all later ones. */
-function search(length: number, holds: (index: number) => boolean): number {
-  let low = 0
-  let high = length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (holds(middle)) high = middle
-    else low = middle + 1
-  }
-  return low
-}
-
 /** Returns the number of `events` before `position`. */
 export const countBefore = (events: readonly WatchEvent[], position: RevisionId): number =>
-  search(events.length, (i) => compareRevisions(positionOf(events[i] as WatchEvent), position) >= 0)
+  binarySearch(
+    events.length,
+    (i) => compareRevisions(positionOf(events[i] as WatchEvent), position) >= 0,
+  )
 
 /**
  * Ends a slice that starts at `from` and has no room for the event at `omitted`. Only a revision
@@ -129,7 +121,7 @@ export class Page implements EventSlice {
       return [...keys.keys()].filter((i) => spanContains(span, keyAt(i)))
     this.#byKey ??= [...keys.keys()].sort((a, b) => (keyAt(a) < keyAt(b) ? -1 : 1))
     const byKey = this.#byKey
-    const rank = (key: KeyText) => search(keys.length, (i) => keyAt(byKey[i]) >= key)
+    const rank = (key: KeyText) => binarySearch(keys.length, (i) => keyAt(byKey[i]) >= key)
     const end = span.to === undefined ? keys.length : rank(span.to)
     return byKey.slice(rank(span.from), end).sort((a, b) => a - b)
   }

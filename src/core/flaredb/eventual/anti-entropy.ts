@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
+import { binarySearch } from '../../../base/binary-search.ts'
 import { type Bytes, compareBytes, equalBytes } from '../../../base/bytes.ts'
 import { keyAfter, type Range } from '../region/descriptor.ts'
 import { compareTimestamps } from './hybrid-clock.ts'
@@ -67,14 +68,8 @@ function hashOf(rows: readonly RowDigest[]): Pick<RangeHash, 'rows' | 'hash'> {
 /** Returns the sorted rows whose keys are below `to`. An empty `to` is unbounded. */
 function rowsBelow<R extends Pick<RowDigest, 'key'>>(rows: readonly R[], to: Bytes): readonly R[] {
   if (to.length === 0) return rows
-  let low = 0
-  let high = rows.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (compareBytes((rows[middle] as R).key, to) < 0) low = middle + 1
-    else high = middle
-  }
-  return rows.slice(0, low)
+  const end = binarySearch(rows.length, (i) => compareBytes((rows[i] as R).key, to) >= 0)
+  return rows.slice(0, end)
 }
 
 interface RowDiff<R> {

@@ -3,10 +3,12 @@
  * The regions of a namespace never overlap.
  */
 
+import { binarySearch } from '../../../base/binary-search.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { compareBytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { overlaps } from '../region/descriptor.ts'
+import { firstAbove } from '../region/route-cache.ts'
 import type { NamespaceId, RegionDescriptor, RegionId, Timestamp } from '../region/types.ts'
 
 /** A region's durable descriptor, and its last heartbeat, which is kept in memory only. */
@@ -128,22 +130,6 @@ export class RegionIndex {
 
   /** Returns the number of regions with a lower ID. */
   #rank(id: RegionId): number {
-    return firstWhere(this.#ids, (other) => other >= id)
+    return binarySearch(this.#ids.length, (i) => (this.#ids[i] as RegionId) >= id)
   }
-}
-
-/** Returns the index of the first region that starts above `key`. */
-const firstAbove = (sorted: readonly RegionInfo[], key: Bytes): number =>
-  firstWhere(sorted, ({ descriptor }) => compareBytes(descriptor.from, key) > 0)
-
-/** Binary search: `matches` must hold for a suffix of `sorted`. Returns where that starts. */
-function firstWhere<T>(sorted: readonly T[], matches: (item: T) => boolean): number {
-  let low = 0
-  let high = sorted.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (matches(sorted[middle] as T)) high = middle
-    else low = middle + 1
-  }
-  return low
 }

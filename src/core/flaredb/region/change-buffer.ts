@@ -6,6 +6,7 @@
  */
 
 import { assert } from '../../../base/assert.ts'
+import { binarySearch } from '../../../base/binary-search.ts'
 import { compareBytes } from '../../../base/bytes.ts'
 import { containsKey, type Range } from './descriptor.ts'
 import { MAX_BUFFERED_CHANGE_BYTES, MAX_BUFFERED_CHANGES } from './limits.ts'
@@ -117,14 +118,7 @@ export class ChangeBuffer {
   }
 
   #firstAbove(since: Timestamp): number {
-    let low = 0
-    let high = this.#rows.length
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if ((this.#rows[middle] as VersionRow).commitTs > since) high = middle
-      else low = middle + 1
-    }
-    return low
+    return binarySearch(this.#rows.length, (i) => (this.#rows[i] as VersionRow).commitTs > since)
   }
 }
 

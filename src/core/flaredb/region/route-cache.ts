@@ -4,6 +4,7 @@
  * and the least recently updated is evicted first.
  */
 
+import { binarySearch } from '../../../base/binary-search.ts'
 import { type Bytes, compareBytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import type { NamespaceId, RegionDescriptor, RegionId, RoutedRegion } from './types.ts'
@@ -128,21 +129,15 @@ const endsAbove = ({ to }: RegionDescriptor, key: Bytes): boolean =>
 const endsBelow = ({ to }: RegionDescriptor, key: Bytes): boolean =>
   to.length > 0 && compareBytes(to, key) < 0
 
+type Region = Pick<RoutedRegion, 'descriptor'>
+
 /** Returns the index of the first region that starts above `key`. */
-const firstAbove = (regions: readonly RoutedRegion[], key: Bytes): number =>
-  search(regions, (from) => compareBytes(from, key) > 0)
+export const firstAbove = (regions: readonly Region[], key: Bytes): number =>
+  binarySearch(regions.length, (i) => compareBytes((regions[i] as Region).descriptor.from, key) > 0)
 
 /** Returns the index of the first region that starts at or above `key`. */
-const firstFrom = (regions: readonly RoutedRegion[], key: Bytes): number =>
-  search(regions, (from) => compareBytes(from, key) >= 0)
-
-function search(regions: readonly RoutedRegion[], isPast: (from: Bytes) => boolean): number {
-  let low = 0
-  let high = regions.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if (isPast((regions[middle] as RoutedRegion).descriptor.from)) high = middle
-    else low = middle + 1
-  }
-  return low
-}
+const firstFrom = (regions: readonly Region[], key: Bytes): number =>
+  binarySearch(
+    regions.length,
+    (i) => compareBytes((regions[i] as Region).descriptor.from, key) >= 0,
+  )
