@@ -3,10 +3,11 @@
  * is retried only if it certainly was not applied, or if it is idempotent.
  */
 
-import { createSecureContext } from 'node:tls'
+import { isIP } from 'node:net'
+import { checkServerIdentity, createSecureContext } from 'node:tls'
 import {
-  type ChannelCredentials,
   Client,
+  type ClientOptions,
   type ClientReadableStream,
   connectivityState,
   credentials,
@@ -155,10 +156,11 @@ export class Endpoints {
         ? given.replace(/\/$/, '').split('://')
         : ['', given]
       const secure = scheme === '' ? options.tls !== undefined : scheme === 'https'
-      const channelCredentials = secure ? tlsCredentials(options.tls) : credentials.createInsecure()
       return {
         endpoint: endpoint as string,
-        client: new Client(endpoint as string, channelCredentials, settings),
+        client: secure
+          ? tlsClient(endpoint as string, settings, options.tls)
+          : new Client(endpoint as string, credentials.createInsecure(), settings),
       }
     })
   }
@@ -342,10 +344,25 @@ const bearerInterceptor =
       },
     })
 
-function tlsCredentials({ ca, cert, key }: ClientTls = {}): ChannelCredentials {
+function tlsClient(
+  endpoint: string,
+  settings: ClientOptions,
+  { ca, cert, key }: ClientTls = {},
+): Client {
   // An intermediate CA is a trust anchor too, as for etcdctl.
   const trust = ca ? { ca, allowPartialTrustChain: true } : {}
-  return credentials.createFromSecureContext(createSecureContext({ ...trust, cert, key }))
+  const context = createSecureContext({ ...trust, cert, key })
+  const host = endpoint.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
+  if (isIP(host) === 0)
+    return new Client(endpoint, credentials.createFromSecureContext(context), settings)
+  // grpc-js always sends a server name. TLS does not allow an address there, and Node warns about it.
+  const forAddress = credentials.createFromSecureContext(context, {
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  })
+  return new Client(endpoint, forAddress, {
+    ...settings,
+    'grpc.ssl_target_name_override': 'address.invalid',
+  })
 }
 
 /** The statuses after which an idempotent request is retried. */

@@ -108,6 +108,16 @@ describe('a client port with TLS', () => {
     })
   })
 
+  it('is not trusted at an address that its certificate does not list', async (t) => {
+    const hosts = ['127.0.0.2', 'address.invalid']
+    const server = await certificates.authority.issue({ name: 'server', hosts, days: 1 })
+    const other = await runSecure('none', {
+      tls: { ...server, ca: certificates.ca, clientAuth: 'none' },
+    })
+    t.after(() => other.close())
+    await assert.rejects(roundTrip(other, { ca: certificates.ca }), /no connection/)
+  })
+
   it('responds to plaintext HTTP with a hint to use https, and closes other non-TLS connections', async () => {
     const http = connectPlain(running.port, '127.0.0.1')
     http.write('GET /health HTTP/1.1\r\nhost: here\r\n\r\n')
