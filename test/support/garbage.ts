@@ -1,10 +1,9 @@
 /** Garbage collection on demand, for tests that look for leaks. */
 
-import { queryObjects } from 'node:v8'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 
-class NeverInstantiated {}
+setFlagsFromString('--expose-gc')
 
-/** Runs a full collection. `queryObjects` does so before it searches the heap, and needs no V8 flag. */
-export function collectGarbage(): void {
-  queryObjects(NeverInstantiated, { format: 'count' })
-}
+/** Runs a full collection. The flag affects only contexts that are created after it is set. */
+export const collectGarbage: () => void = runInNewContext('gc')

@@ -1,11 +1,14 @@
 /** A real OpenID Connect issuer (`oidc-provider`), and a scripted browser that logs in to it. */
 
-import { createHash, randomBytes } from 'node:crypto'
-import { createServer, type Server } from 'node:http'
+import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Provider } from 'oidc-provider'
 
 export const CLIENT = 'plasma'
+/** The browser names its user in this header, in place of a login form. */
+const LOGIN_HEADER = 'x-login'
+const EXPIRING = ['AccessToken', 'Grant', 'IdToken', 'Interaction', 'Session']
 
 export class OidcIssuer {
   readonly #server: Server
@@ -20,6 +23,7 @@ export class OidcIssuer {
     const server = createServer()
     await new Promise<void>((done) => server.listen(0, '127.0.0.1', done))
     const issuer = new OidcIssuer(server)
+    const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
     const provider = new Provider(issuer.url, {
       clients: [
         {
@@ -36,38 +40,37 @@ export class OidcIssuer {
         claims: async () => ({ sub }),
       }),
       cookies: { keys: ['a test key'] },
+      // The defaults of these four print warnings.
+      adapter: newStore,
+      jwks: { keys: [privateKey.export({ format: 'jwk' })] },
+      ttl: Object.fromEntries(EXPIRING.map((model) => [model, 3600])),
+      features: { devInteractions: { enabled: false } },
     })
-    server.on('request', provider.callback())
+    const serve = provider.callback()
+    server.on('request', (request, response) =>
+      request.url?.startsWith('/interaction/')
+        ? logIn(provider, request, response)
+        : serve(request, response),
+    )
     return issuer
   }
 
   /** Follows `link`, logs in and consents. Returns the first redirect that leaves the issuer. */
   async browse(link: string, login: string): Promise<string> {
     const cookies = new Map<string, string>()
-    let request: { readonly url: string; readonly form?: URLSearchParams } = { url: link }
+    let url = link
     for (let steps = 0; steps < 20; steps++) {
-      if (!request.url.startsWith(this.url)) return request.url
-      const response = await fetch(request.url, {
-        redirect: 'manual',
-        method: request.form === undefined ? 'GET' : 'POST',
-        headers: { cookie: [...cookies].map((pair) => pair.join('=')).join('; ') },
-        ...(request.form && { body: request.form }),
-      })
-      for (const cookie of response.headers.getSetCookie()) {
-        const [, name = '', value = ''] = /^([^=]+)=([^;]*)/.exec(cookie) ?? []
+      if (!url.startsWith(this.url)) return url
+      const cookie = [...cookies].map((pair) => pair.join('=')).join('; ')
+      const headers = { cookie, [LOGIN_HEADER]: encodeURIComponent(login) }
+      const response = await fetch(url, { redirect: 'manual', headers })
+      for (const line of response.headers.getSetCookie()) {
+        const [, name = '', value = ''] = /^([^=]+)=([^;]*)/.exec(line) ?? []
         cookies.set(name, value)
       }
       const location = response.headers.get('location')
-      if (location !== null) {
-        request = { url: new URL(location, request.url).href }
-        continue
-      }
-      const page = await response.text()
-      const action = /<form[^>]* action="([^"]+)"/.exec(page)?.[1]
-      const prompt = /name="prompt" value="([^"]+)"/.exec(page)?.[1]
-      if (action === undefined || prompt === undefined) throw new Error(`no form: ${page}`)
-      const form = new URLSearchParams({ prompt, login, password: 'any' })
-      request = { url: new URL(action, request.url).href, form }
+      if (location === null) throw new Error(`no redirect: ${await response.text()}`)
+      url = new URL(location, url).href
     }
     throw new Error('too many redirects at the issuer')
   }
@@ -100,5 +103,31 @@ export class OidcIssuer {
   close(): void {
     this.#server.closeAllConnections()
     this.#server.close()
+  }
+}
+
+/** Logs the user in, and consents to the requested scope. */
+async function logIn(
+  provider: Provider,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const accountId = decodeURIComponent(String(request.headers[LOGIN_HEADER]))
+  const { params } = await provider.interactionDetails(request, response)
+  const grant = new provider.Grant({ accountId, clientId: CLIENT })
+  grant.addOIDCScope(params.scope)
+  const result = { login: { accountId }, consent: { grantId: await grant.save() } }
+  await provider.interactionFinished(request, response, result)
+}
+
+/** Stores the records of one model. */
+function newStore() {
+  const records = new Map<string, { uid?: string; consumed?: number }>()
+  return {
+    upsert: async (id: string, record: object) => void records.set(id, record),
+    find: async (id: string) => records.get(id),
+    findByUid: async (uid: string) => [...records.values()].find((record) => record.uid === uid),
+    consume: async (id: string) => void records.set(id, { ...records.get(id), consumed: 1 }),
+    destroy: async (id: string) => void records.delete(id),
   }
 }
