@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Environment } from '../../bench/environment.ts'
-import { buildReport, markdownReport, terminalReport } from '../../bench/report.ts'
+import { buildReport, growthSvg, markdownReport, terminalReport } from '../../bench/report.ts'
 import type { Measurement, Result } from '../../bench/result.ts'
 
 const ENVIRONMENT: Environment = {
@@ -83,6 +83,13 @@ describe('the benchmark report', () => {
       result('growth-page', 'shards=0', { residentBytes: 2e8 }, { keys: 100 }),
     )
     assert.deepEqual(goals, ['target memory with the most keys shards=0 3.00 true'])
+  })
+
+  it('draws a growth curve with one point for each number of keys', () => {
+    const points = [10, 100, 1000].map((keys) => result('growth-put', 'etcd', {}, { keys }))
+    const svg = growthSvg(buildReport(ENVIRONMENT, points))
+    assert.match(svg ?? '', /<polyline points="(?:[\d.]+,[\d.]+ ?){3}"/)
+    assert.equal(growthSvg(buildReport(ENVIRONMENT, [result('put-4k', 'etcd')])), undefined)
   })
 
   it('gives a failed row no ratio, however fast it was, and shows its error', () => {

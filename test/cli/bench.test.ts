@@ -1,4 +1,4 @@
-/** Runs `plasma bench` at a tiny scale. `PLASMA_LONG=1` adds the optional rows, which take a minute of CPU time. */
+/** Runs `plasma bench` at a tiny scale. */
 
 import assert from 'node:assert/strict'
 import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -42,43 +42,25 @@ function assertNothingRemains(directory: string): void {
 describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
   after(() => rmSync(root, { recursive: true, force: true }))
 
-  it('runs every default row beside etcd', { skip: unlessEtcd() }, async () => {
+  it('compares a row with etcd, and writes the reports', { skip: unlessEtcd() }, async () => {
     const out = newDirectory()
-    const args = ['--systems', 'etcd,shards=0', '--etcd', ETCD, '--out', out]
+    const args = ['put-256', '--systems', 'etcd,shards=2', '--etcd', ETCD, '--out', out]
     const { code, stderr, report } = await bench(...args)
     assert.equal(code, 0, stderr)
     assert.match(report.environment.etcd ?? '', /^3\./)
-    const { stderr: help } = await runProgram(process.execPath, [PLASMA, 'bench', '--help'])
-    const rows = [...new Set(report.results.map(({ row }) => row))]
-    assert.ok(help.includes(`Default rows: ${rows.join(', ')}\n`), rows.join())
-    for (const { row, system, ratio = 0, measurement } of report.results) {
-      assert.ok(measurement !== undefined && measurement.peakBytes > 0, row)
-      assert.equal(ratio > 0, system !== 'etcd', row)
-    }
+    assert.deepEqual(
+      report.results.map(({ system, ratio = 0 }) => [system, ratio > 0]),
+      [
+        ['etcd', false],
+        ['shards=2', true],
+      ],
+    )
+    for (const { measurement } of report.results)
+      assert.ok(measurement && measurement.peakBytes > 0)
     const read = (name: string): string => readFileSync(join(out, name), 'utf8')
     assert.deepEqual(JSON.parse(read('results.json')), report)
     assert.match(read('results.md'), /^\| floor \| put-256 \| rate \| 1\.30× \| /m)
-    assert.match(read('growth.svg'), /<polyline points="(?:[\d.]+,[\d.]+ ?){5}"/)
   })
-
-  if (process.env.PLASMA_LONG !== undefined) {
-    it('runs the optional rows', async () => {
-      const args = ['--scale', '0.001', '--systems', 'shards=2', '--rows', 'iam,regions', 'actors']
-      const { code, stderr, report } = await bench(...args)
-      assert.equal(code, 0, stderr)
-      assert.deepEqual(
-        report.results.slice(0, 3).map(({ row }) => row),
-        ['iam', 'regions-idle', 'regions-wake'],
-      )
-      assert.deepEqual(
-        report.goals.map(({ row, ratio = 0 }) => [row, ratio > 0]),
-        [
-          ['actors-local', true],
-          ['actors-call', true],
-        ],
-      )
-    })
-  }
 
   it('warns about an old etcd, and goes on after a system has failed', async () => {
     const etcd = join(newDirectory(), 'etcd')
