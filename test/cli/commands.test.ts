@@ -1,4 +1,4 @@
-/** Tests `plasma init`, `plasma status` and the top-level command line. */
+/** Tests `plasma init` and the top-level command line. */
 
 import assert from 'node:assert/strict'
 import { createPrivateKey, X509Certificate } from 'node:crypto'
@@ -7,7 +7,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it } from 'node:test'
 import { runProgram } from '../support/child.ts'
-import { TestCluster } from '../support/cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
 const plasma = (...args: readonly string[]) =>
@@ -89,31 +88,6 @@ describe('plasma init', () => {
       assert.equal(code, 1)
       assert.match(stderr, line)
       assert.ok(!existsSync(directory))
-    }
-  })
-})
-
-describe('plasma status', () => {
-  it('shows nodes and groups as tables and JSON, and reports a node that is down', async () => {
-    const cluster = await TestCluster.start({ sets: ['unsafe.noSync=true'] })
-    try {
-      await cluster.leader()
-      const table = await plasma('status', cluster.directory)
-      assert.equal(table.code, 0, table.stderr)
-      for (const word of ['n1', 'n2', 'n3', 'leader', 'chainfire', 'unsafe.noSync is on']) {
-        assert.ok(table.stdout.includes(word), `${word} is not in\n${table.stdout}`)
-      }
-      const json = JSON.parse((await plasma('status', cluster.directory, '--json')).stdout)
-      assert.deepEqual(
-        json.map(({ report }: { report: { node: string } }) => report.node),
-        ['n1', 'n2', 'n3'],
-      )
-      await cluster.kill(0)
-      const degraded = await plasma('status', cluster.directory)
-      assert.equal(degraded.code, 1)
-      assert.match(degraded.stdout, /n1 .*down/)
-    } finally {
-      await cluster.stop()
     }
   })
 })

@@ -45,8 +45,8 @@ bindings:
 `,
     )
     const read = 'can user/ada chainfire:kv:read key'
-    assert.equal((await plasma(`${read}/käse/ --prefix`, policy)).stderr, '')
-    assert.equal((await plasma(`${read}/käse/ --prefix`, policy)).code, 0)
+    const { code, stderr } = await plasma(`${read}/käse/ --prefix`, policy)
+    assert.deepEqual([code, stderr], [0, ''])
     assert.equal((await plasma(`${read}/käse/a --end käse/b`, policy)).code, 0)
     assert.equal((await plasma(`${read}/k --prefix`, policy)).code, 7)
     assert.equal((await plasma(`${read}/ --prefix`, policy)).code, 7)

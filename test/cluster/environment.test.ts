@@ -181,20 +181,22 @@ describe('nodes in a failing environment', { skip }, () => {
   })
 })
 
-it('the bootstrap credential is written once its file is writable', async (context) => {
-  const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
-  context.after(() => cluster.stop())
-  const { data } = cluster.node(0)
-  block(data, 'bootstrap-credential.draft')
-  const node = await cluster.startNode(0)
-  await node.waitForLine(/bootstrap-credential".*cannot update a file/, WAIT_MS)
-  rmdirSync(join(data, 'bootstrap-credential.draft.new'))
-  await until(
-    WAIT_MS,
-    () => node.output,
-    () => existsSync(join(data, 'bootstrap-credential')),
-  )
-})
+for (const shards of [0, 2]) {
+  it(`the bootstrap credential is written once its file is writable, with ${shards} shards`, async (context) => {
+    const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam', `shards=${shards}`] })
+    context.after(() => cluster.stop())
+    const { data } = cluster.node(0)
+    block(data, 'bootstrap-credential.draft')
+    const node = await cluster.startNode(0)
+    await node.waitForLine(/bootstrap-credential".*cannot update a file/, WAIT_MS)
+    rmdirSync(join(data, 'bootstrap-credential.draft.new'))
+    await until(
+      WAIT_MS,
+      () => node.output,
+      () => existsSync(join(data, 'bootstrap-credential')),
+    )
+  })
+}
 
 it('a node with too few file descriptors reports how many it needs', async (context) => {
   const cluster = await TestCluster.create({ nodes: 1 })

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { runProgram } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
-import { PLASMA } from '../support/program.ts'
+import { defaultShards, PLASMA } from '../support/program.ts'
 
 const TIMEOUT_MS = 30_000
 
@@ -28,7 +28,7 @@ describe('a node that cannot start prints a one-line error', () => {
   after(() => cluster?.stop())
 
   const start = (...sets: readonly string[]): Promise<string> =>
-    startupError(cluster.node(0).file, ...sets)
+    startupError(cluster.node(0).file, defaultShards(), ...sets)
 
   it('for an unknown key, with its line and a suggestion', async () => {
     const file = join(cluster.directory, 'wrong.yml')

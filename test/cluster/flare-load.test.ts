@@ -11,8 +11,8 @@ import { after, before, describe, it } from 'node:test'
 import { FlareCluster } from '../support/flare-cluster.ts'
 
 const LONG = process.env.PLASMA_LONG === '1'
-const ROWS = LONG ? 2_000_000 : 60_000
-const REGION_MIB = LONG ? 64 : 2
+const ROWS = LONG ? 2_000_000 : 30_000
+const REGION_MIB = LONG ? 64 : 1
 const VALUE = 'v'.repeat(256)
 /** Minimum number of regions that the data must split into. */
 const REGIONS = LONG ? 6 : 4

@@ -5,10 +5,12 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { checkModeChanges } from '../../sim/flaredb/checkers/mode-change.ts'
 import {
   Conflict,
   connect,
   type FlareClient,
+  type ModeName,
   type Region,
   textOf,
   Undetermined,
@@ -16,13 +18,16 @@ import {
 } from '../../src/client/flaredb/index.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
+import { ModeChangeClients } from '../support/mode-change-clients.ts'
 import { fetchPage } from '../support/page.ts'
 import { FLAREDB } from '../support/program.ts'
 
 const ACCOUNTS = 8
 const INITIAL_BALANCE = 100
+const MODE_NAMESPACE = 'turning'
+const MODE_CALLS = 300
 
-describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
+describe('FlareDB on three nodes', { timeout: 300_000 }, () => {
   let cluster: TestCluster
   let clients: FlareClient[]
   let all: FlareClient
@@ -263,5 +268,41 @@ describe('FlareDB on three nodes', { timeout: 120_000 }, () => {
       ])
       assert.deepEqual([result.code, result.stdout], [0, '1'], result.stderr)
     }
+  })
+
+  async function changeMode(mode: ModeName): Promise<void> {
+    await all.admin.setMode(MODE_NAMESPACE, mode)
+    let progress = ''
+    await until(
+      90_000,
+      () => `the namespace is not ${mode}: ${progress}`,
+      async () => {
+        const [info] = await all.admin.namespaces(MODE_NAMESPACE)
+        progress = info?.doing ?? 'gone'
+        return progress === '' && info?.mode === mode
+      },
+    )
+  }
+
+  it('mode changes under load preserve every acknowledged result', async (t) => {
+    await all.admin.createNamespace(MODE_NAMESPACE, 'eventual')
+    const load = new ModeChangeClients(MODE_NAMESPACE, cluster.endpoints, 40)
+    t.after(() => load.stop().catch(() => {}))
+    await load.waitForCalls('eventual', MODE_CALLS)
+    await changeMode('strong')
+    await load.waitForCalls('strong', MODE_CALLS)
+    await changeMode('eventual')
+    await load.waitForCalls('eventual', MODE_CALLS)
+    // The mode change must wait for a node that is down.
+    await cluster.kill(2)
+    const changed = changeMode('strong')
+    await cluster.startNode(2)
+    await changed
+    await load.waitForCalls('strong', MODE_CALLS)
+    await load.stop()
+    const { calls } = load
+    const outcomes = Map.groupBy(calls, (call) => (call.type === 'write' ? call.status : 'read'))
+    t.diagnostic([...outcomes].map(([outcome, { length }]) => `${length} ${outcome}`).join(', '))
+    assert.deepEqual(checkModeChanges(calls), [])
   })
 })

@@ -1,7 +1,4 @@
-/**
- * The audit log on real nodes: it can be queried through any node, survives kill -9 of all, and is
- * verifiable offline.
- */
+/** The audit log on real nodes, queried through the command line. */
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -24,6 +21,9 @@ interface Line {
   readonly count?: number
   readonly details?: { readonly method?: string }
 }
+
+const countOf = (lines: readonly Line[]): number =>
+  lines.reduce((sum, { count = 1 }) => sum + count, 0)
 
 describe('the audit log', { timeout: 240_000 }, () => {
   let cluster: TestCluster
@@ -56,11 +56,16 @@ describe('the audit log', { timeout: 240_000 }, () => {
     const unauthenticated = connect({ endpoints: cluster.endpoints, token: 'no-token' })
     for (let i = 0; i < 5; i++) await assert.rejects(unauthenticated.kv.put('greeting', 'mine'))
     unauthenticated.close()
+    let refused: readonly Line[] = []
     await until(
       10_000,
       () => 'the failed calls are not in the audit log',
-      async () => (await exportRecords('--outcome', 'failed')).length > 0,
+      async () => {
+        refused = await exportRecords('--outcome', 'failed')
+        return countOf(refused) >= 5
+      },
     )
+    assert.equal(countOf(refused), 5)
     const puts = await exportRecords(
       '--action',
       'chainfire:kv:write',
@@ -71,12 +76,7 @@ describe('the audit log', { timeout: 240_000 }, () => {
       puts.map(({ resource, outcome }) => [resource, outcome]),
       [['key/greeting', 'allowed']],
     )
-    const refused = await exportRecords('--outcome', 'failed')
-    assert.equal(
-      refused.reduce((sum, { count = 1 }) => sum + count, 0),
-      5,
-    )
-    const changes = await exportRecords('--node', 'admin')
+    const changes = await exportRecords('--node', 'admin', '--until', new Date().toISOString())
     assert.equal(changes.at(-1)?.action.startsWith('iam:'), true)
     assert.equal(changes.at(-1)?.principal, 'user/bootstrap')
     const { stdout } = await audit('list', '--since', '1h', '--limit', '5')
@@ -144,30 +144,5 @@ describe('the audit log', { timeout: 240_000 }, () => {
     await cluster.startNode(0)
     const refused = await exportRecords('--outcome', 'failed', '--node', 'n1')
     assert.ok(refused.some(({ details }) => details?.method === 'iam.v1.IamAdmin/Get'))
-  })
-
-  it('survives kill -9 of all nodes and passes offline verification', async () => {
-    const before = await exportRecords()
-    await Promise.all([0, 1, 2].map((node) => cluster.kill(node)))
-    await Promise.all([0, 1, 2].map((node) => cluster.startNode(node)))
-    await until(
-      60_000,
-      () => 'authentication does not succeed',
-      () =>
-        admin.tokens.whoAmI().then(
-          () => true,
-          () => false,
-        ),
-    )
-    const after = await exportRecords('--until', new Date().toISOString())
-    const kept = new Set(after.map(({ node, number }) => `${node} ${number}`))
-    for (const { node, number } of before) assert.ok(kept.has(`${node} ${number}`))
-    await Promise.all([0, 1, 2].map((node) => cluster.child(node).stop('SIGTERM')))
-    const verified = await audit('verify', ...cluster.nodes.map(({ data }) => data))
-    assert.equal(verified.code, 0, verified.stdout)
-    assert.match(
-      verified.stdout,
-      /n1 decisions: records 1 to \d+, intact\nn1 changes: records 1 to/,
-    )
   })
 })

@@ -14,7 +14,7 @@ import {
 } from '../support/iam-cluster.ts'
 import { fetchPage } from '../support/page.ts'
 
-const STALE_SECONDS = 8
+const STALE_SECONDS = 6
 /** Index of the partitioned node. */
 const PARTITIONED = 2
 
@@ -55,7 +55,7 @@ describe('a node that receives no policy updates', { timeout: 240_000 }, () => {
     await setPartitioned(true)
     assert.equal(await read(), 1)
     await until(
-      3_000 * STALE_SECONDS,
+      4_000 * STALE_SECONDS,
       () => 'the node still authorizes requests',
       // Match the message, so that a plain timeout does not count.
       async () =>

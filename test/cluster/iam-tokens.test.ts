@@ -1,7 +1,4 @@
-/**
- * Authentication on real nodes through the command line, etcdctl and HTTP, including after a crash
- * of all nodes.
- */
+/** Authentication on real nodes through the command line and etcdctl. */
 
 import assert from 'node:assert/strict'
 import { readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -37,14 +34,6 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
     const { code, stdout, stderr } = await plasma(...args)
     assert.equal(code, 0, stderr)
     return stdout.trim()
-  }
-  const postForm = async (i: number, path: string, fields: Record<string, string>) => {
-    const body = new URLSearchParams(fields)
-    const response = await fetch(`http://${cluster.node(i).http}/oauth/${path}`, {
-      method: 'POST',
-      body,
-    })
-    return (await response.json()) as Readonly<Record<string, unknown>>
   }
   let credential: string
   let apiKey: string
@@ -146,22 +135,5 @@ describe('tokens on a cluster with IAM', { timeout: 600_000 }, () => {
     const wrong = await etcdctl('--user', 'ada:wrong', 'get', 'greeting')
     assert.match(wrong.stderr, /authentication failed, invalid user ID or password/)
     assert.match((await etcdctl('get', 'greeting')).stderr, /user name is empty/)
-  })
-
-  it('valid and revoked tokens keep their state after all nodes are killed', async () => {
-    const grant = { grant_type: 'client_credentials', client_id: 'ada', client_secret: apiKey }
-    const [kept, revoked] = [await postForm(0, 'token', grant), await postForm(1, 'token', grant)]
-    await postForm(2, 'revoke', { token: String(revoked.access_token) })
-    await Promise.all(cluster.nodes.map((_, i) => cluster.kill(i)))
-    await Promise.all(cluster.nodes.map((_, i) => cluster.startNode(i)))
-    const isActive = async (i: number, token: unknown) =>
-      (await postForm(i, 'introspect', { ...grant, token: String(token) })).active
-    await until(
-      60_000,
-      () => 'a token that was not revoked is inactive',
-      async () => (await isActive(0, kept.access_token)) === true,
-    )
-    assert.equal(await isActive(0, revoked.access_token), false)
-    await clientOf(String(kept.access_token)).kv.put('greeting', 'again')
   })
 })

@@ -10,6 +10,7 @@ import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { startIamCluster } from '../support/iam-cluster.ts'
+import { CLIENT, OidcIssuer } from '../support/oidc-issuer.ts'
 import {
   account,
   authorizeRequestOf,
@@ -66,6 +67,29 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
         ),
       )
     }
+  })
+
+  it('the reuse of a refresh token ends its session in time', async (t) => {
+    const provider = await OidcIssuer.open()
+    t.after(() => provider.close())
+    const { url } = provider
+    const corp = { id: 'corp', issuer: url, audience: CLIENT, subjectClaim: 'sub' }
+    await first.tokens.putIssuer({ ...corp, required: [], origins: [url] })
+    const issue = ($case: 'outsideToken' | 'refreshToken', value: string) =>
+      first.tokens.issue({ proof: { $case, value }, scope: '' })
+    const { refreshToken } = await issue('outsideToken', await provider.idToken('zoe'))
+    const { tokens } = clientOf((await issue('refreshToken', refreshToken)).accessToken)
+    await tokens.whoAmI()
+    await assert.rejects(issue('refreshToken', refreshToken))
+    await until(
+      2 * REVOKED_MS,
+      () => 'the token is still valid',
+      () =>
+        tokens.whoAmI().then(
+          () => false,
+          (error: Error) => /invalid auth/.test(error.message),
+        ),
+    )
   })
 
   it('creating an administrator invalidates the bootstrap credential and ends its watches', async () => {

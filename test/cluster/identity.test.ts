@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import type { Child } from '../support/child.ts'
-import { TestCluster } from '../support/cluster.ts'
+import { TestCluster, until } from '../support/cluster.ts'
 
 const sets = (...pairs: readonly string[]): string[] => pairs.flatMap((pair) => ['--set', pair])
 
@@ -28,6 +28,17 @@ async function assertServes(cluster: TestCluster, ...nodes: readonly number[]): 
   } finally {
     for (const client of clients) client.close()
   }
+}
+
+/** The links of n1 and n2 to n3. */
+function linksToThird(cluster: TestCluster) {
+  return Promise.all(
+    [0, 1].map(async (node) => {
+      const link = (await cluster.status(node))?.links.find(({ name }) => name === 'n3')
+      const { connected, sentBytes, receivedBytes } = link ?? assert.fail('n3 is not listed')
+      return { connected, sentBytes, receivedBytes }
+    }),
+  )
 }
 
 describe('a cluster of three', () => {
@@ -54,6 +65,24 @@ describe('a cluster of three', () => {
     const { clusterId } = await client.cluster.status()
     client.close()
     assert.equal(clusterId, BigInt(`0x${ids[0]}`))
+  })
+
+  it('exchanges no frames with a node that has a wrong secret, and admits it once corrected', async () => {
+    await cluster.child(2).stop()
+    await until(
+      30_000,
+      () => 'a link to n3 is still up',
+      async () => (await linksToThird(cluster)).every(({ connected }) => !connected),
+    )
+    const before = await linksToThird(cluster)
+    const child = cluster.launch(2, ...sets('cluster.secret=a different cluster secret'))
+    assert.notEqual((await child.exit).code, 0)
+    const errors = child.lines.filter((line) => line.includes('"fatal":true'))
+    assert.equal(errors.length, 1, child.output)
+    assert.match(errors[0] as string, /cluster\.secret differs from that of the other nodes/)
+    assert.deepEqual(await linksToThird(cluster), before)
+    await cluster.startNode(2)
+    await assertServes(cluster, 0, 2)
   })
 
   it('rejects a node that has only the secret', async () => {

@@ -22,13 +22,21 @@ export class FlareCluster {
 
   private constructor(nodes: TestCluster) {
     this.nodes = nodes
-    this.db = connect({ endpoints: nodes.endpoints, timeoutMs: 20_000 })
+    this.db = connect({
+      endpoints: nodes.endpoints,
+      token: nodes.token || undefined,
+      timeoutMs: 20_000,
+    })
+  }
+
+  static async start({ regionMiB, stores = 0 }: FlareClusterOptions): Promise<FlareCluster> {
+    const sets = ['shards=2', `flare.regionBytes=${regionMiB * MIB}`]
+    return FlareCluster.on(await TestCluster.start({ sets, stores }))
   }
 
   /** Resolves once the default namespace accepts writes. */
-  static async start({ regionMiB, stores = 0 }: FlareClusterOptions): Promise<FlareCluster> {
-    const sets = ['shards=2', `flare.regionBytes=${regionMiB * MIB}`]
-    const cluster = new FlareCluster(await TestCluster.start({ sets, stores }))
+  static async on(nodes: TestCluster): Promise<FlareCluster> {
+    const cluster = new FlareCluster(nodes)
     await cluster.db.namespace().put('first', '1', { timeoutMs: 30_000 })
     return cluster
   }
@@ -136,7 +144,7 @@ export class FlareCluster {
   }
 
   flaredb(...args: readonly string[]) {
-    const env = { PLASMA_ENDPOINTS: this.nodes.endpoints.join(','), NO_COLOR: '1' }
+    const env = { ...this.nodes.environment, PLASMA_TOKEN: this.nodes.token, NO_COLOR: '1' }
     return runProgram(process.execPath, [FLAREDB, ...args], { env, timeoutMs: COMMAND_MS })
   }
 

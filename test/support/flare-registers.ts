@@ -28,6 +28,7 @@ interface Register {
 
 export interface RegistersOptions {
   readonly endpoints: readonly string[]
+  readonly token?: string
   /** The register keys, which should be spread over the key space. */
   readonly keys: readonly string[]
   readonly writers: number
@@ -45,13 +46,15 @@ export class Registers {
   /** Calls that failed or timed out. */
   readonly failures: string[] = []
   readonly #registers: readonly Register[]
+  readonly #token: string | undefined
   readonly #clients: FlareClient[] = []
   readonly #work: Promise<void>[] = []
   #running = true
   #longestMs = 0
   #violation: unknown
 
-  constructor({ endpoints, keys, writers, readers }: RegistersOptions) {
+  constructor({ endpoints, token, keys, writers, readers }: RegistersOptions) {
+    this.#token = token
     this.#registers = keys.map((key) => ({ key, sent: 0, known: 0, undetermined: false }))
     for (let i = 0; i < writers; i++)
       this.#startClient(endpoints, i, (db) => this.#write(db, i, writers))
@@ -86,7 +89,7 @@ export class Registers {
     await Promise.all(this.#work)
     for (const client of this.#clients) client.close()
     if (this.#violation !== undefined) throw this.#violation
-    const last = connect({ endpoints: [endpoint], timeoutMs: 30_000 })
+    const last = connect({ endpoints: [endpoint], token: this.#token, timeoutMs: 30_000 })
     for (const register of this.#registers) await this.#verify(last, register)
     last.close()
   }
@@ -98,7 +101,7 @@ export class Registers {
   ): void {
     // Each client starts with a different node.
     const order = endpoints.map((_, i) => endpoints[(i + index) % endpoints.length] as string)
-    const client = connect({ endpoints: order, timeoutMs: CALL_TIMEOUT_MS })
+    const client = connect({ endpoints: order, token: this.#token, timeoutMs: CALL_TIMEOUT_MS })
     this.#clients.push(client)
     this.#work.push(this.#runClient(client, step))
   }

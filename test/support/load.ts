@@ -16,6 +16,7 @@ export interface Acknowledged {
 
 export interface LoadOptions {
   readonly endpoints: readonly string[]
+  readonly token?: string
   readonly perSecond: number
   readonly prefix?: string
   readonly valueBytes?: number
@@ -43,7 +44,7 @@ export class Load {
     this.#options = options
     this.#clients = options.endpoints.map((endpoint) => ({
       endpoint,
-      client: connect({ endpoints: [endpoint], timeoutMs: PUT_TIMEOUT_MS }),
+      client: connect({ endpoints: [endpoint], token: options.token, timeoutMs: PUT_TIMEOUT_MS }),
     }))
     this.#timer = setInterval(() => this.#startDueWrites(), 5)
   }
@@ -84,7 +85,7 @@ export class Load {
   /** Asserts that each of these nodes has every acknowledged write at its acknowledged revision. */
   async verifyAt(...endpoints: readonly string[]): Promise<void> {
     for (const endpoint of endpoints) {
-      const client = connect({ endpoints: [endpoint] })
+      const client = connect({ endpoints: [endpoint], token: this.#options.token })
       await this.#verify(client)
       client.close()
     }

@@ -12,7 +12,7 @@ const HIGHEST = 32_000
  * Concurrent test files use disjoint sets of ports, so that no test takes the port of another's
  * stopped node.
  */
-const LANES = 2
+const LANES = 3
 const LANE = Number(process.env.PLASMA_TEST_LANE ?? 0)
 
 export const freePorts = (count: number): Promise<number[]> =>

@@ -1,32 +1,32 @@
-/** Routine administration with `plasma iam`: users, groups, roles and policy files. */
+/** Administration with `plasma iam`: users, groups, roles, policy files, and recovery from lost keys. */
 
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
-import { runProgram } from '../support/child.ts'
+import { type ProgramResult, runProgram } from '../support/child.ts'
 import type { TestCluster } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { account, authorizeRequestOf, user } from '../support/policy-requests.ts'
 import { PLASMA } from '../support/program.ts'
 
-describe('policy administration from the command line', { timeout: 240_000 }, () => {
-  let cluster: TestCluster
-  let env: Record<string, string>
-  let client: PlasmaClient
-  before(async () => {
-    const iamCluster = await startIamCluster({ nodes: 1 })
-    cluster = iamCluster.cluster
-    const PLASMA_TOKEN = await createFirstAdministrator(iamCluster)
-    client = connect({ endpoints: cluster.endpoints, token: PLASMA_TOKEN })
-    env = { NO_COLOR: '1', PLASMA_ENDPOINTS: cluster.endpoints.join(','), PLASMA_TOKEN }
-  })
-  after(async () => {
-    client?.close()
-    await cluster?.stop()
-  })
+let cluster: TestCluster
+let env: Record<string, string>
+let client: PlasmaClient
+before(async () => {
+  const iamCluster = await startIamCluster({ nodes: 1 })
+  cluster = iamCluster.cluster
+  const PLASMA_TOKEN = await createFirstAdministrator(iamCluster)
+  client = connect({ endpoints: cluster.endpoints, token: PLASMA_TOKEN })
+  env = { NO_COLOR: '1', PLASMA_ENDPOINTS: cluster.endpoints.join(','), PLASMA_TOKEN }
+})
+after(async () => {
+  client?.close()
+  await cluster?.stop()
+})
 
+describe('policy administration from the command line', { timeout: 240_000 }, () => {
   const plasma = (text: string) =>
     runProgram(process.execPath, [PLASMA, 'iam', ...text.split(' ')], { env })
   async function run(text: string): Promise<string> {
@@ -126,5 +126,55 @@ bindings:
       env: { ...env, PATH: process.env.PATH ?? '' },
     })
     assert.equal(stderr, '')
+  })
+})
+
+// It needs only a node's disk and the cluster secret.
+describe('plasma iam recover', { timeout: 240_000 }, () => {
+  const recover = (...extraArgs: readonly string[]): Promise<ProgramResult> => {
+    const { file } = cluster.node(0)
+    const sets = ['--set', 'access=iam', ...extraArgs]
+    const argv = [PLASMA, 'iam', 'recover', '-c', file, '--reason', 'Ada left', ...sets]
+    return runProgram(process.execPath, argv, { timeoutMs: 60_000 })
+  }
+  const principalOf = async (token: string): Promise<string> => {
+    const client = connect({ endpoints: cluster.endpoints, token, timeoutMs: 20_000 })
+    try {
+      return (await client.tokens.whoAmI()).principal
+    } finally {
+      client.close()
+    }
+  }
+
+  it('requires a stopped node and the correct secret', async () => {
+    const running = await recover()
+    assert.equal(running.code, 1)
+    assert.match(running.stderr, /is in use by process \d+ \(node n1\); stop that process first/)
+    await cluster.child(0).stop()
+    const wrong = await recover('--set', 'cluster.secret=a secret that is none')
+    assert.equal(wrong.code, 0, wrong.stderr)
+    const node = await cluster.startNode(0)
+    await node.waitForLine(/recovery request rejected/, 30_000)
+    await assert.rejects(principalOf(wrong.stdout.trim()), /invalid auth token/)
+  })
+
+  it('creates an administrator key and audits the recovery', async () => {
+    await cluster.child(0).stop()
+    const { code, stdout, stderr } = await recover()
+    assert.equal(code, 0, stderr)
+    const token = stdout.trim()
+    const node = await cluster.startNode(0)
+    await node.waitForLine(/recovery administrator created/, 30_000)
+    assert.match(await principalOf(token), /^user\/recovery-/)
+    const env = { PLASMA_TOKEN: token, PLASMA_ENDPOINTS: cluster.endpoints.join(',') }
+    const plasma = (...args: readonly string[]): Promise<ProgramResult> =>
+      runProgram(process.execPath, [PLASMA, 'iam', ...args], { env, timeoutMs: 60_000 })
+    const key = await plasma('key', 'create', 'user/root')
+    assert.equal(await principalOf(key.stdout.trim()), 'user/root', key.stderr)
+    // The recovery user expires, but the administrator that it appoints does not.
+    const bound = await plasma('bind', 'user/root', 'SystemAdmin')
+    assert.equal(bound.code, 0, bound.stderr)
+    const auditLog = await plasma('audit', 'export', '--node', 'admin')
+    assert.match(auditLog.stdout, /"resource":"user\/recovery-\w+".*"reason":"Ada left"/)
   })
 })

@@ -1,31 +1,61 @@
-/** A node that was down while its peers compacted their logs catches up by snapshot, under load. */
+/** Compaction bounds disk use, and a node that has missed the compacted entries catches up by snapshot. */
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { TestCluster } from '../support/cluster.ts'
+import { diskCurve } from '../support/disk-curve.ts'
 import { Load } from '../support/load.ts'
 
-const SNAPSHOT_COUNT = 200
-const CATCH_UP_ENTRIES = 50
-const MISSED_ENTRIES = 5 * SNAPSHOT_COUNT
+const SNAPSHOT_COUNT = 250
+const CATCH_UP_ENTRIES = 300
+/** More than a log retains. */
+const MISSED_ENTRIES = 2 * SNAPSHOT_COUNT + CATCH_UP_ENTRIES
+const MIB = 2 ** 20
+const SAMPLES = 16
+const TOTAL = 128 * MIB
+/**
+ * Peak limit; LevelDB compactions temporarily duplicate rows. Without compaction, the log and the
+ * versions would take 128 MiB each.
+ */
+const MAX_PEAK_BYTES = 96 * MIB
+/** Limit between LevelDB compactions: two write buffers of 16 MiB plus the live data. */
+const MAX_TROUGH_BYTES = 48 * MIB
+
+let cluster: TestCluster
+before(async () => {
+  const sets = [`raft.snapshotCount=${SNAPSHOT_COUNT}`, `raft.catchUpEntries=${CATCH_UP_ENTRIES}`]
+  cluster = await TestCluster.start({ sets })
+})
+after(() => cluster?.stop())
+
+it('disk use under overwrites stays below a bound that is independent of the amount written', async () => {
+  const points = await diskCurve({
+    endpoint: cluster.node(await cluster.leader()).endpoint,
+    directories: cluster.nodes.map(({ data }) => data),
+    totalBytes: TOTAL,
+    samples: SAMPLES,
+    keys: 100,
+    valueBytes: 8 * 1024,
+  })
+  assert.equal(points.length, SAMPLES)
+  const maxBytes = points.map(({ diskBytes }) => Math.max(...diskBytes))
+  const summary = `MiB on disk per sample: ${maxBytes.map((bytes) => Math.round(bytes / MIB)).join(' ')}`
+  assert.ok(Math.max(...maxBytes) < MAX_PEAK_BYTES, summary)
+  assert.ok(Math.min(...maxBytes.slice(SAMPLES / 2)) < MAX_TROUGH_BYTES, summary)
+})
 
 describe("a node that is behind its peers' compacted logs", () => {
-  let cluster: TestCluster
   let load: Load
   let lagging: number
 
   before(async () => {
-    const sets = [`raft.snapshotCount=${SNAPSHOT_COUNT}`, `raft.catchUpEntries=${CATCH_UP_ENTRIES}`]
-    cluster = await TestCluster.start({ sets })
+    await cluster.waitForCatchUp()
     lagging = ((await cluster.leader()) + 1) % 3
     load = new Load({ endpoints: cluster.endpoints, perSecond: 200, valueBytes: 1000 })
     await load.waitForWrites(100)
   })
-  after(async () => {
-    await load?.stop()
-    await cluster?.stop()
-  })
+  after(() => load?.stop())
 
   async function commitIndex(): Promise<number> {
     const status = await cluster.status(await cluster.leader())

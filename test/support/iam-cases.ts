@@ -1,44 +1,25 @@
-/**
- * For every kind of IAM record, acknowledged writes and revocations survive kill -9 of all nodes.
- */
+/** One case for every kind of IAM record: it writes such a record, and later checks that it is intact. */
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
-import { connect, type PlasmaClient } from '../../src/client/connect.ts'
-import { type TestCluster, until } from '../support/cluster.ts'
-import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
-import type { IamKind } from '../support/iam-kinds.ts'
-import { CLIENT, OidcIssuer } from '../support/oidc-issuer.ts'
-import { account, binding, org, project, role, user } from '../support/policy-requests.ts'
+import type { PlasmaClient } from '../../src/client/connect.ts'
+import { type TestCluster, until } from './cluster.ts'
+import type { IamKind } from './iam-kinds.ts'
+import { CLIENT, type OidcIssuer } from './oidc-issuer.ts'
+import { account, binding, org, project, role, user } from './policy-requests.ts'
 
-type Check = () => Promise<void>
-/** Creates state before the crash and returns the check to run afterwards. */
+export type Check = () => Promise<void>
 type Case = () => Promise<Check>
 
 const PERMANENT_KEY = { scope: '', label: '', expiresMs: 0n, publicKey: new Uint8Array() }
+const WAIT_MS = 30_000
 
-describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
-  let cluster: TestCluster
-  let provider: OidcIssuer
-  let admin: PlasmaClient
-  const clients: PlasmaClient[] = []
-  const clientWith = (token: string): PlasmaClient => {
-    const client = connect({ endpoints: cluster.endpoints, token, timeoutMs: 20_000 })
-    clients.push(client)
-    return client
-  }
-  before(async () => {
-    const iamCluster = await startIamCluster({ sets: ['audit.allows=1'] })
-    cluster = iamCluster.cluster
-    admin = clientWith(await createFirstAdministrator(iamCluster))
-    provider = await OidcIssuer.open()
-  })
-  after(async () => {
-    for (const client of clients) client.close()
-    provider?.close()
-    await cluster?.stop()
-  })
-
+/** Later cases depend on earlier ones. `clientWith` connects to one node, by default the first. */
+export function iamCases(
+  cluster: TestCluster,
+  provider: OidcIssuer,
+  clientWith: (token: string, node?: number) => PlasmaClient,
+): Readonly<Record<IamKind, Case>> {
+  const admin = clientWith(cluster.token)
   const recordCase =
     (record: ReturnType<typeof account>): Case =>
     async () => {
@@ -54,19 +35,6 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
     admin.tokens.issue({ proof: { $case: 'refreshToken', value: token }, scope: '' })
   const assertRejected = (token: string) =>
     assert.rejects(clientWith(token).tokens.whoAmI(), /invalid auth/)
-  /** A revocation must reach all nodes within 1 s; the test allows 2 s. */
-  const waitUntilRejected = (token: string) =>
-    until(
-      2000,
-      () => 'the token is still valid',
-      () =>
-        clientWith(token)
-          .tokens.whoAmI()
-          .then(
-            () => false,
-            (error: Error) => /invalid auth/.test(error.message),
-          ),
-    )
   const assertUser = async (token: string, id: string) =>
     assert.equal((await clientWith(token).tokens.whoAmI()).principal, `user/${id}`)
 
@@ -74,17 +42,27 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
     const request = { node, filter: undefined, newestFirst: false, from: 0n, limit: 1000 }
     return (await admin.iam.listAudit(request)).records
   }
-  const auditChainCase =
-    (node: string): Case =>
-    async () => {
-      const expected = await recordsOf(node)
-      assert.ok(expected.length > 0)
-      return async () =>
-        assert.deepEqual((await recordsOf(node)).slice(0, expected.length), expected)
-    }
+  async function auditChains(...nodes: readonly string[]): Promise<Check> {
+    const read = () => Promise.all(nodes.map(recordsOf))
+    await until(
+      WAIT_MS,
+      () => `an audit chain of ${nodes} is empty`,
+      async () => (await read()).every(({ length }) => length > 0),
+    )
+    const expected = await read()
+    return async () =>
+      assert.deepEqual(
+        (await read()).map((records, i) => records.slice(0, expected[i]?.length)),
+        expected,
+      )
+  }
+  async function postForm(node: number, path: string, fields: Record<string, string>) {
+    const request = { method: 'POST', body: new URLSearchParams(fields) }
+    const response = await fetch(`http://${cluster.node(node).http}/oauth/${path}`, request)
+    return (await response.json()) as Readonly<Record<string, unknown>>
+  }
 
-  /** Ordered: later cases depend on earlier ones. */
-  const CASES: Readonly<Record<IamKind, Case>> = {
+  return {
     org: recordCase(org('acme')),
     project: recordCase(project('acme/shop', 'key/shop/*')),
     user: recordCase(account('ada')),
@@ -122,9 +100,24 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
       return () => assertUser(accessToken, 'ada')
     },
     async revoked() {
-      const { accessToken } = await tokenFor((await keyOf('user/ada')).secret)
-      await admin.tokens.revoke(accessToken)
-      return () => assertRejected(accessToken)
+      const grant = {
+        grant_type: 'client_credentials',
+        client_id: 'root',
+        client_secret: cluster.token,
+      }
+      const issue = async (node: number) =>
+        String((await postForm(node, 'token', grant)).access_token)
+      const [kept, overHttp, overGrpc] = [await issue(0), await issue(1), await issue(1)]
+      await postForm(2, 'revoke', { token: overHttp })
+      await admin.tokens.revoke(overGrpc)
+      return async () => {
+        for (const token of [kept, overHttp, overGrpc]) {
+          const { active } = await postForm(0, 'introspect', { ...grant, token })
+          assert.equal(active, token === kept)
+        }
+        await clientWith(kept).kv.put('greeting', 'again')
+        await assertRejected(overGrpc)
+      }
     },
     async cut() {
       await admin.iam.create(account('eve'))
@@ -153,31 +146,22 @@ describe('IAM state after all nodes are killed', { timeout: 240_000 }, () => {
         )
         await assert.rejects(refresh(first.refreshToken), 'reuse of a refresh token is rejected')
         await assert.rejects(refresh(third.refreshToken), 'reuse revokes the session')
-        await waitUntilRejected(third.accessToken)
+        await until(
+          WAIT_MS,
+          () => 'the token is still valid',
+          () =>
+            assertRejected(third.accessToken).then(
+              () => true,
+              () => false,
+            ),
+        )
       }
     },
-    'audit of changes': auditChainCase('admin'),
-    'audit of decisions': auditChainCase('n1'),
+    'audit of changes': () => auditChains('admin'),
+    async 'audit of decisions'() {
+      // Failed calls are always recorded.
+      for (const node of [0, 1, 2]) await assert.rejects(clientWith('wrong', node).kv.get('key'))
+      return auditChains('n1', 'n2', 'n3')
+    },
   }
-
-  it('matches what was acknowledged', async () => {
-    const checks: [string, Check][] = []
-    for (const [kind, setUp] of Object.entries(CASES)) checks.push([kind, await setUp()])
-    await Promise.all(cluster.nodes.map((_, i) => cluster.kill(i)))
-    await Promise.all(cluster.nodes.map((_, i) => cluster.startNode(i)))
-    await until(
-      60_000,
-      () => 'authentication does not succeed',
-      async () =>
-        await admin.tokens.whoAmI().then(
-          () => true,
-          () => false,
-        ),
-    )
-    for (const [kind, check] of checks) {
-      await check().catch((error: unknown) => {
-        throw new Error(`${kind} changed across the crash: ${String(error)}`, { cause: error })
-      })
-    }
-  })
-})
+}

@@ -1,6 +1,6 @@
 /**
- * A worker thread crashes under load. The process survives, the shard's actors recover from disk,
- * and other shards keep serving.
+ * Nodes and worker threads crash under load. After a thread's crash, the process survives, the shard's actors
+ * recover from disk, and other shards keep serving. `PLASMA_LONG=1` kills nodes for a minute.
  */
 
 import assert from 'node:assert/strict'
@@ -10,9 +10,11 @@ import type { Load } from '../support/load.ts'
 import { type LoadedCluster, startLoadedCluster } from '../support/loaded-cluster.ts'
 import { workerTicks } from '../support/threads.ts'
 
+/** Twice the guaranteed 3 s, to allow for slow test machines. */
 const PAUSE_MS = 2 * 3000
+const MIN_DURATION_MS = process.env.PLASMA_LONG === undefined ? 0 : 60_000
 
-describe('the worker that hosts Chainfire crashes under load', () => {
+describe('crashes under 200 writes per second', () => {
   let loaded: LoadedCluster
   let cluster: TestCluster
   let load: Load
@@ -23,18 +25,32 @@ describe('the worker that hosts Chainfire crashes under load', () => {
   })
   after(() => loaded?.stop())
 
-  it('on a follower, which stays up and catches up', async () => {
-    await crash(cluster, load, ((await cluster.leader()) + 1) % 3)
+  it('writes resume within seconds after a node is killed, including the leader', async () => {
+    const startMs = performance.now()
+    let leaders = 0
+    do {
+      for (const victim of [0, 1, 2]) {
+        leaders += await killAndRestart(cluster, load, victim)
+      }
+      // Also kill the current leader, since all three victims may have been followers.
+      leaders += await killAndRestart(cluster, load, await cluster.leader())
+    } while (performance.now() - startMs < MIN_DURATION_MS)
+    assert.ok(leaders > 0, 'at least one leader died')
   })
-  it('on the leader, which stays up and catches up', async () =>
-    crash(cluster, load, await cluster.leader()))
 
-  it('and no acknowledged write is lost', async () => {
+  it("a follower stays up and catches up after Chainfire's thread crashes", async () => {
+    await crashThread(cluster, load, ((await cluster.leader()) + 1) % 3)
+  })
+
+  it("the leader stays up and catches up after Chainfire's thread crashes", async () =>
+    crashThread(cluster, load, await cluster.leader()))
+
+  it('no acknowledged write is lost', async () => {
     await load.stop()
     await load.verifyAt(...cluster.endpoints)
   })
 
-  it('and the nodes still shut down cleanly', async () => {
+  it('the nodes still shut down cleanly', async () => {
     const exits = await Promise.all([0, 1, 2].map((node) => cluster.child(node).stop()))
     assert.deepEqual(
       exits.map(({ code }) => code),
@@ -43,7 +59,18 @@ describe('the worker that hosts Chainfire crashes under load', () => {
   })
 })
 
-async function crash(cluster: TestCluster, load: Load, node: number): Promise<void> {
+/** Returns 1 if the victim was the leader, otherwise 0. Waits until it has caught up. */
+async function killAndRestart(cluster: TestCluster, load: Load, victim: number): Promise<number> {
+  const wasLeader = (await cluster.leader()) === victim
+  await cluster.kill(victim)
+  const pause = await load.pauseAfter(performance.now())
+  assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms after node ${victim} was killed`)
+  await cluster.startNode(victim)
+  await cluster.waitForCatchUp()
+  return wasLeader ? 1 : 0
+}
+
+async function crashThread(cluster: TestCluster, load: Load, node: number): Promise<void> {
   const shard = await cluster.shardOf(node, 'chainfire')
   const { pid } = cluster.child(node)
   await cluster.fault(node, 'crash-shard', { shard })

@@ -1,28 +1,67 @@
-/** A node that has lost its data directory must not vote, and can return with `--rejoin`. */
+/** Nodes return to a cluster: in a rolling restart, and with `--rejoin` after losing their data directory. */
 
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
 import { after, before, describe, it } from 'node:test'
+import { connect } from '../../src/client/connect.ts'
 import { chainfireOf, TestCluster, until } from '../support/cluster.ts'
 import { Load } from '../support/load.ts'
 
+const WRITES = 300
+/** Concurrent writers per node. */
+const WRITERS = 16
+
+let cluster: TestCluster
+before(async () => {
+  cluster = await TestCluster.start()
+})
+after(() => cluster?.stop())
+
+it('no write at another node fails when the leader is stopped', async (t) => {
+  const clients = cluster.endpoints.map((endpoint) => connect({ endpoints: [endpoint] }))
+  for (const client of clients) t.after(() => client.close())
+  for (let round = 0; round < 3; round++) {
+    const leader = await cluster.leader()
+    const others = [0, 1, 2].filter((node) => node !== leader)
+    let written = 0
+    let stopped = false
+    const write = async (node: number): Promise<void> => {
+      const last = () => stopped && written >= WRITES
+      while (!last()) {
+        await clients[node]?.kv.put(`round/${round}/${node}`, String(written))
+        written++
+      }
+    }
+    const writers = Promise.all(
+      others.flatMap((node) => Array.from({ length: WRITERS }, () => write(node))),
+    )
+    writers.catch(() => {})
+    await until(
+      10_000,
+      () => 'nothing is written',
+      async () => written >= WRITES,
+    )
+    assert.deepEqual(await cluster.child(leader).stop(), { code: 0, signal: null })
+    written = 0
+    stopped = true
+    await writers
+    await cluster.startNode(leader)
+  }
+})
+
 describe('a node with a wiped data directory', () => {
-  let cluster: TestCluster
   let load: Load
   let wiped: number
 
   before(async () => {
-    cluster = await TestCluster.start()
+    await cluster.waitForCatchUp()
     wiped = ((await cluster.leader()) + 1) % 3
     load = new Load({ endpoints: cluster.endpoints, perSecond: 100 })
     await load.waitForWrites(100)
     await cluster.kill(wiped)
     rmSync(cluster.node(wiped).data, { recursive: true })
   })
-  after(async () => {
-    await load?.stop()
-    await cluster?.stop()
-  })
+  after(() => load?.stop())
 
   it('exits with one error that suggests --rejoin', async () => {
     const child = cluster.launch(wiped)
