@@ -6,8 +6,8 @@ export interface Part {
   readonly name: string
   /** A file belongs to the last part whose pattern matches it. */
   readonly files: string
-  /** The number of files that run at a time. At most 2: see `support/ports.ts`. */
-  readonly concurrency: 1 | 2
+  /** The number of files that run at a time. At most 3: see `support/ports.ts`. */
+  readonly concurrency: 1 | 2 | 3
   /** The time limit for one file. */
   readonly timeoutMinutes: number
   /** `npm test` runs it. */
@@ -20,8 +20,10 @@ const PROCESSES = { timeoutMinutes: 6, needsBuild: true }
 
 /** In running order. */
 export const PARTS: readonly Part[] = [
-  { name: 'units', files: '**', concurrency: 2, timeoutMinutes: 2, quick: true },
+  { name: 'units', files: '**', concurrency: 3, timeoutMinutes: 2, quick: true },
   { name: 'sim', files: 'test/sim/**', concurrency: 2, timeoutMinutes: 4, quick: true },
+  { name: 'actors', files: 'test/actors/**', concurrency: 2, timeoutMinutes: 2 },
+  { name: 'api', files: 'test/api/**', concurrency: 3, timeoutMinutes: 2 },
   { name: 'slow', files: '{**/*.slow.test.ts,test/fuzz/**}', concurrency: 2, timeoutMinutes: 4 },
   { name: 'slow-sim', files: 'test/sim/**/*.slow.test.ts', concurrency: 2, timeoutMinutes: 6 },
   // It uses all cores itself.
