@@ -1,5 +1,7 @@
 /** Branded identifier types, so that the compiler rejects one kind of ID in place of another. */
 
+import { branded, count, type Schema, text } from './schema.ts'
+
 declare const brand: unique symbol
 type Brand<T, Name extends string> = T & { readonly [brand]: Name }
 
@@ -16,3 +18,7 @@ export const NAME_PATTERN = /^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$/
 export const nodeName = (name: string): NodeName => name as NodeName
 export const groupId = (name: string): GroupId => name as GroupId
 export const peerId = (id: number): PeerId => id as PeerId
+
+export const nodeNameSchema: Schema<NodeName> = branded(text(64))
+export const groupIdSchema: Schema<GroupId> = branded(text(100))
+export const peerIdSchema: Schema<PeerId> = branded(count)

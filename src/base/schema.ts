@@ -51,8 +51,16 @@ export type Shape =
   | { readonly type: 'union'; readonly discriminant: string; readonly variants: NamedSchemas }
   | { readonly type: 'recursive'; outer(): Schema<unknown> }
 
-/** The type of a schema's values. */
-export type Infer<S> = S extends Schema<infer T> ? T : never
+/**
+ * The type of the values of a schema or a record codec. Declared as `interface Row extends
+ * Infer<typeof row> {}`, a struct keeps its name in the compiler's messages.
+ */
+export type Infer<S> = S extends { decode(input: never): infer T } ? T : never
+
+/** Lets code omit the `optional` fields `K`, in whichever variants of `T` have them. */
+export type WithOptional<T, K extends string> = T extends unknown
+  ? Omit<T, K> & Partial<Pick<T, K & keyof T>>
+  : never
 
 /** One schema for each field of `T`. */
 export type Fields<T> = { readonly [K in keyof T]: Schema<T[K]> }

@@ -7,15 +7,14 @@ import {
   count,
   type Infer,
   list,
-  oneOf,
   optional,
   pair,
   struct,
   text,
   union,
 } from '../base/schema.ts'
-import type { Refusal } from '../core/membership/invites.ts'
-import { memberName, peerUrls, roster } from '../core/membership/schemas.ts'
+import { refusalSchema as refusal } from '../core/membership/invites.ts'
+import { memberName, peerUrls, roster } from '../core/membership/roster.ts'
 
 const MAX_NAMES = 32
 
@@ -78,9 +77,6 @@ export type Welcome = Infer<typeof welcome>
 
 export const joinReply = union('type', {
   welcome: struct({ welcome }),
-  refusal: struct<Refusal>({
-    code: oneOf('expired', 'used', 'revoked', 'foreign', 'unknown', 'rejected', 'unavailable'),
-    message: text(2048),
-  }),
+  refusal,
 })
 export type JoinReply = Infer<typeof joinReply>

@@ -10,8 +10,7 @@ import type {
   NodeStart,
   Setting,
 } from '../core/membership/identity.ts'
-import { MAX_MEMBERS } from '../core/membership/roster.ts'
-import { incarnation, memberKey, roster } from '../core/membership/schemas.ts'
+import { incarnation, MAX_MEMBERS, memberKey, roster } from '../core/membership/roster.ts'
 
 /** A profile, and the settings that should be equal on all nodes but may differ during a rolling change. */
 export interface Greeting {

@@ -9,6 +9,7 @@
  */
 
 import { assert, must } from '../base/assert.ts'
+import { nodeNameSchema } from '../base/ids.ts'
 import {
   count,
   MalformedMessage,
@@ -19,15 +20,7 @@ import {
   struct,
   text,
 } from '../base/schema.ts'
-import {
-  type ActorKind,
-  type Address,
-  type AskResult,
-  type Definition,
-  type Message,
-  nodeNameSchema,
-  type Thrown,
-} from './protocol.ts'
+import type { ActorKind, Address, AskResult, Definition, Message, Thrown } from './protocol.ts'
 
 interface Route {
   readonly to: Address

@@ -35,7 +35,6 @@ export {
   type Lane,
   type MessageOf,
   message,
-  nodeNameSchema,
   type OneWayKind,
   type Protocol,
   type ReplyOf,

@@ -10,16 +10,8 @@
  *     }
  */
 
-import type { NodeName } from '../base/ids.ts'
-import {
-  branded,
-  type Fields,
-  never,
-  type Schema,
-  type StructSchema,
-  struct,
-  text,
-} from '../base/schema.ts'
+import { type NodeName, nodeNameSchema } from '../base/ids.ts'
+import { type Fields, never, type Schema, type StructSchema, struct, text } from '../base/schema.ts'
 
 /** Identifies an actor in the cluster. Plain data. */
 export interface Address {
@@ -218,8 +210,6 @@ export interface ActorKind<P extends Protocol = Protocol> {
 export function declareActor<P extends Protocol>(kind: string, protocol: P): ActorKind<P> {
   return { kind, protocol, ref: (node, key) => ({ node, kind, key }) as ActorRef<P> }
 }
-
-export const nodeNameSchema: Schema<NodeName> = branded(text(64))
 
 const addressSchema: StructSchema<Address> = struct({
   node: nodeNameSchema,

@@ -26,8 +26,8 @@ const SPY = new URL('schema-spy.ts', import.meta.url).href
 const ENCODER_CALL =
   /(?<!function )\b(sealRecord|sealInPlace|nodeKey|ByteWriter|put(Big)?Uint\d+|putInverted|putVarint(64)?|(set|write)(Big)?U?[iI]nt\d+(BE|LE)?|createHmac|scrypt|deriveKey|writeAtomically|(write|append)FileSync)\(|\.key\('/g
 
-/** The primitives themselves, standard protocols, and programs that are clients of a node. */
-const OUTSIDE = /^(base|rpc|cli|client)\//
+/** The primitives themselves, standard protocols, and programs that start or call nodes. */
+const OUTSIDE = /^(base|rpc|cli|client|local)\//
 
 /** Calls that need no sample, by a part of their line. */
 const EXEMPT = [

@@ -3,8 +3,10 @@
  * time and without actors. Tests split regions, move leaders and inject faults into single requests.
  */
 
-import type { DriverRequests } from '../../src/actors/flaredb/placement-driver/protocol.ts'
-import type { DriverError } from '../../src/actors/flaredb/placement-driver/schemas.ts'
+import type {
+  DriverError,
+  DriverRequests,
+} from '../../src/actors/flaredb/placement-driver/protocol.ts'
 import type { RegionMessage } from '../../src/actors/flaredb/region/protocol.ts'
 import type { OracleProtocol } from '../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import { type Bytes, compareBytes, EMPTY } from '../../src/base/bytes.ts'

@@ -12,14 +12,12 @@
 
 import { ByteReader, ByteWriter } from '../../base/binary.ts'
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
-import type { NodeName, PeerId } from '../../base/ids.ts'
+import { nodeNameSchema as node, peerIdSchema as peer } from '../../base/ids.ts'
 import { packShared, unpackTrusted } from '../../base/msgpack.ts'
-import { encodeChecked, MalformedMessage, type Schema, struct, text } from '../../base/schema.ts'
+import { encodeChecked, type Infer, MalformedMessage, struct, text } from '../../base/schema.ts'
 import { Slab } from '../../base/slab.ts'
-import type { Command } from '../../core/chainfire/kv/types.ts'
-import { MAX_ENTRY_BYTES, nodeNameSchema as node } from '../../runtime/index.ts'
-import { peer } from '../raft-peer/schemas.ts'
-import { command as shape } from './schemas.ts'
+import { type Command, command as shape } from '../../core/chainfire/kv/types.ts'
+import { MAX_ENTRY_BYTES } from '../../runtime/index.ts'
 
 const VERSION = 1
 const BATCH = 3
@@ -39,8 +37,6 @@ export interface Origin {
   readonly generation: number
   readonly sequence: number
 }
-
-const announcementSchema: Schema<MemberAnnouncement> = struct({ peer, node, incarnation: text(64) })
 
 /** Separate slabs, because commands are short-lived and entries stay in the in-memory log. */
 const commands = new Slab()
@@ -124,11 +120,8 @@ export function revokedLeaseOf(data: Bytes): bigint | undefined {
 }
 
 /** A member announced through the log, before the configuration names it. */
-export interface MemberAnnouncement {
-  readonly peer: PeerId
-  readonly node: NodeName
-  readonly incarnation: string
-}
+export interface MemberAnnouncement extends Infer<typeof announcementSchema> {}
+const announcementSchema = struct({ peer, node, incarnation: text(64) })
 
 /** Builds the data of an entry that announces a member. */
 export function announcementData(announcement: MemberAnnouncement): Bytes {

@@ -26,8 +26,8 @@ import {
 import type { Delivery } from '../../core/durable/outbox.ts'
 import { actorIdSchema, errorSchema, inputSchema, nameSchema } from '../../core/durable/record.ts'
 import type { ActorErrorCode } from '../../core/durable/types.ts'
+import { epoch, timestampSchema as timestamp, writeError } from '../../core/flaredb/region/types.ts'
 import { declareActor, message, request } from '../../runtime/index.ts'
-import { epoch, timestamp, writeError } from '../flaredb/schemas.ts'
 
 const call = struct<RoutedCall>({
   actor: actorIdSchema,

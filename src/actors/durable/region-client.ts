@@ -7,13 +7,13 @@ import type {
   QueryResult,
   RegionDescriptor,
   RegionQuery,
+  RegionWriteError,
   ResultRow,
   Timestamp,
   WriteOp,
 } from '../../core/flaredb/region/types.ts'
 import type { ActorRef, AskResult, Context } from '../../runtime/index.ts'
 import { type RegionProtocol, regionActor } from '../flaredb/region/protocol.ts'
-import type { RegionWriteError } from '../flaredb/schemas.ts'
 
 export type RegionResult<T> =
   | { readonly ok: true; readonly value: T }

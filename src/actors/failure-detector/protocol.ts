@@ -1,7 +1,8 @@
 /** Messages of the failure detector, which runs on every shard with the shard number as its key. */
 
+import { nodeNameSchema } from '../../base/ids.ts'
 import { bool, count, list, oneOf } from '../../base/schema.ts'
-import { actorRef, declareActor, message, nodeNameSchema } from '../../runtime/index.ts'
+import { actorRef, declareActor, message } from '../../runtime/index.ts'
 
 const MAX_MONITORED_NODES = 64
 

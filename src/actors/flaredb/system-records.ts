@@ -3,41 +3,20 @@
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
+import { count, type Infer, MalformedMessage, struct } from '../../base/schema.ts'
 import {
-  bool,
-  count,
-  extensible,
-  list,
-  MalformedMessage,
-  oneOf,
-  optional,
-  struct,
-} from '../../base/schema.ts'
-import type {
-  BootstrapRecord,
-  IdsRecord,
-  MergedRecord,
-  MergeRecord,
-  MoveRecord,
-  NamespaceRecord,
-  RecoveryRecord,
-  SafePointRecord,
-  StateChange,
-  StoreRecord,
+  bootstrapRecord,
+  idsRecord,
+  mergedRecord,
+  mergeRecord,
+  moveRecord,
+  namespaceRecord,
+  recoveryRecord,
+  type StateChange,
+  safePointRecord,
+  storeRecord,
 } from '../../core/flaredb/placement/records.ts'
-import { type RegionDescriptor, regionId } from '../../core/flaredb/region/types.ts'
-import { nodeNameSchema as node } from '../../runtime/index.ts'
-import { peer } from '../raft-peer/schemas.ts'
-import {
-  description,
-  mode,
-  name,
-  namespace,
-  quota,
-  storeLabel,
-  storeState,
-} from './placement-driver/schemas.ts'
-import { descriptor, namespace as namespaceId, region, regionPeer, timestamp } from './schemas.ts'
+import { descriptor, type RegionDescriptor, regionId } from '../../core/flaredb/region/types.ts'
 
 /** The term of the leading driver and oracle. It is 8 plain bytes, so that writes can compare it. */
 export const EPOCH_KEY = 'flare/epoch'
@@ -56,73 +35,20 @@ export function decodeEpoch(bytes: Bytes): number {
 }
 
 /** Unix times in milliseconds. */
-export interface WindowRecord {
-  /** Timestamps below it may have been allocated. */
-  readonly endMs: number
-  /** Cluster time when the record was written: the floor of cluster time after a restart. */
-  readonly timeMs: number
-}
-
-export const windowRecord: RecordCodec<WindowRecord> = recordCodec(
-  struct({ endMs: count, timeMs: count }),
+export interface WindowRecord extends Infer<typeof windowRecord> {}
+export const windowRecord = recordCodec(
+  struct({
+    /** Timestamps below it may have been allocated. */
+    endMs: count,
+    /** Cluster time when the record was written: the floor of cluster time after a restart. */
+    timeMs: count,
+  }),
 )
 
 /** The key range of all these records. */
 export const DRIVER_KEYS = { from: 'flare/', to: 'flare0' } as const
 
-const storeRecord: RecordCodec<StoreRecord> = recordCodec(
-  struct({
-    name: node,
-    incarnation: name,
-    formerIncarnations: list(name, 16),
-    state: storeState,
-    labels: list(storeLabel, 16),
-  }),
-)
-const namespaceRecord: RecordCodec<NamespaceRecord> = recordCodec(
-  extensible(
-    struct({
-      namespace: extensible(namespace),
-      quota,
-      change: optional(
-        struct({ to: mode, epoch: count, phase: oneOf('seal', 'convert', 'unseal') }),
-      ),
-    }),
-  ),
-)
 const regionRecord: RecordCodec<RegionDescriptor> = recordCodec(descriptor)
-const bootstrapRecord: RecordCodec<BootstrapRecord> = recordCodec(
-  struct({ descriptor, pending: list(node, 64) }),
-)
-const moveRecord: RecordCodec<MoveRecord> = recordCodec(
-  struct({
-    region,
-    rule: name,
-    reason: description,
-    add: optional(struct({ peer, store: node, incarnation: name })),
-    remove: optional(peer),
-    sinceMs: count,
-  }),
-)
-const mergeRecord: RecordCodec<MergeRecord> = recordCodec(
-  struct({
-    source: region,
-    target: region,
-    rule: name,
-    reason: description,
-    sinceMs: count,
-    cleanup: optional(struct({ source: descriptor, pending: list(regionPeer, 64) })),
-  }),
-)
-const mergedRecord: RecordCodec<MergedRecord> = recordCodec(struct({ namespace: namespaceId }))
-const recoveryRecord: RecordCodec<RecoveryRecord> = recordCodec(struct({ recreate: bool }))
-const idsRecord: RecordCodec<IdsRecord> = recordCodec(struct({ next: count, nextNamespace: count }))
-const safePointRecord: RecordCodec<SafePointRecord> = recordCodec(
-  struct({
-    safePoint: timestamp,
-    services: list(struct({ service: name, ts: timestamp, untilMs: count }), 4096),
-  }),
-)
 
 /** A row without a value is deleted. */
 export interface DriverRow {

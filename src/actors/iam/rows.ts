@@ -11,9 +11,9 @@ import {
   bytes,
   count,
   extensible,
+  type Infer,
   list,
   optional,
-  type Schema,
   struct,
   text,
 } from '../../base/schema.ts'
@@ -34,43 +34,59 @@ const CHANGE_LOG_LENGTH = 1_000
 
 export const isCached = (key: string): boolean => key.startsWith(CACHED_RECORDS.from)
 
+const MAX_ROWS = 1_000
+/** Characters in the reason of an administrative change. */
+export const MAX_REASON_LENGTH = 1_024
+const MAX_KEY_LENGTH = 1_024
+/** Longer summaries are truncated. */
+const MAX_SUMMARY_LENGTH = 500
+const MAX_ROW_BYTES = 1 << 20
+
+export interface ChangedRow extends Infer<typeof changedRow> {}
+const changedRow = extensible(
+  struct({
+    key: text(MAX_KEY_LENGTH),
+    deleted: bool,
+    /** The new value as text, unless it is secret. */
+    summary: optional(text(MAX_SUMMARY_LENGTH + 1)),
+  }),
+)
+
+export interface AdminRecord extends Infer<typeof adminRecord> {}
+const adminRecord = recordCodec(
+  struct({
+    /** Consecutive, starting at 1. */
+    number: count,
+    /** Unix time in milliseconds. */
+    atMs: count,
+    /** For example `user/ada`. */
+    actor: text(512),
+    /** For example `iam:binding:create`. */
+    action: text(128),
+    /** For example `binding/b1`. */
+    target: text(MAX_KEY_LENGTH),
+    /** The caller's address, or empty. */
+    source: text(64),
+    /** The caller's justification, or empty. */
+    reason: text(MAX_REASON_LENGTH),
+    rows: list(changedRow, MAX_ROWS),
+  }),
+)
+
 /** The audit information of an administrative change. */
-export interface AdminAuditInfo {
-  /** Unix time in milliseconds. */
-  readonly atMs: number
-  /** For example `user/ada`. */
-  readonly actor: string
-  /** For example `iam:binding:create`. */
-  readonly action: string
-  /** For example `binding/b1`. */
-  readonly target: string
-  /** The caller's address, or empty. */
-  readonly source: string
-  /** The caller's justification, or empty. */
-  readonly reason: string
-}
+export type AdminAuditInfo = Omit<AdminRecord, 'number' | 'rows'>
 
-export interface AdminRecord extends AdminAuditInfo {
-  /** Consecutive, starting at 1. */
-  readonly number: number
-  readonly rows: readonly ChangedRow[]
-}
-
-export interface ChangedRow {
-  readonly key: string
-  readonly deleted: boolean
-  /** The new value as text, unless it is secret. */
-  readonly summary: string | undefined
-}
-
-export interface IamHead {
-  /** The number of the last change log entry. */
-  readonly changes: number
-  /** The length of the administrative chain. */
-  readonly records: number
-  /** The hash of the administrative chain's last link. */
-  readonly hash: Bytes
-}
+export interface IamHead extends Infer<typeof headRecord> {}
+const headRecord = recordCodec(
+  struct({
+    /** The number of the last change log entry. */
+    changes: count,
+    /** The length of the administrative chain. */
+    records: count,
+    /** The hash of the administrative chain's last link. */
+    hash: bytes(32),
+  }),
+)
 
 /** Writes a row, or deletes it if `value` is undefined. */
 export interface RowWrite {
@@ -80,17 +96,6 @@ export interface RowWrite {
   readonly summary?: string
 }
 
-const MAX_ROWS = 1_000
-/** Characters in the reason of an administrative change. */
-export const MAX_REASON_LENGTH = 1_024
-const MAX_KEY_LENGTH = 1_024
-/** Longer summaries are truncated. */
-const MAX_SUMMARY_LENGTH = 500
-const MAX_ROW_BYTES = 1 << 20
-
-const headRecord: RecordCodec<IamHead> = recordCodec(
-  struct({ changes: count, records: count, hash: bytes(32) }),
-)
 export const ADMIN_GENESIS: ChainHead = genesisOf('admin', sha256)
 const INITIAL_HEAD: IamHead = { changes: 0, records: 0, hash: ADMIN_GENESIS.hash }
 export const decodeHead = (value: Bytes | undefined): IamHead =>
@@ -107,27 +112,6 @@ export function tryDecodeHead(value: Bytes | undefined): IamHead | undefined {
 
 export const changeRecord: RecordCodec<readonly RowWrite[]> = recordCodec(
   list(struct({ key: text(MAX_KEY_LENGTH), value: optional(bytes(MAX_ROW_BYTES)) }), MAX_ROWS),
-)
-
-const changedRow: Schema<ChangedRow> = extensible(
-  struct({
-    key: text(MAX_KEY_LENGTH),
-    deleted: bool,
-    summary: optional(text(MAX_SUMMARY_LENGTH + 1)),
-  }),
-)
-
-const adminRecord: RecordCodec<AdminRecord> = recordCodec(
-  struct({
-    number: count,
-    atMs: count,
-    actor: text(512),
-    action: text(128),
-    target: text(MAX_KEY_LENGTH),
-    source: text(64),
-    reason: text(MAX_REASON_LENGTH),
-    rows: list(changedRow, MAX_ROWS),
-  }),
 )
 
 export const adminKey = (number: number): string => numberedKey(ADMIN_CHAIN.from, number)

@@ -5,65 +5,23 @@
 
 import {
   count,
+  type Infer,
   list,
   nothing,
   oneOf,
   optional,
-  type Schema,
   struct,
   text,
-  union,
 } from '../../base/schema.ts'
-import type { Change, Refusal } from '../../core/membership/changes.ts'
-import type { Progress } from '../../core/membership/plan.ts'
-import { MAX_MEMBERS } from '../../core/membership/roster.ts'
-import {
-  incarnation,
-  member,
-  memberId,
-  memberKey,
-  memberName,
-  peerUrls,
-  role,
-  roster,
-} from '../../core/membership/schemas.ts'
+import { change } from '../../core/membership/changes.ts'
+import { progress } from '../../core/membership/plan.ts'
+import { MAX_MEMBERS, member, roster } from '../../core/membership/roster.ts'
 import { declareActor, request } from '../../runtime/index.ts'
 import { leadershipProtocol } from '../chainfire/group/protocol.ts'
 
-const identity = { name: memberName, key: memberKey, incarnation }
-
-const change: Schema<Change> = union('type', {
-  add: struct({ name: memberName, role, peerUrls, replaces: optional(memberId) }),
-  join: struct({ id: optional(memberId), ...identity, role, peerUrls }),
-  rejoin: struct(identity),
-  promote: struct({ id: memberId }),
-  update: struct({ id: memberId, peerUrls }),
-  remove: struct({ id: memberId }),
-})
-
-const progress: Schema<Progress> = struct({
-  id: memberId,
-  phase: oneOf(
-    'connecting',
-    'snapshot',
-    'catching-up',
-    'promoting',
-    'registering',
-    'demoting',
-    'draining',
-    'removing',
-  ),
-  done: count,
-  total: count,
-})
-
-export interface MembershipError {
-  readonly code: Refusal['code'] | 'no-leader' | 'timeout'
-  readonly message: string
-}
-
 /** `message` says what was wrong and how to fix it. After `timeout` the outcome is unknown. */
-const error = struct<MembershipError>({
+export interface MembershipError extends Infer<typeof error> {}
+const error = struct({
   code: oneOf(
     'no-leader',
     'timeout',

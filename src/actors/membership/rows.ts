@@ -1,8 +1,7 @@
 /** The roster's record in the system group. */
 
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
-import type { Roster } from '../../core/membership/roster.ts'
-import { roster } from '../../core/membership/schemas.ts'
+import { type Roster, roster } from '../../core/membership/roster.ts'
 
 export const ROSTER_KEY = 'membership/roster'
 

@@ -3,7 +3,7 @@
  * Raft envelope, to fence senders, and its own header to a snapshot.
  */
 
-import type { PeerId } from '../../base/ids.ts'
+import { type PeerId, peerIdSchema as peer } from '../../base/ids.ts'
 import {
   bool,
   bytes,
@@ -15,9 +15,13 @@ import {
   type Schema,
   text,
 } from '../../base/schema.ts'
-import type { RaftMessage, SnapshotMeta } from '../../core/raft/types.ts'
+import {
+  type RaftMessage,
+  raftMessage,
+  type SnapshotMeta,
+  snapshotMeta,
+} from '../../core/raft/types.ts'
 import { type MessageOf, message, request } from '../../runtime/index.ts'
-import { peer, raftMessage, snapshotMeta } from './schemas.ts'
 
 const MAX_CHUNK_ROWS = 1 << 16
 const MAX_ROW_BYTES = 4 * 1024 * 1024

@@ -6,12 +6,10 @@
 import { setTimeout } from 'node:timers/promises'
 import type { AdminAuditInfo } from '../../actors/iam/rows.ts'
 import { recordCodec } from '../../base/record-codec.ts'
-import { bool, count, list, optional, struct, text } from '../../base/schema.ts'
+import { list, struct, text } from '../../base/schema.ts'
 import { type Outcome, success } from '../../core/iam/outcome.ts'
-import { type Claim, type Invite, inviteId, MAX_INVITES } from '../../core/membership/invites.ts'
-import { memberId, memberKey, memberName, role } from '../../core/membership/schemas.ts'
+import { type Invite, inviteId, inviteSchema, MAX_INVITES } from '../../core/membership/invites.ts'
 import type { RecordStore, StoredRows } from '../iam/state/record-store.ts'
-import { MAX_TICKET_KEYS } from './ticket.ts'
 
 export const INVITES_KEY = 'invites'
 /** The minimum time between two reads for unauthenticated callers. */
@@ -20,20 +18,7 @@ const SHARED_READ_INTERVAL_MS = 200
 export const invitesRecord = recordCodec(
   struct({
     clusterId: text(16),
-    invites: list(
-      struct<Invite>({
-        hash: text(64),
-        role,
-        member: optional(memberId),
-        contacts: list(memberId, MAX_TICKET_KEYS),
-        createdBy: text(512),
-        createdMs: count,
-        expiresMs: count,
-        revoked: bool,
-        claim: optional(struct<Claim>({ key: memberKey, name: memberName })),
-      }),
-      MAX_INVITES,
-    ),
+    invites: list(inviteSchema, MAX_INVITES),
   }),
 )
 

@@ -7,34 +7,35 @@ import { type Bytes, concatBytes } from '../../base/bytes.ts'
 import { createSigner, sha256 } from '../../base/crypto.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
 import type { Signer } from '../../base/ports.ts'
-import { bytes, count, list, MalformedMessage, struct, text } from '../../base/schema.ts'
-
-export interface Ticket {
-  /** 8 bytes. */
-  readonly clusterId: Bytes
-  readonly secret: Bytes
-  /** Unix milliseconds. Only for messages: the cluster's record decides. */
-  readonly expiresMs: number
-  /** The public keys of members. The joiner accepts an answer only from one of them. */
-  readonly keys: readonly Bytes[]
-  /** `host:port` of those members' links. */
-  readonly addresses: readonly string[]
-}
+import {
+  bytes,
+  count,
+  type Infer,
+  list,
+  MalformedMessage,
+  struct,
+  text,
+} from '../../base/schema.ts'
+import { MAX_TICKET_KEYS } from '../../core/membership/invites.ts'
 
 export const SECRET_BYTES = 16
-export const MAX_TICKET_KEYS = 5
 export const MAX_TICKET_ADDRESSES = 12
+
+export interface Ticket extends Infer<typeof schema> {}
+const schema = struct({
+  /** 8 bytes. */
+  clusterId: bytes(8),
+  secret: bytes(SECRET_BYTES),
+  /** Unix milliseconds. Only for messages: the cluster's record decides. */
+  expiresMs: count,
+  /** The public keys of members. The joiner accepts an answer only from one of them. */
+  keys: list(bytes(32), MAX_TICKET_KEYS),
+  /** `host:port` of those members' links. */
+  addresses: list(text(256), MAX_TICKET_ADDRESSES),
+})
 
 const PREFIX = 'plasma1_'
 const CHECKSUM_BYTES = 4
-
-const schema = struct<Ticket>({
-  clusterId: bytes(8),
-  secret: bytes(SECRET_BYTES),
-  expiresMs: count,
-  keys: list(bytes(32), MAX_TICKET_KEYS),
-  addresses: list(text(256), MAX_TICKET_ADDRESSES),
-})
 
 const checksumOf = (body: Bytes): Bytes => sha256(body).subarray(0, CHECKSUM_BYTES)
 

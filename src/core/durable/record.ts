@@ -2,10 +2,9 @@
 
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
-  branded,
   count,
   extensible,
-  id,
+  type Infer,
   list,
   optional,
   type Schema,
@@ -14,7 +13,7 @@ import {
   union,
 } from '../../base/schema.ts'
 import { NO_TS } from '../flaredb/region/timestamps.ts'
-import type { Timestamp } from '../flaredb/region/types.ts'
+import { timestampSchema } from '../flaredb/region/types.ts'
 import {
   MAX_ACTOR_KEY_BYTES,
   MAX_ERROR_LENGTH,
@@ -34,62 +33,89 @@ import type { ActorId, ActorSnapshot, CallResult } from './types.ts'
 export type PendingTimer = ActorSnapshot['timers'][number]
 export type Failure = ActorSnapshot['failures'][number]
 
-export interface Send {
-  readonly to: ActorId
-  readonly handler: string
-  readonly input: string
+export const nameSchema = text(MAX_NAME_LENGTH)
+export const inputSchema = text(MAX_INPUT_BYTES)
+export const errorSchema = text(MAX_ERROR_LENGTH)
+export const actorIdSchema: Schema<ActorId> = struct({
+  kind: nameSchema,
+  key: text(MAX_ACTOR_KEY_BYTES),
+})
+const callResultSchema: Schema<CallResult> = union('type', {
+  returned: struct({ reply: text(MAX_REPLY_BYTES) }),
+  threw: struct({ name: nameSchema, message: errorSchema }),
+})
+
+const send = {
+  to: actorIdSchema,
+  handler: nameSchema,
+  input: inputSchema,
   /** An upper bound on its stored size. */
-  readonly bytes: number
+  bytes: count,
 }
+export type Send = Omit<OutboxMessage, 'sequence' | 'sentMs'>
 
-export interface OutboxMessage extends Send {
+export interface OutboxMessage extends Infer<typeof outboxMessage> {}
+const outboxMessage = struct({
+  ...send,
   /** Increases with each message of the sender, whatever its receiver. */
-  readonly sequence: number
-  readonly sentMs: number
-}
+  sequence: count,
+  sentMs: count,
+})
 
-export interface StoredResult {
-  readonly sequence: number
+export interface StoredResult extends Infer<typeof storedResult> {}
+const storedResult = struct({
+  sequence: count,
   /** Undefined if it was dropped to save space. The call was applied. */
-  readonly result: CallResult | undefined
+  result: optional(callResultSchema),
   /** The size of the result's text. */
-  readonly bytes: number
-}
+  bytes: count,
+})
 
-export interface Session {
-  readonly id: Timestamp
+export interface Session extends Infer<typeof session> {}
+const session = struct({
+  id: timestampSchema,
   /** Calls below this sequence number are no longer run. */
-  readonly ackedBelow: number
-  readonly results: readonly StoredResult[]
-}
+  ackedBelow: count,
+  results: list(storedResult, MAX_SESSION_RESULTS),
+})
 
-export interface SessionTable {
-  /** Least recently used first. */
-  readonly sessions: readonly Session[]
-  /** The highest ID of an evicted session. */
-  readonly evicted: Timestamp
-}
+export interface ActorRecord extends Infer<typeof actorRecord> {}
+export const actorRecord = recordCodec(
+  extensible(
+    struct({
+      /** JSON text. Empty, with version 0, until a handler has returned, and after a deletion. */
+      state: text(MAX_STATE_BYTES),
+      stateVersion: count,
+      timers: list(
+        struct({ name: nameSchema, id: text(MAX_TIMER_ID_BYTES), dueMs: count }),
+        MAX_TIMERS,
+      ),
+      outbox: list(outboxMessage, 2 * MAX_SENDS),
+      lastSequence: count,
+      /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
+      overflowFrom: count,
+      overflowTo: count,
+      /** An upper bound on the size of those rows. */
+      overflowBytes: count,
+      failures: list(
+        struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
+        MAX_FAILURES,
+      ),
+      /** When a deleted actor evicts its sessions. */
+      evictMs: optional(count),
+      /** The due time of the actor's entry in the wake-up index, if it has one. */
+      wakeMs: optional(count),
+      /** Least recently used first. */
+      sessions: list(session, MAX_RESULTS),
+      /** The highest ID of an evicted session. */
+      evicted: timestampSchema,
+      /** The version of the definition that last ran, if it had the `iam` option. */
+      iamVersion: optional(count),
+    }),
+  ),
+)
 
-export interface ActorRecord extends SessionTable {
-  /** JSON text. Empty, with version 0, until a handler has returned, and after a deletion. */
-  readonly state: string
-  readonly stateVersion: number
-  readonly timers: readonly PendingTimer[]
-  readonly outbox: readonly OutboxMessage[]
-  readonly lastSequence: number
-  /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
-  readonly overflowFrom: number
-  readonly overflowTo: number
-  /** An upper bound on the size of those rows. */
-  readonly overflowBytes: number
-  readonly failures: readonly Failure[]
-  /** When a deleted actor evicts its sessions. */
-  readonly evictMs: number | undefined
-  /** The due time of the actor's entry in the wake-up index, if it has one. */
-  readonly wakeMs: number | undefined
-  /** The version of the definition that last ran, if it had the `iam` option. */
-  readonly iamVersion: number | undefined
-}
+export type SessionTable = Pick<ActorRecord, 'sessions' | 'evicted'>
 
 export const NEW_RECORD: ActorRecord = {
   state: '',
@@ -108,63 +134,8 @@ export const NEW_RECORD: ActorRecord = {
   evicted: NO_TS,
 }
 
-export const nameSchema = text(MAX_NAME_LENGTH)
-export const inputSchema = text(MAX_INPUT_BYTES)
-export const errorSchema = text(MAX_ERROR_LENGTH)
-export const actorIdSchema: Schema<ActorId> = struct({
-  kind: nameSchema,
-  key: text(MAX_ACTOR_KEY_BYTES),
-})
-const callResultSchema: Schema<CallResult> = union('type', {
-  returned: struct({ reply: text(MAX_REPLY_BYTES) }),
-  threw: struct({ name: nameSchema, message: errorSchema }),
-})
-
-const timestamp: Schema<Timestamp> = branded(id)
-
-const session = struct<Session>({
-  id: timestamp,
-  ackedBelow: count,
-  results: list(
-    struct({ sequence: count, result: optional(callResultSchema), bytes: count }),
-    MAX_SESSION_RESULTS,
-  ),
-})
-
-const send = { to: actorIdSchema, handler: nameSchema, input: inputSchema, bytes: count }
-const outboxMessage = struct<OutboxMessage>({ ...send, sequence: count, sentMs: count })
-
 /** The messages that one handler has sent. */
-export const overflowRecord: RecordCodec<readonly Send[]> = recordCodec(
-  list(struct<Send>(send), MAX_SENDS),
-)
-
-export const actorRecord: RecordCodec<ActorRecord> = recordCodec(
-  extensible(
-    struct<ActorRecord>({
-      state: text(MAX_STATE_BYTES),
-      stateVersion: count,
-      timers: list(
-        struct({ name: nameSchema, id: text(MAX_TIMER_ID_BYTES), dueMs: count }),
-        MAX_TIMERS,
-      ),
-      outbox: list(outboxMessage, 2 * MAX_SENDS),
-      lastSequence: count,
-      overflowFrom: count,
-      overflowTo: count,
-      overflowBytes: count,
-      failures: list(
-        struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
-        MAX_FAILURES,
-      ),
-      evictMs: optional(count),
-      wakeMs: optional(count),
-      sessions: list(session, MAX_RESULTS),
-      evicted: timestamp,
-      iamVersion: optional(count),
-    }),
-  ),
-)
+export const overflowRecord = recordCodec(list(struct(send), MAX_SENDS))
 
 /** The value of a cursor (a sequence number) and of a header (an epoch version). */
 export const numberRecord: RecordCodec<number> = recordCodec(count)

@@ -1,6 +1,7 @@
 /** The rules for changes of the roster. A change only records the intent; plan.ts carries it out. */
 
 import { NAME_PATTERN, type NodeName } from '../../base/ids.ts'
+import { type Infer, optional, struct, union } from '../../base/schema.ts'
 import {
   type ClusterHealth,
   quorumObstacle,
@@ -11,12 +12,17 @@ import {
 } from './availability.ts'
 import { isCaughtUp } from './plan.ts'
 import {
+  incarnation,
   MAX_MEMBERS,
   type Member,
+  memberId,
+  memberKey,
+  memberName,
   memberNamed,
   memberWithId,
-  type Role,
+  peerUrls,
   type Roster,
+  role,
   withLeaving,
   withMember,
   withoutMember,
@@ -25,23 +31,27 @@ import {
 type NodeIdentity = Pick<Member, 'name' | 'key' | 'incarnation'>
 type Place = Pick<Member, 'name' | 'role' | 'peerUrls' | 'replaces'>
 
-export type Change =
+const identity = { name: memberName, key: memberKey, incarnation }
+
+export type Change = Infer<typeof change>
+export const change = union('type', {
   /** Reserves a place. `name` may be empty, or that of the member that it `replaces`. */
-  | ({ readonly type: 'add' } & Place)
+  add: struct({ name: memberName, role, peerUrls, replaces: optional(memberId) }),
   /** Admits a node: to the reserved place `id`, or else to a new one. Repeating it has no effect. */
-  | ({
-      readonly type: 'join'
-      readonly id: string | undefined
-      /** Ignored if the place is reserved. */
-      readonly role: Role
-      readonly peerUrls: readonly string[]
-    } & NodeIdentity)
+  join: struct({
+    id: optional(memberId),
+    ...identity,
+    /** Ignored if the place is reserved. */
+    role,
+    peerUrls,
+  }),
   /** Gives a member that lost its data directory a new one. Repeating it has no effect. */
-  | ({ readonly type: 'rejoin' } & NodeIdentity)
-  | { readonly type: 'promote'; readonly id: string }
-  | { readonly type: 'update'; readonly id: string; readonly peerUrls: readonly string[] }
+  rejoin: struct(identity),
+  promote: struct({ id: memberId }),
+  update: struct({ id: memberId, peerUrls }),
   /** Repeating it while the member is leaving has no effect. */
-  | { readonly type: 'remove'; readonly id: string }
+  remove: struct({ id: memberId }),
+})
 
 export interface Refusal {
   readonly code:

@@ -1,47 +1,49 @@
 /** Derives the next step that brings one Raft group in line with the roster. */
 
-import { type NodeName, type PeerId, peerId } from '../../base/ids.ts'
-import { type Member, memberWithId, type Roster } from './roster.ts'
+import { nodeNameSchema as node, peerIdSchema as peer, peerId } from '../../base/ids.ts'
+import { bool, count, type Infer, list, oneOf, struct, union } from '../../base/schema.ts'
+import { incarnation, type Member, memberWithId, type Roster } from './roster.ts'
+
+export const MAX_GROUP_PEERS = 4096
+
+export const announcement = { peer, node, incarnation }
 
 /** A peer that was announced in the group's log, or is an initial one. */
-export interface PeerView {
-  readonly peer: PeerId
-  readonly node: NodeName
-  readonly incarnation: string
+export interface PeerView extends Infer<typeof peerView> {}
+const peerView = struct({
+  ...announcement,
   /** `none`: not yet, or no longer, in the configuration. */
-  readonly role: 'voter' | 'learner' | 'none'
+  role: oneOf('voter', 'learner', 'none'),
   /** Only a peer that is `current` may be promoted, or counted on for a quorum. */
-  readonly replication: 'unreachable' | 'snapshot' | 'behind' | 'current'
-  readonly match: number
-}
+  replication: oneOf('unreachable', 'snapshot', 'behind', 'current'),
+  match: count,
+})
 
 /** A group as its leader sees it. */
-export interface GroupView {
-  readonly leader: PeerId
+export interface GroupView extends Infer<typeof groupView> {}
+export const groupView = struct({
+  leader: peer,
   /** The log index of the current configuration. */
-  readonly configurationIndex: number
+  configurationIndex: count,
   /** The configuration is joint or not committed. */
-  readonly isChanging: boolean
-  readonly commit: number
-  readonly peers: readonly PeerView[]
-}
+  isChanging: bool,
+  commit: count,
+  peers: list(peerView, MAX_GROUP_PEERS),
+})
 
-export type GroupStep =
+export type GroupStep = Infer<typeof groupStep>
+export const groupStep = union('type', {
   /** Gives a data directory a new peer ID. */
-  | {
-      readonly type: 'announce'
-      readonly peer: PeerId
-      readonly node: NodeName
-      readonly incarnation: string
-    }
-  | { readonly type: 'add-learner'; readonly peer: PeerId }
-  | { readonly type: 'promote'; readonly peer: PeerId }
-  | { readonly type: 'demote'; readonly peer: PeerId }
+  announce: struct(announcement),
+  'add-learner': struct({ peer }),
+  promote: struct({ peer }),
+  demote: struct({ peer }),
   /** Demotes `peer` and promotes `successor` in one joint configuration. */
-  | { readonly type: 'swap'; readonly peer: PeerId; readonly successor: PeerId }
-  | { readonly type: 'remove'; readonly peer: PeerId }
+  swap: struct({ peer, successor: peer }),
+  remove: struct({ peer }),
   /** Makes `peer` the leader. */
-  | { readonly type: 'transfer'; readonly peer: PeerId }
+  transfer: struct({ peer }),
+})
 
 export const peerOf = ({ peers }: GroupView, member: Member): PeerView | undefined =>
   peers.find(({ node, incarnation }) => node === member.name && incarnation === member.incarnation)

@@ -5,39 +5,45 @@
  */
 
 import { NAME_PATTERN, type NodeName } from '../../base/ids.ts'
-import type { Member, Role, Roster } from './roster.ts'
+import { bool, count, type Infer, list, oneOf, optional, struct, text } from '../../base/schema.ts'
+import { type Member, memberId, memberKey, memberName, type Roster, role } from './roster.ts'
 
-export interface Invite {
-  /** SHA-256 of the ticket's public key, in hex. Neither of them can prove the ticket. */
-  readonly hash: string
-  readonly role: Role
-  /** The ID of the reserved place that the node takes. Undefined for a new place. */
-  readonly member: string | undefined
-  /** The IDs of the members whose keys are in the ticket. */
-  readonly contacts: readonly string[]
-  /** For example `user/ada`. */
-  readonly createdBy: string
-  /** Unix milliseconds, like `expiresMs`. */
-  readonly createdMs: number
-  readonly expiresMs: number
-  readonly revoked: boolean
-  readonly claim: Claim | undefined
-}
+export const MAX_TICKET_KEYS = 5
 
-export interface Claim {
+export interface Claim extends Infer<typeof claimSchema> {}
+const claimSchema = struct({
   /** The node's public key in hex. */
-  readonly key: string
-  readonly name: NodeName
-}
+  key: memberKey,
+  name: memberName,
+})
+
+export interface Invite extends Infer<typeof inviteSchema> {}
+export const inviteSchema = struct({
+  /** SHA-256 of the ticket's public key, in hex. Neither of them can prove the ticket. */
+  hash: text(64),
+  role,
+  /** The ID of the reserved place that the node takes. Undefined for a new place. */
+  member: optional(memberId),
+  /** The IDs of the members whose keys are in the ticket. */
+  contacts: list(memberId, MAX_TICKET_KEYS),
+  /** For example `user/ada`. */
+  createdBy: text(512),
+  /** Unix milliseconds, like `expiresMs`. */
+  createdMs: count,
+  expiresMs: count,
+  revoked: bool,
+  claim: optional(claimSchema),
+})
 
 export type InviteState = 'open' | 'used' | 'revoked' | 'expired'
 
 /** Why a node may not join. It may try again after `unavailable`. */
-export interface Refusal {
-  readonly code: 'expired' | 'used' | 'revoked' | 'foreign' | 'unknown' | 'rejected' | 'unavailable'
+export interface Refusal extends Infer<typeof refusalSchema> {}
+export const refusalSchema = struct({
+  code: oneOf('expired', 'used', 'revoked', 'foreign', 'unknown', 'rejected', 'unavailable'),
   /** What was wrong, and how to fix it. */
-  readonly message: string
-}
+  message: text(2048),
+})
 
 export const MAX_OPEN_INVITES = 64
 /** Finished invites are kept, so that their tickets get a precise error. The oldest are dropped. */

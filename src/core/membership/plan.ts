@@ -4,6 +4,7 @@
  */
 
 import type { GroupId, NodeName } from '../../base/ids.ts'
+import { count, type Infer, oneOf, struct } from '../../base/schema.ts'
 import {
   type GroupStep,
   type GroupView,
@@ -14,6 +15,7 @@ import {
 } from './group-plan.ts'
 import {
   type Member,
+  memberId,
   memberWithId,
   type Roster,
   withLeaving,
@@ -42,22 +44,24 @@ export interface FlareObservation {
 }
 
 /** What a joining or leaving member is waiting for. The phases are in order, but some are skipped. */
-export interface Progress {
-  readonly id: string
-  readonly phase:
-    | 'connecting'
-    | 'snapshot'
-    | 'catching-up'
-    | 'promoting'
-    | 'registering'
-    | 'demoting'
-    | 'draining'
-    | 'removing'
+export interface Progress extends Infer<typeof progress> {}
+export const progress = struct({
+  id: memberId,
+  phase: oneOf(
+    'connecting',
+    'snapshot',
+    'catching-up',
+    'promoting',
+    'registering',
+    'demoting',
+    'draining',
+    'removing',
+  ),
   /** While it joins: the log entries that it has, of all groups. Otherwise 0. */
-  readonly done: number
+  done: count,
   /** While it joins: the committed log entries. While it drains: the replicas that are left. */
-  readonly total: number
-}
+  total: count,
+})
 
 export interface Plan {
   /** The roster to commit. It is the same object if no member changes its state. */

@@ -5,8 +5,7 @@
  */
 
 import type { NodeKey } from './identity.ts'
-import { memberNamed, type Roster } from './roster.ts'
-import { roster as rosterSchema } from './schemas.ts'
+import { memberNamed, type Roster, roster as rosterSchema } from './roster.ts'
 import { isMember, removalOf, supersedes } from './standing.ts'
 
 /** The peer with `key` supplied the versions after those of the previous source, up to `version`. */

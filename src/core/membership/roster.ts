@@ -6,9 +6,27 @@
 import { keyBytes } from '../../base/bytes.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
 import { RollingHash } from '../../base/rolling-hash.ts'
+import {
+  bool,
+  branded,
+  count,
+  type Infer,
+  list,
+  oneOf,
+  optional,
+  struct,
+  text,
+} from '../../base/schema.ts'
+
+export const memberId = text(16)
+export const memberName = branded<NodeName>(text(256))
+export const memberKey = text(64)
+export const incarnation = text(64)
+export const peerUrls = list(text(256), 4)
 
 /** Voters and learners replicate the `chainfire` and `system` groups. A store hosts only regions. */
-export type Role = 'voter' | 'learner' | 'store'
+export type Role = Infer<typeof role>
+export const role = oneOf('voter', 'learner', 'store')
 
 /**
  * - `added`: no node has claimed this place yet, so it has no key.
@@ -16,48 +34,48 @@ export type Role = 'voter' | 'learner' | 'store'
  * - `active`: it has its role in all groups.
  * - `leaving`: it may still link, while it gives up its votes and regions.
  */
-export type MemberState = 'added' | 'joining' | 'active' | 'leaving'
+export type MemberState = Infer<typeof memberState>
+const memberState = oneOf('added', 'joining', 'active', 'leaving')
 
-export interface Member {
+export interface Member extends Infer<typeof member> {}
+export const member = struct({
   /** etcd's member ID: 64 bits in hex, never 0 and never reused. */
-  readonly id: string
+  id: memberId,
   /** Empty if it was added through etcd's API and has not joined yet. */
-  readonly name: NodeName
+  name: memberName,
   /** The node's public key in hex. Empty while it is `added`. */
-  readonly key: string
+  key: memberKey,
   /** The data directory that it joined with. Empty while it is `added`, and for an initial member's first. */
-  readonly incarnation: string
-  readonly role: Role
-  readonly state: MemberState
+  incarnation,
+  role,
+  state: memberState,
   /** Where its links can be reached, as `udp://host:port` or as given to etcd's API. May be empty. */
-  readonly peerUrls: readonly string[]
+  peerUrls,
   /** The ID of a member that leaves once this one has joined. */
-  readonly replaces: string | undefined
-}
+  replaces: optional(memberId),
+})
 
-export interface RemovedMember {
-  readonly id: string
-  readonly name: NodeName
-  readonly key: string
-}
-
-export interface Roster {
-  readonly clusterId: string
-  /** Increases with every change. Rosters of one cluster with the same version are equal. */
-  readonly version: number
-  readonly members: readonly Member[]
-  /** The most recent removals, so that these nodes can be told. Any key outside `members` is refused. */
-  readonly removed: readonly RemovedMember[]
-  /**
-   * Whether the cluster secret still lets an initial member rejoin with a new key. It ends with the
-   * first removal, because the removed node knows the secret.
-   */
-  readonly secretAdmits: boolean
-}
+export interface RemovedMember extends Infer<typeof removedMember> {}
+const removedMember = struct({ id: memberId, name: memberName, key: memberKey })
 
 export const ROLES: readonly Role[] = ['voter', 'learner', 'store']
 export const MAX_MEMBERS = 256
 export const MAX_REMOVED = 256
+
+export interface Roster extends Infer<typeof roster> {}
+export const roster = struct({
+  clusterId: text(16),
+  /** Increases with every change. Rosters of one cluster with the same version are equal. */
+  version: count,
+  members: list(member, MAX_MEMBERS),
+  /** The most recent removals, so that these nodes can be told. Any key outside `members` is refused. */
+  removed: list(removedMember, MAX_REMOVED),
+  /**
+   * Whether the cluster secret still lets an initial member rejoin with a new key. It ends with the
+   * first removal, because the removed node knows the secret.
+   */
+  secretAdmits: bool,
+})
 
 const namesOf = (members: readonly Member[]): NodeName[] => members.map(({ name }) => name)
 

@@ -6,8 +6,19 @@
  */
 
 import { assert } from '../../base/assert.ts'
-import { type Bytes, getUint32, putUint32, putUint64 } from '../../base/bytes.ts'
-import type { Entry } from './types.ts'
+import { type Bytes, EMPTY, getUint32, putUint32, putUint64 } from '../../base/bytes.ts'
+import { bytes, count, MalformedMessage, type Schema } from '../../base/schema.ts'
+
+export interface Entry {
+  readonly term: number
+  readonly index: number
+  /**
+   * A `noop` starts a leader's term (6.4). The data of a `config` entry comes from
+   * `encodeConfiguration`.
+   */
+  readonly kind: 'noop' | 'data' | 'config'
+  readonly data: Bytes
+}
 
 const HEADER_BYTES = 13
 const KINDS = ['noop', 'data', 'config'] as const
@@ -61,4 +72,35 @@ export function decodeEntries(block: Bytes, first: number): Entry[] | undefined 
     offset = end
   }
   return entries
+}
+
+/** An entry carries one command, and the API rejects requests above 1.5 MiB. */
+const MAX_APPEND_BYTES = 4 * 1024 * 1024
+const block = bytes(MAX_APPEND_BYTES)
+
+/** A leader sends the same entries to each follower in turn, so the last block is cached. */
+let cached: { readonly entries: readonly Entry[]; readonly block: Bytes } = {
+  entries: [],
+  block: EMPTY,
+}
+
+function encodeBlock(entries: readonly Entry[]): Bytes {
+  // Entries are immutable and consecutive, so comparing both ends is enough.
+  const last = cached.entries
+  const isCached =
+    entries.length === last.length && entries[0] === last[0] && entries.at(-1) === last.at(-1)
+  if (!isCached) cached = { entries, block: encodeEntries(entries) }
+  return cached.block
+}
+
+/** The first index and one block of bytes, because an append can carry hundreds of entries. */
+export const entriesSchema: Schema<readonly Entry[]> = {
+  encode: (value) => [value[0]?.index ?? 0, encodeBlock(value)],
+  decode(tuple) {
+    const expected = 'the index of a first entry and a block of entries'
+    if (!Array.isArray(tuple) || tuple.length !== 2) throw new MalformedMessage('', expected)
+    const decoded = decodeEntries(block.decode(tuple[1]), count.decode(tuple[0]))
+    if (decoded === undefined) throw new MalformedMessage('', expected)
+    return decoded
+  },
 }

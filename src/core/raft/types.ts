@@ -6,9 +6,10 @@
  * Bridging Theory and Practice".
  */
 
-import type { Bytes } from '../../base/bytes.ts'
-import type { PeerId } from '../../base/ids.ts'
+import { type PeerId, peerIdSchema as peer } from '../../base/ids.ts'
 import type { Mark } from '../../base/marks.ts'
+import { bool, count, type Infer, list, struct, union } from '../../base/schema.ts'
+import { type Entry, entriesSchema as entries } from './entry-block.ts'
 
 /** The settings of one peer. Sizes are in bytes and times in ticks. */
 export interface RaftConfig {
@@ -64,16 +65,7 @@ export const RAFT_DEFAULTS: Omit<RaftConfig, 'self' | 'seed'> = {
   promoteLag: 1000,
 }
 
-export interface Entry {
-  readonly term: number
-  readonly index: number
-  /**
-   * A `noop` starts a leader's term (6.4). The data of a `config` entry comes from
-   * `encodeConfiguration`.
-   */
-  readonly kind: 'noop' | 'data' | 'config'
-  readonly data: Bytes
-}
+export type { Entry }
 
 /**
  * The state that must survive a crash, besides the log. `commit` is only a hint that speeds up
@@ -85,28 +77,32 @@ export interface HardState {
   readonly commit: number
 }
 
+const MAX_PEERS = 64
+
 /**
  * The members of a group, with ascending IDs in each list. While `outgoing` is not empty the
  * configuration is joint (4.3), and a quorum needs majorities of both `voters` and `outgoing`. A
  * peer in both `outgoing` and `learners` votes until the joint configuration ends.
  */
-export interface Configuration {
-  readonly voters: readonly PeerId[]
-  readonly outgoing: readonly PeerId[]
-  readonly learners: readonly PeerId[]
+export interface Configuration extends Infer<typeof configuration> {}
+const configuration = struct({
+  voters: list(peer, MAX_PEERS),
+  outgoing: list(peer, MAX_PEERS),
+  learners: list(peer, MAX_PEERS),
   /** The leader leaves the joint configuration automatically once it is committed. */
-  readonly autoLeave: boolean
-}
+  autoLeave: bool,
+})
 
 /**
  * A log position and the configuration in effect there. It describes a snapshot or the base of a
  * log.
  */
-export interface SnapshotMeta {
-  readonly index: number
-  readonly term: number
-  readonly configuration: Configuration
-}
+export interface SnapshotMeta extends Infer<typeof snapshotMeta> {}
+export const snapshotMeta = struct({
+  index: count,
+  term: count,
+  configuration,
+})
 
 /**
  * The state that a peer starts from. A new peer has term 0 and a base at index 0, whose
@@ -323,116 +319,81 @@ export type TransferOutcome =
     }
 
 /** The fields of every message between peers. Any message may be lost: senders retry. */
-interface MessageHeader {
-  readonly from: PeerId
-  readonly to: PeerId
+const common = {
+  from: peer,
+  to: peer,
+  /** The sender's term. In a pre-vote and its granted response, the term of the proposed election. */
+  term: count,
+}
+
+export type RaftMessage = Infer<typeof raftMessage>
+export const raftMessage = union('kind', {
+  'pre-vote': struct({ ...common, lastIndex: count, lastTerm: count }),
+  'pre-vote-response': struct({ ...common, granted: bool }),
+  vote: struct({
+    ...common,
+    lastIndex: count,
+    lastTerm: count,
+    /** Part of a leadership transfer (3.10), so it overrides leader stickiness. */
+    transfer: bool,
+  }),
+  'vote-response': struct({ ...common, granted: bool }),
+  append: struct({
+    ...common,
+    prevIndex: count,
+    prevTerm: count,
+    commit: count,
+    /** Consecutive from `prevIndex + 1`. May be empty. */
+    entries,
+  }),
+  'append-response': struct({
+    ...common,
+    accepted: bool,
+    /** If accepted, the highest index known to match. If rejected, the request's `prevIndex`. */
+    index: count,
+    /** If rejected, the last entry at which the logs may match. Otherwise 0. */
+    hintIndex: count,
+    hintTerm: count,
+  }),
+  /** Advances a follower's commit index when there is nothing to append. It has no response. */
+  commit: struct({
+    ...common,
+    /** At most the follower's match index. */
+    commit: count,
+  }),
+  heartbeat: struct({
+    ...common,
+    /** At most the follower's match index. */
+    commit: count,
+    /** The leader's latest read round (6.4). The response echoes it. */
+    round: count,
+    /** The leader is quiescing, and the follower may do so too. */
+    quiesce: bool,
+  }),
+  'heartbeat-response': struct({ ...common, round: count }),
+  /** Requests one read index for all reads of a follower's turn. */
+  'read-index': struct({ ...common, id: count }),
+  'read-index-response': struct({ ...common, id: count, index: count }),
+  /** Makes the transferee campaign immediately (3.10). */
+  'timeout-now': struct(common),
   /**
-   * The sender's term. In a pre-vote and its granted response, the term of the proposed election.
+   * The follower's log ends before an index that it acknowledged in this term, for example because
+   * its volume was restored from a snapshot. The leader resets its progress.
    */
-  readonly term: number
-}
+  'log-lost': struct(common),
+})
 
-export interface PreVote extends MessageHeader {
-  readonly kind: 'pre-vote'
-  readonly lastIndex: number
-  readonly lastTerm: number
-}
-
-export interface PreVoteResponse extends MessageHeader {
-  readonly kind: 'pre-vote-response'
-  readonly granted: boolean
-}
-
-export interface Vote extends MessageHeader {
-  readonly kind: 'vote'
-  readonly lastIndex: number
-  readonly lastTerm: number
-  /** Part of a leadership transfer (3.10), so it overrides leader stickiness. */
-  readonly transfer: boolean
-}
-
-export interface VoteResponse extends MessageHeader {
-  readonly kind: 'vote-response'
-  readonly granted: boolean
-}
-
-export interface Append extends MessageHeader {
-  readonly kind: 'append'
-  readonly prevIndex: number
-  readonly prevTerm: number
-  readonly commit: number
-  /** Consecutive from `prevIndex + 1`. May be empty. */
-  readonly entries: readonly Entry[]
-}
-
-export interface AppendResponse extends MessageHeader {
-  readonly kind: 'append-response'
-  readonly accepted: boolean
-  /** If accepted, the highest index known to match. If rejected, the request's `prevIndex`. */
-  readonly index: number
-  /** If rejected, the last entry at which the logs may match. Otherwise 0. */
-  readonly hintIndex: number
-  readonly hintTerm: number
-}
-
-/** Advances a follower's commit index when there is nothing to append. It has no response. */
-export interface Commit extends MessageHeader {
-  readonly kind: 'commit'
-  /** At most the follower's match index. */
-  readonly commit: number
-}
-
-export interface Heartbeat extends MessageHeader {
-  readonly kind: 'heartbeat'
-  /** At most the follower's match index. */
-  readonly commit: number
-  /** The leader's latest read round (6.4). The response echoes it. */
-  readonly round: number
-  /** The leader is quiescing, and the follower may do so too. */
-  readonly quiesce: boolean
-}
-
-export interface HeartbeatResponse extends MessageHeader {
-  readonly kind: 'heartbeat-response'
-  readonly round: number
-}
-
-/**
- * The follower's log ends before an index that it acknowledged in this term, for example because
- * its volume was restored from a snapshot. The leader resets its progress.
- */
-export interface LogLost extends MessageHeader {
-  readonly kind: 'log-lost'
-}
-
-/** Requests one read index for all reads of a follower's turn. */
-export interface ReadIndexRequest extends MessageHeader {
-  readonly kind: 'read-index'
-  readonly id: number
-}
-
-export interface ReadIndexResponse extends MessageHeader {
-  readonly kind: 'read-index-response'
-  readonly id: number
-  readonly index: number
-}
-
-/** Makes the transferee campaign immediately (3.10). */
-export interface TimeoutNow extends MessageHeader {
-  readonly kind: 'timeout-now'
-}
-
-export type RaftMessage =
-  | PreVote
-  | PreVoteResponse
-  | Vote
-  | VoteResponse
-  | Append
-  | AppendResponse
-  | Commit
-  | Heartbeat
-  | HeartbeatResponse
-  | LogLost
-  | ReadIndexRequest
-  | ReadIndexResponse
-  | TimeoutNow
+type Message<Kind> = Extract<RaftMessage, { readonly kind: Kind }>
+export type PreVote = Message<'pre-vote'>
+export type PreVoteResponse = Message<'pre-vote-response'>
+export type Vote = Message<'vote'>
+export type VoteResponse = Message<'vote-response'>
+export type Append = Message<'append'>
+export type AppendResponse = Message<'append-response'>
+export type Commit = Message<'commit'>
+export type Heartbeat = Message<'heartbeat'>
+export type HeartbeatResponse = Message<'heartbeat-response'>
+export type LogLost = Message<'log-lost'>
+export type ReadIndexRequest = Message<'read-index'>
+export type ReadIndexResponse = Message<'read-index-response'>
+export type TimeoutNow = Message<'timeout-now'>

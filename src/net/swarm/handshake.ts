@@ -11,109 +11,74 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
-import { bytes, count, list, oneOf, type StructSchema, struct, text } from '../../base/schema.ts'
+import { bytes, count, type Infer, list, oneOf, struct, text } from '../../base/schema.ts'
 import type { Lane } from './lane.ts'
 
 /** A `rendezvous` connection only identifies the node at an address. */
-export type Purpose = 'raft' | 'bulk' | 'rendezvous'
-
-/**
- * First message: the supported wire versions and one proof per secret. The responder sends proofs only after
- * verifying the initiator's.
- */
-export interface Hello {
-  readonly protocol: 'plasma link'
-  readonly minVersion: number
-  readonly maxVersion: number
-  readonly purpose: Purpose
-  readonly proofs: readonly Bytes[]
-}
-
-/** Second message: the sender's identity. Sent only after the peer's proof is verified. */
-export interface Introduction {
-  readonly cluster: string
-  readonly name: string
-  readonly publicKey: string
-  readonly incarnation: string
-  /** Random per process. Distinguishes a restarted peer from a reconnecting one. */
-  readonly bootId: string
-  readonly shards: number
-  readonly clientUrl: string
-  readonly host: string
-  readonly port: number
-  /** Public key of this node's bulk lane. */
-  readonly bulkKey: string
-  /** Signature of this connection's handshake hash, made with `publicKey`. */
-  readonly keyProof: Bytes
-  /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
-  readonly ticket: string
-  /** See `SwarmOptions.greeting`. */
-  readonly greeting: Bytes
-  /** Other nodes known to the sender, at most `MAX_KNOWN_PEERS`. */
-  readonly peers: readonly KnownPeer[]
-}
-
-export interface KnownPeer {
-  readonly publicKey: string
-  readonly host: string
-  readonly port: number
-}
-
-export const MAX_KNOWN_PEERS = 1024
-
-/**
- * Third message: whether the sender accepts the link. `later` rejects this connection only; `identity` rejects the
- * node.
- */
-export interface Decision {
-  readonly status: 'accepted' | 'later' | 'identity'
-  readonly reason: string
-}
-
-export type RejectionCause = 'secret' | 'version' | 'cluster' | 'identity'
+export type Purpose = Infer<typeof purposeSchema>
+const purposeSchema = oneOf('raft', 'bulk', 'rendezvous')
 
 const HMAC_BYTES = 32
 const MAX_SECRETS = 8
 const MAX_GREETING_BYTES = 1024 * 1024
 const hexText = (length: number) => text(2 * length)
 
-const helloSchema: StructSchema<Hello> = struct<Hello>({
+/**
+ * First message: the supported wire versions and one proof per secret. The responder sends proofs only after
+ * verifying the initiator's.
+ */
+export interface Hello extends Infer<typeof helloSchema> {}
+const helloSchema = struct({
   protocol: oneOf('plasma link'),
   minVersion: count,
   maxVersion: count,
-  purpose: oneOf('raft', 'bulk', 'rendezvous'),
+  purpose: purposeSchema,
   proofs: list(bytes(HMAC_BYTES), MAX_SECRETS),
 })
 
-const introduction: StructSchema<Introduction> = struct<Introduction>({
+export interface KnownPeer extends Infer<typeof knownPeer> {}
+const knownPeer = struct({ publicKey: hexText(32), host: text(256), port: count })
+
+export const MAX_KNOWN_PEERS = 1024
+
+/** Second message: the sender's identity. Sent only after the peer's proof is verified. */
+export interface Introduction extends Infer<typeof introduction> {}
+const introduction = struct({
   cluster: text(256),
   name: text(256),
   publicKey: hexText(32),
   incarnation: hexText(16),
+  /** Random per process. Distinguishes a restarted peer from a reconnecting one. */
   bootId: hexText(16),
   shards: count,
   clientUrl: text(256),
   host: text(256),
   port: count,
+  /** Public key of this node's bulk lane. */
   bulkKey: hexText(32),
+  /** Signature of this connection's handshake hash, made with `publicKey`. */
   keyProof: bytes(64),
+  /** On the bulk lane, the handshake hash of the raft lane it belongs to. */
   ticket: hexText(64),
+  /** See `SwarmOptions.greeting`. */
   greeting: bytes(MAX_GREETING_BYTES),
-  peers: list(
-    struct<KnownPeer>({ publicKey: hexText(32), host: text(256), port: count }),
-    MAX_KNOWN_PEERS,
-  ),
+  /** Other nodes known to the sender, at most `MAX_KNOWN_PEERS`. */
+  peers: list(knownPeer, MAX_KNOWN_PEERS),
 })
 
-const signedSchema = struct<{ introduction: Introduction; mac: Bytes }>({
-  introduction,
-  mac: bytes(HMAC_BYTES),
-})
-
-const decisionSchema: StructSchema<Decision> = struct<Decision>({
+/**
+ * Third message: whether the sender accepts the link. `later` rejects this connection only; `identity` rejects the
+ * node.
+ */
+export interface Decision extends Infer<typeof decisionSchema> {}
+const decisionSchema = struct({
   status: oneOf('accepted', 'later', 'identity'),
   reason: text(1024),
 })
+
+export type RejectionCause = 'secret' | 'version' | 'cluster' | 'identity'
+
+const signedSchema = struct({ introduction, mac: bytes(HMAC_BYTES) })
 
 /** The channel binding of a proof. */
 export interface ChannelBinding {

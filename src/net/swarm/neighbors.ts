@@ -20,56 +20,42 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
-import type { LinkLane } from '../link.ts'
 import type { Endpoint } from './hyperswarm-types.ts'
 import type { Lane } from './lane.ts'
 import { MAX_LOCAL_ADDRESSES, NONCE_BYTES } from './link-port.ts'
 
 /** Whether unsolicited packets reach a node. */
-export type Verdict = 'unknown' | 'reachable' | 'unreachable'
-
-export interface Status {
-  /** The receiver's address, as the sender sees it. */
-  readonly seenAt: Endpoint
-  /** The sender's addresses on its own interfaces. */
-  readonly local: readonly Endpoint[]
-  /** Whether the receiver's probes reach the sender. */
-  readonly verdict: Verdict
-  /** The receiver returns it in a probe. */
-  readonly nonce: Bytes
-}
-
-/** One lane of a relayed link. `key` is the node at the far end, and `id` the sender's UDX stream. */
-export interface CircuitRequest {
-  readonly key: string
-  readonly lane: LinkLane
-  readonly id: number
-}
-
-/** `request` is the `id` of the request, and `id` the sender's UDX stream. */
-export interface CircuitReply {
-  readonly request: number
-  readonly id: number
-}
+export type Verdict = Infer<typeof verdictSchema>
+const verdictSchema = oneOf('unknown', 'reachable', 'unreachable')
 
 const key = text(64)
 const endpoint = struct<Endpoint>({ host: text(15), port: count })
-const circuitRequest = struct<CircuitRequest>({ key, lane: oneOf('raft', 'bulk'), id: count })
-const circuitReply = struct<CircuitReply>({ request: count, id: count })
+
+export interface Status extends Infer<typeof statusSchema> {}
+const statusSchema = struct({
+  /** The receiver's address, as the sender sees it. */
+  seenAt: endpoint,
+  /** The sender's addresses on its own interfaces. */
+  local: list(endpoint, MAX_LOCAL_ADDRESSES),
+  /** Whether the receiver's probes reach the sender. */
+  verdict: verdictSchema,
+  /** The receiver returns it in a probe. */
+  nonce: bytes(NONCE_BYTES),
+})
+
+/** One lane of a relayed link. `key` is the node at the far end, and `id` the sender's UDX stream. */
+export interface CircuitRequest extends Infer<typeof circuitRequest> {}
+const circuitRequest = struct({ key, lane: oneOf('raft', 'bulk'), id: count })
+
+/** `request` is the `id` of the request, and `id` the sender's UDX stream. */
+export interface CircuitReply extends Infer<typeof circuitReply> {}
+const circuitReply = struct({ request: count, id: count })
 
 const signalSchema = union('type', {
-  status: struct<Status>({
-    seenAt: endpoint,
-    local: list(endpoint, MAX_LOCAL_ADDRESSES),
-    verdict: oneOf('unknown', 'reachable', 'unreachable'),
-    nonce: bytes(NONCE_BYTES),
-  }),
+  status: statusSchema,
   /** Asks whether the receiver has this node as a neighbor. If so, it sends `found` to both. */
-  find: struct<{ key: string }>({ key }),
-  found: struct<{ key: string; addresses: readonly Endpoint[] }>({
-    key,
-    addresses: list(endpoint, 1 + MAX_LOCAL_ADDRESSES),
-  }),
+  find: struct({ key }),
+  found: struct({ key, addresses: list(endpoint, 1 + MAX_LOCAL_ADDRESSES) }),
   // A circuit is opened by these four in turn: dialer to relay to listener, and back.
   relay: circuitRequest,
   offer: circuitRequest,

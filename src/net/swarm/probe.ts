@@ -9,7 +9,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
-import { bytes, count, list, optional, struct, text } from '../../base/schema.ts'
+import { bytes, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import { WIRE_VERSIONS } from '../frame.ts'
 import type { VersionRange } from './handshake.ts'
 import type { SecretStream } from './hyperswarm-types.ts'
@@ -17,25 +17,14 @@ import { Lane } from './lane.ts'
 import type { SwarmOptions } from './swarm-options.ts'
 
 /** What a node tells those who know the cluster secret. A handshake reveals no less. */
-interface Description {
-  readonly cluster: string
+interface Description extends Infer<typeof descriptionSchema> {}
+const descriptionSchema = struct({
+  cluster: text(256),
   /** The node's system time, as Unix time. */
-  readonly wallMs: number
+  wallMs: count,
   /** See `SwarmOptions.greeting`. Its format depends on the wire version. */
-  readonly greeting: Bytes
-}
-
-interface Reply extends VersionRange {
-  /** Empty, like `description`, if the request proved no secret. */
-  readonly proofs: readonly Bytes[]
-  readonly description: Description | undefined
-}
-
-export interface ProbeAnswer {
-  readonly versions: VersionRange
-  /** Undefined if the two sides have no secret in common. */
-  readonly description: Description | undefined
-}
+  greeting: bytes(1024 * 1024),
+})
 
 /** The probes that a node serves at a time. */
 export const MAX_PROBES = 16
@@ -43,14 +32,21 @@ const TIMEOUT_MS = 5_000
 const MAX_SECRETS = 8
 
 export const probeRequest = list(bytes(32), MAX_SECRETS)
-export const probeReply = struct<Reply>({
+
+interface Reply extends Infer<typeof probeReply> {}
+export const probeReply = struct({
   min: count,
   max: count,
+  /** Empty, like `description`, if the request proved no secret. */
   proofs: probeRequest,
-  description: optional(
-    struct<Description>({ cluster: text(256), wallMs: count, greeting: bytes(1024 * 1024) }),
-  ),
+  description: optional(descriptionSchema),
 })
+
+export interface ProbeAnswer {
+  readonly versions: VersionRange
+  /** Undefined if the two sides have no secret in common. */
+  readonly description: Description | undefined
+}
 
 type Step = 'request' | 'reply'
 

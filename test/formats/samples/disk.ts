@@ -21,7 +21,7 @@ import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import type { EventualState } from '../../../src/core/flaredb/eventual/types.ts'
 import { type RegionDescriptor, regionId } from '../../../src/core/flaredb/region/types.ts'
-import { roster as rosterSchema } from '../../../src/core/membership/schemas.ts'
+import { roster as rosterSchema } from '../../../src/core/membership/roster.ts'
 import { publicKeyOf } from '../../../src/net/swarm/node-identity.ts'
 import { ClientUrlStore } from '../../../src/node/cluster/client-urls.ts'
 import {

@@ -16,11 +16,11 @@ import type {
   LeaseEvent,
   VersionWrite,
 } from '../../../core/chainfire/kv/types.ts'
+import type { AppliedRevision } from '../../../core/chainfire/watch/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Task } from '../../../runtime/index.ts'
 import { announcementOf, commandOf, decodeCommands, originOf } from '../command.ts'
 import { kvOps } from '../rows.ts'
-import type { AppliedRevision } from '../watch-hub/schemas.ts'
 import type { Compactor } from './compactor.ts'
 import type { CorruptionCheck } from './corruption-check.ts'
 import type { Membership } from './membership.ts'

@@ -4,10 +4,10 @@
  */
 
 import type { LeaseEvent, LeaseRecord } from '../../../core/chainfire/kv/types.ts'
+import type { AppliedRevision } from '../../../core/chainfire/watch/types.ts'
 import { type ActorRef, formatAddress } from '../../../runtime/index.ts'
 import { type LeaseExpirerProtocol, leaseExpirerActor } from '../lease-expirer/protocol.ts'
 import { type WatchHubProtocol, watchHubActor } from '../watch-hub/protocol.ts'
-import type { AppliedRevision } from '../watch-hub/schemas.ts'
 import type { GroupHandlers, Leadership, LeadershipProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
 

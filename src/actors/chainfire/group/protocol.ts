@@ -1,5 +1,6 @@
 /** The messages of the actor that runs one member of a Chainfire Raft group. */
 
+import { nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
 import {
   bool,
   bytes,
@@ -10,24 +11,11 @@ import {
   list,
   oneOf,
   optional,
-  type Schema,
   struct,
   text,
   union,
 } from '../../../base/schema.ts'
-import type { GroupStep, GroupView } from '../../../core/membership/group-plan.ts'
-import {
-  actorRef,
-  declareActor,
-  type Handlers,
-  type MessageOf,
-  message,
-  nodeNameSchema as node,
-  request,
-} from '../../../runtime/index.ts'
-import { livenessProtocol } from '../../failure-detector/protocol.ts'
-import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
-import { peer } from '../../raft-peer/schemas.ts'
+import { result } from '../../../core/chainfire/kv/results.ts'
 import {
   alarms,
   alarmType,
@@ -35,16 +23,30 @@ import {
   header,
   key,
   keyValue,
-  kvFailure,
   leaseOwner,
   MAX_ALARMS,
   rangeRequest,
-  rejectionReason,
-  result,
-  revisionId,
   txnRequest,
-  watchEvent,
-} from '../schemas.ts'
+} from '../../../core/chainfire/kv/types.ts'
+import { revisionId } from '../../../core/chainfire/mvcc/key-index.ts'
+import { watchEvent } from '../../../core/chainfire/watch/types.ts'
+import {
+  announcement,
+  groupStep,
+  groupView,
+  MAX_GROUP_PEERS as MAX_MEMBERS,
+} from '../../../core/membership/group-plan.ts'
+import {
+  actorRef,
+  declareActor,
+  type Handlers,
+  type MessageOf,
+  message,
+  request,
+} from '../../../runtime/index.ts'
+import { livenessProtocol } from '../../failure-detector/protocol.ts'
+import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
+import { kvFailure, rejectionReason } from '../schemas.ts'
 
 /** The deadline of `hash` and `defragment`, which take as long as reading all data. */
 export const MAINTENANCE_TIMEOUT_MS = 30 * 60_000
@@ -53,7 +55,6 @@ const MAX_FORWARDED_ENTRIES = 1 << 16
 const MAX_UNAPPLIED_ENTRIES = 1 << 22
 const MAX_BATCH_COMMANDS = 1024
 const MAX_NODES = 64
-const MAX_MEMBERS = 4096
 const MAX_PAGE_PAIRS = 1 << 16
 /** Of a transaction with all nested ones. The size of a command bounds them. */
 const MAX_OPERATIONS = 1 << 20
@@ -138,34 +139,7 @@ export const RECOVERING_STATUS: GroupStatus = {
   isImporting: false,
 }
 
-const announcement = { peer, node, incarnation }
 const announcements = list(struct(announcement), MAX_MEMBERS)
-
-const groupView: Schema<GroupView> = struct({
-  leader: peer,
-  configurationIndex: count,
-  isChanging: bool,
-  commit: count,
-  peers: list(
-    struct({
-      ...announcement,
-      role: oneOf('voter', 'learner', 'none'),
-      replication: oneOf('unreachable', 'snapshot', 'behind', 'current'),
-      match: count,
-    }),
-    MAX_MEMBERS,
-  ),
-})
-
-const groupStep: Schema<GroupStep> = union('type', {
-  announce: struct(announcement),
-  'add-learner': struct({ peer }),
-  promote: struct({ peer }),
-  demote: struct({ peer }),
-  swap: struct({ peer, successor: peer }),
-  remove: struct({ peer }),
-  transfer: struct({ peer }),
-})
 
 /** Why Raft refused the request, if it did. */
 const raftOutcome = struct({ rejection: optional(text(200)) })

@@ -17,10 +17,10 @@ import {
   withTotals,
 } from '../../../core/chainfire/kv/results.ts'
 import { Budget, COST, type Sliced } from '../../../core/chainfire/kv/slices.ts'
-import type { KeyValue, KvError } from '../../../core/chainfire/kv/types.ts'
+import type { KeyValue, KvError, RevisionHeader } from '../../../core/chainfire/kv/types.ts'
 import type { ReadIo } from '../../../core/chainfire/kv/view.ts'
 import type { Caller, SenderOf, Task } from '../../../runtime/index.ts'
-import { type KvFailure, type RejectionReason, type RevisionHeader, refused } from '../schemas.ts'
+import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
 import { endOfPage, groupByRow } from './pages.ts'
 import type { Answer, GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'

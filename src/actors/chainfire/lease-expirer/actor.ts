@@ -12,7 +12,7 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import type { Command, LeaseEvent } from '../../../core/chainfire/kv/types.ts'
+import type { Command, LeaseEvent, RevisionHeader } from '../../../core/chainfire/kv/types.ts'
 import { LeaseClock, type LeaseEffect } from '../../../core/chainfire/lease/clock.ts'
 import { ServingTime } from '../../../core/chainfire/lease/serving-time.ts'
 import {
@@ -35,7 +35,7 @@ import {
 import type { GroupLimits, NodeActorOptions } from '../../options.ts'
 import { encodeCommand } from '../command.ts'
 import { type GroupProtocol, groupActor } from '../group/protocol.ts'
-import type { RejectionReason, RevisionHeader } from '../schemas.ts'
+import type { RejectionReason } from '../schemas.ts'
 import { Listings } from './listings.ts'
 import {
   type LeaseExpirerProtocol,

@@ -3,11 +3,10 @@
  * A result of several pages is kept until its callers have fetched them, or have given up.
  */
 
-import type { LeaseRecord } from '../../../core/chainfire/kv/types.ts'
+import type { LeaseRecord, RevisionHeader } from '../../../core/chainfire/kv/types.ts'
 import type { LeaseClock } from '../../../core/chainfire/lease/clock.ts'
 import type { Context, SenderOf, Task } from '../../../runtime/index.ts'
 import type { GroupLimits } from '../../options.ts'
-import type { RevisionHeader } from '../schemas.ts'
 import type { LeaseExpirerProtocol, ListCursor } from './protocol.ts'
 
 type ListCaller = SenderOf<LeaseExpirerProtocol, 'list'>

@@ -1,38 +1,12 @@
 /** Messages accepted by a group's lease expirer. */
 
-import {
-  bool,
-  count,
-  type Infer,
-  id,
-  int,
-  list,
-  optional,
-  type Schema,
-  struct,
-  union,
-} from '../../../base/schema.ts'
-import type { LeaseEvent, LeaseRecord } from '../../../core/chainfire/kv/types.ts'
+import { bool, count, type Infer, id, int, list, optional, struct } from '../../../base/schema.ts'
+import { header, leaseEvent, leaseOwner, leaseRecord } from '../../../core/chainfire/kv/types.ts'
 import { declareActor, message, request } from '../../../runtime/index.ts'
 import { leadershipProtocol } from '../group/protocol.ts'
-import { header, leaseOwner, rejectionReason } from '../schemas.ts'
+import { rejectionReason } from '../schemas.ts'
 
 const MAX_LEASES = 1 << 22
-
-const leaseRecord: Schema<LeaseRecord> = struct({
-  id,
-  grantIndex: count,
-  ttl: count,
-  remaining: count,
-  owner: leaseOwner,
-})
-
-const leaseEvent: Schema<LeaseEvent> = union('type', {
-  granted: struct({ lease: leaseRecord }),
-  revoked: struct({ id }),
-  checkpointed: struct({ id, remaining: count }),
-  import: struct({ isRunning: bool }),
-})
 
 /** If `owner` is set, a lease with another owner counts as missing. */
 const leaseRenewal = struct({ id, owner: optional(leaseOwner) })

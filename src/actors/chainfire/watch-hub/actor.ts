@@ -4,6 +4,7 @@
  */
 
 import { type HubEffect, WatchHub } from '../../../core/chainfire/watch/hub.ts'
+import type { AppliedRevision } from '../../../core/chainfire/watch/types.ts'
 import {
   type Actor,
   type ActorDefinition,
@@ -17,7 +18,6 @@ import type { NodeActorOptions } from '../../options.ts'
 import { groupActor } from '../group/protocol.ts'
 import { type WatchServerProtocol, watchServerActor } from '../watch-server/protocol.ts'
 import { type WatchHubProtocol, watchHubActor } from './protocol.ts'
-import type { AppliedRevision } from './schemas.ts'
 
 export function defineWatchHub({
   groups,

@@ -1,8 +1,8 @@
 /** Messages accepted by a group's watch hub. */
 
 import { bool, count } from '../../../base/schema.ts'
+import { appliedRevisions, watchStatus } from '../../../core/chainfire/watch/types.ts'
 import { declareActor, message } from '../../../runtime/index.ts'
-import { appliedRevisions, watchStatus } from './schemas.ts'
 
 export const watchHubProtocol = {
   /**

@@ -15,43 +15,20 @@ import {
   int,
   list,
   optional,
-  type Schema,
   struct,
   text,
 } from '../../../base/schema.ts'
-import type { WatchCreate, WatchResponse } from '../../../core/chainfire/watch/types.ts'
+import {
+  appliedRevisions,
+  MAX_EVENTS,
+  watchCreate,
+  watchPosition,
+  watchResponse,
+  watchStatus,
+} from '../../../core/chainfire/watch/types.ts'
 import { declareActor, message } from '../../../runtime/index.ts'
-import { header, key, revisionId, watchEvent } from '../schemas.ts'
-import { appliedRevisions, MAX_EVENTS, watchStatus } from '../watch-hub/schemas.ts'
 
 const MAX_STREAMS = 1 << 16
-
-const watchCreate: Schema<WatchCreate> = struct({
-  key,
-  rangeEnd: key,
-  startRevision: int,
-  progressNotify: bool,
-  noPut: bool,
-  noDelete: bool,
-  prevKv: bool,
-  watchId: int,
-  fragment: bool,
-})
-
-const watchResponse: Schema<WatchResponse> = struct({
-  header,
-  watchId: int,
-  created: bool,
-  canceled: bool,
-  compactRevision: int,
-  cancelReason: text(1000),
-  partial: bool,
-  fragment: bool,
-  events: list(watchEvent, MAX_EVENTS),
-  bytes: count,
-})
-
-const watchPosition = struct({ next: revisionId, partialBytes: count })
 
 const streamState = struct({
   stream: count,

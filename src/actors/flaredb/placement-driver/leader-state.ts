@@ -14,24 +14,23 @@ import type {
   RegionId,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
-import type {
-  ActorRef,
-  Caller,
-  Context,
-  MessageOf,
-  Protocol,
-  RequestKind,
-  ResultOf,
-  SenderOf,
+import {
+  type ActorRef,
+  type Caller,
+  type Context,
+  type MessageOf,
+  type Protocol,
+  type RequestKind,
+  type ResultOf,
+  ScopedContext,
+  type SenderOf,
 } from '../../../runtime/index.ts'
-import { ScopedContext } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { systemClient } from '../../chainfire/system/requests.ts'
 import { type RegionStatus, regionActor } from '../region/protocol.ts'
 import { oracleActor } from '../timestamp-oracle/protocol.ts'
 import { StateWriter } from './persistence.ts'
-import type { DriverRequests } from './protocol.ts'
-import type { DriverError } from './schemas.ts'
+import type { DriverError, DriverRequests } from './protocol.ts'
 
 const ASK_TIMEOUT_MS = 2000
 

@@ -1,6 +1,7 @@
 /** A leading placement driver: routes requests to its components, and runs their periodic work. */
 
 import { allocateSplitIds } from '../../../core/flaredb/placement/id-allocator.ts'
+import { MAX_SPLIT_PARTS } from '../../../core/flaredb/region/types.ts'
 import {
   type CallerOf,
   dispatch,
@@ -9,7 +10,6 @@ import {
   type Timer,
 } from '../../../runtime/index.ts'
 import { LeadershipCheck } from '../../chainfire/system/group.ts'
-import { MAX_SPLIT_PARTS } from '../schemas.ts'
 import { Admin } from './admin.ts'
 import { StoreHeartbeats } from './heartbeats.ts'
 import {

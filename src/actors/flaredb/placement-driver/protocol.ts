@@ -3,10 +3,12 @@
  * which forwards to the leader if necessary. Every request may be rejected with a `DriverError`.
  */
 
+import { nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
 import {
   bool,
   count,
   type Fields,
+  type Infer,
   list,
   nothing,
   oneOf,
@@ -14,27 +16,10 @@ import {
   type Schema,
   struct,
 } from '../../../base/schema.ts'
-import { declareActor, nodeNameSchema as node, request } from '../../../runtime/index.ts'
-import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
-import { peer } from '../../raft-peer/schemas.ts'
 import {
-  descriptor,
-  epoch,
-  key,
-  MAX_SPLIT_PARTS,
-  namespace as namespaceId,
-  quota,
-  region,
-  routedRegion,
-  splitIds,
-  timestamp,
-} from '../schemas.ts'
-import {
-  driverError,
+  description,
   MAX_LABELS,
-  mode,
   name,
-  namespace,
   namespaceView,
   regionAction,
   regionReport,
@@ -44,7 +29,46 @@ import {
   storeLoad,
   storeState,
   storeView,
-} from './schemas.ts'
+} from '../../../core/flaredb/placement/types.ts'
+import { quota } from '../../../core/flaredb/region/limits.ts'
+import {
+  descriptor,
+  epoch,
+  key,
+  MAX_SPLIT_PARTS,
+  mode,
+  namespaceSchema as namespace,
+  namespace as namespaceId,
+  region,
+  routedRegion,
+  splitIds,
+  timestampSchema as timestamp,
+} from '../../../core/flaredb/region/types.ts'
+import { declareActor, request } from '../../../runtime/index.ts'
+import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
+
+/** Why a request was rejected. Only after `undetermined` may it have taken effect. */
+const driverError = struct({
+  reason: oneOf(
+    // There is no reachable leader, or it is not ready yet. Retry.
+    'no-leader',
+    'not-found',
+    'exists',
+    'invalid',
+    // The request has an old region epoch, or is from a store that was removed.
+    'stale',
+    // The store has since registered with another data directory.
+    'replaced',
+    // Another operation is in progress, or a limit has been reached.
+    'busy',
+    'undetermined',
+  ),
+  /** An explanation for the user. */
+  text: description,
+  /** With `no-leader`: the last known leader. */
+  leader: optional(node),
+})
+export type DriverError = Infer<typeof driverError>
 
 /** Callers page through longer lists, and stores spread them over several heartbeats. */
 export const MAX_REGIONS_PER_MESSAGE = 1024

@@ -1,9 +1,9 @@
 /** The messages of a shard's region supervisor. */
 
 import { list, oneOf } from '../../../base/schema.ts'
+import { region } from '../../../core/flaredb/region/types.ts'
 import { declareActor, message } from '../../../runtime/index.ts'
 import { resubscribeProtocol } from '../../failure-detector/protocol.ts'
-import { region } from '../schemas.ts'
 import { MAX_STORE_REGIONS } from '../store/protocol.ts'
 
 export const regionSupervisorProtocol = {

@@ -18,13 +18,12 @@ import type {
   RegionCommand,
   RegionEpoch,
   RegionError,
+  RegionWriteError,
   Timestamp,
 } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
-import type { Caller, Timer } from '../../../runtime/index.ts'
-import { MAX_ENTRY_BYTES } from '../../../runtime/index.ts'
+import { type Caller, MAX_ENTRY_BYTES, type Timer } from '../../../runtime/index.ts'
 import { readVersionRow } from '../rows/region.ts'
-import type { RegionWriteError } from '../schemas.ts'
 import type { Admission } from './admission.ts'
 import type { Leadership } from './leadership.ts'
 import { encodeRegionEntry } from './log-entry.ts'

@@ -14,26 +14,16 @@
 import { ByteReader, ByteWriter } from '../../../base/binary.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import {
-  count,
-  encodeChecked,
-  list,
-  MalformedMessage,
-  oneOf,
-  type Schema,
-  struct,
-  union,
-} from '../../../base/schema.ts'
+import { encodeChecked, MalformedMessage } from '../../../base/schema.ts'
 import { Slab } from '../../../base/slab.ts'
-import type {
-  DataEntry,
-  RegionEntry,
-  SessionResult,
-  Size,
+import {
+  adminEntry,
+  type DataEntry,
+  type RegionEntry,
+  type SessionResult,
 } from '../../../core/flaredb/region/entry.ts'
 import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import { timestamp } from '../../../core/flaredb/region/types.ts'
-import { mode } from '../placement-driver/schemas.ts'
 import {
   lockPayloadBytes,
   readLockPayload,
@@ -42,20 +32,11 @@ import {
   writeLockPayload,
   writeVersionPayload,
 } from '../rows/payloads.ts'
-import {
-  descriptor,
-  epoch,
-  key,
-  regionPeer,
-  splitIds,
-  timestamp as timestampSchema,
-} from '../schemas.ts'
 
 const VERSION = 1
 const DATA = 0
 const ADMIN = 1
 const HEADER_BYTES = 2
-const MAX_SPLIT_PARTS = 256
 
 const HAS_RESULTS = 0x01
 const HAS_SAFE_POINT = 0x02
@@ -69,35 +50,6 @@ const FREED_BYTES = 16
 const ROWS = ['version', 'drop', 'lock', 'unlock', 'converted'] as const
 /** The kind and the key length. */
 const ROW_MIN_BYTES = 5
-
-type AdminEntry = Exclude<RegionEntry, DataEntry>
-
-const size: Schema<Size> = struct({ rows: count, bytes: count })
-const adminEntry: Schema<AdminEntry> = union('type', {
-  split: struct({
-    epoch,
-    driverEpoch: count,
-    keys: list(key, MAX_SPLIT_PARTS),
-    children: list(splitIds, MAX_SPLIT_PARTS),
-    sizes: list(size, MAX_SPLIT_PARTS),
-  }),
-  announce: struct({ epoch, driverEpoch: count, peer: regionPeer }),
-  driver: struct({ driverEpoch: count }),
-  digest: struct({ version: count, ts: timestampSchema }),
-  'prepare-merge': struct({ epoch, driverEpoch: count, target: descriptor }),
-  'commit-merge': struct({ epoch, driverEpoch: count, source: descriptor }),
-  'refuse-merge': struct({ epoch, driverEpoch: count }),
-  'rollback-merge': struct({ epoch, driverEpoch: count }),
-  mode: struct({
-    version: count,
-    driverEpoch: count,
-    step: oneOf('seal', 'unseal', 'convert', 'switch'),
-    mode,
-    modeEpoch: count,
-    ts: timestampSchema,
-    size,
-  }),
-})
 
 /** Entries share a lifetime: they are retained while in the log's in-memory tail. */
 const slab = new Slab()

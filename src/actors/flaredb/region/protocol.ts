@@ -5,6 +5,7 @@
  * requests with `not-ready` while it recovers and with `not-here` once it is being destroyed.
  */
 
+import { nodeNameSchema, peerIdSchema as peer } from '../../../base/ids.ts'
 import {
   bool,
   count,
@@ -18,37 +19,29 @@ import {
   text,
   union,
 } from '../../../base/schema.ts'
-import type { ReplicaStatus } from '../../../core/flaredb/placement/recovery.ts'
-import {
-  declareActor,
-  type MessageOf,
-  message,
-  nodeNameSchema,
-  request,
-} from '../../../runtime/index.ts'
-import { durableRequests } from '../../durable/protocol.ts'
-import { livenessProtocol } from '../../failure-detector/protocol.ts'
-import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
-import { peer } from '../../raft-peer/schemas.ts'
+import { eventualStatus, regionMode } from '../../../core/flaredb/eventual/types.ts'
+import { replicaStatus } from '../../../core/flaredb/placement/recovery.ts'
+import { quota } from '../../../core/flaredb/region/limits.ts'
 import {
   changesRequest,
   commandResult,
   descriptor,
   epoch,
-  eventualStatus,
   incarnation,
   lockWait,
   MAX_PEERS,
   operatorStep,
   queryResult,
-  quota,
   regionCommand,
   regionError,
-  regionMode,
   regionQuery,
-  timestamp,
+  timestampSchema as timestamp,
   writeError,
-} from '../schemas.ts'
+} from '../../../core/flaredb/region/types.ts'
+import { declareActor, type MessageOf, message, request } from '../../../runtime/index.ts'
+import { durableRequests } from '../../durable/protocol.ts'
+import { livenessProtocol } from '../../failure-detector/protocol.ts'
+import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
 
 /** Client requests to the leader of a strong region. */
@@ -119,17 +112,6 @@ const digestResult = union('status', {
 })
 
 export type DigestResult = Infer<typeof digestResult>
-
-const replicaStatus = struct<ReplicaStatus>({
-  descriptor,
-  peer,
-  voters: list(peer, MAX_PEERS),
-  outgoing: list(peer, MAX_PEERS),
-  commit: count,
-  lastIndex: count,
-  mode: regionMode,
-  synced: bool,
-})
 
 /** Administrative requests that share the region error. */
 export const regionAdminProtocol = {

@@ -9,11 +9,11 @@
 import { assert } from '../../../base/assert.ts'
 import { type Bytes, compareBytes, getUint64, prefixEnd, putUint64 } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { bool, count, type Schema, struct } from '../../../base/schema.ts'
-import type {
-  EventualRow,
-  EventualState,
-  HybridTimestamp,
+import {
+  type EventualRow,
+  type EventualState,
+  eventualState,
+  type HybridTimestamp,
 } from '../../../core/flaredb/eventual/types.ts'
 import type { Range } from '../../../core/flaredb/region/descriptor.ts'
 import type { NamespaceId } from '../../../core/flaredb/region/types.ts'
@@ -156,20 +156,12 @@ function getUint48(buffer: Bytes, offset: number): number {
 const malformed = (key: Bytes): CorruptRecord =>
   new CorruptRecord(`malformed record under ${formatKey(key)}`)
 
-const stateSchema: Schema<EventualState> = struct({
-  boundMs: count,
-  synced: bool,
-  repairedAtMs: count,
-  oldestDeletionMs: count,
-  size: struct({ rows: count, bytes: count }),
-})
-
 export function putEventualState(keys: GroupKeys, state: EventualState): StoreOp {
   const key = eventualStateKey(keys)
-  return { type: 'put', key, value: sealRecord(key, pack(stateSchema.encode(state))) }
+  return { type: 'put', key, value: sealRecord(key, pack(eventualState.encode(state))) }
 }
 
 export function readEventualState(keys: GroupKeys, record: Uint8Array): EventualState {
   const key = eventualStateKey(keys)
-  return decodeOrCorrupt(key, () => stateSchema.decode(unpack(openRecord(key, record))))
+  return decodeOrCorrupt(key, () => eventualState.decode(unpack(openRecord(key, record))))
 }

@@ -12,22 +12,15 @@ import {
   putUint64,
 } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import {
-  count,
-  extensible,
-  list,
-  optional,
-  pair,
-  type Schema,
-  struct,
-} from '../../../base/schema.ts'
+import { extensible, list, optional, type Schema, struct } from '../../../base/schema.ts'
 import { timestampOfVersion } from '../../../core/flaredb/eventual/hybrid-clock.ts'
-import { type RegionMode, STRONG } from '../../../core/flaredb/eventual/types.ts'
-import type {
-  ReplicaChanges,
-  ReplicaMeta,
-  SessionChanges,
-  SessionRecord,
+import { type RegionMode, regionMode, STRONG } from '../../../core/flaredb/eventual/types.ts'
+import {
+  type ReplicaChanges,
+  type ReplicaMeta,
+  type SessionChanges,
+  type SessionRecord,
+  sessionSchema,
 } from '../../../core/flaredb/region/replica-state.ts'
 import type {
   ConvertedRow,
@@ -35,7 +28,12 @@ import type {
   RegionWrite,
   VersionRow,
 } from '../../../core/flaredb/region/rows.ts'
-import { timestamp } from '../../../core/flaredb/region/types.ts'
+import {
+  descriptor,
+  regionPeer,
+  timestamp,
+  timestampSchema,
+} from '../../../core/flaredb/region/types.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import {
   allocateRecord,
@@ -46,7 +44,6 @@ import {
   sealRecord,
 } from '../../../storage/record.ts'
 import type { Row, StoreOp } from '../../../storage/store.ts'
-import { descriptor, regionMode, regionPeer, timestamp as timestampSchema } from '../schemas.ts'
 import { EventualKeys, eventualRow } from './eventual.ts'
 import {
   descriptorKey,
@@ -77,7 +74,6 @@ const orStrong = (schema: Schema<RegionMode>): Schema<RegionMode> => ({
 })
 
 const MAX_ANNOUNCED = 64
-const MAX_SESSION_RESULTS = 1 << 12
 const APPLIED_BYTES = 64
 
 const descriptorStateSchema: Schema<DescriptorState> = extensible(
@@ -90,12 +86,6 @@ const descriptorStateSchema: Schema<DescriptorState> = extensible(
     conversionTs: optional(timestampSchema),
   }),
 )
-const sessionSchema: Schema<SessionRecord> = struct({
-  session: timestampSchema,
-  usedAt: count,
-  ackedBelow: count,
-  results: list(pair(count, timestampSchema), MAX_SESSION_RESULTS),
-})
 
 /** Encodes one write of a log entry. */
 export function regionOp(keys: NamespaceKeys, write: RegionWrite): StoreOp {

@@ -1,15 +1,18 @@
 /** A store's node-local records of its regions: peer markers and pending split children. */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { PeerId } from '../../../base/ids.ts'
+import { type PeerId, peerIdSchema as peer } from '../../../base/ids.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
 import { bool, extensible, list, optional, type Schema, struct } from '../../../base/schema.ts'
-import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
+import {
+  descriptor,
+  type RegionDescriptor,
+  type RegionId,
+  region,
+} from '../../../core/flaredb/region/types.ts'
 import { nodeKey, nodeRange } from '../../../storage/keyspace.ts'
 import { openRecord, sealRecord } from '../../../storage/record.ts'
 import type { KeyRange, Row, StoreOp } from '../../../storage/store.ts'
-import { peer } from '../../raft-peer/schemas.ts'
-import { descriptor, region } from '../schemas.ts'
 import { decodeOrCorrupt } from './payloads.ts'
 
 /**

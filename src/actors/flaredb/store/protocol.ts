@@ -1,5 +1,6 @@
 /** The messages of a node's store actor. Each request is idempotent. */
 
+import { peerIdSchema as peer } from '../../../base/ids.ts'
 import {
   bool,
   count,
@@ -10,16 +11,15 @@ import {
   struct,
   text,
 } from '../../../base/schema.ts'
-import { declareActor, type MessageOf, message, request } from '../../../runtime/index.ts'
-import { peer } from '../../raft-peer/schemas.ts'
+import { regionMode } from '../../../core/flaredb/eventual/types.ts'
 import {
   descriptor,
   MAX_SPLIT_PARTS,
   namespace,
   region,
-  regionMode,
-  timestamp,
-} from '../schemas.ts'
+  timestampSchema as timestamp,
+} from '../../../core/flaredb/region/types.ts'
+import { declareActor, type MessageOf, message, request } from '../../../runtime/index.ts'
 
 /** The most regions that one store can list. */
 export const MAX_STORE_REGIONS = 1 << 20

@@ -4,9 +4,9 @@
  */
 
 import { count, oneOf, struct } from '../../../base/schema.ts'
+import { timestampSchema as timestamp } from '../../../core/flaredb/region/types.ts'
 import { declareActor, request } from '../../../runtime/index.ts'
 import { leadershipProtocol } from '../../chainfire/group/protocol.ts'
-import { timestamp } from '../schemas.ts'
 
 export const oracleProtocol = {
   ...leadershipProtocol,

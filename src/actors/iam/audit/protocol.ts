@@ -1,21 +1,12 @@
 /** Requests accepted by a node's audit log. Callers may be on any node. */
 
-import { count, list, oneOf, optional, pair, struct, text } from '../../../base/schema.ts'
-import type { AuditFilter, AuditPage } from '../../../core/iam/audit/record.ts'
+import { count, list, oneOf, optional, pair, struct } from '../../../base/schema.ts'
+import { type AuditPage, auditFilter as filter } from '../../../core/iam/audit/record.ts'
 import { declareActor, request } from '../../../runtime/index.ts'
 import { auditRecord } from './schemas.ts'
 
 export const MAX_APPEND_RECORDS = 1024
 export const MAX_PAGE_RECORDS = 1000
-
-const filter = struct<AuditFilter>({
-  fromMs: optional(count),
-  toMs: optional(count),
-  kind: optional(oneOf('authn', 'authz', 'token', 'admin', 'audit')),
-  principal: optional(text(256)),
-  action: optional(text(256)),
-  outcome: optional(oneOf('allowed', 'denied', 'failed')),
-})
 
 const auditProtocol = {
   /** Appends all records or none. Replies with the last sequence number once they are durable. */

@@ -6,6 +6,7 @@ import {
   bytes,
   count,
   extensible,
+  type Infer,
   list,
   MalformedMessage,
   oneOf,
@@ -15,7 +16,7 @@ import {
   struct,
   text,
 } from '../../../base/schema.ts'
-import type { ChainHead, Checkpoint } from '../../../core/iam/audit/chain.ts'
+import type { Checkpoint } from '../../../core/iam/audit/chain.ts'
 import type { AuditRecord } from '../../../core/iam/audit/record.ts'
 import type { PrincipalRef, ResourceRef, Scalar } from '../../../core/iam/types.ts'
 
@@ -126,13 +127,15 @@ function truncate(value: unknown): unknown {
 const auditRecordCodec: RecordCodec<AuditRecord> = recordCodec(auditRecord)
 
 /** The head of a node's chain. */
-export interface ChainState extends ChainHead {
-  readonly chain: string
-  /** The approximate size of the stored links. */
-  readonly bytes: number
-}
-export const chainStateCodec: RecordCodec<ChainState> = recordCodec(
-  struct({ chain: auditText, seq: count, hash, bytes: count }),
+export interface ChainState extends Infer<typeof chainStateCodec> {}
+export const chainStateCodec = recordCodec(
+  struct({
+    chain: auditText,
+    seq: count,
+    hash,
+    /** The approximate size of the stored links. */
+    bytes: count,
+  }),
 )
 
 /** The keys of published checkpoints in the system group. */
@@ -153,13 +156,8 @@ export const checkpointCodec: RecordCodec<Checkpoint> = recordCodec(checkpoint)
 /**
  * A node's checkpoint of the administrative chain, and the system group's revision at that point.
  */
-export interface Countersignature {
-  readonly checkpoint: Checkpoint
-  readonly revision: number
-}
-export const countersignatureCodec: RecordCodec<Countersignature> = recordCodec(
-  struct({ checkpoint, revision: count }),
-)
+export interface Countersignature extends Infer<typeof countersignatureCodec> {}
+export const countersignatureCodec = recordCodec(struct({ checkpoint, revision: count }))
 
 /** Converts between a record and a link's body. Decoding throws `MalformedMessage`. */
 export const encodeAuditRecord = (record: AuditRecord): Bytes => auditRecordCodec.encode(record)

@@ -1,9 +1,8 @@
 /** The messages of the actor that limits how many snapshots a node sends at once. */
 
-import type { NodeName } from '../../../base/ids.ts'
+import { groupIdSchema as group, type NodeName, peerIdSchema as peer } from '../../../base/ids.ts'
 import { bool } from '../../../base/schema.ts'
 import { declareActor, message, request } from '../../../runtime/index.ts'
-import { group, peer } from '../schemas.ts'
 
 /** A group sends at most one snapshot at a time to each peer. */
 const transfer = { group, to: peer }

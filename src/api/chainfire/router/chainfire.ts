@@ -7,7 +7,7 @@
 
 import type { PairSink } from '../../../actors/chainfire/group/answers.ts'
 import type { GroupStatus } from '../../../actors/chainfire/group/protocol.ts'
-import type { RejectionReason, RevisionHeader } from '../../../actors/chainfire/schemas.ts'
+import type { RejectionReason } from '../../../actors/chainfire/schemas.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import type {
@@ -17,6 +17,7 @@ import type {
   KvError,
   RangeRequest,
   RangeResponse,
+  RevisionHeader,
   TxnRequest,
   TxnResponse,
 } from '../../../core/chainfire/kv/types.ts'

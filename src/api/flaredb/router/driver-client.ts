@@ -2,12 +2,12 @@
 
 import { SYSTEM } from '../../../actors/chainfire/system/group.ts'
 import {
+  type DriverError,
   type DriverProtocol,
   type DriverRequests,
   driverActor,
   driverRequests,
 } from '../../../actors/flaredb/placement-driver/protocol.ts'
-import type { DriverError } from '../../../actors/flaredb/placement-driver/schemas.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { encodeChecked, MalformedMessage, type Schema } from '../../../base/schema.ts'
 import type {

@@ -9,13 +9,13 @@ import {
   type RegionProtocol,
   regionActor,
 } from '../../../actors/flaredb/region/protocol.ts'
-import type { RegionWriteError } from '../../../actors/flaredb/schemas.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import type {
   CommandResult,
   LockWait,
   RegionCommand,
   RegionPeer,
+  RegionWriteError,
   RoutedRegion,
 } from '../../../core/flaredb/region/types.ts'
 import type { AskFailure, ExternalCaller, ReplyOf } from '../../../runtime/index.ts'

@@ -5,68 +5,25 @@
 import { CACHED_RECORDS, type RowWrite, UNCACHED_RECORDS } from '../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import { type RecordCodec, recordCodec } from '../../../base/record-codec.ts'
+import { bytes, count, type Infer, struct, text } from '../../../base/schema.ts'
 import {
-  bytes,
-  count,
-  list,
-  oneOf,
-  optional,
-  type Schema,
-  struct,
-  text,
-} from '../../../base/schema.ts'
-import type {
-  TokenChange,
-  TokenRecordKind,
-  TokenRecordTypes,
+  credential,
+  issuer,
+  keyring,
+  revokeAll,
+  revoked,
+  type TokenChange,
+  type TokenRecordKind,
+  type TokenRecordTypes,
 } from '../../../core/iam/token/records.ts'
-import type { Session } from '../../../core/iam/token/session.ts'
-import type { PrincipalRef } from '../../../core/iam/types.ts'
+import { type Session, sessionSchema } from '../../../core/iam/token/session.ts'
 
-const name = text(512)
-const longText = text(4_096)
-const principal: Schema<PrincipalRef> = struct({
-  kind: oneOf('user', 'service-account', 'group', 'federated'),
-  id: name,
-})
-
-/**
- * A `cut` record stores a subject's revocation epoch. A credential's `proof` is the hash of its API
- * key, or its public key.
- */
 const CODECS: { readonly [K in TokenRecordKind]: RecordCodec<TokenRecordTypes[K]> } = {
-  keyring: recordCodec(
-    struct({
-      roots: list(struct({ secret: name, sealed: bytes(256) }), 16),
-      keys: list(
-        struct({ kid: name, signsFromMs: count, publicX: text(64), sealed: bytes(256) }),
-        16,
-      ),
-    }),
-  ),
-  credential: recordCodec(
-    struct({
-      kind: oneOf('api-key', 'key-pair'),
-      principal,
-      label: name,
-      proof: bytes(64),
-      scope: longText,
-      createdMs: count,
-      epoch: count,
-      expiresMs: count,
-    }),
-  ),
-  issuer: recordCodec(
-    struct({
-      issuer: name,
-      audience: name,
-      subjectClaim: name,
-      required: list(struct({ claim: name, values: list(name, 64) }), 16),
-      origins: list(name, 16),
-    }),
-  ),
-  revoked: recordCodec(struct({ untilMs: count })),
-  cut: recordCodec(struct({ untilMs: count })),
+  keyring: recordCodec(keyring),
+  credential: recordCodec(credential),
+  issuer: recordCodec(issuer),
+  revoked: recordCodec(revoked),
+  cut: recordCodec(revokeAll),
 }
 
 /** The ID of the only key ring. */
@@ -110,32 +67,19 @@ export const SESSIONS = {
 
 export const sessionKey = (id: string): string => SESSIONS.from + id
 
-export const sessionRecord: RecordCodec<Session> = recordCodec(
-  struct({
-    principal,
-    client: name,
-    scope: longText,
-    createdMs: count,
-    epoch: count,
-    expiresMs: count,
-    generation: count,
-    rotatedMs: count,
-    ended: optional(oneOf('revoked', 'reused')),
-  }),
-)
+export const sessionRecord: RecordCodec<Session> = recordCodec(sessionSchema)
 
 /** The row that stores the hash of the bootstrap credential. */
 export const BOOTSTRAP_KEY = `${CACHED_RECORDS.from}bootstrap/credential`
 
-export interface BootstrapRecord {
-  /** SHA-256 of the credential. */
-  readonly hash: Bytes
-  /** Unix time in milliseconds. */
-  readonly expiresMs: number
-  /** The name of the node that has the credential on its disk. */
-  readonly holder: string
-}
-
-export const bootstrapRecord: RecordCodec<BootstrapRecord> = recordCodec(
-  struct({ hash: bytes(32), expiresMs: count, holder: text(64) }),
+export interface BootstrapRecord extends Infer<typeof bootstrapRecord> {}
+export const bootstrapRecord = recordCodec(
+  struct({
+    /** SHA-256 of the credential. */
+    hash: bytes(32),
+    /** Unix time in milliseconds. */
+    expiresMs: count,
+    /** The name of the node that has the credential on its disk. */
+    holder: text(64),
+  }),
 )

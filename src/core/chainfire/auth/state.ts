@@ -1,6 +1,16 @@
 /** The users and roles of etcd's Auth service, and their limits. */
 
-import type { Bytes, KeyText } from '../../../base/bytes.ts'
+import {
+  bool,
+  bytes,
+  count,
+  type Infer,
+  list,
+  oneOf,
+  optional,
+  struct,
+  text,
+} from '../../../base/schema.ts'
 
 /** The name of the administrator, and of the role that allows everything. */
 export const ROOT = 'root'
@@ -14,51 +24,59 @@ export const MAX_PERMISSION_KEY_BYTES = 4096
 /** The limit of `sizeOf`. Every change rewrites the state, and every thread keeps a copy. */
 export const MAX_STATE_BYTES = 512 * 1024
 
-export interface PasswordHash {
+const name = text(MAX_NAME_LENGTH)
+const key = text(MAX_PERMISSION_KEY_BYTES)
+
+export interface PasswordHash extends Infer<typeof password> {}
+const password = struct({
   /** Random, so it also identifies one setting of a password. */
-  readonly salt: Bytes
-  readonly hash: Bytes
-}
+  salt: bytes(64),
+  hash: bytes(64),
+})
 
-export interface User {
-  readonly name: string
+export interface User extends Infer<typeof user> {}
+const user = struct({
+  name,
   /** Undefined if the user cannot log in with a password. */
-  readonly password: PasswordHash | undefined
+  password: optional(password),
   /** The user was added without a password, and setting one has no effect. */
-  readonly noPassword: boolean
+  noPassword: bool,
   /** Sorted. */
-  readonly roles: readonly string[]
-}
+  roles: list(name, MAX_ROLES_PER_USER),
+})
 
-export interface KeyRange {
-  readonly key: KeyText
+export interface Permission extends Infer<typeof permission> {}
+const permission = struct({
+  type: oneOf('read', 'write', 'readwrite'),
+  key,
   /** Empty for a single key. A zero byte means all keys from `key` on. */
-  readonly rangeEnd: KeyText
-}
+  rangeEnd: key,
+})
 
-export interface Permission extends KeyRange {
-  readonly type: 'read' | 'write' | 'readwrite'
-}
+export type KeyRange = Omit<Permission, 'type'>
 
-export interface Role {
-  readonly name: string
+export interface Role extends Infer<typeof role> {}
+const role = struct({
+  name,
   /** Sorted by key. */
-  readonly permissions: readonly Permission[]
-}
+  permissions: list(permission, MAX_STATE_BYTES),
+})
 
 /** `enabling` allows everything, like `disabled`. See docs/internals/chainfire.md#etcds-users. */
-export type AuthMode = 'disabled' | 'enabling' | 'enabled'
+export type AuthMode = Infer<typeof mode>
+export const mode = oneOf('disabled', 'enabling', 'enabled')
 
-export interface AuthState {
-  readonly mode: AuthMode
+export interface AuthState extends Infer<typeof authState> {}
+export const authState = struct({
+  mode,
   /** Counts the attempts to enable authentication. A token is valid in one epoch. */
-  readonly epoch: number
+  epoch: count,
   /** etcd's `authRevision`. */
-  readonly revision: number
+  revision: count,
   /** Sorted by name, like `roles`. */
-  readonly users: readonly User[]
-  readonly roles: readonly Role[]
-}
+  users: list(user, MAX_USERS),
+  roles: list(role, MAX_ROLES),
+})
 
 export const INITIAL_STATE: AuthState = {
   mode: 'disabled',

@@ -1,9 +1,12 @@
 /** The replicated alarms, and the commands that NOSPACE rejects. */
 
-import type { Alarm, AlarmType, Command, RequestOp } from './types.ts'
-
-/** A client may name any member ID, and the alarms are written with every applied entry. */
-export const MAX_ALARMS_PER_TYPE = 256
+import {
+  type Alarm,
+  type AlarmType,
+  type Command,
+  MAX_ALARMS_PER_TYPE,
+  type RequestOp,
+} from './types.ts'
 
 export const hasAlarm = (alarms: readonly Alarm[], type: AlarmType): boolean =>
   alarms.length > 0 && alarms.some((alarm) => alarm.type === type)

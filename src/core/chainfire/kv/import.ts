@@ -30,8 +30,6 @@ import type {
 } from './types.ts'
 import type { StoreView } from './view.ts'
 
-/** Per step, for each of its lists. */
-export const MAX_IMPORT_ITEMS = 512
 /** Leaves room for later writes among the safe integers. */
 const MAX_REVISION = 2 ** 52
 /** As in etcd. */

@@ -5,9 +5,21 @@
  */
 
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
-import type { CommandResult, KeyValue, RangeRequest, RangeResponse, ResponseOp } from './types.ts'
+import { type Infer, struct, union } from '../../../base/schema.ts'
+import {
+  commandResults,
+  type KeyValue,
+  type RangeRequest,
+  type RangeResponse,
+  type ResponseOp,
+  rangeResponse,
+} from './types.ts'
 
-export type Result = CommandResult | { readonly op: 'range'; readonly response: RangeResponse }
+export type Result = Infer<typeof result>
+export const result = union('op', {
+  ...commandResults,
+  range: struct({ response: rangeResponse }),
+})
 
 /** Describes the pairs of one range, or the previous pairs of one put or delete. */
 export interface Query {

@@ -5,6 +5,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { KeyText } from '../../../base/bytes.ts'
 import { OrderedMap } from '../../../base/ordered-map.ts'
+import { count, type Infer, struct } from '../../../base/schema.ts'
 
 const FIELDS_PER_VERSION = 4
 
@@ -254,10 +255,8 @@ function checkHistory(history: KeyHistory, imported: number): void {
  * Identifies one version of one key. `main` is the store's revision, and `sub` numbers the changes
  * within it from 0. Versions are stored in (main, sub) order.
  */
-export interface RevisionId {
-  readonly main: number
-  readonly sub: number
-}
+export interface RevisionId extends Infer<typeof revisionId> {}
+export const revisionId = struct({ main: count, sub: count })
 
 /** The revision of an empty store. The first write has revision 2. */
 export const FIRST_REVISION = 1

@@ -4,55 +4,77 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Mark } from '../../../base/marks.ts'
-import type { Event, KeyValue } from '../kv/types.ts'
-import type { RevisionId } from '../mvcc/key-index.ts'
+import {
+  bool,
+  count,
+  type Infer,
+  int,
+  list,
+  oneOf,
+  optional,
+  struct,
+  text,
+} from '../../../base/schema.ts'
+import { event, header, type KeyValue, key, keyValue } from '../kv/types.ts'
+import { type RevisionId, revisionId } from '../mvcc/key-index.ts'
 
-export interface WatchCreate {
-  readonly key: Bytes
-  readonly rangeEnd: Bytes
+/** A revision is never split and may delete every key. This is the capacity of the key index. */
+export const MAX_EVENTS = 1 << 24
+const MAX_REVISIONS = 1 << 16
+
+export interface WatchCreate extends Infer<typeof watchCreate> {}
+export const watchCreate = struct({
+  key,
+  rangeEnd: key,
   /** 0 means the next revision. */
-  readonly startRevision: number
-  readonly progressNotify: boolean
-  readonly noPut: boolean
-  readonly noDelete: boolean
-  readonly prevKv: boolean
+  startRevision: int,
+  progressNotify: bool,
+  noPut: bool,
+  noDelete: bool,
+  prevKv: bool,
   /** 0 lets the stream assign an ID. */
-  readonly watchId: number
-  readonly fragment: boolean
-}
+  watchId: int,
+  fragment: bool,
+})
 
-export interface WatchEvent extends Event {
+export interface WatchEvent extends Infer<typeof watchEvent> {}
+export const watchEvent = struct({
+  type: oneOf('put', 'delete'),
+  kv: keyValue,
+  previousRevision: count,
   /** Numbers the changes within the event's revision. */
-  readonly sub: number
+  sub: count,
   /** Set if the watcher requested it and the previous value exists and is not compacted. */
-  readonly prevKv: KeyValue | undefined
-}
+  prevKv: optional(keyValue),
+})
 
-export interface WatchResponse {
-  readonly header: { readonly revision: number; readonly term: number }
-  readonly watchId: number
-  readonly created: boolean
-  readonly canceled: boolean
-  readonly compactRevision: number
-  readonly cancelReason: string
+export interface WatchResponse extends Infer<typeof watchResponse> {}
+export const watchResponse = struct({
+  header,
+  watchId: int,
+  created: bool,
+  canceled: bool,
+  compactRevision: int,
+  cancelReason: text(1000),
   /**
    * The watcher's next response continues this one's revision, possibly with no further event, or
    * cancels the watcher.
    */
-  readonly partial: boolean
+  partial: bool,
   /** It is partial, and goes to the client as a fragment. The stream's next response continues it. */
-  readonly fragment: boolean
-  readonly events: readonly WatchEvent[]
+  fragment: bool,
+  events: list(watchEvent, MAX_EVENTS),
   /** The approximate encoded size, which counts against the stream's window. */
-  readonly bytes: number
-}
+  bytes: count,
+})
 
 /** Where a watcher continues in a new session. */
-export interface WatchPosition {
-  readonly next: RevisionId
+export interface WatchPosition extends Infer<typeof watchPosition> {}
+export const watchPosition = struct({
+  next: revisionId,
   /** The bytes that it has received of the revision of `next`. */
-  readonly partialBytes: number
-}
+  partialBytes: count,
+})
 
 /** A stream to open, with the watchers to create on it and those of them to cancel. */
 export interface StreamState {
@@ -79,11 +101,16 @@ export interface WatchLimits {
 }
 
 /** The group's position, which the hub sends to the watch servers. */
-export interface WatchStatus {
-  readonly revision: number
-  readonly compactRevision: number
-  readonly term: number
-}
+export interface WatchStatus extends Infer<typeof watchStatus> {}
+export const watchStatus = struct({
+  revision: count,
+  compactRevision: int,
+  term: count,
+})
+
+export type AppliedRevision = Infer<typeof appliedRevision>
+const appliedRevision = struct({ revision: count, events: list(event, MAX_EVENTS) })
+export const appliedRevisions = list(appliedRevision, MAX_REVISIONS)
 
 export interface WatchRange {
   readonly key: Bytes

@@ -4,22 +4,45 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { PeerId } from '../../../base/ids.ts'
-import type { Size } from '../region/entry.ts'
-import type { Namespace, NamespaceMode, QueryResult } from '../region/types.ts'
+import { peerIdSchema as peer } from '../../../base/ids.ts'
+import {
+  bool,
+  bytes,
+  count,
+  type Infer,
+  id,
+  list,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  union,
+  type WithOptional,
+} from '../../../base/schema.ts'
+import { size } from '../region/entry.ts'
+import {
+  key,
+  MAX_PEERS,
+  MAX_ROWS,
+  mode,
+  type Namespace,
+  type QueryResult,
+  value,
+} from '../region/types.ts'
 
 /**
  * A hybrid logical clock timestamp, ordered by all three fields. The first two form the row's
  * version.
  */
-export interface HybridTimestamp {
+export interface HybridTimestamp extends Infer<typeof hybridTimestamp> {}
+const hybridTimestamp = struct({
   /** Unix time in milliseconds; 48 bits. */
-  readonly ms: number
+  ms: count,
   /** 16 bits. */
-  readonly counter: number
+  counter: count,
   /** The 48-bit ID of the store that accepted the write. */
-  readonly writer: number
-}
+  writer: count,
+})
 
 /** The latest version of one key. */
 export interface EventualRow {
@@ -33,39 +56,43 @@ export interface EventualRow {
 }
 
 /** A region's replication mode. It is part of the Raft-replicated state. */
-export interface RegionMode {
-  readonly mode: NamespaceMode
+export interface RegionMode extends Infer<typeof regionMode> {}
+export const regionMode = struct({
+  mode,
   /** Increases with each mode change of the namespace. */
-  readonly epoch: number
+  epoch: count,
   /** A mode change is in progress, and writes are rejected. */
-  readonly sealed: boolean
-}
+  sealed: bool,
+})
 
-export interface EventualOp {
-  readonly key: Bytes
-  readonly action: 'put' | 'delete'
+export type EventualOp = WithOptional<Infer<typeof opFields>, 'expiryMs'>
+const opFields = struct({
+  key,
+  action: oneOf('put', 'delete'),
   /** Empty for a delete. */
-  readonly value: Bytes
+  value,
   /** A put expires this long after its timestamp; 0 if it never does. */
-  readonly ttlMs: number
+  ttlMs: count,
   /** A Unix time in milliseconds, as an alternative to `ttlMs`. */
-  readonly expiryMs?: number | undefined
-}
+  expiryMs: optional(count),
+})
+export const eventualOp: Schema<EventualOp> = opFields
 
-export type EventualQuery =
-  | { readonly op: 'get'; readonly keys: readonly Bytes[] }
-  | {
-      readonly op: 'scan'
-      readonly from: Bytes
-      /** If empty, the scan continues to the end of the region. */
-      readonly to: Bytes
-      /** The maximum number of rows, at least 1. A page may be shorter. */
-      readonly limit: number
-      readonly reverse: boolean
-      readonly keysOnly: boolean
-    }
+export type EventualQuery = Infer<typeof eventualQuery>
+export const eventualQuery = union('op', {
+  get: struct({ keys: list(key, MAX_ROWS) }),
+  scan: struct({
+    from: key,
+    /** If empty, the scan continues to the end of the region. */
+    to: key,
+    /** The maximum number of rows, at least 1. A page may be shorter. */
+    limit: count,
+    reverse: bool,
+    keysOnly: bool,
+  }),
   /** Counts and hashes this replica's live rows. */
-  | { readonly op: 'checksum'; readonly from: Bytes; readonly to: Bytes }
+  checksum: struct({ from: key, to: key }),
+})
 
 /** The same replies as those of a strong region. */
 export type EventualResult = Extract<
@@ -74,66 +101,70 @@ export type EventualResult = Extract<
 >
 
 /** Identifies a row's version and content in anti-entropy. */
-export interface RowDigest {
-  readonly key: Bytes
-  readonly timestamp: HybridTimestamp
+export interface RowDigest extends Infer<typeof rowDigest> {}
+export const rowDigest = struct({
+  key,
+  timestamp: hybridTimestamp,
   /** The checksum of its stored record. */
-  readonly checksum: number
-}
+  checksum: count,
+})
+
+/** A key or its immediate successor. */
+export const bound = bytes(16 * 1024 + 1)
 
 /** The number and hash of the rows in a key range. An empty bound is open. */
-export interface RangeHash {
-  readonly from: Bytes
-  readonly to: Bytes
-  readonly rows: number
-  readonly hash: bigint
-}
+export interface RangeHash extends Infer<typeof rangeHash> {}
+export const rangeHash = struct({ from: bound, to: bound, rows: count, hash: id })
 
 /** The state that replicas exchange at the start and end of an anti-entropy session. */
-export interface ReplicaSummary {
+export interface ReplicaSummary extends Infer<typeof summary> {}
+export const summary = struct({
   /** The actor's generation, and the number of rows written in it. */
-  readonly generation: number
-  readonly writes: number
+  generation: count,
+  writes: count,
   /** The physical time of its hybrid logical clock. */
-  readonly clockMs: number
+  clockMs: count,
   /** See `EventualState`. */
-  readonly synced: boolean
+  synced: bool,
   /** Its purge horizon: all replicas have received the tombstones below it. */
-  readonly horizonMs: number
-  readonly mode: RegionMode
-}
+  horizonMs: count,
+  mode: regionMode,
+})
 
 /** How far another replica may lag behind this one. */
-export interface PeerLag {
-  readonly peer: PeerId
+export interface PeerLag extends Infer<typeof peerLag> {}
+const peerLag = struct({
+  peer,
   /** The age of the oldest row that it may lack; 0 if there is none. */
-  readonly lagMs: number
-  readonly synced: boolean
-}
+  lagMs: count,
+  synced: bool,
+})
 
-export interface EventualStatus {
-  readonly mode: RegionMode
-  readonly synced: boolean
+export interface EventualStatus extends Infer<typeof eventualStatus> {}
+export const eventualStatus = struct({
+  mode: regionMode,
+  synced: bool,
   /** The maximum over `peers`. */
-  readonly lagMs: number
-  readonly peers: readonly PeerLag[]
-}
+  lagMs: count,
+  peers: list(peerLag, MAX_PEERS),
+})
 
 /** The persisted state of one replica of an eventual region. */
-export interface EventualState {
+export interface EventualState extends Infer<typeof eventualState> {}
+export const eventualState = struct({
   /** An upper bound on the timestamps of all local rows. */
-  readonly boundMs: number
+  boundMs: count,
   /** It has received all rows of a synced replica, and so may serve clients. */
-  readonly synced: boolean
+  synced: bool,
   /**
    * Approximately when its last completed anti-entropy session began, or else its creation time.
    */
-  readonly repairedAtMs: number
+  repairedAtMs: count,
   /** The earliest deletion or expiry time of any local row; 0 if there is none. */
-  readonly oldestDeletionMs: number
+  oldestDeletionMs: count,
   /** The estimated size of the local rows. */
-  readonly size: Size
-}
+  size,
+})
 
 /** The state of an empty replica that joins an existing region. */
 export const UNSYNCED_STATE: EventualState = {

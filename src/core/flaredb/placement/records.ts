@@ -1,117 +1,142 @@
 /** The placement driver's durable records. A new leader needs nothing else to continue. */
 
-import type { NodeName, PeerId } from '../../../base/ids.ts'
-import type {
-  Namespace,
-  NamespaceId,
-  NamespaceMode,
-  RegionDescriptor,
-  RegionId,
-  RegionPeer,
-  Timestamp,
+import { type NodeName, nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
+import { recordCodec } from '../../../base/record-codec.ts'
+import {
+  bool,
+  count,
+  extensible,
+  type Infer,
+  list,
+  oneOf,
+  optional,
+  struct,
+} from '../../../base/schema.ts'
+import {
+  descriptor,
+  mode,
+  namespaceSchema as namespace,
+  namespace as namespaceId,
+  type RegionDescriptor,
+  type RegionId,
+  region,
+  regionPeer,
+  timestampSchema as timestamp,
 } from '../region/types.ts'
-import type { NamespaceQuota, StoreLabel, StoreState } from './types.ts'
+import { description, name, quota, storeLabel, storeState } from './types.ts'
 
 /** A store is identified by its node's name and the incarnation of its data directory. */
-export interface StoreRecord {
-  readonly name: NodeName
-  readonly incarnation: string
-  /** Earlier incarnations of this node. Their heartbeats are rejected. */
-  readonly formerIncarnations: readonly string[]
-  readonly state: StoreState
-  readonly labels: readonly StoreLabel[]
-}
-
-export interface NamespaceRecord {
-  readonly namespace: Namespace
-  readonly quota: NamespaceQuota
-  readonly change: ModeChangeRecord | undefined
-}
+export interface StoreRecord extends Infer<typeof storeRecord> {}
+export const storeRecord = recordCodec(
+  struct({
+    name: node,
+    incarnation: name,
+    /** Earlier incarnations of this node. Their heartbeats are rejected. */
+    formerIncarnations: list(name, 16),
+    state: storeState,
+    labels: list(storeLabel, 16),
+  }),
+)
 
 /** A mode change in progress. Each region tracks its own progress within a phase. */
-export interface ModeChangeRecord {
-  readonly to: NamespaceMode
+export interface ModeChangeRecord extends Infer<typeof modeChange> {}
+const modeChange = struct({
+  to: mode,
   /** The new mode epoch. */
-  readonly epoch: number
+  epoch: count,
   /** Regions are sealed, and then either converted, which cannot be cancelled, or unsealed. */
-  readonly phase: 'seal' | 'convert' | 'unseal'
-}
+  phase: oneOf('seal', 'convert', 'unseal'),
+})
+
+export interface NamespaceRecord extends Infer<typeof namespaceRecord> {}
+export const namespaceRecord = recordCodec(
+  extensible(
+    struct({
+      namespace: extensible(namespace),
+      quota,
+      change: optional(modeChange),
+    }),
+  ),
+)
 
 /** The lowest IDs that have never been reserved. */
-export interface IdsRecord {
-  /** Shared by regions and peers. */
-  readonly next: number
-  readonly nextNamespace: number
-}
+export interface IdsRecord extends Infer<typeof idsRecord> {}
+export const idsRecord = recordCodec(
+  struct({
+    /** Shared by regions and peers. */
+    next: count,
+    nextNamespace: count,
+  }),
+)
 
 /** A namespace's first region, and the stores that have yet to create their peer of it. */
-export interface BootstrapRecord {
-  readonly descriptor: RegionDescriptor
-  readonly pending: readonly NodeName[]
-}
+export interface BootstrapRecord extends Infer<typeof bootstrapRecord> {}
+export const bootstrapRecord = recordCodec(struct({ descriptor, pending: list(node, 64) }))
 
 /** A replica move. Its progress is evident from the region's descriptor. */
-export interface MoveRecord {
-  readonly region: RegionId
-  /** The rule that proposed the move. */
-  readonly rule: string
-  readonly reason: string
-  /** Undefined if the move only removes a peer. */
-  readonly add: PeerToAdd | undefined
-  /** Undefined if the move only adds a peer. */
-  readonly remove: PeerId | undefined
-  /** Cluster time at the start. It is used only for the timeout. */
-  readonly sinceMs: number
-}
-
-interface PeerToAdd {
-  readonly peer: PeerId
-  readonly store: NodeName
-  readonly incarnation: string
-}
+export interface MoveRecord extends Infer<typeof moveRecord> {}
+export const moveRecord = recordCodec(
+  struct({
+    region,
+    /** The rule that proposed the move. */
+    rule: name,
+    reason: description,
+    /** Undefined if the move only removes a peer. */
+    add: optional(struct({ peer, store: node, incarnation: name })),
+    /** Undefined if the move only adds a peer. */
+    remove: optional(peer),
+    /** Cluster time at the start. It is used only for the timeout. */
+    sinceMs: count,
+  }),
+)
 
 /** A merge of a region into an adjacent one. Both regions' leaders report its progress. */
-export interface MergeRecord {
-  readonly source: RegionId
-  readonly target: RegionId
-  readonly rule: string
-  readonly reason: string
-  /** Cluster time at the start. */
-  readonly sinceMs: number
-  /** Set once the merge has committed. */
-  readonly cleanup: MergeCleanup | undefined
-}
-
-interface MergeCleanup {
-  /** The source's descriptor when it was sealed. */
-  readonly source: RegionDescriptor
-  /** The peers whose stores have yet to confirm their destruction. */
-  readonly pending: readonly RegionPeer[]
-}
+export interface MergeRecord extends Infer<typeof mergeRecord> {}
+export const mergeRecord = recordCodec(
+  struct({
+    source: region,
+    target: region,
+    rule: name,
+    reason: description,
+    /** Cluster time at the start. */
+    sinceMs: count,
+    /** Set once the merge has committed. */
+    cleanup: optional(
+      struct({
+        /** The source's descriptor when it was sealed. */
+        source: descriptor,
+        /** The peers whose stores have yet to confirm their destruction. */
+        pending: list(regionPeer, 64),
+      }),
+    ),
+  }),
+)
 
 /** A region that was merged away, or that a recovery discarded. Any peer of it that reappears is destroyed. */
-export interface MergedRecord {
-  readonly namespace: NamespaceId
-}
+export interface MergedRecord extends Infer<typeof mergedRecord> {}
+export const mergedRecord = recordCodec(struct({ namespace: namespaceId }))
 
 /** A service safe point: `service` needs the versions from `ts` on, until oracle time `untilMs`. */
-export interface ServiceSafePoint {
-  readonly service: string
-  readonly ts: Timestamp
-  readonly untilMs: number
-}
+export interface ServiceSafePoint extends Infer<typeof serviceSafePoint> {}
+const serviceSafePoint = struct({ service: name, ts: timestamp, untilMs: count })
 
-export interface SafePointRecord {
-  /** Never decreases. */
-  readonly safePoint: Timestamp
-  readonly services: readonly ServiceSafePoint[]
-}
+export interface SafePointRecord extends Infer<typeof safePointRecord> {}
+export const safePointRecord = recordCodec(
+  struct({
+    /** Never decreases. */
+    safePoint: timestamp,
+    services: list(serviceSafePoint, 4096),
+  }),
+)
 
 /** An operator's request to recover the regions that have lost their quorum. */
-export interface RecoveryRecord {
-  /** Key ranges without a surviving replica get an empty region. */
-  readonly recreate: boolean
-}
+export interface RecoveryRecord extends Infer<typeof recoveryRecord> {}
+export const recoveryRecord = recordCodec(
+  struct({
+    /** Key ranges without a surviving replica get an empty region. */
+    recreate: bool,
+  }),
+)
 
 /** A write of one record. An undefined value deletes it. */
 export type StateChange =

@@ -7,26 +7,35 @@
  */
 
 import { type Bytes, compareBytes, EMPTY } from '../../../base/bytes.ts'
-import type { NodeName, PeerId } from '../../../base/ids.ts'
+import { type NodeName, type PeerId, peerIdSchema as peer } from '../../../base/ids.ts'
+import { bool, count, type Infer, list, struct } from '../../../base/schema.ts'
 import { isQuorum } from '../../raft/quorum.ts'
-import type { RegionMode } from '../eventual/types.ts'
+import { regionMode } from '../eventual/types.ts'
 import { intersect, type Range } from '../region/descriptor.ts'
-import type { NamespaceId, RegionDescriptor, RegionId, RegionPeer } from '../region/types.ts'
+import {
+  descriptor,
+  MAX_PEERS,
+  type NamespaceId,
+  type RegionDescriptor,
+  type RegionId,
+  type RegionPeer,
+} from '../region/types.ts'
 
 /** A replica without a leader, which has applied all entries that it knows to be committed. */
-export interface ReplicaStatus {
-  readonly descriptor: RegionDescriptor
-  readonly peer: PeerId
+export interface ReplicaStatus extends Infer<typeof replicaStatus> {}
+export const replicaStatus = struct({
+  descriptor,
+  peer,
   /** The latest configuration in its log. It may be newer than the descriptor. */
-  readonly voters: readonly PeerId[]
-  readonly outgoing: readonly PeerId[]
+  voters: list(peer, MAX_PEERS),
+  outgoing: list(peer, MAX_PEERS),
   /** 0 if the replica has never received a snapshot, and so has no data. */
-  readonly commit: number
-  readonly lastIndex: number
-  readonly mode: RegionMode
+  commit: count,
+  lastIndex: count,
+  mode: regionMode,
   /** False for an eventual replica that has not received all rows yet. */
-  readonly synced: boolean
-}
+  synced: bool,
+})
 
 export interface Survivor extends ReplicaStatus {
   readonly store: NodeName

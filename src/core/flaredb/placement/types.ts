@@ -1,55 +1,77 @@
 /** The placement driver's heartbeats, administrative requests and views, as plain data. */
 
-import type { Bytes } from '../../../base/bytes.ts'
-import type { NodeName } from '../../../base/ids.ts'
-import type { Namespace, RegionDescriptor, RegionId, Timestamp } from '../region/types.ts'
+import { nodeNameSchema as node } from '../../../base/ids.ts'
+import {
+  bool,
+  count,
+  type Infer,
+  list,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  text,
+  union,
+} from '../../../base/schema.ts'
+import {
+  descriptor,
+  key,
+  MAX_SPLIT_PARTS,
+  namespaceSchema as namespace,
+  region,
+  timestampSchema as timestamp,
+} from '../region/types.ts'
+
+export const MAX_LABELS = 16
+export const description = text(400)
+export const name: Schema<string> = text(64)
 
 /** `draining`: its replicas are being moved away. `gone`: removed, and rejected until set `up`. */
-export type StoreState = 'up' | 'draining' | 'gone'
+export type StoreState = Infer<typeof storeState>
+export const storeState = oneOf('up', 'draining', 'gone')
 
 /**
  * Liveness by heartbeats. A `silent` store (PD's disconnected) receives no new replicas, and the
  * replicas of a `dead` store are replaced.
  */
-export type StoreLiveness = 'live' | 'silent' | 'dead'
+export type StoreLiveness = Infer<typeof storeLiveness>
+const storeLiveness = oneOf('live', 'silent', 'dead')
 
 /** A failure domain, such as `zone=east-1`. Replicas are spread over the values of each label. */
-export interface StoreLabel {
-  readonly name: string
-  readonly value: string
-}
+export interface StoreLabel extends Infer<typeof storeLabel> {}
+export const storeLabel = struct({ name, value: name })
 
 /** The statistics in a store heartbeat. */
-export interface StoreLoad {
-  readonly peers: number
-  readonly leaders: number
+export interface StoreLoad extends Infer<typeof storeLoad> {}
+export const storeLoad = struct({
+  peers: count,
+  leaders: count,
   /** The approximate size of all its regions. */
-  readonly bytes: number
-  readonly freeBytes: number
+  bytes: count,
+  freeBytes: count,
   /** Requests per second since the last heartbeat. */
-  readonly writes: number
-  readonly reads: number
-}
+  writes: count,
+  reads: count,
+})
 
 /** A region heartbeat, sent by the region's leader. */
-export interface RegionReport {
-  readonly descriptor: RegionDescriptor
-  readonly term: number
+export interface RegionReport extends Infer<typeof regionReport> {}
+export const regionReport = struct({
+  descriptor,
+  term: count,
   /** The approximate size of the region. */
-  readonly bytes: number
-  readonly keys: number
+  bytes: count,
+  keys: count,
   /** Requests per second since the last heartbeat. */
-  readonly writes: number
-  readonly reads: number
+  writes: count,
+  reads: count,
   /** The start of its oldest lock; undefined if it has none, `NO_TS` if not known yet. */
-  readonly oldestLock: Timestamp | undefined
-}
+  oldestLock: optional(timestamp),
+})
 
 /** 0 means unlimited. */
-export interface NamespaceQuota {
-  readonly bytes: number
-  readonly keys: number
-}
+export interface NamespaceQuota extends Infer<typeof quota> {}
+export const quota = struct({ bytes: count, keys: count })
 
 /** An undefined limit is left unchanged. */
 export interface QuotaChange {
@@ -57,55 +79,61 @@ export interface QuotaChange {
   readonly keys: number | undefined
 }
 
-export interface StoreView {
-  readonly name: NodeName
-  readonly incarnation: string
-  readonly state: StoreState
-  readonly contact: StoreLiveness
+export interface StoreView extends Infer<typeof storeView> {}
+export const storeView = struct({
+  name: node,
+  incarnation: name,
+  state: storeState,
+  contact: storeLiveness,
   /** Undefined if the current leader has received no heartbeat. */
-  readonly heartbeatAgeMs: number | undefined
-  readonly labels: readonly StoreLabel[]
-  readonly load: StoreLoad
-}
+  heartbeatAgeMs: optional(count),
+  labels: list(storeLabel, MAX_LABELS),
+  load: storeLoad,
+})
 
-export interface RegionView {
-  readonly descriptor: RegionDescriptor
-  readonly leader: NodeName | undefined
-  readonly term: number
-  readonly bytes: number
-  readonly keys: number
-  readonly writes: number
-  readonly reads: number
+export interface RegionView extends Infer<typeof regionView> {}
+export const regionView = struct({
+  descriptor,
+  leader: optional(node),
+  term: count,
+  bytes: count,
+  keys: count,
+  writes: count,
+  reads: count,
   /** Undefined if the current leader has received no heartbeat. */
-  readonly heartbeatAgeMs: number | undefined
+  heartbeatAgeMs: optional(count),
   /** Describes the move or merge in progress. */
-  readonly operation: string | undefined
-}
+  operation: optional(description),
+})
 
-export interface NamespaceView {
-  readonly namespace: Namespace
+export interface NamespaceView extends Infer<typeof namespaceView> {}
+export const namespaceView = struct({
+  namespace,
   /** Describes the mode change in progress. */
-  readonly operation: string | undefined
-  readonly quota: NamespaceQuota
-  readonly regions: number
+  operation: optional(description),
+  quota,
+  regions: count,
   /** The sums of its regions' latest heartbeats. */
-  readonly bytes: number
-  readonly keys: number
-}
+  bytes: count,
+  keys: count,
+})
 
 /** Whether a rule acts on a region, and why. */
-export interface RuleExplanation {
-  readonly rule: string
-  readonly acts: boolean
-  readonly reason: string
-}
+export interface RuleExplanation extends Infer<typeof ruleExplanation> {}
+export const ruleExplanation = struct({
+  rule: name,
+  acts: bool,
+  reason: description,
+})
 
 /** An operator that an administrator requests. */
-export type RegionAction =
+export type RegionAction = Infer<typeof regionAction>
+export const regionAction = union('action', {
   /** Without keys, the region is split in the middle of its key samples. */
-  | { readonly action: 'split'; readonly keys: readonly Bytes[] }
-  | { readonly action: 'transfer'; readonly to: NodeName }
-  | { readonly action: 'move'; readonly from: NodeName; readonly to: NodeName }
-  | { readonly action: 'add'; readonly to: NodeName }
-  | { readonly action: 'merge'; readonly into: RegionId }
-  | { readonly action: 'remove'; readonly from: NodeName }
+  split: struct({ keys: list(key, MAX_SPLIT_PARTS) }),
+  transfer: struct({ to: node }),
+  move: struct({ from: node, to: node }),
+  add: struct({ to: node }),
+  remove: struct({ from: node }),
+  merge: struct({ into: region }),
+})

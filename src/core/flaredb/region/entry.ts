@@ -3,52 +3,22 @@
  * resulting writes, so applying an entry only checks its epoch.
  */
 
-import type { Bytes } from '../../../base/bytes.ts'
+import { count, type Infer, list, oneOf, struct, union } from '../../../base/schema.ts'
 import type { RegionWrite } from './rows.ts'
-import type {
-  IdempotencyKey,
-  NamespaceMode,
-  RegionDescriptor,
-  RegionEpoch,
-  RegionPeer,
-  SplitIds,
-  Timestamp,
+import {
+  descriptor,
+  epoch,
+  type IdempotencyKey,
+  key,
+  MAX_SPLIT_PARTS,
+  mode,
+  regionPeer,
+  splitIds,
+  type Timestamp,
+  timestampSchema,
 } from './types.ts'
 
-/** A step of a mode change. Checks `version` and the mode epoch. */
-export interface ModeEntry {
-  readonly type: 'mode'
-  readonly version: number
-  /** 0 for the steps that the region proposes itself during the conversion. */
-  readonly driverEpoch: number
-  readonly step: 'seal' | 'unseal' | 'convert' | 'switch'
-  /** The target mode, or the current one for `unseal`. */
-  readonly mode: NamespaceMode
-  readonly modeEpoch: number
-  /** For `convert`: the commit timestamp of rows that are converted to versions. */
-  readonly ts: Timestamp
-  /** For `switch`: the size of the converted rows. */
-  readonly size: Size
-}
-
-export type RegionEntry =
-  | DataEntry
-  | SplitEntry
-  /**
-   * Records the store of a peer that is about to be added to the configuration. Checks `confVer`.
-   */
-  | {
-      readonly type: 'announce'
-      readonly epoch: RegionEpoch
-      readonly driverEpoch: number
-      readonly peer: RegionPeer
-    }
-  /** Records a placement driver's epoch, for operator steps that have no entry of their own. */
-  | { readonly type: 'driver'; readonly driverEpoch: number }
-  | MergeEntry
-  | ModeEntry
-  /** Makes each replica hash its rows as of this entry. Checks `version`. */
-  | { readonly type: 'digest'; readonly version: number; readonly ts: Timestamp }
+export type RegionEntry = DataEntry | Infer<typeof adminEntry>
 
 /** The writes of one command. Checks `version`. */
 export interface DataEntry {
@@ -63,10 +33,8 @@ export interface DataEntry {
 }
 
 /** An approximate size on disk. */
-export interface Size {
-  readonly rows: number
-  readonly bytes: number
-}
+export interface Size extends Infer<typeof size> {}
+export const size = struct({ rows: count, bytes: count })
 
 /** The result of a successful idempotent write. Failed writes need no record. */
 export interface SessionResult {
@@ -74,43 +42,53 @@ export interface SessionResult {
   readonly version: Timestamp
 }
 
-/**
- * Splits a region at n keys into n + 1 regions. The last keeps the id, and `children` identifies
- * the others. Checks both epoch numbers.
- */
-export interface SplitEntry {
-  readonly type: 'split'
-  readonly epoch: RegionEpoch
-  /** 0 if the region initiated the split itself. */
-  readonly driverEpoch: number
-  readonly keys: readonly Bytes[]
-  readonly children: readonly SplitIds[]
-  /** The estimated size of each child. */
-  readonly sizes: readonly Size[]
-}
+export const adminEntry = union('type', {
+  /**
+   * Splits a region at n keys into n + 1 regions. The last keeps the id, and `children` identifies
+   * the others. Checks both epoch numbers.
+   */
+  split: struct({
+    epoch,
+    /** 0 if the region initiated the split itself. */
+    driverEpoch: count,
+    keys: list(key, MAX_SPLIT_PARTS),
+    children: list(splitIds, MAX_SPLIT_PARTS),
+    /** The estimated size of each child. */
+    sizes: list(size, MAX_SPLIT_PARTS),
+  }),
+  /** Records the store of a peer that is about to be added to the configuration. Checks `confVer`. */
+  announce: struct({ epoch, driverEpoch: count, peer: regionPeer }),
+  /** Records a placement driver's epoch, for operator steps that have no entry of their own. */
+  driver: struct({ driverEpoch: count }),
+  /** Makes each replica hash its rows as of this entry. Checks `version`. */
+  digest: struct({ version: count, ts: timestampSchema }),
+  'prepare-merge': struct({ epoch, driverEpoch: count, target: descriptor }),
+  /** `source` is the source's descriptor after it was sealed. */
+  'commit-merge': struct({ epoch, driverEpoch: count, source: descriptor }),
+  'refuse-merge': struct({ epoch, driverEpoch: count }),
+  'rollback-merge': struct({ epoch, driverEpoch: count }),
+  /** A step of a mode change. Checks `version` and the mode epoch. */
+  mode: struct({
+    version: count,
+    /** 0 for the steps that the region proposes itself during the conversion. */
+    driverEpoch: count,
+    step: oneOf('seal', 'unseal', 'convert', 'switch'),
+    /** The target mode, or the current one for `unseal`. */
+    mode,
+    modeEpoch: count,
+    /** For `convert`: the commit timestamp of rows that are converted to versions. */
+    ts: timestampSchema,
+    /** For `switch`: the size of the converted rows. */
+    size,
+  }),
+})
 
+type EntryOf<Type> = Extract<RegionEntry, { readonly type: Type }>
+export type SplitEntry = EntryOf<'split'>
+export type ModeEntry = EntryOf<'mode'>
+export type CommitMergeEntry = EntryOf<'commit-merge'>
 /**
  * The steps of a merge. Prepare and rollback are in the source's log, commit and refuse in the
  * target's. Each checks both epoch numbers.
  */
-export type MergeEntry =
-  | {
-      readonly type: 'prepare-merge'
-      readonly epoch: RegionEpoch
-      readonly driverEpoch: number
-      readonly target: RegionDescriptor
-    }
-  | CommitMergeEntry
-  | {
-      readonly type: 'refuse-merge' | 'rollback-merge'
-      readonly epoch: RegionEpoch
-      readonly driverEpoch: number
-    }
-
-export interface CommitMergeEntry {
-  readonly type: 'commit-merge'
-  readonly epoch: RegionEpoch
-  readonly driverEpoch: number
-  /** The source's descriptor after it was sealed. */
-  readonly source: RegionDescriptor
-}
+export type MergeEntry = EntryOf<`${string}-merge`>

@@ -1,7 +1,8 @@
 /** The fixed limits of a region, and namespace quotas. */
 
+import { count, type Infer, struct, text } from '../../../base/schema.ts'
 import type { Size } from './entry.ts'
-import type { NamespaceId, RegionCommand, RegionError } from './types.ts'
+import { MAX_NAME_LENGTH, namespace, type RegionCommand, type RegionError } from './types.ts'
 
 /** The API rejects longer keys and values. */
 export const MAX_KEY_BYTES = 8 * 1024
@@ -55,23 +56,22 @@ export const SESSION_WINDOW = 128
 export const MAX_ANNOUNCED_PEERS = 8
 
 /** A `max` of 0 means unlimited. */
-export interface QuotaUsage {
-  readonly max: number
-  readonly used: number
-}
+export interface QuotaUsage extends Infer<typeof quotaUsage> {}
+const quotaUsage = struct({ max: count, used: count })
 
 /**
  * A namespace's limits, and its usage as last counted by the placement driver. A region rejects
  * puts once the namespace or the region alone reaches a limit. A namespace can overshoot by what
  * its regions accept before the next update, and a single region by one write.
  */
-export interface Quota {
-  readonly namespace: NamespaceId
-  readonly name: string
-  readonly bytes: QuotaUsage
+export interface Quota extends Infer<typeof quota> {}
+export const quota = struct({
+  namespace,
+  name: text(MAX_NAME_LENGTH),
+  bytes: quotaUsage,
   /** Counts versions, so overwritten and deleted keys count until GC. */
-  readonly keys: QuotaUsage
-}
+  keys: quotaUsage,
+})
 
 /** Returns a quota error if a region of this size may not grow. */
 export function checkQuota(quota: Quota, size: Size): RegionError | undefined {

@@ -1,11 +1,12 @@
 /** The replicated state of a region apart from its rows, and the result of applying a log entry. */
 
+import { count, type Infer, list, pair, struct } from '../../../base/schema.ts'
 import type { Configuration } from '../../raft/types.ts'
 import type { RegionMode } from '../eventual/types.ts'
 import type { ModeEntry, Size } from './entry.ts'
 import type { ModeState } from './mode.ts'
 import type { LockRow, RegionWrite } from './rows.ts'
-import type { RegionDescriptor, RegionPeer, Timestamp } from './types.ts'
+import { type RegionDescriptor, type RegionPeer, type Timestamp, timestampSchema } from './types.ts'
 
 export interface AppliedEntry {
   /**
@@ -69,14 +70,18 @@ export interface ReplicaMeta {
   readonly evictedSession: Timestamp
 }
 
+const MAX_SESSION_RESULTS = 1 << 12
+
 /** The results of one client session's idempotent writes. */
-export interface SessionRecord {
-  readonly session: Timestamp
+export interface SessionRecord extends Infer<typeof sessionSchema> {}
+export const sessionSchema = struct({
+  session: timestampSchema,
   /** The value of the region's use counter at the last use, for LRU eviction. */
-  readonly usedAt: number
-  readonly ackedBelow: number
-  readonly results: readonly (readonly [sequence: number, version: Timestamp])[]
-}
+  usedAt: count,
+  ackedBelow: count,
+  /** The sequence number and the version of each write. */
+  results: list(pair(count, timestampSchema), MAX_SESSION_RESULTS),
+})
 
 /** Session rows to write and to delete. */
 export interface SessionChanges {

@@ -1,10 +1,27 @@
 /**
  * FlareDB's domain types: regions, queries, commands, results and region errors. They are plain
- * data, shared by the core, actor messages and routers.
+ * data, shared by the core, actor messages and routers, and are inferred from their schemas.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { NodeName, PeerId } from '../../../base/ids.ts'
+import { nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
+import { packedList } from '../../../base/packed-list.ts'
+import {
+  bool,
+  branded,
+  bytes,
+  count,
+  type Infer,
+  id,
+  list,
+  MalformedMessage,
+  oneOf,
+  optional,
+  type Schema,
+  struct,
+  text,
+  union,
+} from '../../../base/schema.ts'
 
 declare const brand: unique symbol
 
@@ -22,68 +39,139 @@ export const regionId = (id: number): RegionId => id as RegionId
 export const namespaceId = (id: number): NamespaceId => id as NamespaceId
 export const timestamp = (value: bigint): Timestamp => value as Timestamp
 
+// Decoding limits for single fields. The API enforces its own, lower limits with clear errors.
+const MAX_KEY_BYTES = 16 * 1024
+const MAX_VALUE_BYTES = 2 * 1024 * 1024
+export const MAX_ROWS = 1 << 16
+/** A full page plus the row that overflows it. */
+const MAX_PAGE_BYTES = 3 * 1024 * 1024
+export const MAX_NAME_LENGTH = 64
+const MAX_REGIONS = 1024
+/** Transactions whose locks one reader may bypass. */
+const MAX_BYPASSED_TXNS = 1024
+export const MAX_PEERS = 64
+/** Regions that result from one split. */
+export const MAX_SPLIT_PARTS = 256
+
+export const timestampSchema: Schema<Timestamp> = branded(id)
+export const region: Schema<RegionId> = branded(count)
+export const namespace: Schema<NamespaceId> = branded(count)
+export const key = bytes(MAX_KEY_BYTES)
+export const value = bytes(MAX_VALUE_BYTES)
+export const incarnation = text(64)
+export const keys = list(key, MAX_ROWS)
+const bypassTxns = list(timestampSchema, MAX_BYPASSED_TXNS)
+
 /**
  * `version` counts range changes and `confVer` counts membership changes. They are compared
  * separately.
  */
-export interface RegionEpoch {
-  readonly version: number
-  readonly confVer: number
-}
+export interface RegionEpoch extends Infer<typeof epoch> {}
+export const epoch = struct({ version: count, confVer: count })
 
 /**
  * One replica. `incarnation` identifies the store's data directory, so a wiped disk is a different
  * store.
  */
-export interface RegionPeer {
-  readonly peer: PeerId
-  readonly store: NodeName
-  readonly incarnation: string
-  readonly role: 'voter' | 'learner'
-}
+export interface RegionPeer extends Infer<typeof regionPeer> {}
+export const regionPeer = struct({
+  peer,
+  store: node,
+  incarnation,
+  role: oneOf('voter', 'learner'),
+})
 
 /** Covers the namespace's keys in [from, to). An empty bound is unbounded. */
-export interface RegionDescriptor {
-  readonly id: RegionId
-  readonly namespace: NamespaceId
-  readonly from: Bytes
-  readonly to: Bytes
-  readonly epoch: RegionEpoch
-  readonly peers: readonly RegionPeer[]
-}
+export interface RegionDescriptor extends Infer<typeof descriptor> {}
+export const descriptor = struct({
+  id: region,
+  namespace,
+  from: key,
+  to: key,
+  epoch,
+  peers: list(regionPeer, MAX_PEERS),
+})
 
-export interface RoutedRegion {
-  readonly descriptor: RegionDescriptor
-  readonly leader: NodeName | undefined
-}
+export interface RoutedRegion extends Infer<typeof routedRegion> {}
+export const routedRegion = struct({ descriptor, leader: optional(node) })
 
-export type NamespaceMode = 'strong' | 'eventual'
+export type NamespaceMode = Infer<typeof mode>
+export const mode = oneOf('strong', 'eventual')
 
-export interface Namespace {
-  readonly id: NamespaceId
-  readonly name: string
-  readonly mode: NamespaceMode
+export interface Namespace extends Infer<typeof namespaceSchema> {}
+export const namespaceSchema = struct({
+  id: namespace,
+  name: text(MAX_NAME_LENGTH),
+  mode,
   /** Increases with each mode change. */
-  readonly modeEpoch: number
+  modeEpoch: count,
   /** The target of a mode change in progress. Some regions may have switched already. */
-  readonly to: NamespaceMode | undefined
-}
+  to: optional(mode),
+})
 
 // Queries
 
-export interface ResultRow {
-  readonly key: Bytes
-  readonly value: Bytes
-  readonly version: Timestamp
+export interface ResultRow extends Infer<typeof foundRow> {}
+const foundRow = struct({
+  key,
+  value,
+  version: timestampSchema,
   /** Unix milliseconds, or 0 for never. */
-  readonly expiryMs: number
-}
+  expiryMs: count,
+})
+
+/** Each row is: length, key | length, value | version (8) | expiry (8). */
+export const foundRows = packedList<ResultRow>(MAX_ROWS, {
+  bytes: (row) => 24 + row.key.length + row.value.length,
+  write(writer, row) {
+    writer.lengthPrefixed(row.key)
+    writer.lengthPrefixed(row.value)
+    writer.uint64(row.version)
+    writer.count(row.expiryMs)
+  },
+  read: (reader) => ({
+    key: key.decode(reader.lengthPrefixed()),
+    value: value.decode(reader.lengthPrefixed()),
+    version: timestamp(reader.uint64()),
+    expiryMs: reader.count(),
+  }),
+})
 
 /** Rows encoded by `packRows`. */
-export interface PackedRows {
-  readonly count: number
-  readonly parts: readonly Bytes[]
-}
+export interface PackedRows extends Infer<typeof pageRows> {}
+const pageRows = struct({ count, parts: list(bytes(MAX_PAGE_BYTES), 1) })
+
+/**
+ * Where a partial page of changes continues: with this key's versions above `commitTs`, then towards
+ * lower keys.
+ */
+export interface ChangesCursor extends Infer<typeof changesCursor> {}
+const changesCursor = struct({
+  since: timestampSchema,
+  until: timestampSchema,
+  key,
+  commitTs: timestampSchema,
+})
+
+export interface ChangesRequest extends Infer<typeof changesRequest> {}
+export const changesRequest = struct({
+  from: key,
+  /** Empty means the end of the region. */
+  to: key,
+  /** The subscriber has all changes at or below this. */
+  since: timestampSchema,
+  /**
+   * An oracle timestamp that the region should try to resolve. By default it resolves up to its
+   * latest commit.
+   */
+  readTs: optional(timestampSchema),
+  /** Start timestamps of live transactions that `check-txn` has pushed above `readTs`. */
+  bypassTxns,
+  keysOnly: bool,
+  previous: bool,
+  /** Continues a partial page, whose timestamps then apply. */
+  cursor: optional(changesCursor),
+})
 
 /**
  * Without `readTs`, a query is a linearizable read of the latest values. Otherwise it reads the
@@ -92,85 +180,90 @@ export interface PackedRows {
  * `bypassTxns` lists the start timestamps of live transactions that `check-txn` has pushed above
  * `readTs`. Their locks do not block the read. It is empty without `readTs`.
  */
-export type RegionQuery =
-  | {
-      readonly op: 'get'
-      readonly keys: readonly Bytes[]
-      readonly readTs: Timestamp | undefined
-      readonly bypassTxns: readonly Timestamp[]
-    }
-  | {
-      readonly op: 'scan'
-      readonly from: Bytes
-      /** Empty means the end of the region. */
-      readonly to: Bytes
-      /** The maximum number of rows, at least 1. The page may be shorter; see `next`. */
-      readonly limit: number
-      readonly reverse: boolean
-      readonly keysOnly: boolean
-      readonly readTs: Timestamp | undefined
-      readonly bypassTxns: readonly Timestamp[]
-    }
+export type RegionQuery = Infer<typeof regionQuery>
+export const regionQuery = union('op', {
+  get: struct({ keys, readTs: optional(timestampSchema), bypassTxns }),
+  scan: struct({
+    from: key,
+    /** Empty means the end of the region. */
+    to: key,
+    /** The maximum number of rows, at least 1. The page may be shorter; see `next`. */
+    limit: count,
+    reverse: bool,
+    keysOnly: bool,
+    readTs: optional(timestampSchema),
+    bypassTxns,
+  }),
   /** Counts and hashes the visible rows. */
-  | {
-      readonly op: 'checksum'
-      readonly from: Bytes
-      readonly to: Bytes
-      readonly readTs: Timestamp | undefined
-      readonly bypassTxns: readonly Timestamp[]
-    }
-  /** Reads committed changes. A change feed long-polls this query. */
-  | ({ readonly op: 'changes' } & ChangesRequest)
+  checksum: struct({ from: key, to: key, readTs: optional(timestampSchema), bypassTxns }),
   /** Lists the locks with a start timestamp at or below `before`. */
-  | {
-      readonly op: 'locks'
-      readonly from: Bytes
-      readonly to: Bytes
-      readonly before: Timestamp
-      readonly limit: number
-    }
+  locks: struct({ from: key, to: key, before: timestampSchema, limit: count }),
+  /** Reads committed changes. A change feed long-polls this query. */
+  changes: changesRequest,
+})
 
-export type QueryResult =
-  /** Rows are in request order. Missing keys are omitted. */
-  | {
-      readonly op: 'get'
-      readonly rows: readonly ResultRow[]
-      /** How many leading keys were looked up before the result reached its size limit. */
-      readonly processedKeys: number
-    }
-  | {
-      readonly op: 'scan'
-      readonly rows: PackedRows
-      /** The resume key, or undefined if this region's part of the range is complete. */
-      readonly next: Bytes | undefined
-    }
-  | {
-      readonly op: 'checksum'
-      readonly rows: number
-      readonly bytes: number
-      readonly hash: bigint
-      readonly next: Bytes | undefined
-    }
-  | ({ readonly op: 'changes' } & ChangesPage)
-  | {
-      readonly op: 'locks'
-      readonly locks: readonly Lock[]
-      readonly next: Bytes | undefined
-    }
-  /** The caller must resolve these locks and retry. */
-  | { readonly op: 'locked'; readonly locks: readonly Lock[] }
-  /** The snapshot is below the GC safe point. */
-  | { readonly op: 'too-old'; readonly safePoint: Timestamp }
-
-export interface Lock {
-  readonly key: Bytes
-  readonly primary: Bytes
+export interface Lock extends Infer<typeof lock> {}
+const lock = struct({
+  key,
+  primary: key,
   /** A transaction may span several strong namespaces. */
-  readonly primaryNamespace: NamespaceId
-  readonly startTs: Timestamp
+  primaryNamespace: namespace,
+  startTs: timestampSchema,
   /** The lock expires this long after the physical time of `startTs`, on the oracle's clock. */
-  readonly ttlMs: number
-}
+  ttlMs: count,
+})
+
+const locks = list(lock, MAX_ROWS)
+
+/** A committed put or delete, as delivered by a change feed. */
+export interface Change extends Infer<typeof change> {}
+const change = struct({
+  key,
+  action: oneOf('put', 'delete'),
+  /** Empty for a delete, or with `keysOnly`. */
+  value,
+  version: timestampSchema,
+  /** Unix milliseconds on the oracle's clock, or 0 for never. Expiry itself produces no change. */
+  expiryMs: count,
+  /** The value just before the change, if requested. */
+  previous: optional(foundRow),
+})
+
+export interface ChangesPage extends Infer<typeof changesPage> {}
+const changesPage = struct({
+  /** Each key's changes are in commit order. */
+  changes: list(change, MAX_ROWS),
+  /**
+   * The resolved ts: once the cursor is exhausted, no more changes arrive at or below it. May be
+   * below `since`.
+   */
+  resolved: timestampSchema,
+  cursor: optional(changesCursor),
+  /** Some of the locks that hold back the resolved ts. */
+  locks,
+})
+
+export type QueryResult = Infer<typeof queryResult>
+export const queryResult = union('op', {
+  /** Rows are in request order. Missing keys are omitted. */
+  get: struct({
+    rows: foundRows,
+    /** How many leading keys were looked up before the result reached its size limit. */
+    processedKeys: count,
+  }),
+  scan: struct({
+    rows: pageRows,
+    /** The resume key, or undefined if this region's part of the range is complete. */
+    next: optional(key),
+  }),
+  checksum: struct({ rows: count, bytes: count, hash: id, next: optional(key) }),
+  locks: struct({ locks, next: optional(key) }),
+  /** The caller must resolve these locks and retry. */
+  locked: struct({ locks }),
+  /** The snapshot is below the GC safe point. */
+  'too-old': struct({ safePoint: timestampSchema }),
+  changes: changesPage,
+})
 
 // Commands
 
@@ -190,292 +283,237 @@ export interface WriteOp {
   readonly expect: Timestamp | undefined
 }
 
-export interface Mutation {
-  readonly key: Bytes
+const DELETE = 0x01
+const HAS_TTL = 0x02
+const HAS_EXPECT = 0x04
+const HAS_EXPIRY = 0x08
+const KNOWN_FLAGS = DELETE | HAS_TTL | HAS_EXPECT | HAS_EXPIRY
+
+/**
+ * Each operation is: flags (1) | length, key | length, value, and then if flagged:
+ * TTL (8) | expected version (8) | expiry (8).
+ */
+export const writeOps = packedList<WriteOp>(MAX_ROWS, {
+  bytes({ key, value, ttlMs, expect, expiryMs }) {
+    const flagged = (ttlMs === 0 ? 0 : 8) + (expect === undefined ? 0 : 8) + (expiryMs ? 8 : 0)
+    return 9 + key.length + value.length + flagged
+  },
+  write(writer, { key, action, value, ttlMs, expect, expiryMs }) {
+    writer.byte(
+      (action === 'delete' ? DELETE : 0) |
+        (ttlMs === 0 ? 0 : HAS_TTL) |
+        (expect === undefined ? 0 : HAS_EXPECT) |
+        (expiryMs ? HAS_EXPIRY : 0),
+    )
+    writer.lengthPrefixed(key)
+    writer.lengthPrefixed(value)
+    if (ttlMs !== 0) writer.count(ttlMs)
+    if (expect !== undefined) writer.uint64(expect)
+    if (expiryMs) writer.count(expiryMs)
+  },
+  read(reader) {
+    const flags = reader.byte()
+    if ((flags & ~KNOWN_FLAGS) !== 0) throw new MalformedMessage('', 'a write with known flags')
+    return {
+      key: key.decode(reader.lengthPrefixed()),
+      action: (flags & DELETE) === 0 ? 'put' : 'delete',
+      value: value.decode(reader.lengthPrefixed()),
+      ttlMs: (flags & HAS_TTL) === 0 ? 0 : reader.count(),
+      expect: (flags & HAS_EXPECT) === 0 ? undefined : timestamp(reader.uint64()),
+      ...((flags & HAS_EXPIRY) !== 0 && { expiryMs: reader.count() }),
+    }
+  },
+})
+
+export interface Mutation extends Infer<typeof mutation> {}
+const mutation = struct({
+  key,
   /**
    * `lock` only guards against concurrent writes. `insert` is a put that requires the key to be
    * absent.
    */
-  readonly action: 'put' | 'insert' | 'delete' | 'lock'
-  readonly value: Bytes
-}
+  action: oneOf('put', 'insert', 'delete', 'lock'),
+  value,
+})
 
 /** Makes a retried write take effect at most once. */
-export interface IdempotencyKey {
+export interface IdempotencyKey extends Infer<typeof idempotencyKey> {}
+const idempotencyKey = struct({
   /** An oracle timestamp that the client allocates once. */
-  readonly session: Timestamp
-  readonly sequence: number
+  session: timestampSchema,
+  sequence: count,
   /** The client has the results of all lower sequence numbers, so the region may drop them. */
-  readonly ackedBelow: number
-}
+  ackedBelow: count,
+})
 
 /** Makes a `write`, `prewrite`, `reserve` or `await-unlock` wait at the leader while it is blocked. */
-export interface LockWait {
+export interface LockWait extends Infer<typeof lockWait> {}
+export const lockWait = struct({
   /** The lower goes first. By default a prewrite's start timestamp, or a write's timestamp. */
-  readonly priority: Timestamp | undefined
+  priority: optional(timestampSchema),
   /** The reply is `locked` after this time. */
-  readonly waitMs: number
-}
+  waitMs: count,
+})
 
-export type RegionCommand =
+export type RegionCommand = Infer<typeof regionCommand>
+export const regionCommand = union('op', {
   /** An atomic batch with one commit timestamp. Writes nothing unless all expectations hold. */
-  | {
-      readonly op: 'write'
-      readonly ops: readonly WriteOp[]
-      /** One for each request in the batch, or empty if the requests are not idempotent. */
-      readonly idempotencyKeys: readonly IdempotencyKey[]
-    }
+  write: struct({
+    ops: writeOps,
+    /** One for each request in the batch, or empty if the requests are not idempotent. */
+    idempotencyKeys: list(idempotencyKey, MAX_ROWS),
+  }),
   /** Deletes up to `limit` visible keys of the range. */
-  | {
-      readonly op: 'delete-range'
-      readonly from: Bytes
-      readonly to: Bytes
-      readonly limit: number
-    }
-  | {
-      readonly op: 'prewrite'
-      readonly startTs: Timestamp
-      readonly primary: Bytes
-      readonly primaryNamespace: NamespaceId
-      readonly ttlMs: number
-      readonly mutations: readonly Mutation[]
-      /** The command contains the entire transaction, so the region commits it at once (1PC). */
-      readonly onePhase: boolean
-    }
-  | {
-      readonly op: 'commit'
-      readonly startTs: Timestamp
-      readonly commitTs: Timestamp
-      readonly keys: readonly Bytes[]
-    }
-  | { readonly op: 'rollback'; readonly startTs: Timestamp; readonly keys: readonly Bytes[] }
+  'delete-range': struct({ from: key, to: key, limit: count }),
+  prewrite: struct({
+    startTs: timestampSchema,
+    primary: key,
+    primaryNamespace: namespace,
+    ttlMs: count,
+    mutations: list(mutation, MAX_ROWS),
+    /** The command contains the entire transaction, so the region commits it at once (1PC). */
+    onePhase: bool,
+  }),
+  commit: struct({ startTs: timestampSchema, commitTs: timestampSchema, keys }),
+  rollback: struct({ startTs: timestampSchema, keys }),
   /**
    * CheckTxnStatus on the primary key. Rolls back a transaction that is unknown or has expired at
    * `now`.
    */
-  | {
-      readonly op: 'check-txn'
-      readonly primary: Bytes
-      readonly startTs: Timestamp
-      /** A fresh oracle timestamp. */
-      readonly now: Timestamp
-      /** A blocked reader's timestamp. A live transaction is pushed to commit above it. */
-      readonly readerTs: Timestamp | undefined
-    }
+  'check-txn': struct({
+    primary: key,
+    startTs: timestampSchema,
+    /** A fresh oracle timestamp. */
+    now: timestampSchema,
+    /** A blocked reader's timestamp. A live transaction is pushed to commit above it. */
+    readerTs: optional(timestampSchema),
+  }),
   /** Extends the primary lock's TTL, which counts from `startTs`. */
-  | {
-      readonly op: 'txn-heartbeat'
-      readonly primary: Bytes
-      readonly startTs: Timestamp
-      readonly ttlMs: number
-    }
+  'txn-heartbeat': struct({ primary: key, startTs: timestampSchema, ttlMs: count }),
   /**
    * Keeps other writers off the keys until `owner` prewrites or releases them, or `holdMs` have
    * passed. `owner` is also the priority. Only the leader's memory has the reservation.
    */
-  | {
-      readonly op: 'reserve'
-      readonly owner: Timestamp
-      readonly keys: readonly Bytes[]
-      readonly holdMs: number
-    }
-  | { readonly op: 'release'; readonly owner: Timestamp; readonly keys: readonly Bytes[] }
+  reserve: struct({ owner: timestampSchema, keys, holdMs: count }),
+  release: struct({ owner: timestampSchema, keys }),
   /** Succeeds once the transaction has no lock on the key. */
-  | { readonly op: 'await-unlock'; readonly key: Bytes; readonly startTs: Timestamp }
+  'await-unlock': struct({ key, startTs: timestampSchema }),
   /** GC: drops about `limit` versions that are superseded at or below the safe point. */
-  | {
-      readonly op: 'collect'
-      readonly safePoint: Timestamp
-      readonly from: Bytes
-      readonly limit: number
-    }
+  collect: struct({ safePoint: timestampSchema, from: key, limit: count }),
+})
 
-export type CommandResult =
-  | { readonly op: 'written'; readonly version: Timestamp }
+export type CommandResult = Infer<typeof commandResult>
+export const commandResult = union('op', {
+  written: struct({ version: timestampSchema }),
   /**
    * An expectation failed and nothing was written. Holds each op's current version, or 0 if the key
    * is absent or the op is unconditional.
    */
-  | { readonly op: 'mismatch'; readonly versions: readonly Timestamp[] }
-  | { readonly op: 'deleted'; readonly keys: number; readonly next: Bytes | undefined }
+  mismatch: struct({ versions: list(timestampSchema, MAX_ROWS) }),
+  deleted: struct({ keys: count, next: optional(key) }),
   /**
    * `committed` is the commit timestamp if the transaction has committed. Otherwise it must commit
    * at or above `minCommitTs`.
    */
-  | {
-      readonly op: 'prewritten'
-      readonly committed: Timestamp | undefined
-      readonly minCommitTs: Timestamp
-    }
-  | { readonly op: 'committed' }
-  | { readonly op: 'rolled-back' }
+  prewritten: struct({ committed: optional(timestampSchema), minCommitTs: timestampSchema }),
+  committed: struct({}),
+  'rolled-back': struct({}),
   /** `dueTs`: the lowest safe point at which more of the scanned versions may be dropped. */
-  | {
-      readonly op: 'collected'
-      readonly rows: number
-      readonly next: Bytes | undefined
-      readonly dueTs: Timestamp
-    }
-  | {
-      readonly op: 'txn-status'
-      readonly status: 'alive' | 'committed' | 'rolled-back'
-      readonly commitTs: Timestamp | undefined
-      readonly ttlMs: number
-    }
+  collected: struct({ rows: count, next: optional(key), dueTs: timestampSchema }),
+  'txn-status': struct({
+    status: oneOf('alive', 'committed', 'rolled-back'),
+    commitTs: optional(timestampSchema),
+    ttlMs: count,
+  }),
   /** The result of `reserve`, `release` and `await-unlock`. */
-  | { readonly op: 'done' }
+  done: struct({}),
   /** `locks` is empty if only a reservation or an earlier waiter blocks the command. */
-  | { readonly op: 'locked'; readonly locks: readonly Lock[] }
+  locked: struct({ locks }),
   /** The command conflicts with another write, or with the transaction's own commit or rollback. */
-  | {
-      readonly op: 'conflict'
-      readonly key: Bytes
-      readonly reason: 'newer-version' | 'rolled-back' | 'exists' | 'commit-too-low' | 'committed'
-      readonly version: Timestamp
-    }
+  conflict: struct({
+    key,
+    reason: oneOf('newer-version', 'rolled-back', 'exists', 'commit-too-low', 'committed'),
+    version: timestampSchema,
+  }),
   /**
    * The write may have been applied: its result was evicted, or part of its batch is a duplicate.
    */
-  | { readonly op: 'undetermined' }
+  undetermined: struct({}),
+})
 
 // Region errors
 
 /** The request had no effect. For most reasons, the router refreshes its routes and retries. */
-export type RegionError =
-  | { readonly reason: 'not-leader'; readonly leader: NodeName | undefined }
+export type RegionError = Infer<typeof regionError>
+export const regionError = union('reason', {
+  'not-leader': struct({ leader: optional(node) }),
   /**
    * The epoch is stale or a key is out of range. `regions` are the current owners, as far as this
    * peer can tell.
    */
-  | { readonly reason: 'epoch'; readonly regions: readonly RoutedRegion[] }
-  | { readonly reason: 'not-here' }
-  | { readonly reason: 'busy'; readonly retryMs: number }
+  epoch: struct({ regions: list(routedRegion, MAX_REGIONS) }),
+  'not-here': struct({}),
+  busy: struct({ retryMs: count }),
   /** A split, merge or snapshot is in progress, or a new leader is not ready. */
-  | { readonly reason: 'not-ready' }
-  | { readonly reason: 'no-space' }
+  'not-ready': struct({}),
+  'no-space': struct({}),
   /** The namespace is at its quota and rejects puts. */
-  | {
-      readonly reason: 'quota'
-      readonly namespace: string
-      readonly limit: 'bytes' | 'keys'
-      readonly max: number
-    }
-  | { readonly reason: 'eventual-namespace' }
+  quota: struct({ namespace: text(MAX_NAME_LENGTH), limit: oneOf('bytes', 'keys'), max: count }),
+  'eventual-namespace': struct({}),
   /** The command does not fit in one log entry. */
-  | { readonly reason: 'too-large' }
+  'too-large': struct({}),
   /** An eventual request reached a strong namespace. */
-  | { readonly reason: 'strong-namespace' }
+  'strong-namespace': struct({}),
   /** A mode change is in progress. */
-  | { readonly reason: 'mode-changes' }
+  'mode-changes': struct({}),
   /** The client's version is ahead of this store's clock by more than the allowed skew. */
-  | { readonly reason: 'future-version' }
+  'future-version': struct({}),
+})
+
+/** `undetermined`: the write is in a Raft log, and this peer cannot tell whether it will commit. */
+export type RegionWriteError = RegionError | { readonly reason: 'undetermined' }
+const optionalError = optional(regionError)
+export const writeError: Schema<RegionWriteError> = {
+  encode: (error) => optionalError.encode(error.reason === 'undetermined' ? undefined : error),
+  decode: (value) => optionalError.decode(value) ?? { reason: 'undetermined' },
+}
 
 // Operator steps
-
-/** A step of an operator, sent by the placement driver to a region's leader. */
-export type OperatorStep =
-  | {
-      readonly type: 'add-learner'
-      readonly peer: PeerId
-      readonly store: NodeName
-      readonly incarnation: string
-    }
-  /** Promotes and demotes in one joint consensus change. */
-  | {
-      readonly type: 'switch'
-      readonly promote: readonly PeerId[]
-      readonly demote: readonly PeerId[]
-    }
-  /** Removes a learner. */
-  | { readonly type: 'remove'; readonly peer: PeerId }
-  | { readonly type: 'transfer'; readonly to: PeerId }
-  /** A step of a mode change; see mode.ts. */
-  | {
-      readonly type: 'mode'
-      readonly step: 'seal' | 'unseal' | 'convert'
-      readonly mode: NamespaceMode
-      readonly modeEpoch: number
-      /**
-       * For `convert`: peers on permanently lost stores, which the conversion does not wait for.
-       */
-      readonly lostPeers: readonly PeerId[]
-    }
-  /** Without keys, the region chooses them by sampling. The last part keeps the region's id. */
-  | {
-      readonly type: 'split'
-      readonly keys: readonly Bytes[]
-      readonly children: readonly SplitIds[]
-    }
-  /** Seals the source for a merge into the target at this epoch. */
-  | { readonly type: 'prepare-merge'; readonly target: RegionDescriptor }
-  /** Makes the target absorb a source that is sealed on every store. */
-  | { readonly type: 'commit-merge'; readonly source: RegionDescriptor }
-  /** Raises the target's epoch, so that a prepared merge can never commit. */
-  | { readonly type: 'refuse-merge' }
-  /** Unseals the source once the merge can no longer commit. */
-  | { readonly type: 'rollback-merge' }
 
 /**
  * The ids of a split child: one for the region, and one per peer in the order of the parent's
  * peers.
  */
-export interface SplitIds {
-  readonly region: RegionId
-  readonly peers: readonly PeerId[]
-}
+export interface SplitIds extends Infer<typeof splitIds> {}
+export const splitIds = struct({ region, peers: list(peer, MAX_PEERS) })
 
-/** A committed put or delete, as delivered by a change feed. */
-export interface Change {
-  readonly key: Bytes
-  readonly action: 'put' | 'delete'
-  /** Empty for a delete, or with `keysOnly`. */
-  readonly value: Bytes
-  readonly version: Timestamp
-  /** Unix milliseconds on the oracle's clock, or 0 for never. Expiry itself produces no change. */
-  readonly expiryMs: number
-  /** The value just before the change, if requested. */
-  readonly previous: ResultRow | undefined
-}
-
-/**
- * Where a partial page of changes continues: with this key's versions above `commitTs`, then towards
- * lower keys.
- */
-export interface ChangesCursor {
-  readonly since: Timestamp
-  readonly until: Timestamp
-  readonly key: Bytes
-  readonly commitTs: Timestamp
-}
-
-export interface ChangesRequest {
-  readonly from: Bytes
-  /** Empty means the end of the region. */
-  readonly to: Bytes
-  /** The subscriber has all changes at or below this. */
-  readonly since: Timestamp
-  /**
-   * An oracle timestamp that the region should try to resolve. By default it resolves up to its
-   * latest commit.
-   */
-  readonly readTs: Timestamp | undefined
-  /** Start timestamps of live transactions that `check-txn` has pushed above `readTs`. */
-  readonly bypassTxns: readonly Timestamp[]
-  readonly keysOnly: boolean
-  readonly previous: boolean
-  /** Continues a partial page, whose timestamps then apply. */
-  readonly cursor: ChangesCursor | undefined
-}
-
-export interface ChangesPage {
-  /** Each key's changes are in commit order. */
-  readonly changes: readonly Change[]
-  /**
-   * The resolved ts: once the cursor is exhausted, no more changes arrive at or below it. May be
-   * below `since`.
-   */
-  readonly resolved: Timestamp
-  readonly cursor: ChangesCursor | undefined
-  /** Some of the locks that hold back the resolved ts. */
-  readonly locks: readonly Lock[]
-}
+/** A step of an operator, sent by the placement driver to a region's leader. */
+export type OperatorStep = Infer<typeof operatorStep>
+export const operatorStep = union('type', {
+  'add-learner': struct({ peer, store: node, incarnation }),
+  /** Promotes and demotes in one joint consensus change. */
+  switch: struct({ promote: list(peer, MAX_PEERS), demote: list(peer, MAX_PEERS) }),
+  /** Removes a learner. */
+  remove: struct({ peer }),
+  transfer: struct({ to: peer }),
+  /** Without keys, the region chooses them by sampling. The last part keeps the region's id. */
+  split: struct({ keys: list(key, MAX_SPLIT_PARTS), children: list(splitIds, MAX_SPLIT_PARTS) }),
+  /** Seals the source for a merge into the target at this epoch. */
+  'prepare-merge': struct({ target: descriptor }),
+  /** Makes the target absorb a source that is sealed on every store. */
+  'commit-merge': struct({ source: descriptor }),
+  /** Raises the target's epoch, so that a prepared merge can never commit. */
+  'refuse-merge': struct({}),
+  /** Unseals the source once the merge can no longer commit. */
+  'rollback-merge': struct({}),
+  /** A step of a mode change; see mode.ts. */
+  mode: struct({
+    step: oneOf('seal', 'unseal', 'convert'),
+    mode,
+    modeEpoch: count,
+    /**
+     * For `convert`: peers on permanently lost stores, which the conversion does not wait for.
+     */
+    lostPeers: list(peer, MAX_PEERS),
+  }),
+})

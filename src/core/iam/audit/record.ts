@@ -3,6 +3,7 @@
  * stored value.
  */
 
+import { count, type Infer, oneOf, optional, struct, text } from '../../../base/schema.ts'
 import { ActionPattern } from '../pattern.ts'
 import type { PrincipalRef, ResourceRef, Scalar } from '../types.ts'
 
@@ -57,17 +58,18 @@ export const RECORD_DEFAULTS = {
 } as const
 
 /** Undefined fields match every record. */
-export interface AuditFilter {
+export interface AuditFilter extends Infer<typeof auditFilter> {}
+export const auditFilter = struct({
   /** Unix time in milliseconds. `fromMs` is inclusive and `toMs` exclusive. */
-  readonly fromMs: number | undefined
-  readonly toMs: number | undefined
-  readonly kind: AuditKind | undefined
+  fromMs: optional(count),
+  toMs: optional(count),
+  kind: optional(oneOf('authn', 'authz', 'token', 'admin', 'audit')),
   /** For example `user/ada`. */
-  readonly principal: string | undefined
+  principal: optional(text(256)),
   /** An action pattern. */
-  readonly action: string | undefined
-  readonly outcome: AuditOutcome | undefined
-}
+  action: optional(text(256)),
+  outcome: optional(oneOf('allowed', 'denied', 'failed')),
+})
 
 export const ANY_RECORD: AuditFilter = {
   fromMs: undefined,

@@ -4,26 +4,28 @@
  * the same successor for a grace period, for clients that retry.
  */
 
-import type { PrincipalRef } from '../types.ts'
+import { count, type Infer, oneOf, optional, struct } from '../../../base/schema.ts'
+import { longText, name, principal } from './records.ts'
 
-export interface Session {
-  readonly principal: PrincipalRef
+export interface Session extends Infer<typeof sessionSchema> {}
+export const sessionSchema = struct({
+  principal,
   /** The OAuth client that it was issued to. */
-  readonly client: string
+  client: name,
   /** An OAuth scope; empty if unrestricted. */
-  readonly scope: string
-  readonly createdMs: number
+  scope: longText,
+  createdMs: count,
   /** The principal's revocation epoch at login (`Revocations.epochOf`). */
-  readonly epoch: number
-  readonly expiresMs: number
+  epoch: count,
+  expiresMs: count,
   /** The generation of the current refresh token. */
-  readonly generation: number
-  readonly rotatedMs: number
+  generation: count,
+  rotatedMs: count,
   /** Why the session ended early. The record is kept until it expires. */
-  readonly ended: SessionEnd | undefined
-}
+  ended: optional(oneOf('revoked', 'reused')),
+})
 
-export type SessionEnd = 'revoked' | 'reused'
+export type SessionEnd = NonNullable<Session['ended']>
 
 export const GRACE_MS = 10_000
 

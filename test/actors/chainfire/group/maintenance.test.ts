@@ -8,8 +8,11 @@ import type { GroupLimits } from '../../../../src/actors/options.ts'
 import { memberIdOf } from '../../../../src/api/chainfire/membership.ts'
 import type { Outcome } from '../../../../src/api/chainfire/router/chainfire.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
-import { MAX_ALARMS_PER_TYPE } from '../../../../src/core/chainfire/kv/alarms.ts'
-import type { AlarmType, Command } from '../../../../src/core/chainfire/kv/types.ts'
+import {
+  type AlarmType,
+  type Command,
+  MAX_ALARMS_PER_TYPE,
+} from '../../../../src/core/chainfire/kv/types.ts'
 import { groupSection } from '../../../../src/storage/keyspace.ts'
 import { sealInPlace } from '../../../../src/storage/record.ts'
 import { CHAINFIRE, InlineCluster } from '../../../support/inline-cluster.ts'

@@ -7,7 +7,7 @@ import type {
   DriverCaller,
   LeaderState,
 } from '../../../../src/actors/flaredb/placement-driver/leader-state.ts'
-import type { DriverError } from '../../../../src/actors/flaredb/placement-driver/schemas.ts'
+import type { DriverError } from '../../../../src/actors/flaredb/placement-driver/protocol.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
 import {
   RegionIndex,

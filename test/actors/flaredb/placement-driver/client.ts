@@ -4,10 +4,10 @@ import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
 import {
+  type DriverError,
   type DriverRequests,
   driverActor,
 } from '../../../../src/actors/flaredb/placement-driver/protocol.ts'
-import type { DriverError } from '../../../../src/actors/flaredb/placement-driver/schemas.ts'
 import type { NodeName } from '../../../../src/base/ids.ts'
 import type { MessageOf, ReplyOf, RequestKind, ResultOf } from '../../../../src/runtime/index.ts'
 import type { InlineCluster } from '../../../support/inline-cluster.ts'

@@ -7,78 +7,41 @@ import {
   bool,
   bytes,
   count,
-  id,
   list,
   nothing,
-  oneOf,
   optional,
   type Schema,
   struct,
-  union,
 } from '../../../../base/schema.ts'
-import type {
-  EventualOp,
-  EventualQuery,
-  EventualResult,
-  HybridTimestamp,
-  RangeHash,
-  ReplicaSummary,
+import {
+  bound,
+  type EventualResult,
+  eventualOp as op,
+  eventualQuery as query,
+  rangeHash,
+  rowDigest,
+  summary,
 } from '../../../../core/flaredb/eventual/types.ts'
-import { message, request } from '../../../../runtime/index.ts'
 import {
   epoch,
   regionError as error,
   key,
+  MAX_ROWS,
   queryResult,
-  regionMode,
-  timestamp,
-} from '../../schemas.ts'
+  timestampSchema as timestamp,
+} from '../../../../core/flaredb/region/types.ts'
+import { message, request } from '../../../../runtime/index.ts'
 
-const MAX_ROWS = 1 << 16
 const MAX_RANGES = 1024
 
-const value = bytes(2 * 1024 * 1024)
 /** Rows packed by `row-block.ts`. */
 const block = bytes(4 * 1024 * 1024)
-/** A key or its immediate successor. */
-const bound = bytes(16 * 1024 + 1)
-
-const hybridTimestamp: Schema<HybridTimestamp> = struct({
-  ms: count,
-  counter: count,
-  writer: count,
-})
-
-const op = struct<EventualOp>({
-  key,
-  action: oneOf('put', 'delete'),
-  value,
-  ttlMs: count,
-  expiryMs: optional(count),
-})
-
-const query: Schema<EventualQuery> = union('op', {
-  get: struct({ keys: list(key, MAX_ROWS) }),
-  scan: struct({ from: key, to: key, limit: count, reverse: bool, keysOnly: bool }),
-  checksum: struct({ from: key, to: key }),
-})
-
-const summary: Schema<ReplicaSummary> = struct({
-  generation: count,
-  writes: count,
-  clockMs: count,
-  synced: bool,
-  horizonMs: count,
-  mode: regionMode,
-})
-
-const rangeHash: Schema<RangeHash> = struct({ from: bound, to: bound, rows: count, hash: id })
 
 const rangeDiff = struct({
   /** An index into the request's `ranges`. */
   range: count,
   /** All of the receiver's rows in that range, in key order. */
-  digests: list(struct({ key, timestamp: hybridTimestamp, checksum: count }), MAX_ROWS),
+  digests: list(rowDigest, MAX_ROWS),
 })
 
 export const eventualProtocol = {

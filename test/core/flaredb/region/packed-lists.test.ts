@@ -3,15 +3,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { packedRows, packedWrites } from '../../../src/actors/flaredb/packed-list.ts'
-import { MalformedMessage } from '../../../src/base/schema.ts'
-import { type ResultRow, timestamp, type WriteOp } from '../../../src/core/flaredb/region/types.ts'
+import { MalformedMessage } from '../../../../src/base/schema.ts'
+import {
+  type ResultRow,
+  foundRows as rows,
+  timestamp,
+  type WriteOp,
+  writeOps as writes,
+} from '../../../../src/core/flaredb/region/types.ts'
 
-const LIMITS = { items: 100, keyBytes: 20, valueBytes: 40 }
-const rows = packedRows(LIMITS)
-const writes = packedWrites(LIMITS)
-const key = fc.uint8Array({ maxLength: LIMITS.keyBytes })
-const value = fc.uint8Array({ maxLength: LIMITS.valueBytes })
+const LIMITS = { items: 1 << 16, keyBytes: 16 * 1024, valueBytes: 2 * 1024 * 1024 }
+const key = fc.uint8Array({ maxLength: 20 })
+const value = fc.uint8Array({ maxLength: 40 })
 const ts = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }).map(timestamp)
 
 const row: fc.Arbitrary<ResultRow> = fc.record(
