@@ -50,6 +50,8 @@ const CUSTOM_SAMPLES: CustomSamples = {
     ],
   ],
   'get.rows': [[], [{ key, value, version: 2n ** 63n, expiryMs: 2 ** 41 }]],
+  'push-rows.body.rows': [[], [[key, value]]],
+  'fetch-rows.reply.rows': [[], [[key, value]]],
   'write.ops': [
     [],
     [

@@ -42,7 +42,6 @@ const MAX_KEY_LENGTH = 1_024
 const MAX_SUMMARY_LENGTH = 500
 const MAX_ROW_BYTES = 1 << 20
 
-export interface ChangedRow extends Infer<typeof changedRow> {}
 const changedRow = extensible(
   struct({
     key: text(MAX_KEY_LENGTH),

@@ -31,7 +31,6 @@ import {
 import type { ActorId, ActorSnapshot, CallResult } from './types.ts'
 
 export type PendingTimer = ActorSnapshot['timers'][number]
-export type Failure = ActorSnapshot['failures'][number]
 
 export const nameSchema = text(MAX_NAME_LENGTH)
 export const inputSchema = text(MAX_INPUT_BYTES)
@@ -62,7 +61,6 @@ const outboxMessage = struct({
   sentMs: count,
 })
 
-export interface StoredResult extends Infer<typeof storedResult> {}
 const storedResult = struct({
   sequence: count,
   /** Undefined if it was dropped to save space. The call was applied. */

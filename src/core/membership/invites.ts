@@ -10,7 +10,6 @@ import { type Member, memberId, memberKey, memberName, type Roster, role } from 
 
 export const MAX_TICKET_KEYS = 5
 
-export interface Claim extends Infer<typeof claimSchema> {}
 const claimSchema = struct({
   /** The node's public key in hex. */
   key: memberKey,

@@ -34,7 +34,6 @@ export const role = oneOf('voter', 'learner', 'store')
  * - `active`: it has its role in all groups.
  * - `leaving`: it may still link, while it gives up its votes and regions.
  */
-export type MemberState = Infer<typeof memberState>
 const memberState = oneOf('added', 'joining', 'active', 'leaving')
 
 export interface Member extends Infer<typeof member> {}

@@ -30,7 +30,7 @@ formats:
         node: text 256
         createdMs: count
         plasmaVersion: text 256
-        settings: { (list 256): { (pair): [text 256, text 4096] } }
+        settings: { (list 256): { (pair): [ text 256, text 4096 ] } }
       - { name: { (one of): { chainfire: 0, system: 1 } }, revision: count }
       - { leases: { (list 65536): { id: id, ttl: count, owner: text 4096 } } }
       - pairs:
@@ -68,4 +68,4 @@ formats:
             keys: count
             bytes: count
   frame types:
-    (sample): [header, group, leases, pairs, flare, namespace, rows, manifest]
+    (sample): [ header, group, leases, pairs, flare, namespace, rows, manifest ]

@@ -55,11 +55,11 @@ formats:
                   labels:
                     (optional):
                       (sample): "0x9192a474696572a4676f6c64"
-                      (schemas): [{ (list 64): { (pair): [text 1024, text 1024] } }]
+                      (schemas): [ { (list 64): { (pair): [ text 1024, text 1024 ] } } ]
                   attributes:
                     (optional):
                       (sample): "0x9392a474657874a16192a66e756d626572cbbff800000000000092a4666c6167c3"
-                      (schemas): [{ (list 64): { (pair): [text 1024, { (sample): "0xa161" }] } }]
+                      (schemas): [ { (list 64): { (pair): [ text 1024, { (sample): "0xa161" } ] } } ]
           outcome: { (one of): { allowed: 0, denied: 1, failed: 2 } }
           reason: text 1024
           rule: { (optional): text 1024 }
@@ -70,7 +70,7 @@ formats:
           untilMs: count
           details:
             (sample): "0x9392a474657874a16192a66e756d626572cbbff800000000000092a4666c6167c3"
-            (schemas): [{ (list 64): { (pair): [text 1024, { (sample): "0xa161" }] } }]
+            (schemas): [ { (list 64): { (pair): [ text 1024, { (sample): "0xa161" } ] } } ]
   "audit row: checkpoint":
     (sample):
       (type): put
@@ -101,7 +101,7 @@ formats:
         revision: count
   "audit row: head":
     (sample): { (type): put, (key): "0x7573", (value): "0x010ca3f8f50194a2743102c402b00304" }
-    (schemas): [{ chain: text 1024, seq: count, hash: bytes 32, bytes: count }]
+    (schemas): [ { chain: text 1024, seq: count, hash: bytes 32, bytes: count } ]
   "audit row: key of the start": { (sample): "0x7562" }
   "audit row: link":
     (sample):
@@ -263,8 +263,7 @@ formats:
         0x01125c2a7b7b2273656c66223a312c226d656d62657273223a5b7b2270656572223a322c226e6f64
         65223a226e31222c22696e6361726e6174696f6e223a2269227d5d2c2270696e73223a5b5b322c22
         69225d5d7d
-  "node rows: range of the peers of regions":
-    { (sample): { (from): "0x6e726567696f6e2f", (to): "0x6e726567696f6e30" } }
+  "node rows: range of the peers of regions": { (sample): { (from): "0x6e726567696f6e2f", (to): "0x6e726567696f6e30" } }
   prefix of a local actor's rows: { (sample): "0x616b696e6400226b65792200" }
   "region row: state of an eventual replica":
     (sample):

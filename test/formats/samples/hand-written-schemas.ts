@@ -9,6 +9,8 @@ const scalars = { text: 'a', number: -1.5, flag: true }
 const SAMPLES: Readonly<Record<string, unknown>> = {
   'append.entries': entries,
   'get.rows': [{ key, value, version: 1n, expiryMs: 2 }],
+  'push-rows.rows': [[key, value]],
+  'fetch-rows.reply.rows': [[key, value]],
   'write.ops': [
     { key, action: 'put', value, ttlMs: 1, expect: 2n, expiryMs: 3 },
     { key, action: 'put', value, ttlMs: 4, expect: undefined },

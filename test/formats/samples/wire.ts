@@ -1,4 +1,3 @@
-import * as rowBlock from '../../../src/actors/flaredb/region/eventual/row-block.ts'
 import { builtInActors } from '../../../src/actors/tree.ts'
 import { AuthTokens } from '../../../src/api/chainfire/auth/tokens.ts'
 import { SessionSigner } from '../../../src/api/durable/session-signer.ts'
@@ -100,7 +99,6 @@ wire.sample(
   packRows,
   unpackRows,
 )
-wire.sample('rows of an eventual region', [[key, value]], rowBlock.packRows, rowBlock.unpackRows)
 wire.output('hash that replicas compare', () => {
   const hash = new RollingHash(1)
   hash.number(2 ** 40)

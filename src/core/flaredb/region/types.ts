@@ -59,7 +59,7 @@ export const namespace: Schema<NamespaceId> = branded(count)
 export const key = bytes(MAX_KEY_BYTES)
 export const value = bytes(MAX_VALUE_BYTES)
 export const incarnation = text(64)
-export const keys = list(key, MAX_ROWS)
+const keys = list(key, MAX_ROWS)
 const bypassTxns = list(timestampSchema, MAX_BYPASSED_TXNS)
 
 /**

@@ -19,7 +19,6 @@ export const principal: Schema<PrincipalRef> = struct({
   id: name,
 })
 
-export interface SealedRoot extends Infer<typeof sealedRoot> {}
 const sealedRoot = struct({
   /** A fingerprint of the cluster secret. */
   secret: name,
@@ -64,7 +63,6 @@ export const credential = struct({
   expiresMs: count,
 })
 
-export interface RequiredClaim extends Infer<typeof requiredClaim> {}
 const requiredClaim = struct({ claim: name, values: list(name, 64) })
 
 /** A trusted external OpenID Connect issuer. */

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { regionGroup } from '../../../../src/actors/flaredb/peer-bootstrap.ts'
-import { packRows, unpackRows } from '../../../../src/actors/flaredb/region/eventual/row-block.ts'
+import { storedRows } from '../../../../src/actors/flaredb/region/eventual/protocol.ts'
 import {
   checksumOf,
   EventualKeys,
@@ -50,7 +50,7 @@ test('a row round-trips, alone and through a block', () => {
         assert.deepEqual(recordTimestamp(record), row.timestamp)
         assert.deepEqual(eventualKeyOf(key), row.key)
       }
-      const unpacked = unpackRows(packRows(packed))
+      const unpacked = storedRows.decode(storedRows.encode(packed))
       assert.deepEqual(
         unpacked.map(([key, record]) => [[...key], checksumOf(record)]),
         packed.map(([key, record]) => [[...key], checksumOf(record)]),

@@ -23,8 +23,8 @@ import { readEventualRow } from '../../rows/eventual.ts'
 import type { Replica } from '../replica.ts'
 import type { PeerTracker, SessionStart, TrackedPeer } from './peer-tracker.ts'
 import type { EventualProtocol } from './protocol.ts'
+import { rowBytes } from './protocol.ts'
 import { lastKeyOf, listRows, RepairSession } from './repair-session.ts'
-import { packRows, rowBytes } from './row-block.ts'
 import { diskBytesOf, fetchValues, type RowStore } from './row-store.ts'
 
 type Message<K extends keyof EventualProtocol> = MessageOf<EventualProtocol, K>
@@ -165,7 +165,7 @@ export class AntiEntropy {
       },
       onEnd: () => {
         this.#pendingFetches -= 1
-        caller.reply({ block: packRows(rows), keysRead })
+        caller.reply({ rows, keysRead })
       },
     })
   }

@@ -3,9 +3,9 @@
  * They are part of the region's protocol. A rejected client request has had no effect.
  */
 
+import { packedList } from '../../../../base/packed-list.ts'
 import {
   bool,
-  bytes,
   count,
   list,
   nothing,
@@ -31,11 +31,22 @@ import {
   timestampSchema as timestamp,
 } from '../../../../core/flaredb/region/types.ts'
 import { message, request } from '../../../../runtime/index.ts'
+import type { Row } from '../../../../storage/store.ts'
 
 const MAX_RANGES = 1024
 
-/** Rows packed by `row-block.ts`. */
-const block = bytes(4 * 1024 * 1024)
+/** The size of a row in a message. */
+export const rowBytes = ([key, record]: Row): number => 8 + key.length + record.length
+
+/** Rows as they are stored. Each is: length, key | length, record. */
+export const storedRows = packedList<Row>(MAX_ROWS, {
+  bytes: rowBytes,
+  write(writer, [key, record]) {
+    writer.lengthPrefixed(key)
+    writer.lengthPrefixed(record)
+  },
+  read: (reader) => [reader.lengthPrefixed(), reader.lengthPrefixed()],
+})
 
 const rangeDiff = struct({
   /** An index into the request's `ranges`. */
@@ -70,7 +81,7 @@ export const eventualProtocol = {
    * Rows that the receiver may lack. It replies once they, or newer versions, are durable. `handoff`
    * is set if the sender is giving up these rows, so the receiver must replicate them.
    */
-  'push-rows': request({ block, handoff: bool }, { reply: nothing, error }),
+  'push-rows': request({ rows: storedRows, handoff: bool }, { reply: nothing, error }),
   /** Begins an anti-entropy session on a key range by exchanging summaries. */
   'begin-repair': request({ from: bound, to: bound, summary }, { reply: summary, error }),
   /** Compares the hashes of adjacent ranges. Both sides ignore rows deleted before `horizonMs`. */
@@ -89,7 +100,7 @@ export const eventualProtocol = {
   /** Reads rows for repair. The reply covers the first `keysRead` keys. */
   'fetch-rows': request(
     { keys: list(key, MAX_ROWS) },
-    { reply: struct({ block, keysRead: count }), error, bulk: true },
+    { reply: struct({ rows: storedRows, keysRead: count }), error, bulk: true },
   ),
   /**
    * Ends a session: both replicas have all rows that either had at its start. `generation` and

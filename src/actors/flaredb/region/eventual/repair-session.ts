@@ -25,7 +25,6 @@ import {
 import type { Row } from '../../../../storage/store.ts'
 import { checksumOf, eventualKeyOf, readEventualRow } from '../../rows/eventual.ts'
 import type { EventualProtocol } from './protocol.ts'
-import { packRows } from './row-block.ts'
 import type { RowStore } from './row-store.ts'
 
 const TIMEOUT_MS = 5000
@@ -92,9 +91,8 @@ export class RepairSession {
         )
         return
       case 'push':
-        this.#ask(
-          { kind: 'push-rows', block: packRows(step.rows), handoff: this.#options.handoff },
-          () => this.#perform(comparison.next()),
+        this.#ask({ kind: 'push-rows', rows: step.rows, handoff: this.#options.handoff }, () =>
+          this.#perform(comparison.next()),
         )
         return
       case 'fetch':
@@ -119,12 +117,12 @@ export class RepairSession {
     })
   }
 
-  #onFetched({ block, keysRead }: ReplyOf<EventualProtocol, 'fetch-rows'>): void {
+  #onFetched({ rows, keysRead }: ReplyOf<EventualProtocol, 'fetch-rows'>): void {
     if (keysRead === 0) {
       this.#fail('no-progress')
       return
     }
-    this.#rows.merge(block, (error) => {
+    this.#rows.merge(rows, (error) => {
       if (this.#ended) return
       if (error === undefined) this.#perform(this.#comparison.onFetched(keysRead))
       else this.#fail(error.reason)

@@ -4,7 +4,6 @@
  * and anti-entropy repairs lost pushes. The Raft log still decides the range, peers and mode.
  */
 
-import type { Bytes } from '../../../../base/bytes.ts'
 import type { NodeName } from '../../../../base/ids.ts'
 import { canHandOff } from '../../../../core/flaredb/eventual/rows.ts'
 import {
@@ -33,7 +32,6 @@ import { ClientRequests } from './client-requests.ts'
 import { Handoff, type HandoffOptions, subtractRange } from './handoff.ts'
 import { PeerTracker, type TrackedPeer } from './peer-tracker.ts'
 import type { EventualProtocol } from './protocol.ts'
-import { packRows } from './row-block.ts'
 import { RowStore } from './row-store.ts'
 
 const PUSH_TIMEOUT_MS = 3000
@@ -53,7 +51,7 @@ export class EventualReplica {
   readonly handlers: Handlers<EventualProtocol> = {
     'eventual-write': (request, caller) => this.#clients.write(request, caller),
     'eventual-read': (request, caller) => this.#clients.read(request, caller),
-    'push-rows': ({ block, handoff }, caller) => this.#onPush(block, handoff, caller),
+    'push-rows': ({ rows, handoff }, caller) => this.#onPush(rows, handoff, caller),
     'begin-repair': (request, caller) => this.#antiEntropy.onBegin(request, caller),
     'compare-ranges': (request, caller) => this.#antiEntropy.onCompare(request, caller),
     'fetch-rows': (request, caller) => this.#antiEntropy.onFetch(request, caller),
@@ -199,17 +197,14 @@ export class EventualReplica {
 
   /** Sends the next block to every peer that has acknowledged its previous one. */
   #pushQueuedRows(): void {
-    let packed: { readonly rows: readonly Row[]; readonly block: Bytes } | undefined
     for (const peer of this.#peers.all) {
       const rows = this.rows.outbox.take(peer.peer)?.rows
-      if (rows === undefined) continue
-      if (packed?.rows !== rows) packed = { rows, block: packRows(rows) }
-      this.#push(peer, packed.block)
+      if (rows !== undefined) this.#push(peer, rows)
     }
   }
 
-  #push({ peer, store }: TrackedPeer, block: Bytes): void {
-    const push = { kind: 'push-rows', block, handoff: false } as const
+  #push({ peer, store }: TrackedPeer, rows: readonly Row[]): void {
+    const push = { kind: 'push-rows', rows, handoff: false } as const
     this.#pushes.set(peer, push)
     this.#context.ask(
       this.#replica.peerAt(store),
@@ -235,12 +230,12 @@ export class EventualReplica {
     }
   }
 
-  #onPush(block: Bytes, handoff: boolean, caller: Caller<void, RegionError>): void {
+  #onPush(rows: readonly Row[], handoff: boolean, caller: Caller<void, RegionError>): void {
     if (!this.#replica.writable) {
       caller.reject({ reason: 'not-ready' })
       return
     }
-    this.rows.merge(block, (error) => (error ? caller.reject(error) : caller.reply()))
+    this.rows.merge(rows, (error) => (error ? caller.reject(error) : caller.reply()))
     // A sender that has been removed may not know it yet, and may never reach the other replicas.
     const fromPeer = this.#peers.onNode(caller.address.node) !== undefined
     if (handoff || !fromPeer) this.#repair(this.#peers.all)

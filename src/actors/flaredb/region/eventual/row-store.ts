@@ -7,7 +7,6 @@
 import { must } from '../../../../base/assert.ts'
 import type { Bytes } from '../../../../base/bytes.ts'
 import { ReadWindow } from '../../../../base/read-window.ts'
-import { MalformedMessage } from '../../../../base/schema.ts'
 import { RowSetHash } from '../../../../core/flaredb/eventual/anti-entropy.ts'
 import {
   compareTimestamps,
@@ -43,7 +42,7 @@ import {
 } from '../../rows/eventual.ts'
 import { eventualStateKey } from '../../rows/keyspace.ts'
 import type { EventualData, Replica } from '../replica.ts'
-import { rowBytes, unpackRows } from './row-block.ts'
+import { rowBytes } from './protocol.ts'
 
 /** The approximate disk space of a row in addition to its key and value. */
 const ROW_OVERHEAD_BYTES = 16
@@ -157,7 +156,7 @@ export class RowStore {
    * A block with a damaged or foreign row is rejected entirely. Rows timestamped in the future are
    * skipped and cause an error, so that the sender offers them again later.
    */
-  merge(block: Bytes, onDone: (error?: RegionError) => void): void {
+  merge(block: readonly Row[], onDone: (error?: RegionError) => void): void {
     const context = this.#context
     const received = this.#decode(block)
     if (received === undefined) {
@@ -208,16 +207,16 @@ export class RowStore {
     return putEventualState(this.#replica.keys, this.state)
   }
 
-  #decode(block: Bytes): readonly DecodedRow[] | undefined {
+  #decode(block: readonly Row[]): readonly DecodedRow[] | undefined {
     const range = this.keys.range(this.#replica.descriptor)
     const rows: DecodedRow[] = []
     try {
-      for (const stored of unpackRows(block)) {
+      for (const stored of block) {
         if (!this.keys.contains(range, stored[0])) return undefined
         rows.push({ stored, row: readEventualRow(stored), name: keyToString(stored[0]) })
       }
     } catch (error) {
-      if (!(error instanceof CorruptRecord || error instanceof MalformedMessage)) throw error
+      if (!(error instanceof CorruptRecord)) throw error
       this.#context.log.warn({ reason: error.message }, 'received damaged rows from a replica')
       return undefined
     }

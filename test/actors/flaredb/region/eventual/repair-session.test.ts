@@ -5,7 +5,6 @@ import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../../../src/actors/flaredb/options.ts'
 import { regionKeys } from '../../../../../src/actors/flaredb/peer-bootstrap.ts'
 import { RepairSession } from '../../../../../src/actors/flaredb/region/eventual/repair-session.ts'
-import { packRows } from '../../../../../src/actors/flaredb/region/eventual/row-block.ts'
 import { RowStore } from '../../../../../src/actors/flaredb/region/eventual/row-store.ts'
 import { regionActor } from '../../../../../src/actors/flaredb/region/protocol.ts'
 import type { Replica } from '../../../../../src/actors/flaredb/region/replica.ts'
@@ -63,7 +62,7 @@ test('a session fails if the region becomes unwritable while fetched rows are be
   complete({ ok: true, value: rows.summary() })
   complete({ rows: [], more: false })
   complete({ ok: true, value: { differences: [{ range: 0, digests }], resumeKey: undefined } })
-  complete({ ok: true, value: { block: packRows([row]), keysRead: 1 } })
+  complete({ ok: true, value: { rows: [row], keysRead: 1 } })
   assert.equal(outcomes.length, 0)
 
   replica.writable = false
