@@ -126,7 +126,6 @@ const ORDERS = {
   ],
   'src/api': [
     'backoff.ts',
-    'batcher.ts',
     'limits.ts',
     'link-aware-caller.ts',
     'access',

@@ -1,11 +1,8 @@
 /** Downloads a backup of the cluster through `Maintenance.Snapshot`. */
 
 import { type ServiceError, status } from '@grpc/grpc-js'
-import {
-  MaintenanceDefinition,
-  type SnapshotResponse,
-} from '../rpc/proto/etcdserverpb/maintenance.ts'
-import type { Endpoints } from './endpoints.ts'
+import { MaintenanceDefinition } from '../rpc/proto/etcdserverpb/maintenance.ts'
+import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
 import { CallFailed } from './failure.ts'
 
 export interface BackupChunk {
@@ -42,28 +39,14 @@ export async function* downloadBackup(
 
 async function* download(endpoints: Endpoints, idleMs: number): AsyncGenerator<BackupChunk> {
   const { fullName, methods } = MaintenanceDefinition
-  const { endpoint } = endpoints.current()
-  const { stream, failure } = endpoints.stream(fullName, methods.snapshot, {})
-  let isSilent = false
-  const startTimer = () =>
-    setTimeout(() => {
-      isSilent = true
-      stream.cancel()
-    }, idleMs)
-  let timer = startTimer()
+  const { stream, endpoint, failure } = endpoints.stream(fullName, methods.snapshot, {})
   try {
-    for await (const { blob, remainingBytes } of stream as AsyncIterable<SnapshotResponse>) {
-      clearTimeout(timer)
+    for await (const { blob, remainingBytes } of responsesOf(stream, idleMs)) {
       yield { bytes: blob, remainingBytes: Number(remainingBytes) }
-      timer = startTimer()
     }
   } catch (error) {
-    if (!isSilent) throw failure(error as ServiceError)
+    if (!(error instanceof StreamSilent)) throw failure(error as ServiceError)
     const text = `no data for ${idleMs / 1000} s`
     throw new CallFailed(endpoint, status.DEADLINE_EXCEEDED, text, 'not-done')
-  } finally {
-    clearTimeout(timer)
-    // Cancelling reports an error, which nothing waits for any more.
-    stream.on('error', () => {}).cancel()
   }
 }

@@ -7,6 +7,7 @@ import { isIP } from 'node:net'
 import { checkServerIdentity, createSecureContext } from 'node:tls'
 import {
   Client,
+  type ClientDuplexStream,
   type ClientOptions,
   type ClientReadableStream,
   connectivityState,
@@ -98,9 +99,43 @@ type AttemptResult<Response> =
 
 export interface ResponseStream<Response> {
   readonly stream: ClientReadableStream<Response>
+  readonly endpoint: string
   /** Moves later requests to another endpoint. */
   failOver(): void
   failure(error: ServiceError): CallFailed
+}
+
+/** A stream delivered nothing for too long. */
+export class StreamSilent extends Error {}
+
+/**
+ * Yields the responses of a stream, and cancels it at the end. Throws `StreamSilent` after waiting
+ * `idleMs` for one, and otherwise gRPC's errors.
+ */
+export async function* responsesOf<Response>(
+  stream: ClientReadableStream<Response>,
+  idleMs: number,
+): AsyncGenerator<Response, void, void> {
+  let isSilent = false
+  const startTimer = () =>
+    setTimeout(() => {
+      isSilent = true
+      stream.cancel()
+    }, idleMs)
+  let timer = startTimer()
+  try {
+    for await (const response of stream) {
+      clearTimeout(timer)
+      yield response
+      timer = startTimer()
+    }
+  } catch (error) {
+    throw isSilent ? new StreamSilent() : error
+  } finally {
+    clearTimeout(timer)
+    // Cancelling reports an error, which nothing waits for any more.
+    stream.on('error', () => {}).cancel()
+  }
 }
 
 interface Connection {
@@ -197,7 +232,7 @@ export class Endpoints {
   ): ResponseStream<Response> {
     const connection = this.current()
     const stream = connection.client.makeServerStreamRequest(
-      `/${service}/${method.name}`,
+      pathOf(service, method),
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => method.responseType.decode(bytes),
       encodeRequest(connection, method, request),
@@ -205,7 +240,22 @@ export class Endpoints {
     const failOver = (): void => {
       if (connection === this.current()) this.rotate()
     }
-    return { stream, failOver, failure: (error) => failureOf(connection.endpoint, error) }
+    const { endpoint } = connection
+    return { stream, endpoint, failOver, failure: (error) => failureOf(endpoint, error) }
+  }
+
+  /** Opens a bidirectional stream on the current endpoint. `deadline` is in Unix milliseconds. */
+  duplex<Request, Response>(
+    service: string,
+    method: UnaryMethod<Request, Response>,
+    deadline = Number.POSITIVE_INFINITY,
+  ): ClientDuplexStream<Request, Response> {
+    return this.current().client.makeBidiStreamRequest(
+      pathOf(service, method),
+      (request: Request) => Buffer.from(encodeMessage(method.requestType, request)),
+      (bytes: Buffer) => method.responseType.decode(bytes),
+      { deadline },
+    )
   }
 
   /** Retries across endpoints until the deadline. Rejects with `CallFailed`. */

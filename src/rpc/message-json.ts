@@ -24,28 +24,10 @@ const REGISTRY = createFileRegistry(create(FileDescriptorSetSchema, { file }))
 
 export type JsonFields = { readonly [name: string]: unknown }
 
-/** A JSON request that does not match the message definition. */
-export class InvalidJsonField extends Error {
-  override readonly name = 'InvalidJsonField'
-  /** Qualified by its message type, such as `Org.title`. */
-  readonly field: string
-
-  constructor(field: string, message: string) {
-    super(message)
-    this.field = field
-  }
-}
-
-/**
- * Encodes a request. Throws `InvalidJsonField` for an unknown field or a value of the wrong type.
- */
+/** Throws the protobuf library's error for an unknown field or a value of the wrong type. */
 export function requestFromJson(rpc: string, json: JsonFields): Bytes {
   const { input } = describeMethod(rpc)
-  try {
-    return toBinary(input, fromJson(input, json as JsonObject))
-  } catch (error) {
-    throw toFieldError(error)
-  }
+  return toBinary(input, fromJson(input, json as JsonObject))
 }
 
 /**
@@ -62,13 +44,4 @@ export function describeMethod(rpc: string): DescMethod {
   const found = REGISTRY.getService(service)?.methods.find((method) => method.name === name)
   if (found === undefined) throw new Error(`no .proto file defines ${rpc}`)
   return found
-}
-
-const DECODE_ERROR = /^cannot decode \w+ (?:\w+\.)*?([A-Z][\w.]*) from JSON: (?:key "(.*)" )?(.*)$/s
-
-/** Extracts the field name from the protobuf library's error message. */
-function toFieldError(error: unknown): unknown {
-  const [, path, key, text] = (error instanceof Error && DECODE_ERROR.exec(error.message)) || []
-  if (path === undefined || text === undefined) return error
-  return new InvalidJsonField(key === undefined ? path : `${path}.${key}`, text)
 }

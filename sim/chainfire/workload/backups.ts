@@ -3,7 +3,7 @@
  * slow, and some stall or go away, so that writes, compactions and faults overtake them.
  */
 
-import { groupRecords } from '../../../src/api/backup/group-section.ts'
+import { groupRecords } from '../../../src/api/backup/sections.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
 import type { SimNode } from '../../engine/world/node.ts'
 import type { RandomStream } from '../../engine/world/random.ts'

@@ -6,7 +6,7 @@ import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { SnapshotResponse } from '../../rpc/proto/etcdserverpb/maintenance.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
 import type { RecordStore } from '../iam/state/record-store.ts'
-import { unavailable } from './errors.ts'
+import { unavailable } from './sections.ts'
 import { type BackupDeps, takeBackup } from './source.ts'
 
 export interface SnapshotDeps extends BackupDeps {

@@ -10,9 +10,15 @@ import { writeBackup } from '../../formats/backup/writer.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import type { NodeActivity } from './activity.ts'
-import { overloaded, unavailable } from './errors.ts'
-import { estimateFlareBytes, flareRecords } from './flare-section.ts'
-import { type GroupProgress, type GroupSectionDeps, groupRecords } from './group-section.ts'
+import {
+  estimateFlareBytes,
+  flareRecords,
+  type GroupProgress,
+  type GroupSectionDeps,
+  groupRecords,
+  overloaded,
+  unavailable,
+} from './sections.ts'
 
 export interface BackupDeps extends GroupSectionDeps {
   readonly clusterName: string

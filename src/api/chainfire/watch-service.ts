@@ -13,15 +13,20 @@ import {
   type WatchResponse as WatchMessage,
   type WatchRequest,
 } from '../../rpc/proto/etcdserverpb/watch.ts'
+import { TurnBudget } from '../../rpc/turn-budget.ts'
 import { toNumber } from '../limits.ts'
 import { INVALID_TOKEN, NO_USER } from './auth/errors.ts'
 import type { EtcdServiceDeps } from './deps.ts'
 import { headerOf } from './membership.ts'
 import type { WatchCreate, WatchResponse } from './router/chainfire.ts'
 import { WatchFrames } from './watch-frames.ts'
-import { WatchPacer } from './watch-pacer.ts'
-import { WatchQuota } from './watch-quota.ts'
 import { WatchMemory, WatchSender } from './watch-sender.ts'
+
+/**
+ * For all watch streams of a thread. One read from a socket can hold more requests than the watch
+ * server's mailbox, whose overflow would reset the session that all streams share.
+ */
+const REQUESTS_PER_TURN = 256
 
 /** A stream's requests are not read while this many creates have no response. */
 const MAX_PENDING_CREATES = 256
@@ -77,15 +82,15 @@ function watchHandler({
 }: EtcdServiceDeps): StreamingHandler<WatchRequest, WatchMessage> {
   const frames = new WatchFrames((header) => headerOf(membership, header))
   const memory = new WatchMemory(limits.watchBufferBytes)
-  const pacer = new WatchPacer()
+  const pacer = new TurnBudget(REQUESTS_PER_TURN)
   const quotas = new WatchQuota(limits.maxWatchers)
   return (call) => {
     const quota = quotas.open()
     let awaitsCreates = false
-    const updateHold = (): void => call.hold(awaitsCreates || pacer.isPaused(updateHold))
+    const updateHold = (): void => call.hold(awaitsCreates || pacer.isWaiting(updateHold))
     const pace = (): void => {
-      pacer.count(updateHold)
-      if (awaitsCreates || pacer.isPaused(updateHold)) call.hold(true)
+      pacer.spend(1)
+      if (!pacer.allows(updateHold) || awaitsCreates) call.hold(true)
     }
     const permissions = new WatchPermissions()
     const sender = new WatchSender(frames, memory, {
@@ -143,7 +148,7 @@ function watchHandler({
       aborted() {
         // The frames of an ended call would otherwise stay queued, uncounted, until the client reads.
         if (sender.isBlocked) call.reset()
-        pacer.remove(updateHold)
+        pacer.cancel(updateHold)
         quota.close()
         sender.close()
         stream.close()
@@ -166,3 +171,47 @@ function createFrom(request: WatchCreateRequest): WatchCreate {
     fragment: request.fragment,
   }
 }
+
+/** About the memory of a watcher with short keys. Longer keys count as further watchers. */
+const WATCHER_BYTES = 1024
+
+/** One stream's share of the quota. */
+interface StreamQuota {
+  /** Returns the function that gives the watcher's share back, or else the reason to reject it. */
+  take(request: WatchCreate): (() => void) | string
+  /** Gives back the shares of all the stream's watchers. */
+  close(): void
+}
+
+/** Bounds the number of watchers, and with it their memory, on a thread and on each of its streams. */
+class WatchQuota {
+  readonly #maxWatchers: number
+  #used = 0
+
+  constructor(maxWatchers: number) {
+    this.#maxWatchers = maxWatchers
+  }
+
+  /** A stream gets at most half, so that one client that leaks watchers does not lock out the others. */
+  open(): StreamQuota {
+    let used = 0
+    const add = (watchers: number): void => {
+      used += watchers
+      this.#used += watchers
+    }
+    return {
+      take: ({ key, rangeEnd }) => {
+        const weight = 1 + Math.floor((key.length + rangeEnd.length) / WATCHER_BYTES)
+        if (used + weight > this.#maxWatchers / 2) return tooMany('stream')
+        if (this.#used + weight > this.#maxWatchers) return tooMany('server')
+        add(weight)
+        // After `close` there is nothing left to give back.
+        return () => add(-Math.min(weight, used))
+      },
+      close: () => add(-used),
+    }
+  }
+}
+
+const tooMany = (where: string): string =>
+  `etcdserver: too many watchers on this ${where}; cancel unused watches, or raise limits.maxWatchers`

@@ -1,5 +1,7 @@
 /** `plasma.v1.Actors`, the service behind the actor client and `plasma actor`. */
 
+import { createHmac, timingSafeEqual } from 'node:crypto'
+import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { Meter } from '../../base/ports.ts'
 import { actionOf, missingProject, parseProjectKey } from '../../core/durable/iam.ts'
@@ -9,18 +11,21 @@ import type {
   ActorOutcome,
   CallResult,
 } from '../../core/durable/types.ts'
+import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
-import { responseOf, storedActorOf } from '../../formats/actors.ts'
+import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../../formats/actors.ts'
+import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import { type ActorKind, ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
+import type { Authorizer } from '../access/gate.ts'
 import { callerOf } from '../access/gate.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
+import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
 import type { LocalActorRouter } from '../local-actors/router.ts'
-import type { ProjectAccess } from './project-access.ts'
-import type { DurableRouter } from './router.ts'
-import { SessionSigner } from './session-signer.ts'
+import type { DurableRouter, KeyFilter } from './router.ts'
+import { projectResource } from './rules.ts'
 
 export interface ActorServiceDeps {
   /** Undefined if FlareDB is disabled. */
@@ -183,4 +188,77 @@ export function actorService(
 
     listKinds: async () => ({ kinds: deps.kinds }),
   })
+}
+
+/**
+ * Binds sessions to principals. A session's ID is a timestamp, which anyone could guess in order to
+ * read its stored replies, suppress its next calls, or evict it with a greater ID. Clients therefore
+ * get the ID with a MAC over it and their principal.
+ */
+export class SessionSigner {
+  readonly #keys: readonly Bytes[]
+
+  /** Signs with the first of the cluster secrets, and accepts all. */
+  constructor(secrets: readonly string[]) {
+    this.#keys = secrets.map((secret) => deriveKey(keyOfSecret(secret), 'actor sessions'))
+  }
+
+  sign(session: Timestamp, principal: string): Bytes {
+    const id = Buffer.alloc(SESSION_ID_BYTES)
+    id.writeBigUInt64BE(session)
+    return Buffer.concat([id, macOf(this.#keys[0] as Bytes, id, principal)])
+  }
+
+  /** Returns undefined unless the session was signed for this principal. */
+  verify(signed: Bytes, principal: string): Timestamp | undefined {
+    if (signed.length !== SESSION_BYTES) return undefined
+    const id = signed.subarray(0, SESSION_ID_BYTES)
+    const mac = signed.subarray(SESSION_ID_BYTES)
+    if (!this.#keys.some((key) => timingSafeEqual(mac, macOf(key, id, principal)))) return undefined
+    return timestamp(new DataView(id.buffer, id.byteOffset).getBigUint64(0))
+  }
+}
+
+const macOf = (key: Bytes, id: Bytes, principal: string): Bytes =>
+  createHmac('sha256', key)
+    .update(id)
+    .update(principal)
+    .digest()
+    .subarray(0, SESSION_BYTES - SESSION_ID_BYTES)
+
+/** What the gate cannot decide for kinds with the `iam` option: whether a project exists, and which keys a list shows. */
+export class ProjectAccess {
+  readonly #authorizer: Authorizer
+  readonly #policy: PolicyCache
+
+  constructor(authorizer: Authorizer, policy: PolicyCache) {
+    this.#authorizer = authorizer
+    this.#policy = policy
+  }
+
+  /** Whether a key or prefix names a project that does not exist. Only for authorized callers. */
+  async lacksProject(key: string): Promise<boolean> {
+    const [, id] = /^([^/]+\/[^/]+)\//.exec(key) ?? []
+    if (id === undefined || this.#exists(id)) return false
+    // It may have just been created on another node.
+    await this.#policy.newest()
+    return !this.#exists(id)
+  }
+
+  /**
+   * A list can span projects, and each has its own restrictions. Denying the list instead would let one
+   * tenant stop a service that lists all of them.
+   */
+  readableKeys(call: Call, kind: string, iam: ActorIam): KeyFilter {
+    return (key) => {
+      const resource = projectResource(iam, { kind, key })
+      if (resource === undefined) return false
+      if (this.#authorizer.allows(call, { action: iam.read, resource })) return true
+      return this.#policy.snapshot === undefined ? undefined : false
+    }
+  }
+
+  #exists(id: string): boolean {
+    return this.#policy.records.get('project', id) !== undefined
+  }
 }

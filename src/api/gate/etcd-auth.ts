@@ -2,6 +2,9 @@
 
 import type { X509Certificate } from 'node:crypto'
 import type { Clock, Meter, RandomBytes } from '../../base/ports.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
+import { ClusterDefinition } from '../../rpc/proto/etcdserverpb/cluster.ts'
+import { MembershipDefinition } from '../../rpc/proto/plasma/v1/membership.ts'
 import type { Peer } from '../../rpc/transport.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import type { Gate } from '../access/gate.ts'
@@ -12,6 +15,7 @@ import type { AuthServiceDeps } from '../chainfire/auth/service.ts'
 import { AuthStore } from '../chainfire/auth/store.ts'
 import { AuthTokens } from '../chainfire/auth/tokens.ts'
 import type { RecordStoreOptions } from '../iam/state/record-store.ts'
+import { certificatePrincipal } from '../iam/tokens/authenticator.ts'
 import { EtcdAuthGate } from './etcd-auth-gate.ts'
 
 export interface EtcdAuthOptions extends RecordStoreOptions {
@@ -45,4 +49,32 @@ export function createEtcdAuth(external: ExternalCaller, options: EtcdAuthOption
     gate: new EtcdAuthGate({ ...options, cache, tokens }),
     meter,
   }
+}
+
+const SERVICES: ReadonlySet<string> = new Set([
+  ClusterDefinition.fullName,
+  MembershipDefinition.fullName,
+])
+const READS: ReadonlySet<string> = new Set([
+  ClusterDefinition.methods.memberList.name,
+  MembershipDefinition.methods.listMembers.name,
+  MembershipDefinition.methods.checkRemoval.name,
+])
+
+const DENIED = new Status(
+  Code.PERMISSION_DENIED,
+  'membership: denied: this needs a client certificate with a SPIFFE ID, which no node has; pass --cert client.crt --key client.key from "plasma init"',
+)
+
+/**
+ * The gate for `access: open` with required client certificates and a node CA. A removed node keeps its
+ * certificate and the node CA's key. Neither yields a SPIFFE ID, so only a certificate with one may change
+ * the membership.
+ */
+export const NODE_CERTIFICATE_GATE: Gate = {
+  admit({ method, peer }) {
+    if (!SERVICES.has(method.service) || READS.has(method.name)) return undefined
+    const { certificate } = peer
+    return certificate && certificatePrincipal(certificate) ? undefined : DENIED
+  },
 }

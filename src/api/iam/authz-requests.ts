@@ -4,12 +4,14 @@
  * apply.
  */
 
+import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { compileCeiling, decide } from '../../core/iam/decide.ts'
 import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import { parseResource } from '../../core/iam/resource-id.ts'
 import type { HeldPermission } from '../../core/iam/reverse.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
 import { parseScope } from '../../core/iam/token/scope.ts'
 import type {
   AuthorizationRequest,
@@ -36,8 +38,8 @@ import type { Call } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import * as wire from '../../rpc/proto/iam/v1/iam.ts'
 import type { GateAudit } from '../access/audit-records.ts'
+import { decisionRecord } from '../access/audit-records.ts'
 import { callerOf } from '../access/gate.ts'
-import { auditDecisions } from './authz-audit.ts'
 import { invalid, statusOf } from './handler-support.ts'
 import type { PolicyCache } from './state/policy-cache.ts'
 
@@ -249,3 +251,34 @@ export const wireHeldPermission = ({
   permission: wirePermission(permission),
   condition: condition && wireCondition(condition),
 })
+
+/**
+ * Audits the decisions that a service requested, as the gate does its own. It records the first denial,
+ * or else samples the first decision: a record for each request of a batch would let any principal flood
+ * the log. Returns false if the log is full and the call must be rejected.
+ */
+export function auditDecisions(
+  audit: GateAudit | undefined,
+  call: Call,
+  requests: readonly AuthorizationRequest[],
+  decisions: readonly Decision[],
+): boolean {
+  const firstDenial = decisions.findIndex(({ allowed }) => !allowed)
+  const index = Math.max(0, firstDenial)
+  const [request, decision, caller] = [requests[index], decisions[index], callerOf(call)]
+  if (!audit || !request || !decision || !caller) return true
+  const createRecord = (): AuditRecord => {
+    // The caller chooses these: the maps are not bounded, and the context may be false.
+    const { labels: _labels, attributes: _attributes, ...resource } = request.resource
+    const context = { nowMs: Date.now(), sourceIp: call.peer.address }
+    const record = decisionRecord(call, { ...request, resource, context }, decision)
+    const batch = decisions.length > 1 && {
+      requests: decisions.length,
+      denials: decisions.filter(({ allowed }) => !allowed).length,
+    }
+    return { ...record, details: { ...record.details, by: subjectOf(caller.principal), ...batch } }
+  }
+  if (firstDenial < 0) return audit.recordAllowed(createRecord)
+  audit.recordDenied(createRecord())
+  return true
+}

@@ -25,8 +25,8 @@ import { AUDIT_FULL, type GateAudit } from '../access/audit-records.ts'
 import { grantorOf } from '../access/gate.ts'
 import { SYSTEM_RESOURCE } from '../access/rule.ts'
 import { toNumber } from '../limits.ts'
-import { auditDecisions } from './authz-audit.ts'
 import {
+  auditDecisions,
   contextOf,
   isSelf,
   parseTarget,

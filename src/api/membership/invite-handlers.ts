@@ -17,16 +17,15 @@ import type { Call } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import type * as wire from '../../rpc/proto/plasma/v1/membership.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
-import { audited } from './audit.ts'
 import type { MembershipDeps } from './deps.ts'
-import { statusOf } from './errors.ts'
 import { type InviteChange, replacing } from './invite-store.ts'
-import { findMember } from './members.ts'
+import { audited, findMember } from './members.ts'
 import {
   type MembershipError,
   type MembershipOutcome,
   readRoster,
   refusal,
+  statusOf,
 } from './roster-client.ts'
 import { formatTicket, inviteHash, SECRET_BYTES, ticketSigner } from './ticket.ts'
 

@@ -3,6 +3,7 @@
 import { SYSTEM } from '../../actors/chainfire/system/group.ts'
 import { type MembershipProtocol, membershipActor } from '../../actors/membership/protocol.ts'
 import type { Roster } from '../../core/membership/roster.ts'
+import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import {
   type AskResult,
   askAsync,
@@ -67,4 +68,21 @@ export async function changeRoster(
 ): Promise<MembershipOutcome<Changed>> {
   const actor = membershipActor.ref(node, SYSTEM)
   return toOutcome(await askAsync(external, actor, { kind: 'change', change }, timeoutMs))
+}
+
+/** Other errors are refusals, for which the state of the cluster must change first. */
+const CODES: Partial<Record<MembershipError['code'], CodeNumber>> = {
+  invalid: Code.INVALID_ARGUMENT,
+  'not-found': Code.NOT_FOUND,
+  'name-exists': Code.ALREADY_EXISTS,
+  'peer-url-exists': Code.ALREADY_EXISTS,
+}
+
+/** For the membership service. The message is `membership: REASON: text`. */
+export function statusOf({ code, message }: MembershipError): Status {
+  // Clients retry after the first of these reasons, but not after the second.
+  if (code === 'no-leader')
+    return new Status(Code.UNAVAILABLE, `membership: unavailable: ${message}`)
+  if (code === 'timeout') return new Status(Code.UNKNOWN, `membership: undetermined: ${message}`)
+  return new Status(CODES[code] ?? Code.FAILED_PRECONDITION, `membership: ${code}: ${message}`)
 }

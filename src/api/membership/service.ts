@@ -14,10 +14,9 @@ import {
 } from '../../rpc/proto/plasma/v1/membership.ts'
 import { type ClusterHealth, clusterHealth } from './cluster-report.ts'
 import type { MembershipDeps } from './deps.ts'
-import { statusOf } from './errors.ts'
 import { inviteHandlers } from './invite-handlers.ts'
 import { changeMembers, clientUrlsOf, findMember } from './members.ts'
-import { NO_QUORUM, type Progress, readProgress, refusal } from './roster-client.ts'
+import { NO_QUORUM, type Progress, readProgress, refusal, statusOf } from './roster-client.ts'
 
 const MAX_NAME_LENGTH = 64
 /** Short, because the list is needed most when there is no quorum. */

@@ -1,9 +1,14 @@
-/** The actors of a real cluster. */
+/** The actors of a real cluster: the typed client, with its transport over gRPC. */
 
-import type { Endpoints } from '../endpoints.ts'
-import { ActorClient } from './client.ts'
-import { GrpcActorTransport } from './grpc-transport.ts'
-import { notApplied, withRetries } from './retry.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { ActorCall, ActorId, ListOptions } from '../../core/durable/types.ts'
+import { timestamp } from '../../core/flaredb/region/types.ts'
+import { resultOf, SESSION_BYTES, snapshotOf } from '../../formats/actors.ts'
+import { ActorsDefinition, type CallLocalActorRequest } from '../../rpc/proto/plasma/v1/actors.ts'
+import type { Endpoints, UnaryMethod } from '../endpoints.ts'
+import { CallFailed } from '../failure.ts'
+import { ActorClient, notApplied, withRetries } from './client.ts'
+import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
 
 /** A kind of actor that a node has loaded. */
 export interface LoadedKind {
@@ -33,4 +38,84 @@ export class Actors extends ActorClient {
     if (!outcome.ok) throw notApplied(outcome.problem)
     return outcome.value
   }
+}
+
+const { fullName, methods } = ActorsDefinition
+
+/** The session that the client sees is the signed session of the server, as one number. */
+class GrpcActorTransport implements ActorTransport {
+  readonly #endpoints: Endpoints
+
+  constructor(endpoints: Endpoints) {
+    this.#endpoints = endpoints
+  }
+
+  openSession(timeoutMs: number) {
+    return this.#attempt(methods.openSession, {}, timeoutMs, ({ session }) =>
+      timestamp(BigInt(`0x${Buffer.from(session).toString('hex')}`)),
+    )
+  }
+
+  call({ actor, handler, input, id }: ActorCall, timeoutMs: number) {
+    const session = Buffer.from(id.session.toString(16).padStart(2 * SESSION_BYTES, '0'), 'hex')
+    const numbers = { sequence: BigInt(id.sequence), ackedBelow: BigInt(id.ackedBelow) }
+    const request = { ...actor, handler, input, session, ...numbers }
+    return this.#attempt(methods.call, request, timeoutMs, resultOf)
+  }
+
+  callLocal(request: CallLocalActorRequest, timeoutMs: number) {
+    return this.#attempt(methods.callLocal, request, timeoutMs, resultOf)
+  }
+
+  inspect(id: ActorId, timeoutMs: number) {
+    return this.#attempt(methods.inspect, id, timeoutMs, ({ actor }) => actor && snapshotOf(actor))
+  }
+
+  list(kind: string, { prefix = '', after }: ListOptions, timeoutMs: number) {
+    return this.#attempt(methods.list, { kind, prefix, after }, timeoutMs, (page) => page)
+  }
+
+  listKinds(timeoutMs: number) {
+    return this.#attempt(methods.listKinds, {}, timeoutMs, ({ kinds }) => kinds)
+  }
+
+  nowMs(): number {
+    return performance.now()
+  }
+
+  sleep(ms: number): Promise<void> {
+    return sleep(ms)
+  }
+
+  async #attempt<Request, Response, T>(
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+    convert: (response: Response) => T,
+  ): Promise<TransportOutcome<T>> {
+    try {
+      const response = await this.#endpoints.attempt(fullName, method, request, timeoutMs)
+      return { ok: true, value: convert(response) }
+    } catch (error) {
+      if (!(error instanceof CallFailed)) throw error
+      return { ok: false, problem: problemOf(error) }
+    }
+  }
+}
+
+const STATUS_TEXT = /^actor: ([a-z-]+): (.*)$/s
+
+/** For rejections that come before the service sees the request. */
+const CODES: Readonly<Record<string, TransportProblem['code']>> = {
+  UNAUTHENTICATED: 'unauthenticated',
+  PERMISSION_DENIED: 'denied',
+  UNIMPLEMENTED: 'disabled',
+}
+
+function problemOf({ message, outcome, codeName }: CallFailed): TransportProblem {
+  const [, code, text = message] = STATUS_TEXT.exec(message) ?? []
+  if (code !== undefined) return { code: code as TransportProblem['code'], text }
+  if (outcome === 'unknown') return { code: 'undetermined', text }
+  if (outcome === 'refused') return { code: CODES[codeName] ?? 'invalid', text }
+  return { code: codeName === 'RESOURCE_EXHAUSTED' ? 'overloaded' : 'unavailable', text }
 }

@@ -5,11 +5,10 @@
 
 import type { Calls, DurableActor, StateOf } from '../../actors/durable/definition.ts'
 import type { LocalActor, LocalCalls } from '../../actors/user/definition.ts'
+import { strictJson } from '../../base/json.ts'
 import type { ActorCall, ActorSnapshot, CallResult, ListOptions } from '../../core/durable/types.ts'
 import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { ActorError } from './error.ts'
-import { decodeResult, encodeInput } from './json.ts'
-import { isTransient, notApplied, withRetries } from './retry.ts'
 import { type CallNumber, Sequencer } from './sequencer.ts'
 import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
 
@@ -234,4 +233,52 @@ function parseCallId(callId: string): IdempotencyKey {
     throw new ActorError('invalid', `"${callId}" is not the ID of an undetermined call`)
   }
   return { session: timestamp(BigInt(`0x${session}`)), sequence: Number(sequence), ackedBelow: 0 }
+}
+
+/** Throws an `ActorError` with the code `invalid` if JSON would change the input. */
+function encodeInput(input: unknown): string {
+  try {
+    return strictJson(input, 'input')
+  } catch (error) {
+    throw new ActorError('invalid', (error as Error).message)
+  }
+}
+
+/** Returns the handler's reply, or throws its exception as an `ActorError`. */
+function decodeResult(result: CallResult): unknown {
+  if (result.type === 'returned') return result.reply === '' ? undefined : JSON.parse(result.reply)
+  const { name, message } = result
+  throw new ActorError('threw', message, { thrown: { name, message } })
+}
+
+/** Fails over from a node that is paused or partitioned. */
+const ATTEMPT_TIMEOUT_MS = 4000
+const FIRST_BACKOFF_MS = 25
+const MAX_BACKOFF_MS = 400
+/** With less time left, another attempt would only hide why the last one failed. */
+const MIN_ATTEMPT_MS = 100
+
+const isTransient = ({ code }: TransportProblem): boolean =>
+  code === 'unavailable' || code === 'undetermined' || code === 'overloaded'
+
+/** Repeats a request with exponential backoff. Makes at least one attempt, and returns the outcome of the last. */
+export async function withRetries<T>(
+  clock: Pick<ActorTransport, 'nowMs' | 'sleep'>,
+  deadlineMs: number,
+  attempt: (timeoutMs: number) => Promise<TransportOutcome<T>>,
+  shouldRetry: (problem: TransportProblem) => boolean = isTransient,
+): Promise<TransportOutcome<T>> {
+  for (let backoffMs = FIRST_BACKOFF_MS; ; backoffMs = Math.min(backoffMs * 2, MAX_BACKOFF_MS)) {
+    const leftMs = Math.max(Math.ceil(deadlineMs - clock.nowMs()), 1)
+    const outcome = await attempt(Math.min(leftMs, ATTEMPT_TIMEOUT_MS))
+    if (outcome.ok || !shouldRetry(outcome.problem)) return outcome
+    if (clock.nowMs() + backoffMs + MIN_ATTEMPT_MS > deadlineMs) return outcome
+    await clock.sleep(backoffMs)
+  }
+}
+
+/** The error of a request that certainly had no effect. */
+export function notApplied({ code, text }: TransportProblem): ActorError {
+  const inconclusive = code === 'undetermined' || code === 'session-expired'
+  return new ActorError(inconclusive ? 'unavailable' : code, text)
 }

@@ -1,11 +1,7 @@
 /** The Chainfire lease API. TTLs are in seconds. */
 
 import { type ServiceError, status } from '@grpc/grpc-js'
-import {
-  LeaseDefinition,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-} from '../../rpc/proto/etcdserverpb/lease.ts'
+import { LeaseDefinition, type LeaseKeepAliveResponse } from '../../rpc/proto/etcdserverpb/lease.ts'
 import type { CallOptions, Endpoints } from '../endpoints.ts'
 import { CallFailed, failureOf } from '../failure.ts'
 
@@ -44,14 +40,9 @@ export class Lease {
 
   /** Renews the lease once. Returns the new TTL, or 0 if the lease has expired. */
   keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    const { endpoint, client } = this.#endpoints.current()
-    const call = client.makeBidiStreamRequest(
-      `/${SERVICE}/${METHODS.leaseKeepAlive.name}`,
-      (request: LeaseKeepAliveRequest) =>
-        Buffer.from(LeaseKeepAliveRequest.encode(request).finish()),
-      (bytes: Buffer) => LeaseKeepAliveResponse.decode(bytes),
-      { deadline: Date.now() + (options.timeoutMs ?? 5_000) },
-    )
+    const { endpoint } = this.#endpoints.current()
+    const deadline = Date.now() + (options.timeoutMs ?? 5_000)
+    const call = this.#endpoints.duplex(SERVICE, METHODS.leaseKeepAlive, deadline)
     return new Promise((resolve, reject) => {
       call.on('data', (response: LeaseKeepAliveResponse) => {
         resolve(Number(response.TTL))

@@ -3,12 +3,11 @@
  * on the next endpoint from the revision after the last one seen.
  */
 
-import { type ClientDuplexStream, type ServiceError, status } from '@grpc/grpc-js'
+import { type ServiceError, status } from '@grpc/grpc-js'
 import {
   WatchDefinition,
-  WatchRequest,
+  type WatchRequest,
   type WatchResponse,
-  WatchResponse as WatchResponseType,
 } from '../../rpc/proto/etcdserverpb/watch.ts'
 import { Event_EventType } from '../../rpc/proto/mvccpb/kv.ts'
 import type { Endpoints } from '../endpoints.ts'
@@ -37,10 +36,7 @@ export interface WatchBatch {
   readonly events: readonly WatchEvent[]
 }
 
-type Stream = ClientDuplexStream<WatchRequest, WatchResponse>
-
 const RETRY_MS = 100
-const PATH = `/${WatchDefinition.fullName}/${WatchDefinition.methods.watch.name}`
 
 /** Throws `CallFailed` if the watch is rejected or its revision was compacted. */
 export async function* watch(
@@ -51,12 +47,8 @@ export async function* watch(
   let next = options.startRevision ?? 0
   let needsNewLogin = endpoints.loginCheck()
   while (!options.signal?.aborted) {
-    const { endpoint, client } = endpoints.current()
-    const stream: Stream = client.makeBidiStreamRequest(
-      PATH,
-      (request: WatchRequest) => Buffer.from(WatchRequest.encode(request).finish()),
-      (bytes: Buffer) => WatchResponseType.decode(bytes),
-    )
+    const { endpoint } = endpoints.current()
+    const stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
     const cancel = () => stream.cancel()
     options.signal?.addEventListener('abort', cancel)
     try {

@@ -3,17 +3,12 @@
  * by last-writer-wins.
  */
 
-import {
-  KvRawDefinition,
-  type RawBatchPart,
-  type RawOp,
-  type Row,
-} from '../../rpc/proto/flaredb/v1/flaredb.ts'
+import { KvRawDefinition, type RawBatchPart, type Row } from '../../rpc/proto/flaredb/v1/flaredb.ts'
 import type { CallOptions } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, Undetermined } from './errors.ts'
-import type { PutOptions } from './namespace.ts'
+import { opOf, type PutOptions } from './namespace.ts'
 import { type Range, rangeOf, SCAN_PAGE_ROWS, scanPages } from './range.ts'
 
 const { fullName: SERVICE, methods: METHODS } = KvRawDefinition
@@ -157,18 +152,6 @@ export class EventualNamespace {
       request = page.next
     }
     return deleted
-  }
-}
-
-function opOf(op: EventualOp): RawOp {
-  const key = bytesOf(op.key)
-  if (op.op === 'delete') return { key, action: { $case: 'delete', value: true }, ttlMs: 0n }
-  const value = bytesOf(op.value)
-  return {
-    key,
-    action: { $case: 'put', value },
-    ttlMs: BigInt(op.ttlMs ?? 0),
-    expiresMs: op.expiresMs,
   }
 }
 

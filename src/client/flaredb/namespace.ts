@@ -5,10 +5,11 @@ import {
   type BatchPart as BatchPartMessage,
   KvCasDefinition,
   KvDefinition,
+  type RawOp,
   type Row,
-  type WriteOp as WriteOpMessage,
+  type Session,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
-import type { CallOptions } from '../endpoints.ts'
+import type { CallOptions, UnaryMethod, WriteResult } from '../endpoints.ts'
 import { bytesOf, type Text } from '../values.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, Undetermined, VersionMismatch } from './errors.ts'
@@ -98,95 +99,51 @@ export class Namespace {
   }
 
   /** Returns the key's new version. */
-  put(key: Text, value: Text, { ttlMs = 0, ...options }: PutOptions = {}): Promise<bigint> {
-    return this.#withSession(async (session, repeatable) => {
-      const request = {
-        namespace: this.name,
-        key: bytesOf(key),
-        value: bytesOf(value),
-        ttlMs: BigInt(ttlMs),
-        session,
-      }
-      const callOptions = this.#routed(request.key, { ...options, repeatable })
-      return (await this.#calls.write(KV.fullName, KV.methods.put, request, callOptions)).version
-    })
+  async put(key: Text, value: Text, { ttlMs = 0, ...options }: PutOptions = {}): Promise<bigint> {
+    const row = { key: bytesOf(key), value: bytesOf(value), ttlMs: BigInt(ttlMs) }
+    return (await this.#write(KV, KV.methods.put, row, row.key, options)).response.version
   }
 
   async delete(key: Text, options: CallOptions = {}): Promise<void> {
-    await this.#withSession((session, repeatable) => {
-      const request = { namespace: this.name, key: bytesOf(key), session }
-      const callOptions = this.#routed(request.key, { ...options, repeatable })
-      return this.#calls.write(KV.fullName, KV.methods.delete, request, callOptions)
-    })
+    const row = { key: bytesOf(key) }
+    await this.#write(KV, KV.methods.delete, row, row.key, options)
   }
 
   /**
    * Writes if the key has version `expect` (0n: if it does not exist). Throws `VersionMismatch`
    * otherwise.
    */
-  cas(
+  async cas(
     key: Text,
     value: Text,
     expect: bigint,
     { ttlMs = 0, ...options }: PutOptions = {},
   ): Promise<bigint> {
-    return this.#withSession(async (session, repeatable) => {
-      const request = {
-        namespace: this.name,
-        key: bytesOf(key),
-        value: bytesOf(value),
-        expectedVersion: expect,
-        ttlMs: BigInt(ttlMs),
-        session,
-      }
-      const callOptions = this.#routed(request.key, { ...options, repeatable })
-      const { compareAndSwap } = CAS.methods
-      const result = await this.#calls.writeTracked(
-        CAS.fullName,
-        compareAndSwap,
-        request,
-        callOptions,
-      )
-      const { success, currentVersion, newVersion } = result.response
-      if (!success) throw mismatchOf(currentVersion, result.maybeApplied)
-      return newVersion
-    })
+    const row = {
+      key: bytesOf(key),
+      value: bytesOf(value),
+      expectedVersion: expect,
+      ttlMs: BigInt(ttlMs),
+    }
+    const result = await this.#write(CAS, CAS.methods.compareAndSwap, row, row.key, options)
+    const { success, currentVersion, newVersion } = result.response
+    if (!success) throw mismatchOf(currentVersion, result.maybeApplied)
+    return newVersion
   }
 
   /** Deletes the key if it has this version. Throws `VersionMismatch` otherwise. */
   async casDelete(key: Text, expect: bigint, options: CallOptions = {}): Promise<void> {
-    await this.#withSession(async (session, repeatable) => {
-      const request = {
-        namespace: this.name,
-        key: bytesOf(key),
-        expectedVersion: expect,
-        session,
-      }
-      const callOptions = this.#routed(request.key, { ...options, repeatable })
-      const result = await this.#calls.writeTracked(
-        CAS.fullName,
-        CAS.methods.delete,
-        request,
-        callOptions,
-      )
-      const { success, currentVersion } = result.response
-      if (!success) throw mismatchOf(currentVersion, result.maybeApplied)
-    })
+    const row = { key: bytesOf(key), expectedVersion: expect }
+    const result = await this.#write(CAS, CAS.methods.delete, row, row.key, options)
+    const { success, currentVersion } = result.response
+    if (!success) throw mismatchOf(currentVersion, result.maybeApplied)
   }
 
   /** Atomic per region only. Each operation appears in exactly one part of the result. */
-  batch(ops: readonly BatchOp[], options: CallOptions = {}): Promise<readonly BatchPart[]> {
-    return this.#withSession(async (session, repeatable) => {
-      const request = { namespace: this.name, ops: ops.map(opOf), session }
-      const callOptions = this.#routed(request.ops[0]?.key, { ...options, repeatable })
-      const result = await this.#calls.writeTracked(
-        KV.fullName,
-        KV.methods.batch,
-        request,
-        callOptions,
-      )
-      return result.response.parts.map((part) => partOf(part, ops, result.maybeApplied))
-    })
+  async batch(ops: readonly BatchOp[], options: CallOptions = {}): Promise<readonly BatchPart[]> {
+    const batch = { ops: ops.map((op) => ({ ...opOf(op), expectedVersion: op.expect })) }
+    const result = await this.#write(KV, KV.methods.batch, batch, batch.ops[0]?.key, options)
+    return result.response.parts.map((part) => partOf(part, ops, result.maybeApplied))
   }
 
   async page(options: PageOptions = {}): Promise<Page> {
@@ -252,27 +209,33 @@ export class Namespace {
     return key === undefined ? options : this.#calls.routed(this.name, key, options)
   }
 
-  #withSession<T>(write: (session: SessionTag, repeatable: boolean) => Promise<T>): Promise<T> {
-    if (this.#sessions === undefined) return write(undefined, false)
-    return this.#sessions.withTag((tag) => write(tag, tag !== undefined))
+  /** A write with a session's tag is deduplicated, so it may be repeated after a lost response. */
+  #write<Request, Response>(
+    { fullName }: { readonly fullName: string },
+    method: UnaryMethod<Request, Response>,
+    fields: Omit<Request, 'namespace' | 'session'>,
+    key: Bytes | undefined,
+    options: CallOptions,
+  ): Promise<WriteResult<Response>> {
+    const send = (session: Session | undefined) => {
+      const request = { ...fields, namespace: this.name, session } as Request
+      const callOptions = this.#routed(key, { ...options, repeatable: session !== undefined })
+      return this.#calls.writeTracked(fullName, method, request, callOptions)
+    }
+    return this.#sessions === undefined ? send(undefined) : this.#sessions.withTag(send)
   }
 }
 
-type SessionTag = Parameters<Parameters<Sessions['withTag']>[0]>[0]
-
-function opOf(op: BatchOp): WriteOpMessage {
+/** Converts an operation, without its condition. */
+export function opOf(op: BatchOp): RawOp {
   const key = bytesOf(op.key)
-  const expectedVersion = op.expect
-  if (op.op === 'delete') {
-    return { key, action: { $case: 'delete', value: true }, ttlMs: 0n, expectedVersion }
-  }
+  if (op.op === 'delete') return { key, action: { $case: 'delete', value: true }, ttlMs: 0n }
   const value = bytesOf(op.value)
   return {
     key,
     action: { $case: 'put', value },
     ttlMs: BigInt(op.ttlMs ?? 0),
     expiresMs: op.expiresMs,
-    expectedVersion,
   }
 }
 

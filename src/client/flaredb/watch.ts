@@ -10,9 +10,8 @@ import {
   KvDefinition,
   type Row,
   type WatchRequest,
-  type WatchResponse,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
-import type { ResponseStream } from '../endpoints.ts'
+import { responsesOf, StreamSilent } from '../endpoints.ts'
 import type { Calls } from './calls.ts'
 import { FlareError, flareErrorOf } from './errors.ts'
 import { type Range, rangeOf } from './range.ts'
@@ -95,22 +94,30 @@ export class Watch implements AsyncIterable<Change> {
     const { signal, timeoutMs = RECONNECT_TIMEOUT_MS } = this.#options
     let lastResponseMs = Date.now()
     while (!signal?.aborted) {
-      const responses = this.#calls.stream(SERVICE, METHODS.watch, this.#request())
-      const stream = new Stream(responses, this.#idleTimeoutMs, signal)
+      const { stream, failOver, failure } = this.#calls.stream(
+        SERVICE,
+        METHODS.watch,
+        this.#request(),
+      )
+      const cancel = () => stream.cancel()
+      signal?.addEventListener('abort', cancel)
       try {
-        for await (const batch of stream.batches()) {
-          yield batch
+        for await (const { changes, resolved } of responsesOf(stream, this.#idleTimeoutMs)) {
+          yield { changes: changes.map(changeOf), resolved }
           lastResponseMs = Date.now()
-          this.#resolved = batch.resolved
+          this.#resolved = resolved
         }
       } catch (error) {
         if (signal?.aborted) return
-        if (!stream.canResume(error) || Date.now() - lastResponseMs > timeoutMs)
-          throw stream.failure(error)
+        if (!canResume(error) || Date.now() - lastResponseMs > timeoutMs) {
+          throw error instanceof StreamSilent
+            ? new FlareError('unavailable', 'the watch timed out: no node responded')
+            : flareErrorOf(failure(error as ServiceError), false)
+        }
       } finally {
-        stream.close()
+        signal?.removeEventListener('abort', cancel)
       }
-      responses.failOver()
+      failOver()
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     }
   }
@@ -133,63 +140,10 @@ export class Watch implements AsyncIterable<Change> {
   }
 }
 
-/** The watch's stream from one node. */
-class Stream {
-  readonly #responses: ResponseStream<WatchResponse>
-  readonly #idleTimeoutMs: number
-  readonly #signal: AbortSignal | undefined
-  readonly #cancel = () => this.#responses.stream.cancel()
-  #idleTimer: NodeJS.Timeout | undefined
-  /** The stream timed out without a response. */
-  #timedOut = false
-
-  constructor(
-    responses: ResponseStream<WatchResponse>,
-    idleTimeoutMs: number,
-    signal: AbortSignal | undefined,
-  ) {
-    this.#responses = responses
-    this.#idleTimeoutMs = idleTimeoutMs
-    this.#signal = signal
-    signal?.addEventListener('abort', this.#cancel)
-  }
-
-  async *batches(): AsyncGenerator<ChangeBatch, void, void> {
-    this.#armTimeout()
-    for await (const { changes, resolved } of this.#responses
-      .stream as AsyncIterable<WatchResponse>) {
-      clearTimeout(this.#idleTimer)
-      yield { changes: changes.map(changeOf), resolved }
-      this.#armTimeout()
-    }
-  }
-
-  /** Whether the watch can resume on another node. */
-  canResume(error: unknown): boolean {
-    return (
-      this.#timedOut || RESUMABLE_CODES.has((error as Partial<ServiceError>).code ?? status.UNKNOWN)
-    )
-  }
-
-  failure(error: unknown): unknown {
-    if (this.#timedOut)
-      return new FlareError('unavailable', 'the watch timed out: no node responded')
-    return flareErrorOf(this.#responses.failure(error as ServiceError), false)
-  }
-
-  close(): void {
-    clearTimeout(this.#idleTimer)
-    this.#signal?.removeEventListener('abort', this.#cancel)
-    this.#responses.stream.cancel()
-  }
-
-  #armTimeout(): void {
-    this.#idleTimer = setTimeout(() => {
-      this.#timedOut = true
-      this.#cancel()
-    }, this.#idleTimeoutMs)
-  }
-}
+/** Whether the watch can resume on another node. */
+const canResume = (error: unknown): boolean =>
+  error instanceof StreamSilent ||
+  RESUMABLE_CODES.has((error as Partial<ServiceError>).code ?? status.UNKNOWN)
 
 const RESUMABLE_CODES = new Set<number>([
   status.UNAVAILABLE,

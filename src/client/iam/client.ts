@@ -30,7 +30,7 @@ import {
   type WhoCanResponse,
   type Record as WireRecord,
 } from '../../rpc/proto/iam/v1/iam.ts'
-import type { CredentialOptions, Endpoints, UnaryMethod } from '../endpoints.ts'
+import type { CredentialOptions, Endpoints } from '../endpoints.ts'
 
 const PAGE_SIZE = 1_000
 
@@ -77,40 +77,41 @@ export class Iam {
     requests: readonly AuthorizeRequest[],
   ): Promise<readonly AuthorizeResponse[]> {
     const request = { requests, consistency: undefined }
-    return (await this.#read(AUTHZ.fullName, AUTHZ.methods.batchAuthorize, request)).responses
+    return (await this.#endpoints.read(AUTHZ.fullName, AUTHZ.methods.batchAuthorize, request))
+      .responses
   }
 
   explain(request: AuthorizeRequest): Promise<ExplainResponse> {
-    return this.#read(AUTHZ.fullName, AUTHZ.methods.explain, request)
+    return this.#endpoints.read(AUTHZ.fullName, AUTHZ.methods.explain, request)
   }
 
   whoCan(request: WhoCanRequest): Promise<WhoCanResponse> {
-    return this.#read(AUTHZ.fullName, AUTHZ.methods.whoCan, request)
+    return this.#endpoints.read(AUTHZ.fullName, AUTHZ.methods.whoCan, request)
   }
 
   whatCan(request: WhatCanRequest): Promise<WhatCanResponse> {
-    return this.#read(AUTHZ.fullName, AUTHZ.methods.whatCan, request)
+    return this.#endpoints.read(AUTHZ.fullName, AUTHZ.methods.whatCan, request)
   }
 
   simulate(request: SimulateRequest): Promise<SimulateResponse> {
-    return this.#read(AUTHZ.fullName, AUTHZ.methods.simulate, request)
+    return this.#endpoints.read(AUTHZ.fullName, AUTHZ.methods.simulate, request)
   }
 
   get(request: GetRequest): Promise<WireRecord> {
-    return this.#read(ADMIN.fullName, ADMIN.methods.get, request)
+    return this.#endpoints.read(ADMIN.fullName, ADMIN.methods.get, request)
   }
 
   list(request: ListRequest): Promise<ListResponse> {
-    return this.#read(ADMIN.fullName, ADMIN.methods.list, request)
+    return this.#endpoints.read(ADMIN.fullName, ADMIN.methods.list, request)
   }
 
   /** Returns one page of audit records. */
   listAudit(request: ListAuditRequest): Promise<ListAuditResponse> {
-    return this.#read(AUDIT.fullName, AUDIT.methods.listAudit, request)
+    return this.#endpoints.read(AUDIT.fullName, AUDIT.methods.listAudit, request)
   }
 
   async listChains(): Promise<readonly AuditChain[]> {
-    return (await this.#read(AUDIT.fullName, AUDIT.methods.listChains, {})).chains
+    return (await this.#endpoints.read(AUDIT.fullName, AUDIT.methods.listChains, {})).chains
   }
 
   /** Atomic. Retried only if it certainly was not applied. */
@@ -160,14 +161,6 @@ export class Iam {
   async remove(kind: RecordKind, id: string): Promise<void> {
     const operation: Operation = { does: { $case: 'delete', value: { kind, id, revision: 0n } } }
     await this.change({ operations: [operation], reason: this.#reason })
-  }
-
-  #read<Request, Response>(
-    service: string,
-    method: UnaryMethod<Request, Response>,
-    request: Request,
-  ): Promise<Response> {
-    return this.#endpoints.read(service, method, request)
   }
 }
 

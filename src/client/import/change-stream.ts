@@ -4,11 +4,14 @@
  */
 
 import type { ClientDuplexStream } from '@grpc/grpc-js'
-import { WatchDefinition, WatchRequest, WatchResponse } from '../../rpc/proto/etcdserverpb/watch.ts'
+import {
+  WatchDefinition,
+  type WatchRequest,
+  type WatchResponse,
+} from '../../rpc/proto/etcdserverpb/watch.ts'
 import type { Endpoints } from '../endpoints.ts'
 import { ALL_KEYS } from './reader.ts'
 
-const PATH = `/${WatchDefinition.fullName}/${WatchDefinition.methods.watch.name}`
 /** The stream pauses at this size. */
 const MAX_QUEUED_BYTES = 4 * 1024 * 1024
 /** The estimated memory of a decoded response or event, beyond its key and value. */
@@ -22,11 +25,7 @@ export class ChangeStream {
   #wake = (): void => {}
 
   constructor(endpoints: Endpoints, startRevision: number) {
-    this.#stream = endpoints.current().client.makeBidiStreamRequest(
-      PATH,
-      (request: WatchRequest) => Buffer.from(WatchRequest.encode(request).finish()),
-      (bytes: Buffer) => WatchResponse.decode(bytes),
-    )
+    this.#stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
     const onEnd = (): void => {
       this.#hasEnded = true
       this.#wake()

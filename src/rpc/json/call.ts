@@ -17,6 +17,7 @@ import type {
   StreamReceiver,
   TransportStream,
 } from '../transport.ts'
+import type { TurnBudget } from '../turn-budget.ts'
 import {
   headersOf,
   type JsonResponse,
@@ -25,7 +26,6 @@ import {
   respond,
   type StreamWriter,
 } from './route.ts'
-import type { TurnBudget } from './turn-budget.ts'
 
 /** State shared by all calls of a gateway. */
 export interface JsonCallContext {

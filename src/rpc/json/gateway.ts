@@ -6,9 +6,9 @@
 import { Status } from '../grpc/status.ts'
 import { type HttpResponse, text } from '../http.ts'
 import { DISCARD, type StreamReceiver, type TransportStream } from '../transport.ts'
+import { TurnBudget } from '../turn-budget.ts'
 import { JsonCall, type JsonCallContext } from './call.ts'
 import { headersOf, type JsonApi, type JsonRoute, respond } from './route.ts'
-import { TurnBudget } from './turn-budget.ts'
 
 export interface JsonGatewayOptions extends Omit<JsonCallContext, 'budget'> {
   /** Matches the start of the gateway's paths. */
@@ -17,6 +17,14 @@ export interface JsonGatewayOptions extends Omit<JsonCallContext, 'budget'> {
   readonly load: () => Promise<JsonApi>
 }
 
+/** About 10 ms of small keys. */
+const TURN_BYTES = 256 * 1024
+/** The cost of a conversion apart from its bytes. */
+const OVERHEAD_BYTES = 64
+
+/** Limits how much JSON the calls of a gateway convert in one turn. */
+export const conversionBudget = (): TurnBudget => new TurnBudget(TURN_BYTES, OVERHEAD_BYTES)
+
 export class JsonGateway {
   readonly #options: JsonGatewayOptions
   readonly #context: JsonCallContext
@@ -24,7 +32,7 @@ export class JsonGateway {
 
   constructor(options: JsonGatewayOptions) {
     this.#options = options
-    this.#context = { ...options, budget: new TurnBudget() }
+    this.#context = { ...options, budget: conversionBudget() }
   }
 
   handles(path: string): boolean {

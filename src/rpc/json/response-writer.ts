@@ -4,10 +4,10 @@ import type { DescMethod } from '@bufbuild/protobuf'
 import type { Bytes } from '../../base/bytes.ts'
 import { type CodeNumber, OK_TRAILERS, type Status } from '../grpc/status.ts'
 import type { TransportStream } from '../transport.ts'
+import type { TurnBudget } from '../turn-budget.ts'
 import { errorResponse, okResponse, streamErrorBody } from './etcd-responses.ts'
 import { END_OF_MESSAGE, ResponseText } from './response-text.ts'
 import { headersOf, respond, type StreamWriter } from './route.ts'
-import type { TurnBudget } from './turn-budget.ts'
 
 const UNARY_CHUNK_BYTES = 64 * 1024
 /** Some clients, such as etcd3gw, expect each message of a stream in one chunk. */

@@ -4,7 +4,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { OK_TRAILERS, type Status } from '../grpc/status.ts'
 import type { HttpResponse } from '../http.ts'
 import type { HeaderFields, TransportStream } from '../transport.ts'
-import type { TurnBudget } from './turn-budget.ts'
+import type { TurnBudget } from '../turn-budget.ts'
 
 export interface JsonApi {
   readonly routes: readonly JsonRoute[]

@@ -1,6 +1,6 @@
 import { builtInActors } from '../../../src/actors/tree.ts'
 import { AuthTokens } from '../../../src/api/chainfire/auth/tokens.ts'
-import { SessionSigner } from '../../../src/api/durable/session-signer.ts'
+import { SessionSigner } from '../../../src/api/durable/service.ts'
 import { createMonitoringToken } from '../../../src/api/gate/monitoring.ts'
 import * as opaque from '../../../src/api/iam/tokens/opaque-tokens.ts'
 import {

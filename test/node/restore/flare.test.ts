@@ -12,7 +12,7 @@ import {
 } from '../../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS, type FlareOptions } from '../../../src/actors/flaredb/options.ts'
 import { WINDOW_KEY, windowRecord } from '../../../src/actors/flaredb/system-records.ts'
-import { estimateFlareBytes, flareRecords } from '../../../src/api/backup/flare-section.ts'
+import { estimateFlareBytes, flareRecords } from '../../../src/api/backup/sections.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { composeTs, physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'

@@ -9,10 +9,10 @@ import { ETCD_JSON_API } from '../../../src/api/chainfire/json-routes.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
 import { JsonCall } from '../../../src/rpc/json/call.ts'
+import { conversionBudget } from '../../../src/rpc/json/gateway.ts'
 import { messageText, requestMessage } from '../../../src/rpc/json/messages.ts'
 import { END_OF_MESSAGE, ResponseText } from '../../../src/rpc/json/response-text.ts'
 import { ResponseWriter } from '../../../src/rpc/json/response-writer.ts'
-import { TurnBudget } from '../../../src/rpc/json/turn-budget.ts'
 import { describeMethod } from '../../../src/rpc/message-json.ts'
 import { MAX_DEPTH, MAX_VALUES, RequestBody } from '../../../src/rpc/request-body.ts'
 import type { TransportStream } from '../../../src/rpc/transport.ts'
@@ -130,7 +130,7 @@ test('the large responses of a thread take turns, and convert a bounded amount i
   const method = methodOf('KV', 'Range')
   const kvs = new Array(1000).fill({ value: 'a'.repeat(1000) })
   const bytes = frame(toBinary(method.output, fromJson(method.output, { kvs })))
-  const budget = new TurnBudget()
+  const budget = conversionBudget()
   let turnBytes = 0
   let ended = 0
   const http = {
@@ -156,7 +156,7 @@ test('the unary requests of a thread take turns too', async () => {
   const http = { fields: {}, pause() {}, resume() {} } as unknown as TransportStream
   let ended = 0
   const open = () => ({ data() {}, end: () => void ended++, drained() {}, aborted() {} })
-  const context = { open, maxJsonBytes: 1e6, budget: new TurnBudget(), log: NOOP_LOG }
+  const context = { open, maxJsonBytes: 1e6, budget: conversionBudget(), log: NOOP_LOG }
   const put = ETCD_JSON_API.routes.find(({ path }) => path === 'kv/put')
   assert.ok(put)
   for (let i = 0; i < 10; i++) {

@@ -1,9 +1,10 @@
-/** `etcdserverpb.Auth` with `access: open`: etcd's users and roles. */
+/** `etcdserverpb.Auth`, for each setting of `access`. */
 
 import { keyBytes, keyText } from '../../../base/bytes.ts'
 import type { Meter } from '../../../base/ports.ts'
 import { findByName } from '../../../core/chainfire/auth/changes.ts'
 import type { AuthState, PasswordHash, Permission } from '../../../core/chainfire/auth/state.ts'
+import type { Problem } from '../../../core/iam/outcome.ts'
 import type { InterceptedCall, Rejection } from '../../../rpc/grpc/interceptor.ts'
 import { type Method, service } from '../../../rpc/grpc/service.ts'
 import { Status } from '../../../rpc/grpc/status.ts'
@@ -13,7 +14,13 @@ import type { EtcdServiceDeps } from '../deps.ts'
 import { ETCD_ERRORS } from '../errors.ts'
 import { headerOf } from '../membership.ts'
 import type { AuthCache } from './cache.ts'
-import { AUTH_ERRORS, HASHED_PASSWORD, NO_PERMISSION, UNKNOWN_PERMISSION } from './errors.ts'
+import {
+  AUTH_ERRORS,
+  HASHED_PASSWORD,
+  MANAGED_BY_IAM,
+  NO_PERMISSION,
+  UNKNOWN_PERMISSION,
+} from './errors.ts'
 import type { Passwords } from './passwords.ts'
 import type { AuthStore, RequestedChange } from './store.ts'
 import type { AuthTokens } from './tokens.ts'
@@ -36,6 +43,7 @@ export interface AuthServiceDeps {
   readonly meter: Meter
 }
 
+/** With `access: open`: etcd's users and roles. */
 export function authService(
   { chainfire, membership }: EtcdServiceDeps,
   { store, cache, tokens, passwords, gate, meter }: AuthServiceDeps,
@@ -136,3 +144,37 @@ const messageOf = ({ type, key, rangeEnd }: Permission) => ({
   key: keyBytes(key),
   rangeEnd: keyBytes(rangeEnd),
 })
+
+function authErrorOf({ reason }: Problem): Status {
+  if (reason === 'too-often') return ETCD_ERRORS.tooManyRequests
+  return reason === 'denied' ? ETCD_ERRORS.authFailed : ETCD_ERRORS.noLeader
+}
+
+/**
+ * With `access: iam`, which replaces etcd's users and roles. `Authenticate` exchanges a service account
+ * ID and its API key, or a token, for an access token.
+ */
+export function iamAuthService({
+  chainfire,
+  membership,
+  tokens,
+}: EtcdServiceDeps): readonly Method[] {
+  const reject = async (): Promise<Status> => MANAGED_BY_IAM
+  return service(AuthDefinition, {
+    ...Object.fromEntries(Object.keys(AuthDefinition.methods).map((name) => [name, reject])),
+
+    async authenticate({ name, password }, { peer }) {
+      const issuer = tokens.serviceFor(peer.address)
+      const client = await issuer.authenticate({ secret: password, account: name })
+      const grant = client.ok ? await issuer.issueForClient(client.value, '') : client
+      if (!grant.ok) return authErrorOf(grant.problem)
+      const header = headerOf(membership, await chainfire.status())
+      return { header, token: grant.value.access.token }
+    },
+
+    async authStatus() {
+      const header = headerOf(membership, await chainfire.status())
+      return { header, enabled: true, authRevision: 1n }
+    },
+  })
+}

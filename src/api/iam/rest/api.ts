@@ -7,12 +7,7 @@ import { InvalidField } from '../../../formats/iam/fields.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
 import { type HttpResponse, json, PRIVATE_HEADERS, urlOf } from '../../../rpc/http.ts'
 import type { JsonApi, JsonResponse, JsonRoute, RoutedRequest } from '../../../rpc/json/route.ts'
-import {
-  InvalidJsonField,
-  type JsonFields,
-  requestFromJson,
-  responseToJson,
-} from '../../../rpc/message-json.ts'
+import { type JsonFields, requestFromJson, responseToJson } from '../../../rpc/message-json.ts'
 import { invalid } from '../handler-support.ts'
 import { errorResponse } from './errors.ts'
 import { type RestRequest, ROUTES, type Route } from './routes.ts'
@@ -49,8 +44,7 @@ function gatewayRoute(route: Route): JsonRoute {
       try {
         return encode(body, request)
       } catch (error) {
-        if (!(error instanceof InvalidField || error instanceof InvalidJsonField)) throw error
-        return invalid(error.field, error.message)
+        return invalidFieldOf(error)
       }
     },
     response(message, request) {
@@ -60,6 +54,16 @@ function gatewayRoute(route: Route): JsonRoute {
     },
     error: (status) => errorResponse(status, route.wraps),
   }
+}
+
+const DECODE_ERROR = /^cannot decode \w+ (?:\w+\.)*?([A-Z][\w.]*) from JSON: (?:key "(.*)" )?(.*)$/s
+
+/** The protobuf library names a field by its message type, such as `Org.title`. Rethrows other errors. */
+function invalidFieldOf(error: unknown): Status {
+  if (error instanceof InvalidField) return invalid(error.field, error.message)
+  const [, path, key, text] = (error instanceof Error && DECODE_ERROR.exec(error.message)) || []
+  if (path === undefined || text === undefined) throw error
+  return invalid(key === undefined ? path : `${path}.${key}`, text)
 }
 
 /** Throws `InvalidField`. */

@@ -1,14 +1,25 @@
-/** Reads the section of a key-value group: from this node's member, or on a store from another. */
+/**
+ * Reads the sections of a backup: FlareDB's, and that of each key-value group, from this node's member
+ * or on a store from another. The messages of failures have the form `backup: REASON: text`.
+ */
 
 import { groupActor } from '../../actors/chainfire/group/protocol.ts'
 import { MemberRotation } from '../../actors/chainfire/system/group.ts'
 import { groupId, type NodeName } from '../../base/ids.ts'
 import type { Roster } from '../../core/membership/roster.ts'
-import type { BackupGroup, RecordOf } from '../../formats/backup/records.ts'
-import type { Status } from '../../rpc/grpc/status.ts'
+import type { BackupGroup, FlareRecord, RecordOf } from '../../formats/backup/records.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
-import { overloaded, unavailable } from './errors.ts'
+import { statusOf } from '../flaredb/calls.ts'
+import type { AsyncFlareRouter, Outcome } from '../flaredb/router/async-router.ts'
+
+/** Not UNAVAILABLE, which `etcdctl snapshot save` would retry for ever without a message. */
+export const unavailable = (text: string): Status =>
+  new Status(Code.ABORTED, `backup: unavailable: ${text}`)
+
+export const overloaded = (text: string): Status =>
+  new Status(Code.RESOURCE_EXHAUSTED, `backup: overloaded: ${text}`)
 
 export interface GroupSectionDeps {
   readonly node: NodeName
@@ -89,4 +100,33 @@ function refusalOf(member: NodeName, failure: object): Status | undefined {
     return overloaded(`${member} serves too many backups; try again later`)
   if (reason !== 'corrupt') return undefined
   return unavailable(`a CORRUPT alarm applies to ${member}; use another node`)
+}
+
+/** Reads one page per record, on demand. `flare` is undefined if FlareDB is disabled. Throws `Status`. */
+export async function* flareRecords(
+  flare: AsyncFlareRouter | undefined,
+): AsyncGenerator<FlareRecord, void> {
+  if (flare === undefined) return
+  const reader = flare.backup()
+  try {
+    for (;;) {
+      const outcome = await new Promise<Outcome<FlareRecord | undefined>>((resolve) =>
+        reader.next(resolve),
+      )
+      if (!outcome.ok) throw statusOf(outcome.problem)
+      if (outcome.value === undefined) return
+      yield outcome.value
+    }
+  } finally {
+    reader.close()
+  }
+}
+
+/**
+ * The size of all regions by their last heartbeats, or 0 if it is unknown. It includes old versions,
+ * which a backup leaves out.
+ */
+export async function estimateFlareBytes(flare: AsyncFlareRouter | undefined): Promise<number> {
+  const outcome = await flare?.namespaces(undefined)
+  return outcome?.ok ? outcome.value.reduce((sum, { bytes }) => sum + bytes, 0) : 0
 }
