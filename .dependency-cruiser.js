@@ -122,6 +122,7 @@ const ORDERS = {
     'api',
     'client',
     'node',
+    'local',
     'cli',
   ],
   'src/api': [

@@ -4,7 +4,8 @@
  */
 
 import type { IncomingMessage } from 'node:http'
-import { type HttpHandler, json, onlyMethod, text } from '../../rpc/http.ts'
+import { Status } from '../../rpc/grpc/status.ts'
+import { type HttpHandler, json, onlyMethod, readBody, text } from '../../rpc/http.ts'
 
 /** Each method rejects with an explanation if it cannot inject the fault. */
 export interface Faults {
@@ -58,14 +59,11 @@ export function faultsPage(faults: Faults): HttpHandler {
 }
 
 async function readParams(request: IncomingMessage): Promise<Params> {
-  let body = ''
-  for await (const chunk of request.setEncoding('utf8')) {
-    body += chunk
-    if (body.length > MAX_BODY_BYTES) throw new BadRequest('the request is too large')
-  }
-  if (body === '') return {}
+  const body = await readBody(request, MAX_BODY_BYTES)
+  if (body instanceof Status) throw new BadRequest('the request is too large')
+  if (body.length === 0) return {}
   try {
-    const value: unknown = JSON.parse(body)
+    const value: unknown = JSON.parse(body.toString())
     if (typeof value === 'object' && value !== null) return value as Params
   } catch {}
   throw new BadRequest('the request must be a JSON object')

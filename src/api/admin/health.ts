@@ -3,8 +3,10 @@
  */
 
 import type { Meter } from '../../base/ports.ts'
+import { plainRange } from '../../core/chainfire/kv/results.ts'
 import type { RangeRequest } from '../../core/chainfire/kv/types.ts'
 import { type HttpHandler, type HttpRoutes, onlyMethod, text } from '../../rpc/http.ts'
+import { statusOf } from '../chainfire/errors.ts'
 import type { Chainfire, Outcome } from '../chainfire/router/chainfire.ts'
 
 export interface Check {
@@ -19,32 +21,7 @@ interface CheckResult {
 }
 
 const KEY = new TextEncoder().encode('health')
-const PROBE_READ: RangeRequest = {
-  key: KEY,
-  rangeEnd: new Uint8Array(0),
-  limit: 1,
-  revision: 0,
-  sortOrder: 'none',
-  sortTarget: 'key',
-  keysOnly: true,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-  serializable: false,
-}
-
-const ETCD_ERRORS: Readonly<Record<string, string>> = {
-  'no-leader': 'etcdserver: no leader',
-  overloaded: 'etcdserver: too many requests',
-  'no-space': 'etcdserver: mvcc: database space exceeded',
-  stopping: 'etcdserver: server stopped',
-  'leader-changed': 'etcdserver: leader changed',
-  timeout: 'etcdserver: request timed out',
-  'timeout-leader-failed': 'etcdserver: request timed out, possibly due to previous leader failure',
-  'timeout-disconnected': 'etcdserver: request timed out, possibly due to connection lost',
-}
+const PROBE_READ: RangeRequest = { ...plainRange(KEY), limit: 1, keysOnly: true }
 
 /** Reads one key. Resolves to etcd's error message if that fails. */
 async function readFailure(
@@ -53,10 +30,9 @@ async function readFailure(
 ): Promise<string | undefined> {
   const outcome: Outcome<unknown> = await chainfire.range({ ...PROBE_READ, serializable })
   if (outcome.ok) return undefined
-  const reason = 'unavailable' in outcome ? outcome.unavailable : outcome.error
   // The alarm has its own check. Failing `/livez` would cause restarts, which cannot clear it.
-  if (reason === 'corrupt') return undefined
-  return ETCD_ERRORS[reason] ?? reason
+  if ('unavailable' in outcome && outcome.unavailable === 'corrupt') return undefined
+  return statusOf(outcome).message
 }
 
 const serializableRead = (chainfire: Chainfire): Check => ({

@@ -1,7 +1,7 @@
 /** Interprets the report from `/cluster`: leaders, unreachable nodes, overall health and changes between two reports. */
 
 /**
- * @typedef {import('../cluster-report.ts').ClusterReport} Report
+ * @typedef {import('../../membership/cluster-report.ts').ClusterReport} Report
  * @typedef {Report['members'][number]} Member
  * @typedef {Member['groups'][number]} Group
  * @typedef {NonNullable<Report['stores']>[number]} Store

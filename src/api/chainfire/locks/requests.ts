@@ -1,6 +1,7 @@
 /** The key-value requests from which locks and elections are built. */
 
 import { type Bytes, concatBytes, EMPTY } from '../../../base/bytes.ts'
+import { plainRange } from '../../../core/chainfire/kv/results.ts'
 import type {
   Compare,
   RangeRequest,
@@ -32,19 +33,9 @@ export const queueOf = (name: Bytes): Span => ({
 export const keyOf = (name: Bytes, lease: bigint): Bytes =>
   concatBytes(name, ascii(`/${lease.toString(16)}`))
 
-export const rangeOf = (span: Span): RangeRequest => ({
-  ...span,
+export const rangeOf = ({ key, rangeEnd }: Span): RangeRequest => ({
+  ...plainRange(key, rangeEnd),
   limit: 1,
-  revision: 0,
-  sortOrder: 'none',
-  sortTarget: 'key',
-  keysOnly: false,
-  countOnly: false,
-  minModRevision: 0,
-  maxModRevision: 0,
-  minCreateRevision: 0,
-  maxCreateRevision: 0,
-  serializable: false,
 })
 
 export const oldestIn = (queue: Span): RangeRequest => ({
