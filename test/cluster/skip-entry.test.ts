@@ -9,12 +9,12 @@ import { test } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
 import { runProgram } from '../support/child.ts'
-import { TestCluster } from '../support/cluster.ts'
+import { SHORT_TICKS, TestCluster } from '../support/cluster.ts'
 import { GARBAGE, injectEntry } from '../support/inject-entry.ts'
 import { PLASMA } from '../support/program.ts'
 
 test('the logged command restores service', { timeout: 240_000 }, async (t) => {
-  const cluster = await TestCluster.start()
+  const cluster = await TestCluster.start({ sets: [SHORT_TICKS] })
   const client = connect({ endpoints: cluster.endpoints, timeoutMs: 30_000 })
   t.after(() => {
     client.close()

@@ -38,6 +38,9 @@ export interface JoinOptions {
   readonly host?: LabHost
 }
 
+/** Halves the election timeout. For tests that wait for elections, and tolerate one at any time. */
+export const SHORT_TICKS = 'raft.tickMs=50'
+
 const SECRET = 'a secret of the tests'
 const COMMAND_MS = 60_000
 
