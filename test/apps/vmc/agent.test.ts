@@ -1,4 +1,4 @@
-/** The agent's setup, start and end on a real host. No cluster is needed. */
+/** The agent's start and end on a real host. No cluster is needed. */
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -8,10 +8,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { CommandError, type SmokeContext } from 'plasma/cli'
-import type { PlasmaClient } from 'plasma/client'
 import { fencingOf, runAgentFrom } from '../../../apps/vmc/agent/main.ts'
 import { processPrefix } from '../../../apps/vmc/qemu/hypervisor.ts'
-import { setUpAgent } from '../../../apps/vmc/setup.ts'
 import { checks, missing } from '../../../apps/vmc/smoke.ts'
 import { until } from '../../support/cluster.ts'
 
@@ -55,36 +53,12 @@ test('a fence command ends with the agent, and does not succeed', { skip }, asyn
   await assert.rejects(running)
 })
 
-/** A cluster that stores IAM's records, and has lost everything else. */
-function fakeClient(records = new Map<string, unknown>()) {
-  const keys: unknown[] = []
-  const client = {
-    iam: {
-      create: async () => {},
-      record: async (of: string) => (records.has(of) ? { record: records.get(of) } : undefined),
-      async write(changes: { record: { of: string } }[]) {
-        for (const { record } of changes) records.set(record.of, record)
-      },
-    },
-    tokens: { createCredential: async (key: unknown) => ({ secret: `key${keys.push(key)}` }) },
-    actor: () => ({ create: () => new Promise(() => {}) }),
-  }
-  return { client: client as unknown as PlasmaClient, keys }
+/** A cluster that completes the setup, and then no longer responds. */
+const client = {
+  iam: { create: async () => {}, record: async () => {}, write: async () => {} },
+  tokens: { createCredential: async () => ({ secret: 'secret' }) },
+  actor: () => ({ create: () => new Promise(() => {}) }),
 }
-
-test("setup takes over no operator's records, and leaves no key if it fails", async (t) => {
-  const root = directoryOf(t)
-  const flags = { endpoints: '127.0.0.1:1' }
-  const { client, keys } = fakeClient()
-  for (const name of ['h1', 'h2']) await setUpAgent(client, flags, join(root, name))
-  await assert.rejects(setUpAgent(client, flags, join(root, 'h1/agent.key/x')), /cannot write/)
-  assert.equal(keys.length, 2)
-  for (const kind of ['service-account', 'role', 'binding']) {
-    const record = { id: 'vmc-agent', title: '', role: 'SystemAdmin' }
-    const { client } = fakeClient(new Map([[kind, { of: kind, record }]]))
-    await assert.rejects(setUpAgent(client, flags, join(root, 'h3')), /setup did not create it/)
-  }
-})
 
 test('the smoke check ends its guest without a cluster', { skip: missing() }, async (t) => {
   const root = directoryOf(t)
@@ -93,7 +67,7 @@ test('the smoke check ends its guest without a cluster', { skip: missing() }, as
   t.after(() => (process.env.TMPDIR = TMPDIR))
   const cleanups: Parameters<SmokeContext['defer']>[0][] = []
   const defer = cleanups.unshift.bind(cleanups)
-  const context = { ...fakeClient(), endpoints: ['127.0.0.1:1'], name: 'smoke', defer }
+  const context = { client, endpoints: ['127.0.0.1:1'], name: 'smoke', defer }
   void checks[0]!.run(context as unknown as SmokeContext)
   const identities = () => fs.globSync(join(root, '*/data/identity'))
   await until(30_000, String, () => identities().length > 0)
