@@ -107,8 +107,8 @@ export function accessStats({ audit, policy }: AccessControl): AccessStats | und
 
 const BOOTSTRAP_FILE = 'bootstrap-credential'
 /**
- * Long enough for the change to reach this node's policy cache. Also the retry interval while the
- * cluster is unavailable.
+ * Usually long enough for the change to reach the other threads and nodes. Also the retry
+ * interval while the cluster is unavailable.
  */
 const BOOTSTRAP_POLL_MS = 1_000
 /** The retry interval after a failure to write the file. */
@@ -120,7 +120,7 @@ const BOOTSTRAP_RETRY_MS = 5_000
  * valid, even across a crash.
  */
 async function writeBootstrapCredential(
-  bootstrap: Bootstrap,
+  { bootstrap, policy }: Pick<AccessControl, 'bootstrap' | 'policy'>,
   { data, tree }: NodeSpec,
   log: Log,
 ): Promise<void> {
@@ -148,7 +148,8 @@ async function writeBootstrapCredential(
       attempt(() => writeAtomically(tempFile, `${text}\n`, 0o600)),
     )
     await pause(pauseMs, undefined, { ref: false })
-    if (created.ok && attempt(publish)) return
+    // An outdated cache would reject the credential, and its only copy would be deleted.
+    if (created.ok && (await policy.newest()).ok && attempt(publish)) return
   }
 }
 
@@ -165,7 +166,7 @@ export function maintainCredentials(
   log: Log,
 ): void {
   if (gate === undefined) return
-  const write = () => writeBootstrapCredential(bootstrap, spec, log)
+  const write = () => writeBootstrapCredential({ bootstrap, policy }, spec, log)
   // The signing keys are created ahead of the first login, which etcdctl allows only two seconds.
   let writing: Promise<unknown> = write().then(() => keyring.signingError(Date.now()))
   let lastRemoved: string | undefined

@@ -20,7 +20,10 @@ export async function startIamCluster(options: ClusterOptions = {}): Promise<Iam
     60_000,
     () => 'no credential was written',
     () => files.some(existsSync),
-  )
+  ).catch(async (error) => {
+    await cluster.stop()
+    throw error
+  })
   return { cluster, credential: files.find(existsSync) ?? '' }
 }
 
