@@ -198,6 +198,9 @@ const CRYPTO = 'src/base/crypto.ts'
 /** These use Plasma as its users do: through the client libraries and the command line. */
 const CLIENT_ONLY = ['test/cli', 'test/cluster', 'test/compat', 'examples']
 
+/** The checkers of `plasma sim run --real`, which are themselves only clients. */
+const REAL_CHECKERS = ['src/cli/sim/bank.ts', 'src/cli/sim/history.ts']
+
 /** A checker that ran production logic would share its bugs, so it imports only types from there. */
 const CHECKERS = [
   'sim/*/checkers',
@@ -271,7 +274,7 @@ export default {
       dependencyTypesNot: ['type-only'],
     }),
     forbid('no-node-modules', select(WITHOUT_NODE, [CRYPTO]), { dependencyTypes: ['core'] }),
-    forbid('client-only', select(CLIENT_ONLY), select(['src'], ['src/client'])),
+    forbid('client-only', select(CLIENT_ONLY), select(['src'], ['src/client', ...REAL_CHECKERS])),
     // An import by the package's name is not `local`.
     forbid('apps-use-package-exports', select(['apps']), {
       pathNot: pattern(['apps']),

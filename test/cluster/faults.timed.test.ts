@@ -1,86 +1,65 @@
 /**
- * A leader that stays alive but makes no progress: suspended, with a stalled disk, or with a full
- * disk.
+ * Plays schedules with `plasma sim run --real`, which checks that the history is linearizable and
+ * that every member has every acknowledged write in the end.
  */
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, type PlasmaClient } from '../../src/client/connect.ts'
-import { CallFailed } from '../../src/client/failure.ts'
-import { TestCluster } from '../support/cluster.ts'
-import { Load } from '../support/load.ts'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { runProgram } from '../support/child.ts'
+import { PLASMA } from '../support/program.ts'
 
-const PAUSE_MS = 2 * 3000
-/** Longer than any election. */
-const STALL_MS = 8000
-/** A node reuses its reading of the free space for less than this. */
-const DISK_STATS_TTL_MS = 1000
+/** Twice the guaranteed 3 s, to allow for slow test machines. */
+const OUTAGE = 'outage: { max: 6s }'
+const HEAD = `schedule: 1
+name: faults
+seed: 1
+cluster: { nodes: 3, shards: 2 }
+workload: { clients: 9, watchers: 0, keys: 4, operations: 500, think-time: 20ms }
+`
 
-describe('a stalled leader', () => {
-  let cluster: TestCluster
-  let load: Load
-  let clients: readonly PlasmaClient[]
+/** Returns the progress messages. */
+async function play(schedule: string): Promise<string> {
+  const cwd = mkdtempSync(join(tmpdir(), 'plasma-faults-'))
+  writeFileSync(join(cwd, 's.yaml'), HEAD + schedule)
+  const args = [PLASMA, 'sim', 'run', 's.yaml', '--real']
+  const { code, stderr } = await runProgram(process.execPath, args, { cwd, timeoutMs: 170_000 })
+  rmSync(cwd, { recursive: true })
+  assert.equal(code, 0, stderr)
+  return stderr
+}
 
-  before(async () => {
-    cluster = await TestCluster.start({ sets: ['shards=2', 'debug.faults=true'] })
-    await cluster.leader()
-    clients = cluster.endpoints.map((endpoint) => connect({ endpoints: [endpoint] }))
-    load = new Load({ endpoints: cluster.endpoints, perSecond: 100 })
-    await load.waitForWrites(100)
-  })
-  after(async () => {
-    for (const client of clients ?? []) client.close()
-    await load?.stop()
-    await cluster?.stop()
-  })
+it('three leaders are killed in turn', async () => {
+  await play(`timeline:
+  - { at: 1s, crash: { node: leader, restart: 3s } }
+  - { at: 7s, crash: { node: leader, restart: 3s } }
+  - { at: 13s, crash: { node: leader, restart: 3s } }
+  - { at: 19s, call: { client: a, node: leader, put: { key: k, value: last }, expect: ok } }
+expect: { ${OUTAGE}, leader-changes: { min: 3 } }
+`)
+})
 
-  const clientAt = (node: number): PlasmaClient => clients[node] as PlasmaClient
-
-  it('is replaced while suspended, and serves no stale read when it resumes', async () => {
-    const leader = await cluster.leader()
-    const { pid } = cluster.child(leader)
-    process.kill(pid, 'SIGSTOP')
-    try {
-      const pause = await load.pauseAfter(performance.now())
-      assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms`)
-      await clientAt((leader + 1) % 3).kv.put('written', 'while it slept')
-    } finally {
-      process.kill(pid, 'SIGCONT')
-    }
-    const { kvs } = await clientAt(leader).kv.get('written')
-    assert.equal(Buffer.from(kvs[0]?.value ?? []).toString(), 'while it slept')
-    await cluster.waitForCatchUp()
-  })
-
-  it('delays writes only briefly when its disk stalls', async () => {
-    const leader = await cluster.leader()
-    await cluster.fault(leader, 'stall-disk', { ms: STALL_MS })
-    const pause = await load.pauseAfter(performance.now() + 500)
-    assert.ok(pause < PAUSE_MS, `writes paused for ${pause} ms`)
-    await cluster.fault(leader, 'stall-disk', { ms: 0 })
-    await cluster.waitForCatchUp(60_000)
-  })
-
-  it('rejects writes while its disk is full, then accepts them again', async () => {
-    const leader = await cluster.leader()
-    await cluster.fault(leader, 'fill-disk', { full: true })
-    await assert.rejects(
-      (async () => {
-        const endMs = performance.now() + 10_000
-        while (performance.now() < endMs) await clientAt(leader).kv.put('full', 'x')
-      })(),
-      (error) => error instanceof CallFailed && /space/.test(error.message),
-    )
-    assert.ok((await clientAt(leader).kv.get('written')).count === 1, 'reads still succeed')
-    await cluster.fault(leader, 'fill-disk', { full: false })
-    await sleep(DISK_STATS_TTL_MS)
-    await clientAt(leader).kv.put('full', 'no more')
-    await load.waitForWrites(50)
-  })
-
-  it('and no acknowledged write is lost', async () => {
-    await load.stop()
-    await load.verifyAt(...cluster.endpoints)
-  })
+it('a leader that is suspended, or whose disk stalls or fills, does no harm', async () => {
+  const progress = await play(`timeline:
+  - { at: 0s, call: { client: a, node: n1, put: { key: k, value: old }, expect: ok } }
+  - { at: 500ms, transfer: { node: n1 } }
+  - { at: 2s, for: 7s, pause: { node: n1 } }
+  - { at: 8s, call: { client: a, node: n2, put: { key: k, value: new }, expect: ok } }
+  # The old leader finds this request when it resumes.
+  - { at: 8500ms, call: { client: a, node: n1, get: { key: k }, expect: [ok, unavailable], returns: new } }
+  - { at: 10s, call: { client: a, node: n1, get: { key: k }, returns: new } }
+  - { at: 11s, for: 7s, stall-disk: { node: leader } }
+  - { at: 19s, transfer: { node: n1 } }
+  - { at: 20s, for: 3s, full-disk: { node: n1 } }
+  # A node reuses its reading of the free space for a second.
+  - { at: 22s, call: { client: b, node: n1, put: { key: k, value: full }, expect: unavailable } }
+  - { at: 22s, call: { client: b, node: n1, get: { key: k }, returns: new } }
+  - { at: 25s, call: { client: b, node: n1, put: { key: k, value: free }, expect: ok } }
+expect:
+  ${OUTAGE}
+  windows: [{ from: 2s, to: 9s, leader-changes: { min: 1 } }]
+`)
+  assert.match(progress, /put by b at n1: unavailable .*space/)
 })

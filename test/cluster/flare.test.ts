@@ -5,7 +5,10 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { Randomness } from '../../sim/engine/world/random.ts'
 import { checkModeChanges } from '../../sim/flaredb/checkers/mode-change.ts'
+import { checkTotal, openAccounts, transfer } from '../../src/cli/sim/bank.ts'
+import { Clock, History } from '../../src/cli/sim/history.ts'
 import {
   Conflict,
   connect,
@@ -13,7 +16,6 @@ import {
   type ModeName,
   type Region,
   textOf,
-  Undetermined,
   VersionMismatch,
 } from '../../src/client/flaredb/index.ts'
 import { runProgram } from '../support/child.ts'
@@ -22,8 +24,6 @@ import { ModeChangeClients } from '../support/mode-change-clients.ts'
 import { fetchPage } from '../support/page.ts'
 import { FLAREDB } from '../support/program.ts'
 
-const ACCOUNTS = 8
-const INITIAL_BALANCE = 100
 const MODE_NAMESPACE = 'turning'
 const MODE_CALLS = 300
 
@@ -154,71 +154,43 @@ describe('FlareDB on three nodes', { timeout: 300_000 }, () => {
   })
 
   it('cross-region transfers keep the total constant in every snapshot, even when a leader is killed', async () => {
-    const account = (i: number): string => `${i % 2 === 0 ? 'a' : 'z'}-account-${i}`
-    await all.transact(async (txn) => {
-      for (let i = 0; i < ACCOUNTS; i++) txn.namespace().put(account(i), `${INITIAL_BALANCE}`)
-    })
-    const total = async (db: FlareClient): Promise<number> => {
-      const keys = Array.from({ length: ACCOUNTS }, (_, i) => account(i))
-      const { value } = await db.transact(async (txn) => txn.namespace().getMany(keys))
-      return value.reduce((sum, row) => sum + Number(textOf(row.value)), 0)
-    }
+    await openAccounts(all)
+    const history = new History(new Clock())
+    const random = new Randomness(1).stream('client', '')
     let running = true
     let transfers = 0
-    const transfer = async (db: FlareClient, from: number, to: number): Promise<void> => {
-      await db.transact(
-        async (txn) => {
-          const ns = txn.namespace()
-          const [a, b] = await ns.getMany([account(from), account(to)])
-          ns.put(account(from), `${Number(textOf(a?.value as Uint8Array)) - 1}`)
-          ns.put(account(to), `${Number(textOf(b?.value as Uint8Array)) + 1}`)
-        },
-        { tries: 50 },
+    let audits = 0
+    const transferLoop = async (): Promise<void> => {
+      while (running) {
+        const outcome = await transfer(history, all, random)
+        if (outcome.ok) transfers++
+        // The auditor checks that undetermined and aborted transfers are atomic.
+        else if (!(outcome.indeterminate || outcome.error instanceof Conflict)) throw outcome.error
+      }
+    }
+    const auditor = async (): Promise<void> => {
+      for (; running; audits++) assert.ok(await checkTotal(history, all, 'the auditor'))
+    }
+    const waitForTransfers = (when: string): Promise<void> => {
+      const goal = transfers + 20
+      return until(
+        20_000,
+        () => `no transfers commit ${when}`,
+        () => transfers >= goal,
       )
     }
-    const transferLoop = async (number: number): Promise<void> => {
-      for (let i = number; running; i++) {
-        try {
-          await transfer(all, i % ACCOUNTS, (i * 3 + 1) % ACCOUNTS)
-          transfers++
-        } catch (error) {
-          // The auditor checks that undetermined and aborted transfers are atomic.
-          if (!(error instanceof Undetermined || error instanceof Conflict)) throw error
-        }
-      }
-    }
-    let audits = 0
-    const auditor = async (): Promise<void> => {
-      while (running) {
-        assert.equal(await total(all), ACCOUNTS * INITIAL_BALANCE)
-        audits++
-      }
-    }
-    const work = Promise.all([transferLoop(0), transferLoop(1), transferLoop(2), auditor()])
+    const work = Promise.all([transferLoop(), transferLoop(), transferLoop(), auditor()])
     const victim = await leaderOf(1n)
-    await until(
-      20_000,
-      () => 'no transfers commit',
-      () => transfers >= 20,
-    )
+    await waitForTransfers('at first')
     await cluster.kill(victim)
-    const transfersAtKill = transfers
-    await until(
-      20_000,
-      () => 'no transfers commit after the leader was killed',
-      () => transfers >= transfersAtKill + 20,
-    )
+    await waitForTransfers('after the leader was killed')
     await cluster.startNode(victim)
-    const transfersAtRestart = transfers
-    await until(
-      20_000,
-      () => 'no transfers commit after the restart',
-      () => transfers >= transfersAtRestart + 20,
-    )
+    await waitForTransfers('after the restart')
     running = false
     await work
     assert.ok(audits > 3)
-    for (const db of clients) assert.equal(await total(db), ACCOUNTS * INITIAL_BALANCE)
+    for (const db of clients) assert.ok(await checkTotal(history, db, 'a last read'))
+    assert.deepEqual(history.violations, [])
   })
 
   it('acknowledged writes are applied exactly once across kill -9 of a leader', async () => {

@@ -3,8 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
-import { Clock } from '../../src/cli/sim/clock.ts'
-import { History } from '../../src/cli/sim/history.ts'
+import { Clock, History } from '../../src/cli/sim/history.ts'
 import { formatReport, reportOf } from '../../src/cli/sim/report.ts'
 import { CallFailed, type FailureOutcome } from '../../src/client/failure.ts'
 
@@ -56,4 +55,22 @@ it('a run that shows nothing is inconclusive', async () => {
 it("a schedule's limits apply", async () => {
   const limits = 'expect: { leader-changes: { min: 1 } }'
   assert.match(await report([{ put: 'a' }], limits), /^s: expectation.*expected at least 1/s)
+})
+
+it('revisions are unique, follow real time, and are those that reads return', () => {
+  const violations = (puts: readonly [startUs: number, revision: number][], read?: bigint) => {
+    const history = new History(new Clock())
+    const at = <T>(invokeUs: number, value: T) =>
+      ({ ok: true, invokeUs, endUs: invokeUs + 10, value }) as const
+    for (const [i, [startUs, revision]] of puts.entries())
+      history.addPut('c1', `k${i}`, 'a', at(startUs, revision))
+    if (read !== undefined) history.addRead('c1', 'k0', at(100, { value: 'a ', version: read }))
+    history.check()
+    return history.violations.map(({ message }) => message).join()
+  }
+  const first: [number, number] = [0, 3]
+  assert.equal(violations([first, [5, 2], [20, 4]], 3n), '')
+  assert.match(violations([first, [5, 3]]), /revision 3.*revision 3$/s)
+  assert.match(violations([first, [5, 2], [12, 1]]), /revision 1.*revision 3$/s)
+  assert.match(violations([first], 4n), /read k0 at revision 4, but its put got 3/)
 })

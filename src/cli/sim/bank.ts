@@ -2,10 +2,11 @@
 
 import type { RandomStream } from '../../../sim/engine/world/random.ts'
 import { type FlareClient, textOf } from '../../client/flaredb/index.ts'
-import type { History } from './history.ts'
+import type { History, Outcome } from './history.ts'
 import { regionsOf } from './operator.ts'
 
-const ACCOUNTS = Array.from({ length: 8 }, (_, i) => `account/${i}`)
+/** At both ends of the key space, so that transfers cross regions wherever it is split. */
+const ACCOUNTS = Array.from({ length: 8 }, (_, i) => `${i < 4 ? 'a' : 'z'}-account/${i}`)
 const BALANCE = 100
 const TOTAL = ACCOUNTS.length * BALANCE
 
@@ -19,12 +20,11 @@ export async function openAccounts(client: FlareClient): Promise<void> {
   await client.admin.split(region.id, [ACCOUNTS[ACCOUNTS.length / 2] as string])
 }
 
-/** Resolves with whether the call succeeded. */
-export async function transfer(
+export function transfer(
   history: History,
   client: FlareClient,
   random: RandomStream,
-): Promise<boolean> {
+): Promise<Outcome<unknown>> {
   const from = random.pick(ACCOUNTS)
   const to = random.pick(ACCOUNTS.filter((account) => account !== from))
   const amount = random.between(1, 20)
@@ -36,7 +36,7 @@ export async function transfer(
       accounts.put(from, String(Number(source) - amount))
       accounts.put(to, String(Number(target) + amount))
     })
-  return (await history.call(true, send)).ok
+  return history.call(true, send)
 }
 
 /** Resolves with whether the call succeeded. */

@@ -1,5 +1,10 @@
-/** Records the calls of a real run, and checks them without any knowledge of the nodes' state. */
+/**
+ * Records when clients called real nodes and what they got, and checks that without any knowledge
+ * of the nodes' state.
+ */
 
+import { setMaxListeners } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type RegisterCall,
   searchLinearization,
@@ -8,11 +13,43 @@ import type { Violation } from '../../../sim/engine/report.ts'
 import type { ServiceCall } from '../../../sim/engine/service.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { FlareError, Undetermined } from '../../client/flaredb/index.ts'
-import { type Clock, formatSeconds } from './clock.ts'
+import type { Versioned } from './registers.ts'
 
 const SEARCH_STEPS = 1_000_000
 /** How many writes are listed before a call that is not linearizable. */
 const EARLIER_WRITES = 4
+const MAX_TIMER_MS = 2 ** 31 - 1
+
+/** Microseconds since the timeline started. */
+export class Clock {
+  readonly #startMs = performance.now()
+  readonly #ended = new AbortController()
+
+  constructor() {
+    setMaxListeners(0, this.#ended.signal)
+  }
+
+  get nowUs(): number {
+    return Math.round((performance.now() - this.#startMs) * 1000)
+  }
+
+  get hasEnded(): boolean {
+    return this.#ended.signal.aborted
+  }
+
+  /** Resolves early when the timeline ends. */
+  async wait(us: number): Promise<void> {
+    const ms = Math.min(Math.max(0, us / 1000), MAX_TIMER_MS)
+    await sleep(ms, undefined, { signal: this.#ended.signal }).catch(() => {})
+  }
+
+  /** Ends the timeline, and with it every lasting fault. */
+  end(): void {
+    this.#ended.abort()
+  }
+}
+
+export const formatSeconds = (us: number): string => `${(us / 1e6).toFixed(3)}s`
 
 export type Outcome<T> = { readonly invokeUs: number; readonly endUs: number } & (
   | { readonly ok: true; readonly value: T }
@@ -24,6 +61,11 @@ interface KeyCall extends RegisterCall {
   readonly caller: string
 }
 
+interface Put {
+  readonly revision: number
+  readonly call: KeyCall & { readonly returnUs: number }
+}
+
 export class History {
   /** The calls that were made while the timeline ran. */
   readonly calls: ServiceCall[] = []
@@ -31,6 +73,8 @@ export class History {
   indeterminate = 0
   readonly #clock: Clock
   readonly #registers = new Map<string, KeyCall[]>()
+  /** Chainfire's acknowledged puts, by key and value. */
+  readonly #puts = new Map<string, Put>()
   readonly #ignored = new Set<string>()
 
   constructor(clock: Clock) {
@@ -79,8 +123,30 @@ export class History {
     calls.push({ caller, invokeUs: outcome.invokeUs, returnUs, action })
   }
 
-  /** Adds violations, and returns the keys on which the search gave up. */
-  checkRegisters(): string[] {
+  /** Adds a read to the history of a key. Spaces at the end of a value are padding. */
+  addRead(caller: string, key: string, outcome: Outcome<Versioned>): void {
+    if (!outcome.ok) return
+    const value = outcome.value.value?.trimEnd()
+    this.addRegisterCall(caller, key, outcome, { type: 'read', value })
+    const { version } = outcome.value
+    const put = this.#puts.get(`${key} ${value}`)
+    if (put === undefined || BigInt(put.revision) === version) return
+    const message = `${caller} read ${key} at revision ${version}, but its put got ${put.revision}`
+    this.violations.push({ invariant: 'revisions', message, atUs: outcome.endUs })
+  }
+
+  /** Adds a put of a value that no other call writes to the key. Chainfire's result is a revision. */
+  addPut(caller: string, key: string, value: string, outcome: Outcome<number | undefined>): void {
+    const action = { type: 'write', value } as const
+    this.addRegisterCall(caller, key, outcome, action)
+    if (!outcome.ok || outcome.value === undefined) return
+    const call = { caller, invokeUs: outcome.invokeUs, returnUs: outcome.endUs, action }
+    this.#puts.set(`${key} ${value}`, { revision: outcome.value, call })
+  }
+
+  /** Adds violations, and returns the keys on which the search for an order gave up. */
+  check(): string[] {
+    this.#checkRevisions()
     const undecided: string[] = []
     for (const [key, calls] of this.#registers) {
       const result = searchLinearization(calls, SEARCH_STEPS + 10 * calls.length)
@@ -93,6 +159,26 @@ export class History {
       this.violations.push({ invariant: 'linearizable', message: message.join('\n    '), atUs })
     }
     return undecided
+  }
+
+  /** Revisions are unique, and a put that starts after another has ended gets a higher one. */
+  #checkRevisions(): void {
+    let latest: Put | undefined
+    let previous: Put | undefined
+    for (const put of [...this.#puts.values()].sort((a, b) => a.revision - b.revision)) {
+      if (latest === undefined || put.call.invokeUs > latest.call.invokeUs) latest = put
+      const isShared = put.revision === previous?.revision
+      if (isShared || put.call.returnUs < latest.call.invokeUs) {
+        const lines = [(isShared ? previous : latest) as Put, put].map(
+          ({ call, revision }) => `${describeCall(call)} got revision ${revision}`,
+        )
+        const message = ['the revisions of these puts do not fit their order:', ...lines]
+        const atUs = latest.call.returnUs
+        this.violations.push({ invariant: 'revisions', message: message.join('\n    '), atUs })
+        return
+      }
+      previous = put
+    }
   }
 }
 

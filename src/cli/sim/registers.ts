@@ -14,7 +14,8 @@ export const ABSENT: Versioned = { value: undefined, version: 0n }
 
 export interface Registers {
   get(key: string): Promise<Versioned>
-  put(key: string, value: string): Promise<unknown>
+  /** Chainfire returns the revision. */
+  put(key: string, value: string): Promise<number | undefined>
   delete(key: string): Promise<unknown>
   /** Returns whether the key had this version. */
   compareAndSet(key: string, version: bigint, value: string): Promise<boolean>
@@ -28,7 +29,7 @@ export const chainfireRegisters = ({ kv }: PlasmaClient): Registers => ({
     const [found] = (await kv.get(key, ONCE)).kvs
     return found ? { value: textOf(found.value), version: BigInt(found.modRevision) } : ABSENT
   },
-  put: (key, value) => kv.put(key, value, ONCE),
+  put: async (key, value) => (await kv.put(key, value, ONCE)).revision,
   delete: (key) => kv.delete(key, ONCE),
   async compareAndSet(key, version, value) {
     const compare = [{ key, target: 'mod', is: '=', to: Number(version) }] as const
@@ -42,7 +43,7 @@ export const flareRegisters = (client: FlareClient): Registers => ({
     const row = await client.namespace().get(key)
     return row ? { value: textOf(row.value), version: row.version } : ABSENT
   },
-  put: (key, value) => client.namespace().put(key, value),
+  put: async (key, value) => void (await client.namespace().put(key, value)),
   delete: (key) => client.namespace().delete(key),
   async compareAndSet(key, version, value) {
     try {

@@ -51,7 +51,7 @@ export function reportOf(schedule: Schedule, history: History, observed: Observe
   const { name, expect, timeline } = schedule
   const { calls, indeterminate } = history
   const { leaderChangesUs, faults, failedSteps } = observed
-  const undecided = history.checkRegisters()
+  const undecided = history.check()
   const violations = mostSevereFirst([
     ...observed.violations,
     ...history.violations,

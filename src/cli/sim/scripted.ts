@@ -80,13 +80,16 @@ export class ScriptedClients {
       ? outcome.value
       : { result: 'unavailable', reason: outcome.error.message }
     if (request.kind === 'get') {
-      const action = { type: 'read', value: seen.value } as const
+      const action = { type: 'read', value: seen.value?.trimEnd() } as const
       if (!request.serializable) this.#history.addRegisterCall(caller, request.key, outcome, action)
     } else if (request.kind === 'put' || request.kind === 'delete') {
-      const value = request.kind === 'put' ? request.value : undefined
+      const value = request.kind === 'put' ? request.value.trimEnd() : undefined
       this.#history.addRegisterCall(caller, request.key, outcome, { type: 'write', value })
     }
-    this.#print(`${request.kind} by ${caller}: ${JSON.stringify(seen.value) ?? seen.result}`)
+    const reason = seen.reason === undefined ? '' : ` (${seen.reason})`
+    this.#print(
+      `${request.kind} by ${caller}: ${JSON.stringify(seen.value) ?? seen.result}${reason}`,
+    )
     const problem = mismatch(call, seen)
     if (problem === undefined) return
     const message = `${describeStep(step)}: ${problem}`

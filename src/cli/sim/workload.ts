@@ -4,10 +4,9 @@ import type { FlareOperation, Schedule } from '../../../sim/engine/faults/schedu
 import { Randomness, type RandomStream } from '../../../sim/engine/world/random.ts'
 import { connect, type FlareClient } from '../../client/flaredb/index.ts'
 import { checkTotal, transfer } from './bank.ts'
-import type { Clock } from './clock.ts'
 import type { RealCluster } from './cluster.ts'
 import { FLARE_OPERATIONS, REGISTER_OPERATIONS } from './differences.ts'
-import type { History } from './history.ts'
+import type { Clock, History } from './history.ts'
 import { CALL_TIMEOUT_MS, type RealNode } from './node.ts'
 import {
   ABSENT,
@@ -91,7 +90,7 @@ export class Workload {
   async #call(session: Session, node: RealNode, operation: FlareOperation): Promise<boolean> {
     const { name, random, known, flare } = session
     const history = this.#history
-    if (flare && operation === 'transfer') return transfer(history, flare, random)
+    if (flare && operation === 'transfer') return (await transfer(history, flare, random)).ok
     if (flare && operation === 'sum') return checkTotal(history, flare, name)
     const caller = flare ? name : `${name} at ${node.name}`
     const registers = flare ? flareRegisters(flare) : chainfireRegisters(node.client)
@@ -101,48 +100,30 @@ export class Workload {
       if (found) known.set(key, found)
       return found !== undefined
     }
-    if (operation !== 'compare-and-set') {
-      return this.#write(caller, registers, key, operation === 'put' ? this.#newValue() : undefined)
+    if (operation === 'delete') {
+      const outcome = await history.call(true, () => registers.delete(key))
+      history.addRegisterCall(caller, key, outcome, { type: 'write', value: undefined })
+      return outcome.ok
+    }
+    const to = `v${++this.#values}`
+    const padded = to.padEnd(this.#schedule.workload.valueBytes)
+    if (operation === 'put') {
+      const outcome = await history.call(true, () => registers.put(key, padded))
+      history.addPut(caller, key, to, outcome)
+      return outcome.ok
     }
     // Values are unique, so comparing versions is comparing values.
-    const { value: from, version } = known.get(key) ?? ABSENT
-    const to = this.#newValue()
-    const outcome = await history.call(true, () =>
-      registers.compareAndSet(key, version, this.#pad(to)),
-    )
+    const { value, version } = known.get(key) ?? ABSENT
+    const outcome = await history.call(true, () => registers.compareAndSet(key, version, padded))
     const done = outcome.ok ? outcome.value : undefined
-    history.addRegisterCall(caller, key, outcome, { type: 'cas', from, to, done })
+    history.addRegisterCall(caller, key, outcome, { type: 'cas', from: value?.trimEnd(), to, done })
     return outcome.ok
   }
 
   async #get(caller: string, registers: Registers, key: string): Promise<Versioned | undefined> {
     const outcome = await this.#history.call(false, () => registers.get(key))
-    if (!outcome.ok) return undefined
-    const found = outcome.value.value
-    const value = this.#keys.includes(key) ? found?.trimEnd() : found
-    this.#history.addRegisterCall(caller, key, outcome, { type: 'read', value })
-    return { ...outcome.value, value }
-  }
-
-  async #write(
-    caller: string,
-    registers: Registers,
-    key: string,
-    value: string | undefined,
-  ): Promise<boolean> {
-    const outcome = await this.#history.call(true, () =>
-      value === undefined ? registers.delete(key) : registers.put(key, this.#pad(value)),
-    )
-    this.#history.addRegisterCall(caller, key, outcome, { type: 'write', value })
-    return outcome.ok
-  }
-
-  #newValue(): string {
-    return `v${++this.#values}`
-  }
-
-  #pad(value: string): string {
-    return value.padEnd(this.#schedule.workload.valueBytes)
+    this.#history.addRead(caller, key, outcome)
+    return outcome.ok ? outcome.value : undefined
   }
 
   /**
