@@ -3,19 +3,19 @@
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, type FlareClient } from '../src/client/flaredb/index.ts'
-import { LOOPBACK, LocalCluster, type LocalNode } from '../src/local/cluster.ts'
+import { LocalCluster } from '../src/local/cluster.ts'
 import { nodeArguments } from '../src/local/process.ts'
 import { PACKAGE_ROOT } from '../src/node/config/own-files.ts'
 import { GrpcClient } from './clients/grpc-client.ts'
 import { LightClient } from './clients/light-client.ts'
 import { ETCD } from './clients/methods.ts'
-import { NodeProcess } from './node-process.ts'
+import { etcdArguments, NodeProcess } from './node-process.ts'
 
 const PLASMA = join(PACKAGE_ROOT, 'bin/plasma.js')
 const POLL_MS = 20
 const READY_TIMEOUT_SECONDS = 60
 /** etcd's default quota of 2 GiB is too small for the put rows on a fast machine. */
-const ETCD_QUOTA_BYTES = 8 * 2 ** 30
+const ETCD_QUOTA = `--quota-backend-bytes=${8 * 2 ** 30}`
 
 export interface ClusterOptions {
   /** The etcd executable. */
@@ -75,7 +75,7 @@ export class Cluster {
     const nodes = local.nodes.map((node) => {
       if (!isEtcd) local.writeConfig(node, '')
       const command = isEtcd
-        ? [options.etcd, ...etcdArguments(node, local.nodes), ...etcdFlags]
+        ? [options.etcd, ...etcdArguments(node, local.nodes), ETCD_QUOTA, ...etcdFlags]
         : [process.execPath, PLASMA, ...nodeArguments(node.file, sets)]
       return new NodeProcess(local, node, command)
     })
@@ -181,20 +181,6 @@ export class Cluster {
       ),
     )
   }
-}
-
-function etcdArguments(node: LocalNode, members: readonly LocalNode[]): string[] {
-  const peerUrl = ({ linkPort }: LocalNode): string => `http://${LOOPBACK}:${linkPort}`
-  return [
-    `--name=${node.name}`,
-    `--data-dir=${node.data}`,
-    `--listen-client-urls=http://${node.endpoint}`,
-    `--advertise-client-urls=http://${node.endpoint}`,
-    `--listen-peer-urls=${peerUrl(node)}`,
-    `--initial-advertise-peer-urls=${peerUrl(node)}`,
-    `--initial-cluster=${members.map((member) => `${member.name}=${peerUrl(member)}`)}`,
-    `--quota-backend-bytes=${ETCD_QUOTA_BYTES}`,
-  ]
 }
 
 /** Calls `attempt` until it does not throw. After `seconds`, throws its last error. */

@@ -1,6 +1,6 @@
 /** Compares results with etcd's, and with Plasma's floors and targets. */
 
-import { type Measurement, type Result, rateOf } from './result.ts'
+import { type Measurement, type Result, rateOf } from './rows/row.ts'
 
 /** A floor is a ratio that Plasma must reach, and a target is one that it aims for. */
 export interface Goal {

@@ -12,7 +12,7 @@ import { packageFile } from '../src/node/config/own-files.ts'
 import { describeEnvironment, type Environment, namespaceCommand } from './environment.ts'
 import { type Options, parseOptions, USAGE } from './options.ts'
 import { buildReport, growthSvg, markdownReport, progressLine, terminalReport } from './report.ts'
-import type { Result } from './result.ts'
+import type { Result } from './rows/row.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
 

@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { LocalCluster, LocalNode } from '../src/local/cluster.ts'
+import { LOOPBACK, type LocalCluster, type LocalNode } from '../src/local/cluster.ts'
 import { LocalProcess } from '../src/local/process.ts'
 
 const TICKS_PER_SECOND = 100
@@ -89,4 +89,18 @@ export class NodeProcess {
   #procFile(name: string): string {
     return `/proc/${this.#child?.pid}/${name}`
   }
+}
+
+/** Runs etcd in the place of a node. */
+export function etcdArguments(node: LocalNode, members: readonly LocalNode[]): string[] {
+  const peerUrl = ({ linkPort }: LocalNode): string => `http://${LOOPBACK}:${linkPort}`
+  return [
+    `--name=${node.name}`,
+    `--data-dir=${node.data}`,
+    `--listen-client-urls=http://${node.endpoint}`,
+    `--advertise-client-urls=http://${node.endpoint}`,
+    `--listen-peer-urls=${peerUrl(node)}`,
+    `--initial-advertise-peer-urls=${peerUrl(node)}`,
+    `--initial-cluster=${members.map((member) => `${member.name}=${peerUrl(member)}`)}`,
+  ]
 }

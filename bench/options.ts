@@ -1,8 +1,38 @@
-/** The command line of `plasma bench`. */
+/** The command line of `plasma bench`, and the rows that it selects from. */
 
 import { parseArgs } from 'node:util'
 import type { ClusterOptions } from './cluster.ts'
-import { DEFAULT_ROWS, OPTIONAL_ROWS } from './rows/index.ts'
+import { ACTOR_ROWS } from './rows/actors.ts'
+import { BACKUP_ROWS } from './rows/backup.ts'
+import { CONTENTION_ROWS } from './rows/contention.ts'
+import { GROWTH_ROWS } from './rows/growth.ts'
+import { IAM_ROW } from './rows/iam.ts'
+import { IDLE_REGION_ROWS } from './rows/idle-regions.ts'
+import { KUBERNETES_ROW } from './rows/kubernetes.ts'
+import { LARGE_ROWS } from './rows/large.ts'
+import { AUTH_PUT_ROW, JSON_ROW, PUT_ROWS } from './rows/puts.ts'
+import type { Row } from './rows/row.ts'
+import { YCSB_ROWS } from './rows/ycsb.ts'
+
+/** In running order. */
+export const DEFAULT_ROWS: readonly Row[] = [
+  ...PUT_ROWS,
+  KUBERNETES_ROW,
+  ...LARGE_ROWS,
+  ...YCSB_ROWS,
+  ...CONTENTION_ROWS,
+  ...GROWTH_ROWS,
+]
+
+/** These run only if `--rows` names them. */
+export const OPTIONAL_ROWS: readonly Row[] = [
+  AUTH_PUT_ROW,
+  IAM_ROW,
+  JSON_ROW,
+  ...IDLE_REGION_ROWS,
+  ...ACTOR_ROWS,
+  ...BACKUP_ROWS,
+]
 
 export interface Options extends ClusterOptions {
   /** Exact row names. */

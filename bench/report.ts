@@ -3,7 +3,7 @@
 import type { Environment } from './environment.ts'
 import { evaluateGoals, type Goal, ratioToEtcd } from './goals.ts'
 import { lineCharts } from './line-chart.ts'
-import { type Measurement, type Result, rateOf } from './result.ts'
+import { type Measurement, type Result, rateOf } from './rows/row.ts'
 
 export interface Report {
   readonly environment: Environment

@@ -5,10 +5,15 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from './cluster.ts'
-import type { Options } from './options.ts'
-import { BASELINE, type Measurement, type Result, rateOf } from './result.ts'
-import { DEFAULT_ROWS, OPTIONAL_ROWS } from './rows/index.ts'
-import type { Row, Workload } from './rows/row.ts'
+import { DEFAULT_ROWS, OPTIONAL_ROWS, type Options } from './options.ts'
+import {
+  BASELINE,
+  type Measurement,
+  type Result,
+  type Row,
+  rateOf,
+  type Workload,
+} from './rows/row.ts'
 
 /** Measured rounds of a throughput row, after one warm-up round. */
 const ROUNDS = 3

@@ -7,7 +7,7 @@ import { connect } from '../../src/client/connect.ts'
 import { packageFile } from '../../src/node/config/own-files.ts'
 import { ACTORS, FLAREDB } from '../clients/methods.ts'
 import { type Cluster, retry } from '../cluster.ts'
-import { createNamespace } from './namespaces.ts'
+import { createNamespace } from './data.ts'
 import { closedLoop, cycle, expectCount, type Outcome, type Row, scaled } from './row.ts'
 
 const CONNECTIONS = 30

@@ -6,8 +6,7 @@
 import { textOf } from '../../src/client/flaredb/index.ts'
 import { ETCD } from '../clients/methods.ts'
 import type { Cluster } from '../cluster.ts'
-import { modRevisionIs, putOp } from './data.ts'
-import { createNamespace } from './namespaces.ts'
+import { createNamespace, modRevisionIs, putOp } from './data.ts'
 import { closedLoop, cycle, expectCount, type Row } from './row.ts'
 
 const CLIENTS = 8

@@ -1,6 +1,7 @@
-/** Generates keys and values, and reads and writes them through etcd's API. */
+/** Generates keys and values, reads and writes them through etcd's API, and creates FlareDB namespaces. */
 
 import { randomBytes } from 'node:crypto'
+import { type FlareClient, FlareError, type Text } from '../../src/client/flaredb/index.ts'
 import {
   type Compare,
   Compare_CompareResult as CompareResult,
@@ -20,6 +21,8 @@ const LOAD_KEYS_IN_FLIGHT = 400
 const LOAD_BATCH_KEYS = 100
 /** A server may reject writes for a while when it is behind. */
 const LOAD_RETRY_SECONDS = 10
+const NAMESPACE_SECONDS = 60
+const MAX_SPLIT_KEYS = 200
 /** The page size of Kubernetes. */
 export const PAGE_KEYS = 500
 
@@ -146,4 +149,32 @@ export async function listInPages(client: Client, prefix: string): Promise<Outco
   }
   expectCount('listed keys', keys, expected)
   return { operations: keys, latenciesMs }
+}
+
+/** Creates a namespace, and waits until it is split at the given keys, which must be in order. */
+export async function createNamespace(
+  { admin }: FlareClient,
+  name: string,
+  splitKeys: readonly Text[] = [],
+): Promise<void> {
+  await retry(NAMESPACE_SECONDS, () =>
+    admin.createNamespace(name).catch((error) => {
+      // An earlier attempt may have succeeded without a response.
+      if (!(error instanceof FlareError && error.reason === 'exists')) throw error
+    }),
+  )
+  /** Waits for `count` regions with leaders, and returns the ID of the last in key order. */
+  const lastRegion = (count: number): Promise<bigint> =>
+    retry(NAMESPACE_SECONDS, async () => {
+      const regions = []
+      for await (const region of admin.regions(name)) if (region.leader) regions.push(region)
+      expectCount('regions', regions.length, count)
+      return regions.find(({ endKey }) => endKey.length === 0)?.id as bigint
+    })
+  let region = await lastRegion(1)
+  for (let done = 0; done < splitKeys.length; done += MAX_SPLIT_KEYS) {
+    const keys = splitKeys.slice(done, done + MAX_SPLIT_KEYS)
+    await retry(NAMESPACE_SECONDS, () => admin.split(region, keys))
+    region = await lastRegion(1 + done + keys.length)
+  }
 }

@@ -1,7 +1,7 @@
 /** What thousands of idle FlareDB regions cost, and how long one takes to wake up. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNamespace } from './namespaces.ts'
+import { createNamespace } from './data.ts'
 import { closedLoop, type Row, randomBelow, scaled } from './row.ts'
 
 const NAMESPACE = 'idle'

@@ -3,8 +3,7 @@
 import type { LightClient } from '../clients/light-client.ts'
 import { ETCD, FLAREDB } from '../clients/methods.ts'
 import type { Cluster } from '../cluster.ts'
-import { inBatches, keyAt, load, randomValue } from './data.ts'
-import { createNamespace } from './namespaces.ts'
+import { createNamespace, inBatches, keyAt, load, randomValue } from './data.ts'
 import { closedLoop, cycle, expectCount, type Row, randomBelow, scaled } from './row.ts'
 
 /** The key prefix, and FlareDB's namespace. */

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Environment } from '../../bench/environment.ts'
 import { buildReport, growthSvg, markdownReport, terminalReport } from '../../bench/report.ts'
-import type { Measurement, Result } from '../../bench/result.ts'
+import type { Measurement, Result } from '../../bench/rows/row.ts'
 
 const ENVIRONMENT: Environment = {
   plasma: '1',

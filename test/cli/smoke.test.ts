@@ -5,6 +5,7 @@ import { describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster } from '../support/cluster.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { PLASMA } from '../support/program.ts'
 
 interface Report {
@@ -25,7 +26,7 @@ const smoke = async (...args: readonly string[]) => {
   return { code, stderr, report: stdout === '' ? undefined : (JSON.parse(stdout) as Report) }
 }
 
-describe('plasma smoke', { timeout: 175_000 }, () => {
+describe('plasma smoke', { timeout: 345_000 }, () => {
   it('checks every service on a temporary cluster, and kills each node', async () => {
     const { code, report, stderr } = await smoke()
     assert.deepEqual(
@@ -66,6 +67,28 @@ describe('plasma smoke', { timeout: 175_000 }, () => {
       client.close()
       await cluster.stop()
     }
+  })
+
+  it('continues its cleanup after a failed step, and reports every failure', async (t) => {
+    const iamCluster = await startIamCluster({ nodes: 1 })
+    const { endpoints } = iamCluster.cluster
+    t.after(() => iamCluster.cluster.stop())
+    const root = connect({ endpoints, token: await createFirstAdministrator(iamCluster) })
+    t.after(() => root.close())
+    const { secret } = await root.tokens.createCredential({
+      principal: 'user/root',
+      label: '',
+      // It can create IAM records, but not delete them.
+      scope: 'chainfire:* flare:* iam:*:create iam:project:get',
+      expiresMs: 0n,
+      publicKey: new Uint8Array(0),
+    })
+    const flags = ['--endpoints', endpoints.join(), '--only', 'chainfire,iam', '--token', secret]
+    const { code, report } = await smoke(...flags)
+    assert.equal(code, 1)
+    // The binding, the account, the project and the org.
+    assert.equal(report?.checks.at(-1)?.detail.match(/denied/g)?.length, 4, JSON.stringify(report))
+    assert.equal((await root.kv.get('', { prefix: true, countOnly: true })).count, 0)
   })
 
   it('lists the valid services for an unknown one', async () => {

@@ -4,9 +4,10 @@
  */
 
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { etcdArguments } from '../../bench/node-process.ts'
+import { LocalCluster } from '../../src/local/cluster.ts'
 import { Child } from './child.ts'
 import { freePorts } from './ports.ts'
 
@@ -56,27 +57,12 @@ export interface Etcd {
 
 /** Starts a new etcd cluster in a temporary directory. */
 export async function startEtcd({ members = 1, flags = [] }: EtcdOptions = {}): Promise<Etcd> {
-  const directory = mkdtempSync(join(tmpdir(), 'plasma-etcd-'))
-  const addresses = (await freePorts(2 * members)).map((port) => `127.0.0.1:${port}`)
-  const [endpoints, peers] = [addresses.slice(0, members), addresses.slice(members)]
-  const children = endpoints.map(
-    (endpoint, i) =>
-      new Child(ETCD, [
-        `--name=n${i + 1}`,
-        `--data-dir=${directory}/n${i + 1}`,
-        `--listen-client-urls=http://${endpoint}`,
-        `--advertise-client-urls=http://${endpoint}`,
-        `--listen-peer-urls=http://${peers[i]}`,
-        `--initial-advertise-peer-urls=http://${peers[i]}`,
-        `--initial-cluster=${peers.map((peer, j) => `n${j + 1}=http://${peer}`)}`,
-        ...flags,
-      ]),
-  )
-  const stop = async (): Promise<void> => {
-    // After SIGTERM, a leader would wait to transfer its leadership.
-    await Promise.all(children.map((child) => child.stop('SIGKILL')))
-    rmSync(directory, { recursive: true, force: true })
-  }
+  const local = await LocalCluster.create({ name: 'etcd', nodes: members, freePorts })
+  for (const node of local.nodes)
+    local.processes.set(node, new Child(ETCD, [...etcdArguments(node, local.nodes), ...flags]))
+  const children = [...local.processes.values()]
+  const endpoints = local.nodes.map(({ endpoint }) => endpoint)
+  const stop = () => local.stop()
   try {
     await Promise.all(children.map((child) => child.waitForLine(/ready to serve client/, 60_000)))
   } catch (error) {
