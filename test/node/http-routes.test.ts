@@ -6,9 +6,11 @@ import { MetricsRegistry } from '../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
 import {
   type NodeRoutesDeps,
+  nodeGateway,
   nodeRoutes,
   startHttpAccessControl,
 } from '../../src/node/http-routes.ts'
+import { ConnectionSlots } from '../../src/rpc/connection-slots.ts'
 import { UNREACHABLE_CALLER } from '../support/client-server.ts'
 import { PROTECTED_PAGES, PUBLIC_PAGES } from '../support/http-routes.ts'
 import { testSpec } from '../support/node-spec.ts'
@@ -22,9 +24,12 @@ it('with access: iam, each HTTP route is listed as public or protected', () => {
     links: {},
   }
   const deps = node as unknown as NodeRoutesDeps
-  const routes = nodeRoutes(deps, startHttpAccessControl(deps))
+  const access = startHttpAccessControl(deps)
+  const slots = new ConnectionSlots({ ...telemetry, port: 'http', limit: 1 })
+  const gateway = nodeGateway(deps.spec, access, slots, NOOP_LOG)
+  const gatewayPaths = PROTECTED_PAGES.filter((path) => gateway?.handles(path))
   assert.deepEqual(
-    Object.keys(routes).sort(),
+    [...Object.keys(nodeRoutes(deps, access)), ...gatewayPaths].sort(),
     [...Object.keys(PUBLIC_PAGES), ...PROTECTED_PAGES].sort(),
   )
 })

@@ -8,7 +8,7 @@ import type { Readable, Writable } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import type { DescMethod } from '@bufbuild/protobuf'
 import { ETCD_JSON_API } from '../../src/api/chainfire/json-routes.ts'
-import { describeMethod } from '../../src/rpc/message-json.ts'
+import { describeMethod } from '../../src/rpc/json/messages.ts'
 
 /** Every path of the gateway, with its method as `package.Service/Method`. */
 export const JSON_PATHS: readonly { path: string; rpc: string; type: DescMethod }[] =

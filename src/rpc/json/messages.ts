@@ -1,24 +1,35 @@
-/** Converts single messages between protobuf and JSON, with the options of etcd's gateway. */
+/**
+ * Converts single messages between protobuf and its JSON mapping, which the generated code does not
+ * implement. 64-bit integers are JSON strings.
+ */
 
 import { isUtf8 } from 'node:buffer'
 import {
+  create,
+  createFileRegistry,
   type DescMessage,
+  type DescMethod,
   fromBinary,
   fromJson,
+  type JsonObject,
   type JsonValue,
   ScalarType,
   toBinary,
+  toJson,
   toJsonString,
 } from '@bufbuild/protobuf'
+import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
 import type { Bytes } from '../../base/bytes.ts'
 import { Code, Status } from '../grpc/status.ts'
+import { DESCRIPTORS } from '../proto/descriptors.ts'
 
+/** The options of etcd's gateway. */
 const READ = { ignoreUnknownFields: true }
 const WRITE = { useProtoFieldName: true }
 /** Converting millions of digits to a bigint would block the thread for seconds. */
 const MAX_INTEGER_CHARACTERS = 4096
 
-/** Returns the encoded message, or INVALID_ARGUMENT. */
+/** Ignores unknown fields, as etcd does. Returns the encoded message, or INVALID_ARGUMENT. */
 export function requestMessage(type: DescMessage, json: Buffer): Bytes | Status {
   if (!isUtf8(json)) return new Status(Code.INVALID_ARGUMENT, 'the request is not valid UTF-8')
   try {
@@ -55,4 +66,33 @@ function checkIntegerLengths(type: DescMessage, json: JsonValue): void {
       }
     }
   }
+}
+
+const file = DESCRIPTORS.map(({ base64 }) =>
+  fromBinary(FileDescriptorProtoSchema, Buffer.from(base64, 'base64')),
+)
+const REGISTRY = createFileRegistry(create(FileDescriptorSetSchema, { file }))
+
+export type JsonFields = { readonly [name: string]: unknown }
+
+/** Throws the protobuf library's error for an unknown field or a value of the wrong type. */
+export function requestFromJson(rpc: string, json: JsonFields): Bytes {
+  const { input } = describeMethod(rpc)
+  return toBinary(input, fromJson(input, json as JsonObject))
+}
+
+/**
+ * Decodes a response. Fields with default values are included, except for absent nested messages.
+ */
+export function responseToJson(rpc: string, bytes: Bytes): JsonFields {
+  const { output } = describeMethod(rpc)
+  return toJson(output, fromBinary(output, bytes), { alwaysEmitImplicit: true }) as JsonFields
+}
+
+/** `rpc` has the form `service/method`. */
+export function describeMethod(rpc: string): DescMethod {
+  const [service = '', name] = rpc.split('/')
+  const found = REGISTRY.getService(service)?.methods.find((method) => method.name === name)
+  if (found === undefined) throw new Error(`no .proto file defines ${rpc}`)
+  return found
 }

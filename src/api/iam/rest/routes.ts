@@ -5,7 +5,7 @@
 
 import { RECORD_KINDS } from '../../../core/iam/policy/records.ts'
 import { InvalidField } from '../../../formats/iam/fields.ts'
-import type { JsonFields } from '../../../rpc/message-json.ts'
+import type { JsonFields } from '../../../rpc/json/messages.ts'
 
 export interface RestRequest {
   /** The text matched by the route's `*`, or empty. */
