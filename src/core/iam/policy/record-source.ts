@@ -2,8 +2,7 @@
 
 import type { Binding, Permission, Policy, PrincipalRef, Role } from '../types.ts'
 import { BUILT_IN_RECORDS, BUILT_IN_ROLES } from './built-in-roles.ts'
-import type { PolicyRecord, RecordKind, RecordTypes, RoleRecord } from './records.ts'
-import { References, type Referent, type ReferrerKind } from './store.ts'
+import type { GroupRecord, PolicyRecord, RecordKind, RecordTypes, RoleRecord } from './records.ts'
 
 export interface RecordSource {
   get<K extends RecordKind>(kind: K, id: string): RecordTypes[K] | undefined
@@ -163,4 +162,40 @@ export class Draft implements RecordSource {
       ...changes.flatMap(({ after }) => (after ? [after.record as RecordTypes[K]] : [])),
     ]
   }
+}
+
+/** A binding refers to its principal and its role, and a group to its members. */
+export type ReferrerKind = 'binding' | 'group'
+export type Referent = PrincipalRef | { readonly kind: 'role'; readonly id: string }
+
+type AnyRecord = RecordTypes[RecordKind] | undefined
+
+/** Finds the records that refer to a principal or a role, without a scan of the policy. */
+export class References {
+  /** The IDs of the referrers. */
+  readonly #ids = new Map<string, Set<string>>()
+
+  /** Call for every change of a record. Undefined means that it does not exist. */
+  update(kind: RecordKind, id: string, before: AnyRecord, after: AnyRecord): void {
+    for (const key of keysOf(kind, before)) {
+      const ids = this.#ids.get(key)
+      if (ids?.delete(id) && ids.size === 0) this.#ids.delete(key)
+    }
+    for (const key of keysOf(kind, after))
+      this.#ids.set(key, (this.#ids.get(key) ?? new Set()).add(id))
+  }
+
+  idsOf(kind: ReferrerKind, referent: Referent): readonly string[] {
+    return [...(this.#ids.get(keyOf(kind, referent)) ?? [])]
+  }
+}
+
+const keyOf = (referrer: RecordKind, { kind, id }: Referent): string => `${referrer} ${kind}/${id}`
+
+function keysOf(kind: RecordKind, record: AnyRecord): readonly string[] {
+  if (record === undefined) return []
+  if (kind === 'group') return (record as GroupRecord).members.map((member) => keyOf(kind, member))
+  if (kind !== 'binding') return []
+  const { principal, role } = record as Binding
+  return [keyOf(kind, principal), keyOf(kind, { kind: 'role', id: role })]
 }

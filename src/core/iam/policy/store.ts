@@ -4,14 +4,17 @@ import { OrderedMap } from '../../../base/ordered-map.ts'
 import { type PolicyDelta, Snapshot } from '../snapshot.ts'
 import type { Binding, PrincipalKind, PrincipalRef } from '../types.ts'
 import { isBuiltIn } from './built-in-roles.ts'
-import { type Draft, isActive, policyOf, type RecordSource, toRole } from './record-source.ts'
 import {
-  type GroupRecord,
-  type PolicyRecord,
-  RECORD_KINDS,
-  type RecordKind,
-  type RecordTypes,
-} from './records.ts'
+  type Draft,
+  isActive,
+  policyOf,
+  type RecordSource,
+  References,
+  type Referent,
+  type ReferrerKind,
+  toRole,
+} from './record-source.ts'
+import { type PolicyRecord, RECORD_KINDS, type RecordKind, type RecordTypes } from './records.ts'
 import { Tenancy } from './tenancy.ts'
 
 type AnyRecord = RecordTypes[RecordKind] | undefined
@@ -249,38 +252,4 @@ export class PolicyStore implements RecordSource {
     if (kind === 'project') this.#tenancy = undefined
     this.advanceTo(revision)
   }
-}
-
-/** A binding refers to its principal and its role, and a group to its members. */
-export type ReferrerKind = 'binding' | 'group'
-export type Referent = PrincipalRef | { readonly kind: 'role'; readonly id: string }
-
-/** Finds the records that refer to a principal or a role, without a scan of the policy. */
-export class References {
-  /** The IDs of the referrers. */
-  readonly #ids = new Map<string, Set<string>>()
-
-  /** Call for every change of a record. Undefined means that it does not exist. */
-  update(kind: RecordKind, id: string, before: AnyRecord, after: AnyRecord): void {
-    for (const key of keysOf(kind, before)) {
-      const ids = this.#ids.get(key)
-      if (ids?.delete(id) && ids.size === 0) this.#ids.delete(key)
-    }
-    for (const key of keysOf(kind, after))
-      this.#ids.set(key, (this.#ids.get(key) ?? new Set()).add(id))
-  }
-
-  idsOf(kind: ReferrerKind, referent: Referent): readonly string[] {
-    return [...(this.#ids.get(keyOf(kind, referent)) ?? [])]
-  }
-}
-
-const keyOf = (referrer: RecordKind, { kind, id }: Referent): string => `${referrer} ${kind}/${id}`
-
-function keysOf(kind: RecordKind, record: AnyRecord): readonly string[] {
-  if (record === undefined) return []
-  if (kind === 'group') return (record as GroupRecord).members.map((member) => keyOf(kind, member))
-  if (kind !== 'binding') return []
-  const { principal, role } = record as Binding
-  return [keyOf(kind, principal), keyOf(kind, { kind: 'role', id: role })]
 }
