@@ -1,10 +1,9 @@
 /** The simulator's suites. Each generates a schedule from a seed. */
 
-import { generateMaintenanceSchedule } from './chainfire/generate-maintenance.ts'
+import { generateChainfireSchedule, generateMaintenanceSchedule } from './chainfire/generate.ts'
 import { ChainfireSuite } from './chainfire/run.ts'
 import { generateDurableSchedule } from './durable/generate.ts'
 import { DurableSuite } from './durable/run.ts'
-import { generateSchedule } from './engine/faults/generate.ts'
 import type { Schedule } from './engine/faults/schedule.ts'
 import { type RunSchedule, runSuite } from './engine/run.ts'
 import {
@@ -32,11 +31,6 @@ export const SUITES = [
   'maintenance',
 ] as const
 export type Suite = (typeof SUITES)[number]
-
-function generateChainfireSchedule(seed: number, operations?: number): Schedule {
-  const base = generateSchedule(seed, operations)
-  return seed % 7 === 5 ? { ...base, workload: { ...base.workload, backups: true } } : base
-}
 
 const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => Schedule>> = {
   chainfire: generateChainfireSchedule,

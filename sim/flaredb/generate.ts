@@ -4,6 +4,7 @@
  */
 
 import { generateSchedule, generateTimeline, hasMemberChanges } from '../engine/faults/generate.ts'
+import { FAULT_WINDOW_US } from '../engine/faults/generate-aimed.ts'
 import { generateMembership } from '../engine/faults/generate-membership.ts'
 import {
   type Fault,
@@ -11,16 +12,28 @@ import {
   REGION_ACTIONS,
   type Schedule,
   type Step,
+  type WorkloadSpec,
 } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 
 const SECOND = 1_000_000
-const FAULT_WINDOW_US = 24 * SECOND
 /** Faults start after the default namespace has been created. */
 const FAULTS_START_US = 5 * SECOND
 const OPERATIONS = 1200
 const DAY_MS = 24 * 60 * 60_000
 const NEVER_DEAD_MS = 30 * 60_000
+
+const late = (percent: number, lowMs: number, highMs: number) =>
+  ({ ppm: percent * 10_000, byUs: [lowMs * 1000, highMs * 1000] }) as const
+
+/** The seed selects one. The usual mix seldom keeps a lock or a session for long. */
+const WORKLOADS: readonly Partial<WorkloadSpec>[] = [
+  {},
+  {},
+  { late: late(10, 1, 300), lostResponseRetryUs: 3 * SECOND },
+  // Regions hold several locks of half-committed transactions when they are scanned, split or copied.
+  { keys: 18, late: late(30, 100, 900), mix: ['transfer', 'transfer', 'scan', 'scan-past', 'put'] },
+]
 
 export function generateFlareSchedule(seed: number, operations = OPERATIONS): Schedule {
   const randomness = new Randomness(seed)
@@ -54,6 +67,7 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
       watchers: 0,
       keys: random.between(3, 6),
       ...(seed % 5 === 2 && { flareBackups: true }),
+      ...randomness.stream('workloads', '').pick(WORKLOADS),
     },
     timeline,
   }

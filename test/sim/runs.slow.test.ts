@@ -29,7 +29,7 @@ it('the trace is determined by the seed across processes', async () => {
 
 it('eight seeds pass, each with a fault during a call', async () => {
   for (let seed = 1; seed <= 8; seed++) {
-    const report = await runSchedule(generateSchedule(seed))
+    const report = await runSchedule(scheduleForSeed('chainfire', seed))
     assert.equal(report.verdict, 'pass', formatFailure(report))
     assert.ok(isEffective(report), formatSummary(report))
     assert.ok(report.counts.operations >= 2000, formatSummary(report))

@@ -19,6 +19,7 @@ import { type OnMark, RaftSituations } from './raft-situations.ts'
 
 interface ObservedNode {
   readonly name: string
+  readonly up: boolean
   /** Number of times the node's disk was wiped. */
   readonly wipes: number
 }
@@ -64,7 +65,7 @@ export class RaftChecker {
     const name = `${group} ${member.raft.core.self}`
     if (this.#runsOnWipedDisk(node, name)) return
     this.#checkMember(node.name, group, name, member, nowUs)
-    this.#situations.observe(node.name, group, member.raft.core)
+    this.#situations.observe(node, group, member.raft.core)
   }
 
   /**

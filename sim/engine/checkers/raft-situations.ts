@@ -10,10 +10,15 @@ import { isQuorum } from './quorums.ts'
 
 export type OnMark = (name: SimMark, node: string) => void
 
+interface ObservedNode {
+  readonly name: string
+  readonly up: boolean
+}
+
 interface Leader {
-  readonly node: string
+  readonly node: ObservedNode
   readonly term: number
-  readonly core: RaftCore
+  core: RaftCore
 }
 
 export class RaftSituations {
@@ -26,20 +31,26 @@ export class RaftSituations {
     this.#onMark = onMark
   }
 
-  observe(node: string, group: string, core: RaftCore): void {
+  observe(node: ObservedNode, group: string, core: RaftCore): void {
     const { leadership, configuration, term } = core
     const isJoint = configuration.outgoing.length > 0
     const mark = (name: SimMark): void => this.#markOnce(name, group, { node, term })
+    const latest = this.#leaders.get(group)
+    // After a restart, the recorded core no longer runs.
+    if (latest?.node === node) latest.core = core
     if (leadership === undefined) {
       if (isJoint && core.campaign !== undefined) mark('raft.joint-campaign')
       return
     }
-    const latest = this.#leaders.get(group)
     if (latest === undefined || latest.term < term) {
       mark('raft.elected')
       if (core.commit < leadership.noopIndex) return
       this.#leaders.set(group, { node, term, core })
-      if (latest?.core.leadership !== undefined && latest.core.term === latest.term)
+      if (
+        latest?.node.up &&
+        latest.core.leadership !== undefined &&
+        latest.core.term === latest.term
+      )
         this.#markOnce('raft.leader-deposed', group, latest)
     } else if (latest.term > term && !leadership.reads.isIdle) mark('raft.deposed-read')
     if (core.configurations.current.index > core.commit) mark('raft.change-proposed')
@@ -54,6 +65,6 @@ export class RaftSituations {
     const key = `${name} ${group} ${term}`
     if (this.#reported.has(key)) return
     this.#reported.add(key)
-    this.#onMark(name, node)
+    this.#onMark(name, node.name)
   }
 }

@@ -4,12 +4,12 @@
  */
 
 import type { Randomness, RandomStream } from '../world/random.ts'
+import { interruption } from './generate-aimed.ts'
 import {
   type ClusterSpec,
   type Fault,
   INVALID_CHANGES,
   MEMBER_ROLES,
-  PERSIST_POINTS,
   type Step,
 } from './schedule.ts'
 
@@ -139,21 +139,11 @@ export function generateMembership(
   plan.add({ kind: 'invalid-change', change: random.pick(INVALID_CHANGES) })
   for (const mark of STAGES.filter(() => random.below(3) === 0)) {
     const on = { mark, occurrence: random.between(1, 2) }
-    plan.steps.push({ on, atUs: random.longTailed(0, 100_000), ...interruption(random) })
+    plan.steps.push({
+      on,
+      atUs: random.longTailed(0, 100_000),
+      ...interruption(random, 'membership'),
+    })
   }
   return plan
-}
-
-function interruption(random: RandomStream): Pick<Step, 'fault' | 'forUs'> {
-  const node = random.pick(['trigger', 'trigger', 'leader', 'random'])
-  const point = random.pick(PERSIST_POINTS)
-  const restartUs = random.longTailed(100_000, 4 * SECOND)
-  const fault = random.pick<Fault>([
-    { kind: 'crash', node, point, restartUs },
-    { kind: 'crash', node, point, restartUs },
-    { kind: 'crash', node: 'all', point, restartUs },
-    { kind: 'partition', from: node, to: 'rest', oneWay: random.below(2) === 0 },
-    { kind: 'throw', node, actor: 'membership', point },
-  ])
-  return { fault, forUs: fault.kind === 'partition' ? random.between(SECOND, 5 * SECOND) : 0 }
 }

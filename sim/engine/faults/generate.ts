@@ -6,6 +6,7 @@
 
 import type { RandomStream } from '../world/random.ts'
 import { Randomness } from '../world/random.ts'
+import { FAULT_WINDOW_US, generateAimedFaults } from './generate-aimed.ts'
 import { generateMembership } from './generate-membership.ts'
 import {
   type ClusterSpec,
@@ -19,8 +20,6 @@ import {
 } from './schedule.ts'
 
 const SECOND = 1_000_000
-/** Faults start within this window. All of them are healed when the workload ends. */
-const FAULT_WINDOW_US = 24 * SECOND
 
 type FaultGenerator = (
   random: RandomStream,
@@ -83,16 +82,19 @@ function generateClocks(random: RandomStream, cluster: ClusterSpec): Schedule['c
   return clocks
 }
 
-/** Adds the common faults to the steps of the membership changes. */
+/** Adds the aimed and the random faults to the steps of the membership changes. */
 export function generateTimeline(
   randomness: Randomness,
   cluster: ClusterSpec,
   changes: readonly Step[],
 ): Step[] {
-  const steps = [...changes]
+  const steps = [...changes, ...generateAimedFaults(randomness, cluster)]
+  // A cluster that is down most of the time reaches few states, so some seeds have few random faults.
+  const isCalm = randomness.stream('fault', 'calm').below(3) === 0
   for (const [kind, generate] of Object.entries(FAULT_GENERATORS)) {
     const random = randomness.stream('fault', kind)
-    const times = random.below(3) === 0 ? 0 : random.between(1, 1 + (MAX_EXTRA_FAULTS[kind] ?? 2))
+    const isEnabled = isCalm ? random.below(6) === 0 : random.below(3) > 0
+    const times = isEnabled ? random.between(1, 1 + (MAX_EXTRA_FAULTS[kind] ?? 2)) : 0
     for (let i = 0; i < times; i++) {
       const atUs = SECOND + random.below(FAULT_WINDOW_US)
       steps.push({ atUs, ...generate(random, cluster) })

@@ -21,6 +21,7 @@ import { formatRegion, type StoredRegionChecker } from './stored-regions.ts'
 /** The part of a simulated node that this checker needs. */
 export interface ObservedNode {
   readonly name: string
+  readonly up: boolean
   readonly wipes: number
   readonly shards: readonly (Shard | undefined)[]
 }

@@ -1,0 +1,9 @@
+schedule: 1
+name: tombstone-ignored
+seed: 1
+cluster: { joining-nodes: 1, flare: { split-size: 64KiB } }
+workload: { clients: 2, keys: 2, duration: 10s, think-time: 200ms, mix: [stale] }
+timeline:
+  - { at: 2s, join: { node: n4, role: store } }
+  - { at: 4s, region: { action: move, tries: 10 } }
+expect: { all-steps: false }
