@@ -6,7 +6,6 @@ import { generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { checkTimestamps, type TimestampCall } from '../../sim/flaredb/checkers/timestamps.ts'
 import { runOracle } from './oracle-run.ts'
 
-/** Seeds 4 and 12 catch an oracle that does not persist its window or confirm its leadership. */
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
 
 it('timestamps stay unique and ordered under faults, and the oracle recovers', () => {

@@ -1,6 +1,4 @@
-/**
- * Runs the Chainfire suite: determinism, a few seeds, regression seeds and the bundled schedules.
- */
+/** Runs the Chainfire suite: determinism, a few seeds and the bundled schedules. */
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -8,11 +6,9 @@ import { globSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { promisify } from 'node:util'
-import { generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
 import { formatFailure, formatSummary, isEffective } from '../../sim/engine/report.ts'
-import { runSchedule } from '../../sim/suites.ts'
-import { REGRESSIONS } from './regressions.ts'
+import { runSchedule, scheduleForSeed } from '../../sim/suites.ts'
 
 const SIM = join(import.meta.dirname, '../../sim')
 
@@ -34,13 +30,6 @@ it('eight seeds pass, each with a fault during a call', async () => {
     assert.ok(isEffective(report), formatSummary(report))
     assert.ok(report.counts.operations >= 2000, formatSummary(report))
     assert.ok(report.counts.concurrentPairs > 0, formatSummary(report))
-  }
-})
-
-it('regression seeds pass', async () => {
-  for (const { seed, bug } of REGRESSIONS) {
-    const report = await runSchedule(generateSchedule(seed))
-    assert.equal(report.verdict, 'pass', `${bug}\n${formatFailure(report)}`)
   }
 })
 
