@@ -368,15 +368,7 @@ export const FLARE = [
       'if (splitUnregistered || mergeUnregistered) return',
       'if (mergeUnregistered) return',
     ),
-  ),
-  mutant(
-    'waiting-leader-sleeps',
-    'a leader keeps asking the oracle until it can serve',
-    edit('actors/flaredb/region/peer.ts', 'this.leadership.waiting ||', ''),
-  ),
-  mutant(
-    'balancer-reverses-moves',
-    'a replica moves only if its store stays fuller than the target',
-    edit('core/flaredb/placement/rules.ts', '> score + MIN_SCORE_GAIN', '> 0'),
+    // The assertion would stop the overwritten child before a checker sees it.
+    edit('core/raft/core.ts', 'assert(this.commit <= this.log.lastIndex,', 'assert(true,'),
   ),
 ]

@@ -159,7 +159,7 @@ function saveSchedule(mutant: Mutant, { schedule }: Failing): void {
 const describe = ({ violations: [first] }: RunReport): string =>
   `${first?.invariant}: ${first?.message.split('\n')[0]?.slice(0, 200)}`
 
-export const scheduleFileOf = ({ name }: Mutant): string =>
+const scheduleFileOf = ({ name }: Mutant): string =>
   join(PACKAGE_ROOT, 'sim/mutants/schedules', `${name}.yaml`)
 
 /** Returns the changed files by path. Throws if an edit does not match. */

@@ -43,6 +43,10 @@ export function memberOn(shard: Shard, group: string): Member | undefined {
   return { raft: inspection.raft, kv: inspection.kv, role: inspection.status.role }
 }
 
+/** Whether the region has an actor on this shard, even one that is starting or destroying its peer. */
+export const hasRegionActor = (shard: Shard | undefined, id: number): boolean =>
+  shard?.inspectActor(regionActor, String(id)) !== undefined
+
 /** Returns the region's peer on this shard, if it has recovered from disk. */
 export function regionOn(shard: Shard, id: number): RegionInspection | undefined {
   const inspection = shard.inspectActor(regionActor, String(id)) as

@@ -10,6 +10,7 @@ import type { Bytes } from '../../../src/base/bytes.ts'
 import { bytesOf } from '../../chainfire/workload/requests.ts'
 import { formatRegion } from '../../engine/checkers/regions/stored-regions.ts'
 import type { Violation } from '../../engine/report.ts'
+import { hasRegionActor } from '../../engine/world/inspection.ts'
 import type { World } from '../../engine/world/world.ts'
 import type { FlareClient } from '../workload/client.ts'
 import { type KeySpace, staticValueOf } from '../workload/keys.ts'
@@ -84,11 +85,10 @@ export class FlareRecoveryChecker {
     for (const id of flare?.disks.ids() ?? []) {
       const regionPeers = peers.filter(({ region }) => region.status.descriptor.id === id)
       if (flare?.disks.merges.isMerged(id) || flare?.disks.isDropped(id)) {
-        unmet.push(
-          ...regionPeers.map(
-            ({ node }) => `${node} still has a peer of merged or dropped region ${id}`,
-          ),
-        )
+        for (const { name, shards } of members) {
+          if (shards.some((shard) => hasRegionActor(shard, id)))
+            unmet.push(`${name} still has a peer of merged or dropped region ${id}`)
+        }
         continue
       }
       const leader = regionPeers.find(({ region }) => region.status.serving)

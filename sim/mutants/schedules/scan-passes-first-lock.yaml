@@ -1,7 +1,16 @@
+# Many commits are late, so a scan meets several locks, some of them of half-committed transactions.
 schedule: 1
 name: scan-passes-first-lock
 seed: 1
-cluster: { nodes: 1, flare: { split-size: 8KiB } }
-workload: { clients: 8, keys: 18, duration: 7s, think-time: 50ms, mix: [transfer, scan, scan-past], late: { share: 30%, by: 100ms..900ms } }
-timeline: []
-expect: { all-steps: false }
+cluster: { nodes: 1, flare: { split-size: 16KiB } }
+workload:
+  {
+    clients: 24,
+    keys: 36,
+    duration: 6s,
+    think-time: 50ms,
+    mix: [transfer, transfer, scan-past],
+    late: { share: 30%, by: 200ms..400ms },
+  }
+timeline:
+  - { at: 0s, region: { action: split, tries: 40 } }

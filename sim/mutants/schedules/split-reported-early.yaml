@@ -1,9 +1,13 @@
+# The slow disk delays the registration of a child, whose leader meanwhile asks the store to create it.
 schedule: 1
 name: split-reported-early
-seed: 1
-cluster: { shards: 1, flare: { split-size: 64KiB } }
-workload: { clients: 2, keys: 6, duration: 9s, think-time: 200ms, mix: [put] }
+seed: 2
+cluster: { flare: { split-size: 64KiB } }
+workload: { clients: 2, keys: 6, duration: 8s, think-time: 300ms, mix: [put] }
 timeline:
   - { at: 3s, region: { action: split, tries: 40 } }
-  - { on: { mark: region.split, occurrence: 3 }, for: 3s, stall-disk: { node: trigger } }
-expect: { all-steps: false }
+  - {
+      on: { mark: region.split, occurrence: 3 },
+      for: 3s,
+      slow-disk: { node: trigger, sync: 600ms..800ms },
+    }

@@ -114,6 +114,18 @@ test('an idle region quiesces and wakes for the next write', async () => {
   assert.equal(await cluster.get('a'), '2')
 })
 
+test('an idle leader keeps asking the oracle until it can serve', async () => {
+  const cluster = new RegionCluster({ nodes: 3 })
+  const [own, ...others] = cluster.names as [NodeName, ...NodeName[]]
+  await cluster.timestamp()
+  for (const name of others) await cluster.crashAndWaitForDetection(name)
+  await cluster.bootstrap([own])
+  await cluster.world.advance(10_000)
+  assert.equal(cluster.peer(own)?.status.serving, false)
+  for (const name of others) cluster.start(name)
+  assert.equal(await cluster.waitForServing(), own)
+})
+
 test('GC deletes versions below the safe point, and older snapshot reads fail', async () => {
   const cluster = new RegionCluster({ nodes: 3 })
   await cluster.bootstrap()
