@@ -101,14 +101,11 @@ describe('all nodes are killed at once', () => {
       await flare.waitForRegions('no replica is moving', (current) =>
         current.some(({ doing }) => doing !== ''),
       )
+      await flare.waitForRegions('no region has split', ({ length }) => length > before.length)
       // From here on, the nodes may be overloaded.
       filling = false
       load ??= new Load({ endpoints: endpoints.slice(0, STORE), token, perSecond: 100 })
-      await Promise.all([
-        load.waitForWrites(50),
-        flare.waitForRegions('no region has split', ({ length }) => length > before.length),
-        Promise.allSettled(LARGE_VALUES.map(putLarge)),
-      ])
+      await Promise.all([load.waitForWrites(50), Promise.allSettled(LARGE_VALUES.map(putLarge))])
       await killAndRestart()
       await filled
       await registers.waitForCalls(50, WAIT_MS)
