@@ -78,7 +78,8 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
     const issue = ($case: 'outsideToken' | 'refreshToken', value: string) =>
       first.tokens.issue({ proof: { $case, value }, scope: '' })
     const { refreshToken } = await issue('outsideToken', await provider.idToken('zoe'))
-    const { tokens } = clientOf((await issue('refreshToken', refreshToken)).accessToken)
+    const second = await issue('refreshToken', refreshToken)
+    const { tokens } = clientOf((await issue('refreshToken', second.refreshToken)).accessToken)
     await tokens.whoAmI()
     await assert.rejects(issue('refreshToken', refreshToken))
     await until(
