@@ -11,6 +11,7 @@ export function listenRest(
     services,
     maxRequestBytes = 10_000,
     log = NOOP_LOG,
+    slots,
   }: Pick<RestDeps, 'gate' | 'services'> & Partial<RestDeps>,
   pages: HttpRoutes = {},
 ): Promise<Listener> {
@@ -20,6 +21,7 @@ export function listenRest(
     reusePort: false,
     tls: undefined,
     httpHandler: serve(pages, log),
-    gateway: restGateway({ gate, services, maxRequestBytes, log }),
+    gateway: restGateway({ gate, services, maxRequestBytes, log, ...(slots && { slots }) }),
+    ...(slots && { slots }),
   })
 }

@@ -57,6 +57,6 @@ export function restGateway({ gate, services, maxRequestBytes, ...deps }: RestDe
     load: async () => (await import('./rest/api.ts')).REST_API,
     maxJsonBytes: maxRequestBytes,
     open: (stream) => server.open(stream),
-    log: deps.log,
+    ...deps,
   })
 }

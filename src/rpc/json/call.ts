@@ -5,6 +5,7 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log } from '../../base/ports.ts'
+import type { ConnectionSlots, Slot } from '../connection-slots.ts'
 import { PREFIX_BYTES } from '../grpc/framing.ts'
 import { Code, type CodeNumber, OK_TRAILERS, Status } from '../grpc/status.ts'
 import { RequestBody } from '../request-body.ts'
@@ -34,6 +35,8 @@ export interface JsonCallContext {
   /** The size limit of the JSON text of a request message. */
   readonly maxJsonBytes: number
   readonly budget: TurnBudget
+  /** A response of several pages protects its connection from eviction, also between its calls. */
+  readonly slots?: ConnectionSlots
   readonly log: Log
 }
 
@@ -57,6 +60,8 @@ export class JsonCall implements StreamReceiver, TransportStream {
   #request: Bytes | undefined
   #nextPage: Bytes | undefined
   #hasSentPage = false
+  /** Released after the last page. Any other end of the response closes the connection. */
+  #slot: Slot | undefined
   #ignoredBytes = 0
   #bodyEnded = false
   #halfClosed = false
@@ -186,13 +191,21 @@ export class JsonCall implements StreamReceiver, TransportStream {
   }
 
   #sendPage(page: JsonResponse): void {
-    if (!this.#hasSentPage) this.#http.sendHeaders(headersOf(page))
+    const { slots } = this.#context
+    if (!this.#hasSentPage) {
+      this.#slot = slots?.acquire(this.peer.connection)
+      this.#http.sendHeaders(headersOf(page))
+    }
     this.#hasSentPage = true
     this.#nextPage = page.next
     const writable = this.#http.sendData(Buffer.from(page.body))
-    if (page.next === undefined) this.#http.sendTrailers(OK_TRAILERS)
-    // In a later turn, so that a disconnect is noticed even if all pages are empty.
-    else if (writable) setImmediate(() => this.#requestPage())
+    if (page.next === undefined) {
+      slots?.release(this.#slot)
+      this.#http.sendTrailers(OK_TRAILERS)
+    } else if (writable) {
+      // In a later turn, so that a disconnect is noticed even if all pages are empty.
+      setImmediate(() => this.#requestPage())
+    }
   }
 
   #requestPage(): void {
@@ -201,8 +214,16 @@ export class JsonCall implements StreamReceiver, TransportStream {
     this.#nextPage = undefined
     this.#grpc = undefined
     this.#done = false
-    this.#call().data(framed(request))
-    this.#call().end()
+    this.#callWith(request)
+  }
+
+  /** Runs a call that takes only one message. */
+  #callWith(request: Bytes): void {
+    const failure = this.#guarded(() => {
+      this.#call().data(framed(request))
+      this.#call().end()
+    })
+    if (failure instanceof Status) this.#reject(failure)
   }
 
   #fail(status: Status): void {
@@ -210,7 +231,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
     else respond(this.#http, this.#route.error(status))
   }
 
-  /** An exception in a route is a bug, which must not reach the transport. */
+  /** An exception in a route or an interceptor is a bug, which must not reach the transport. */
   #guarded<T>(convert: () => T): T | Status {
     try {
       return convert()
@@ -272,12 +293,13 @@ export class JsonCall implements StreamReceiver, TransportStream {
       this.#reject(UNEXPECTED_EOF)
       return
     }
-    if (this.#route.body !== 'each-object') {
-      const request = this.#request ?? EMPTY_MESSAGE
-      this.#request = EMPTY_MESSAGE
-      this.#call().data(framed(request))
+    if (this.#route.body === 'each-object') {
+      this.#call().end()
+      return
     }
-    this.#call().end()
+    const request = this.#request ?? EMPTY_MESSAGE
+    this.#request = EMPTY_MESSAGE
+    this.#callWith(request)
   }
 
   #call(): StreamReceiver {
@@ -285,7 +307,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
     return this.#grpc
   }
 
-  /** Ends the call because its body is invalid. */
+  /** Ends the call from this side, as when its body is invalid. */
   #reject(status: Status): void {
     const writer = this.#grpc && this.#streamWriter()
     if (writer === undefined) this.#fail(status)

@@ -1,11 +1,15 @@
 /** IAM's REST API: records, ETags, pagination, decisions, audit export and errors. */
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { connect } from 'node:net'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import type { Gate } from '../../../src/api/access/gate.ts'
 import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { ROUTES } from '../../../src/api/iam/rest/routes.ts'
+import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
+import { ConnectionSlots } from '../../../src/rpc/connection-slots.ts'
 import { service } from '../../../src/rpc/grpc/service.ts'
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import type { Listener } from '../../../src/rpc/listener.ts'
@@ -39,11 +43,13 @@ async function endlessExport(t: TestContext, gate: Gate, damagedOf: (from: bigin
       return { ...empty, node: 'n1', damaged: damagedOf(from), next: from + 1n }
     },
   })
-  const server = await listenRest({ gate, services: [audit] })
+  const slots = new ConnectionSlots({ port: 'http', limit: 3, meter: NOOP_METER, log: NOOP_LOG })
+  const server = await listenRest({ gate, services: [audit], slots })
   t.after(() => server.close(0))
   const abort = new AbortController()
   const url = `http://127.0.0.1:${server.port}/v1/iam/audit/export`
-  return { requested, abort, response: await fetch(url, { signal: abort.signal }) }
+  const response = await fetch(url, { signal: abort.signal })
+  return { requested, abort, response, port: server.port }
 }
 
 /** Resolves once no page was requested during 1,000 turns of the event loop. */
@@ -75,16 +81,28 @@ it('an export stops when the client disconnects, even if no record matches', asy
   await untilIdle(requested)
 })
 
-it('an export of large pages waits for a client that does not read', async (t) => {
+it('an export of large pages waits for a client that does not read, and is not evicted', async (t) => {
   const page = new Array(10_000).fill(2n ** 60n)
-  const { requested, response } = await endlessExport(t, OPEN_GATE, (from) => {
+  const { requested, response, port } = await endlessExport(t, OPEN_GATE, (from) => {
     assert.ok(from < 100n)
     return page
   })
   await untilIdle(requested)
   const stalledAt = requested.length
+  // Each of these pins its connection for a moment, so it is then the most recently used.
+  for (let i = 0; i < 4; i++) {
+    const socket = connect(port, '127.0.0.1').on('error', () => {})
+    t.after(() => socket.destroy())
+    socket.write('GET /other HTTP/1.1\r\nhost: here\r\n\r\n')
+    await once(socket, 'data')
+  }
   for await (const _ of response.body ?? []) if (requested.length > stalledAt + 1) return
   assert.fail('the export ended')
+})
+
+it('an exception in the gate fails only its request', async (t) => {
+  const { response } = await endlessExport(t, { admit: () => assert.fail('a bug') }, () => [])
+  assert.equal(response.status, 500)
 })
 
 describe('IAM over HTTP', { timeout: 120_000 }, () => {
