@@ -97,10 +97,15 @@ export const isFailure = ({ violations }: RunReport): boolean => !violations.eve
 /** An exception would show on a real node too, so it says nothing about the checkers. */
 const EXCEPTIONS = ['actor', 'thrown', 'harness']
 
+/** An edit that uses a name which the source no longer has is not the bug that it claims to be. */
+const STALE_EDIT = /is not (defined|a function)/
+
 /** Returns the report with only what the checkers found. */
 export function checkerFindings(report: RunReport): RunReport {
   // The run goes on after an exception that its actor survives, but not after these.
-  const isAborted = report.violations.some(({ invariant }) => EXCEPTIONS.includes(invariant))
+  const isAborted = report.violations.some(
+    ({ invariant, message }) => EXCEPTIONS.includes(invariant) || STALE_EDIT.test(message),
+  )
   const violations = report.violations.filter(
     (violation) => !isAborted && violation.invariant !== 'exception' && !isExpectation(violation),
   )

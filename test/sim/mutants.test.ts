@@ -5,8 +5,10 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { it } from 'node:test'
 import { parseSync } from '@swc/core'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
+import type { RunReport, Violation } from '../../sim/engine/report.ts'
 import { MUTANTS } from '../../sim/mutants/catalogue.ts'
 import { sourcesOf } from '../../sim/mutants/runner.ts'
+import { checkerFindings } from '../../sim/mutants/thread.ts'
 
 const ROOT = new URL('../../', import.meta.url)
 
@@ -18,6 +20,22 @@ it("every mutant's edits match the source exactly once and parse", () => {
       assert.doesNotThrow(() => parseSync(text, { syntax: 'typescript' }), mutant.name)
     }
   }
+})
+
+it('no two mutants have the same name', () => {
+  assert.equal(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length)
+})
+
+it('a violation does not count after a fatal exception, or one from a stale edit', () => {
+  const stuck = { invariant: 'liveness', message: 'no write succeeds' }
+  const after = (invariant: string, message: string) => {
+    const violations: readonly Violation[] = [{ invariant, message }, stuck]
+    return checkerFindings({ violations } as RunReport).violations
+  }
+  assert.deepEqual(after('exception', 'n1: actor region restarts: a gap in the log'), [stuck])
+  assert.deepEqual(after('actor', 'n1: actor region failed permanently: a gap in the log'), [])
+  assert.deepEqual(after('exception', 'n1: actor region restarts: host is not defined'), [])
+  assert.deepEqual(after('exception', 'n1: actor region restarts: rows.put is not a function'), [])
 })
 
 it('rejects an edit that no longer matches', () => {
