@@ -22,9 +22,9 @@ export interface Generated {
 const SRC = new URL('../../src/', import.meta.url)
 const SPY = new URL('schema-spy.ts', import.meta.url).href
 
-/** The calls by which code lays out bytes by hand, or writes a file. */
+/** The calls by which code lays out bytes by hand, hashes them, or writes a file. */
 const ENCODER_CALL =
-  /(?<!function )\b(sealRecord|sealInPlace|nodeKey|ByteWriter|put(Big)?Uint\d+|putInverted|putVarint(64)?|(set|write)(Big)?U?[iI]nt\d+(BE|LE)?|createHmac|scrypt|deriveKey|writeAtomically|(write|append)FileSync)\(|\.key\('/g
+  /(?<!function )\b(sealRecord|sealInPlace|nodeKey|ByteWriter|put(Big)?Uint\d+|putInverted|putVarint(64)?|(set|write)(Big)?U?[iI]nt\d+(BE|LE)?|createHmac|createHash|Math\.imul|scrypt|deriveKey|writeAtomically|(write|append)FileSync)\(|\.key\('|\bhash\('sha/g
 
 /** The primitives themselves, standard protocols, and programs that start or call nodes. */
 const OUTSIDE = /^(base|rpc|cli|client|local)\//
@@ -41,6 +41,11 @@ const EXEMPT = [
   'writeAtomically(file, Buffer.from(sealed)',
   // The key of a cache in memory.
   "createHmac('sha256', this.#secret)",
+  // Hashes and random numbers that stay in memory.
+  'Math.imul(++this.#nodesCreated,',
+  'Math.imul(config.seed ^',
+  'Math.imul(hash ^ SEPARATOR,',
+  'Math.imul(mixed ^ name.charCodeAt(i),',
 ]
 
 /** Call it once, before anything from `src` is imported. */

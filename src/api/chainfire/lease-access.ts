@@ -111,7 +111,7 @@ const MAX_OWNER_SCOPES = 16
  * system owns the lease. That includes a lease with too many scopes, since a subset could consist
  * only of another tenant's.
  */
-function ownerOf(scopes: readonly Scope[], creator: string): string {
+export function ownerOf(scopes: readonly Scope[], creator: string): string {
   const names = (scopes.length > MAX_OWNER_SCOPES ? [] : scopes).map(({ org, project }) =>
     [org, project].filter(Boolean).join('/'),
   )
@@ -119,8 +119,8 @@ function ownerOf(scopes: readonly Scope[], creator: string): string {
 }
 
 /** A subject can be long and contain any character, so a lease stores 132 bits of its hash. */
-const creatorOf = (caller: Caller): string =>
-  hash('sha256', subjectOf(caller.principal), 'base64url').slice(0, 22)
+export const creatorOf = ({ principal }: Pick<Caller, 'principal'>): string =>
+  hash('sha256', subjectOf(principal), 'base64url').slice(0, 22)
 
 class OwnedLeases implements LeaseAccess {
   readonly #chainfire: Chainfire

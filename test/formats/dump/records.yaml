@@ -162,6 +162,8 @@ formats:
         createdMs: count
         epoch: count
         expiresMs: count
+  "IAM: hash of the bootstrap credential":
+    (sample): "0xe265b6f564601a1fe8dc42785cd18a868bd8013eb5899560e79248767a683e6b"
   "IAM: head, change log and administrative chain":
     (sample):
       - (key): iam/head
@@ -347,6 +349,7 @@ formats:
             expiresMs: count
             revoked: bool
             claim: { (optional): { key: text 64, name: text 256 } }
+  owner of a lease: { (sample): a b/c|7LwiRMFPjvVsOa2U5QHLVO }
   replaced keys:
     (sample): { (key): keys-replaced, (value): "0x0193a2743102a27433" }
     (schemas): [ { clusterId: text 16, version: count, key: text 64 } ]

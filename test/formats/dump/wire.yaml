@@ -4831,6 +4831,7 @@ formats:
       - { amount: count }
       - (one of): { ok: 0, rejected: 1, overloaded: 2, unreachable: 3, failed: 4, timeout: 5 }
       - { (optional): { name: text 1024, message: text 1024 } }
+  first candidate of a region: { (sample): "173" }
   frame on the bulk lane:
     (sample):
       - |-
@@ -4843,6 +4844,7 @@ formats:
         616c756590
   hash of a ticket: { (sample): 6c5da37e1ef632d9d0c85a689cb4b72b4e42df4d34da073bea0255c9ffbbfe19 }
   hash that replicas compare: { (sample): "1727539201811666" }
+  hashes of a region's rows: { (sample): [ "11583566135844015652", "18228559547765792002" ] }
   header of a compressed frame: { (sample): [ "0x506c0f810003000128b52ffd" ] }
   join hello:
     minVersion: count
@@ -5029,6 +5031,23 @@ formats:
   monitoring token: { (sample): plasmag_61000_lCsb3au141_0ixLDMe8MTEkR5TPJRpqZyiZQfCBBJVo }
   page of a scan:
     (sample): { (count): "1", (parts): [ "0x0a130a046b006579120576616c756518ac02209003" ] }
+  placement of actors:
+    (sample):
+      - audit key
+      - clock each-shard
+      - durable-host key
+      - failure-detector each-shard
+      - lease-expirer key
+      - membership key
+      - placement-driver key
+      - raft-group key
+      - region key
+      - region-supervisor each-shard
+      - snapshot-limiter main
+      - store main
+      - timestamp-oracle key
+      - watch-hub key
+      - watch-server each-shard
   probe proof:
     (sample):
       - [ "0x0286df07aee07821713c3c2282ed337e02163c9680fff0d930b8a49ea0cd957b" ]
@@ -5043,6 +5062,7 @@ formats:
   refresh token:
     (sample): plasmar_abababababababababababababababab_2_dk5Vh5xRYOAOSlzY-4CnvJabnzifBMHcbDtbriTPxm4
   session of an actor's client: { (sample): "0x0000000000000001fb1fb5c129d023adaf2971d84c9733f2" }
+  shard of a key: { (sample): [ "363", "82", "327" ] }
   ticket:
     (sample): plasma1_lcQCsAHEArACA5HEArAEkaJ0NUabsBg
     (schemas):

@@ -5,7 +5,9 @@ import * as iam from '../../../src/actors/iam/rows.ts'
 import { ROSTER_KEY, rosterRecord } from '../../../src/actors/membership/rows.ts'
 import { createHashLock, PasswordHasher } from '../../../src/api/chainfire/auth/hasher.ts'
 import * as auth from '../../../src/api/chainfire/auth/records.ts'
+import { creatorOf, ownerOf } from '../../../src/api/chainfire/lease-access.ts'
 import { recordKey } from '../../../src/api/iam/state/policy-rows.ts'
+import { hashOfBootstrap } from '../../../src/api/iam/tokens/bootstrap.ts'
 import { newApiKey, parseApiKey } from '../../../src/api/iam/tokens/opaque-tokens.ts'
 import * as tokens from '../../../src/api/iam/tokens/records.ts'
 import { INVITES_KEY, invitesRecord } from '../../../src/api/membership/invite-store.ts'
@@ -71,6 +73,13 @@ records.output("hash of an etcd user's password", () =>
   new PasswordHasher(createHashLock()).hash('', 'password', counting(16)),
 )
 
+records.output('owner of a lease', () =>
+  ownerOf(
+    [{ org: 'b', project: 'c' }, { org: 'a' }],
+    creatorOf({ principal: { kind: 'user', id: 'ada' } }),
+  ),
+)
+
 const TOKEN_RECORDS: Record<TokenRecordKind, string> = {
   keyring: 'key ring',
   credential: 'credential',
@@ -87,6 +96,7 @@ for (const [kind, name] of Object.entries(TOKEN_RECORDS)) {
 }
 row('IAM: session', tokens.sessionKey('id'), tokens.sessionRecord)
 row('IAM: bootstrap credential', tokens.BOOTSTRAP_KEY, tokens.bootstrapRecord)
+records.output('IAM: hash of the bootstrap credential', () => hashOfBootstrap('credential'))
 row('IAM: checkpoint of an audit chain', nodeChainKey('chain'), checkpointCodec)
 records.output('IAM: key of a policy record', () => recordKey('role', 'id'))
 records.output('IAM: signature of a checkpoint', () => {

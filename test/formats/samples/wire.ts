@@ -15,8 +15,11 @@ import { RollingHash } from '../../../src/base/rolling-hash.ts'
 import { count, text } from '../../../src/base/schema.ts'
 import { AccessTable } from '../../../src/core/chainfire/auth/access.ts'
 import { INITIAL_STATE } from '../../../src/core/chainfire/auth/state.ts'
+import { RowSetHash } from '../../../src/core/flaredb/eventual/anti-entropy.ts'
+import { pickByRegion } from '../../../src/core/flaredb/region/descriptor.ts'
+import { RowHash } from '../../../src/core/flaredb/region/digest.ts'
 import { packRows, unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
-import { timestamp } from '../../../src/core/flaredb/region/types.ts'
+import { regionId, timestamp } from '../../../src/core/flaredb/region/types.ts'
 import type { AccessClaims } from '../../../src/core/iam/token/claims.ts'
 import { decodeFrame, encodeFrames } from '../../../src/net/frame.ts'
 import { joinReply, joinRequest, memberHello } from '../../../src/net/join-messages.ts'
@@ -27,6 +30,7 @@ import { datagramSchema } from '../../../src/net/swarm/neighbors.ts'
 import * as probe from '../../../src/net/swarm/probe.ts'
 import { joinStatement } from '../../../src/net/swarm/redemption.ts'
 import { Codec, type Envelope } from '../../../src/runtime/codec.ts'
+import { shardOfKey } from '../../../src/runtime/placement.ts'
 import { declareActor, message, request } from '../../../src/runtime/protocol.ts'
 import { describe, type Tree } from '../describe.ts'
 import { Section } from '../section.ts'
@@ -55,6 +59,15 @@ for (const { kind, protocol } of builtInActors()) {
     return messages
   })
 }
+
+// The sender of a frame computes the receiver's shard.
+wire.output('placement of actors', () =>
+  builtInActors()
+    .flatMap((actor) => ('placement' in actor ? `${actor.kind} ${actor.placement}` : []))
+    .sort(),
+)
+wire.output('shard of a key', () => ['chainfire', 'ké', '7'].map((name) => shardOfKey(name, 1000)))
+wire.output('first candidate of a region', () => pickByRegion(regionId(70_000), 1000))
 
 const callee = declareActor('callee', {
   tell: message({ amount: count }),
@@ -105,6 +118,12 @@ wire.output('hash that replicas compare', () => {
   hash.id(3n)
   hash.bytes(value)
   return hash.value
+})
+wire.output("hashes of a region's rows", () => {
+  const [strong, eventual] = [new RowHash(), new RowSetHash()]
+  strong.add({ key, value, version: timestamp(2n ** 40n + 1n) })
+  eventual.add({ timestamp: { ms: 2 ** 40 + 1, counter: 2, writer: 2 ** 41 + 3 }, checksum: 4 })
+  return [strong.value, eventual.value]
 })
 
 const handshakeHash = counting(64)

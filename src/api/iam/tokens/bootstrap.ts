@@ -48,7 +48,7 @@ export class Bootstrap {
   authenticate(credential: string): Caller | undefined {
     const record = this.#record
     if (record === undefined || this.#deps.clock.wallMs() >= record.expiresMs) return undefined
-    return timingSafeEqual(hashOf(credential), record.hash) && !this.#hasAdministrator()
+    return timingSafeEqual(hashOfBootstrap(credential), record.hash) && !this.#hasAdministrator()
       ? this.#caller
       : undefined
   }
@@ -67,7 +67,7 @@ export class Bootstrap {
     if (this.#hasAdministrator()) return success(false)
     const credential = `bootstrap-${Buffer.from(randomBytes(32)).toString('base64url')}`
     const nowMs = clock.wallMs()
-    const record = { hash: hashOf(credential), expiresMs: nowMs + LIFETIME_MS, holder }
+    const record = { hash: hashOfBootstrap(credential), expiresMs: nowMs + LIFETIME_MS, holder }
     const result = await policy.store.change([BOOTSTRAP_KEY], (found) => {
       const row = found.get(BOOTSTRAP_KEY)
       const isValid = row !== undefined && bootstrapRecord.decode(row.value).expiresMs > nowMs
@@ -118,7 +118,8 @@ export class Bootstrap {
   }
 }
 
-const hashOf = (credential: string): Bytes => new Uint8Array(hash('sha256', credential, 'buffer'))
+export const hashOfBootstrap = (credential: string): Bytes =>
+  new Uint8Array(hash('sha256', credential, 'buffer'))
 
 /** The rows of a user that is a system administrator until `expiresAt`, in Unix milliseconds. */
 export function breakGlassRows(id: string, title: string, expiresAt: number) {
