@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
-import { SHORT_TICKS, type TestCluster, until } from '../support/cluster.ts'
+import { type TestCluster, until } from '../support/cluster.ts'
 import type { Load } from '../support/load.ts'
 import { type LoadedCluster, startLoadedCluster } from '../support/loaded-cluster.ts'
 
@@ -21,7 +21,7 @@ describe('an actor that throws under load is restarted', () => {
   let load: Load
 
   before(async () => {
-    loaded = await startLoadedCluster(100, SHORT_TICKS)
+    loaded = await startLoadedCluster(100)
     ;({ cluster, load } = loaded)
   })
   after(() => loaded?.stop())

@@ -38,7 +38,7 @@ export interface JoinOptions {
   readonly host?: LabHost
 }
 
-/** Halves the election timeout. For tests that wait for elections, and tolerate one at any time. */
+/** Halves the election timeout. For idle clusters: under load, it causes elections. */
 export const SHORT_TICKS = 'raft.tickMs=50'
 
 const SECRET = 'a secret of the tests'
