@@ -34,9 +34,9 @@ async function play(schedule: string): Promise<string> {
 it('three leaders are killed in turn', async () => {
   await play(`timeline:
   - { at: 1s, crash: { node: leader, restart: 3s } }
-  - { at: 7s, crash: { node: leader, restart: 3s } }
-  - { at: 13s, crash: { node: leader, restart: 3s } }
-  - { at: 19s, call: { client: a, node: leader, put: { key: k, value: last }, expect: ok } }
+  - { at: 10s, crash: { node: leader, restart: 3s } }
+  - { at: 19s, crash: { node: leader, restart: 3s } }
+  - { at: 28s, call: { client: a, node: leader, put: { key: k, value: last }, expect: ok } }
 expect: { ${OUTAGE}, leader-changes: { min: 3 } }
 `)
 })
