@@ -1,15 +1,10 @@
+# Hosts restart between the commit of a message and its acknowledgement, so senders repeat it.
 schedule: 1
-name: actor-message-repeated
+name: messages are sent again
 seed: 1
 cluster: { nodes: 1, flare: { split-size: 64KiB } }
-workload: { actors: true, clients: 4, operations: 80, think-time: 100ms }
+workload: { actors: true, clients: 4, duration: 7s, think-time: 100ms }
 timeline:
-  - { on: { mark: workload.started }, for: 2s, lose-calls: { replies: 20% } }
-  - { on: { mark: workload.started }, after: 500ms, region: { action: split, tries: 5 } }
-  - { on: { mark: workload.started }, after: 1s, region: { action: split, tries: 5 } }
-  - {
-      on: { mark: workload.started },
-      after: 1500ms,
-      crash: { node: n1, point: durable, restart: 100ms },
-    }
+  - { at: 2s, for: 5s, slow-disk: { node: n1, sync: 20ms..60ms } }
+  - { at: 3s, every: 800ms, until: 7s, crash: { node: n1, point: durable, restart: 50ms } }
 expect: { all-steps: false }

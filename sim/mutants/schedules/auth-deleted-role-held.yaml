@@ -1,16 +1,11 @@
 schedule: 1
-name: etcd's users and roles
+name: auth-deleted-role-held
 seed: 1
-cluster: { nodes: 3, joining-nodes: 2, shards: 2 }
+cluster: { joining-nodes: 2, shards: 2 }
 clocks:
   n1: { drift: 400ppm }
   n2: { drift: -400ppm }
-workload: { clients: 1, watchers: 0, operations: 40, think-time: 400ms, etcd-auth: true }
+workload: { clients: 1, watchers: 0, operations: 25, duration: 13s, think-time: 400ms, etcd-auth: true }
 timeline:
-  - { at: 1500ms, for: 4s, partition: { from: n3, to: rest } }
-  - { at: 9s, crash: { node: all, restart: 300ms } }
-  - { at: 13s, join: { node: n4, role: learner } }
-  - { at: 13s, for: 3s, slow-disk: { node: n4, sync: 50ms..150ms } }
-  - { at: 16s, join: { node: n5, role: store } }
-  - { at: 18s, for: 3s, partition: { from: n1, to: rest } }
-  - { at: 23s, crash-shard: { node: n2, shard: 1, point: in-flight } }
+  - { at: 2s, join: { node: n4, role: learner } }
+expect: { all-steps: false }

@@ -1,12 +1,6 @@
 schedule: 1
-name: backups under faults
+name: backup-of-later-leases
 seed: 1
-cluster: { nodes: 3, compact-entries: 50 }
-workload: { clients: 4, watchers: 0, keys: 8, operations: 1500, think-time: 40ms, backups: true }
-timeline:
-  - at: 3s
-    for: 4s
-    partition: { from: leader, to: rest }
-  - at: 9s
-    crash: { node: leader, restart: 2s }
-expect: { marks: [backup.finished, backup.revision-compacted, raft.snapshot-installed] }
+cluster: { nodes: 1, compact-entries: 50 }
+workload: { clients: 1, watchers: 0, operations: 1500, duration: 4s, think-time: 40ms, backups: true }
+expect: { all-steps: false }

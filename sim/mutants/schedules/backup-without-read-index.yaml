@@ -1,12 +1,8 @@
 schedule: 1
-name: backups under faults
+name: backup-without-read-index
 seed: 1
-cluster: { nodes: 3, compact-entries: 50 }
-workload: { clients: 4, watchers: 0, keys: 8, operations: 1500, think-time: 40ms, backups: true }
+cluster: { compact-entries: 50 }
+workload: { clients: 4, watchers: 0, operations: 311, think-time: 40ms, backups: true }
 timeline:
-  - at: 3s
-    for: 4s
-    partition: { from: leader, to: rest }
-  - at: 9s
-    crash: { node: leader, restart: 2s }
-expect: { marks: [backup.finished, backup.revision-compacted, raft.snapshot-installed] }
+  - { at: 3s, for: 4s, partition: { from: leader, to: rest } }
+expect: { all-steps: false }

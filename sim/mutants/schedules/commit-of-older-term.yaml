@@ -1,10 +1,9 @@
 schedule: 1
 name: commit-of-older-term
-seed: 1
-cluster: { nodes: 3 }
-workload: { clients: 24, watchers: 0, keys: 4, duration: 6s, think-time: 400ms, value-size: 1KiB }
+seed: 3
+workload: { clients: 24, watchers: 0, keys: 4, operations: 225, think-time: 400ms, value-size: 1KiB }
 timeline:
   - { at: 2s, for: 600ms, stall-disk: { node: follower } }
   - { at: 2s, for: 4s, slow-disk: { node: all, sync: 100ms..300ms } }
-  - { at: 2500ms, crash: { node: all, point: durable, restart: 100ms } }
+  - { at: 2.5s, crash: { node: all, point: durable, restart: 100ms } }
 expect: { all-steps: false }

@@ -1,6 +1,6 @@
 schedule: 1
-name: busy operator
-seed: 1
-cluster: { nodes: 3 }
-workload: { clients: 3, watchers: 0, keys: 4, duration: 8s, think-time: 60ms, maintenance: true }
-timeline: []
+name: compacted-versions-hashed
+seed: 2
+cluster: { nodes: 1 }
+workload: { clients: 1, watchers: 0, keys: 4, operations: 28, think-time: 60ms, maintenance: true }
+expect: { all-steps: false }

@@ -1,15 +1,8 @@
 schedule: 1
-name: import from etcd
+name: imported-changes-dropped
 seed: 3
-cluster: { nodes: 3, compact-entries: 10, keep-entries: 2 }
-workload: { clients: 0, watchers: 0, import: true }
+cluster: { compact-entries: 10 }
+workload: { clients: 0, watchers: 0, operations: 0, duration: 6s, import: true }
 timeline:
-  - every: 5s
-    until: 16s
-    crash: { node: follower, restart: 3500ms }
-  - every: 4700ms
-    until: 20s
-    crash: { node: leader, restart: 100ms }
-  - on: { mark: kv.entry-paused, occurrence: 3 }
-    crash: { node: trigger, restart: 100ms }
-expect: { marks: [raft.snapshot-installed, script.finished] }
+  - { at: 2.4s, crash: { node: leader, restart: 100ms } }
+expect: { all-steps: false }

@@ -1,6 +1,6 @@
 schedule: 1
 name: live-rows-dropped
-seed: 1
+seed: 2
 cluster: { nodes: 1 }
 workload: { clients: 4, watchers: 0, keys: 24, duration: 5s, think-time: 25ms }
 timeline:

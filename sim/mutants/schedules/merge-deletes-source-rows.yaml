@@ -2,7 +2,7 @@ schedule: 1
 name: merge-deletes-source-rows
 seed: 1
 cluster: { nodes: 1, flare: { split-size: 64KiB } }
-workload: { clients: 4, keys: 6, duration: 6s, think-time: 60ms }
+workload: { clients: 4, watchers: 0, keys: 6, duration: 6s, think-time: 60ms }
 timeline:
   - { at: 2s, region: { action: split, tries: 40 } }
   - { on: { mark: region.split }, after: 500ms, region: { action: merge, tries: 40 } }

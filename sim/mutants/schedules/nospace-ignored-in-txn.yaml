@@ -1,6 +1,6 @@
 schedule: 1
-name: busy operator
+name: nospace-ignored-in-txn
 seed: 1
-cluster: { nodes: 3 }
-workload: { clients: 3, watchers: 0, keys: 4, duration: 8s, think-time: 60ms, maintenance: true }
-timeline: []
+cluster: { nodes: 1 }
+workload: { clients: 1, watchers: 0, keys: 4, duration: 5s, think-time: 60ms, maintenance: true }
+expect: { all-steps: false }

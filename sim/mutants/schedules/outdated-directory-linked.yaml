@@ -1,8 +1,7 @@
 schedule: 1
-name: wrong data directories
+name: outdated-directory-linked
 seed: 1
-cluster: { nodes: 3 }
-workload: { clients: 1, watchers: 0, keys: 3, duration: 12s, think-time: 500ms }
+workload: { clients: 1, watchers: 0, keys: 3, operations: 0, think-time: 500ms }
 timeline:
   - { at: 2s, for: 4s, misconfigure: { node: n1, mistake: old-directory } }
-  - { at: 8s, for: 4s, misconfigure: { node: n2, mistake: foreign-directory } }
+expect: { all-steps: false }

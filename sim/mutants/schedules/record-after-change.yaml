@@ -2,8 +2,5 @@ schedule: 1
 name: record-after-change
 seed: 1
 cluster: { nodes: 1, iam: true }
-workload: { clients: 1, watchers: 0, operations: 5 }
-timeline:
-  - { at: 2s, for: 10s, slow-disk: { node: n1, sync: 50ms..200ms } }
-  - { at: 4s, every: 2s, until: 12s, crash: { node: n1, point: in-flight, restart: 100ms } }
+workload: { clients: 1, watchers: 0, operations: 0 }
 expect: { all-steps: false }

@@ -2,7 +2,5 @@ schedule: 1
 name: revocations-cleared-early
 seed: 1
 cluster: { nodes: 1, iam: true }
-workload: { clients: 1, watchers: 0, operations: 5 }
-timeline:
-  - { at: 12s, crash: { node: n1, restart: 100ms } }
+workload: { clients: 1, watchers: 0, operations: 0 }
 expect: { all-steps: false }

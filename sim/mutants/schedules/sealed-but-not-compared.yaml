@@ -1,11 +1,9 @@
 schedule: 1
-name: a replica is cut off before a change to strong mode
+name: sealed-but-not-compared
 seed: 1
-cluster: { nodes: 4, flare: { split-size: 64KiB, keep-tombstones: 60m, mode-changes: true } }
-workload: { clients: 1, keys: 2, operations: 5, mix: [get] }
+cluster: { nodes: 4, flare: { split-size: 64KiB, keep-tombstones: 1h, mode-changes: true } }
+workload: { clients: 1, watchers: 0, keys: 2, operations: 5, mix: [ get ] }
 timeline:
   - { at: 3s, transfer: { node: n3 } }
-  - on: { mark: region.mode-switch, occurrence: 6 }
-    after: 200ms
-    for: 10s
-    partition: { groups: [[trigger, n3], [n3, rest]] }
+  - { on: { mark: region.mode-switch, occurrence: 6 }, after: 200ms, for: 10s, partition: { groups: [ [ trigger, n3 ], [ n3, rest ] ] } }
+expect: { all-steps: false }

@@ -1,13 +1,7 @@
 schedule: 1
-name: stalled disks
+name: stalled-leader-stays
 seed: 26
-cluster: { nodes: 3, shards: 2 }
-workload: { clients: 4, keys: 6, operations: 500, think-time: 100ms }
+workload: { clients: 1, watchers: 0, keys: 6, operations: 15, think-time: 100ms }
 timeline:
-  - at: 2s
-    for: 10s
-    stall-disk: { node: leader }
-  - at: 14s
-    for: 4s
-    stall-disk: { node: follower }
-expect: { marks: [raft.disk-stalled] }
+  - { at: 2s, for: 10s, stall-disk: { node: leader } }
+expect: { all-steps: false }

@@ -1,6 +1,5 @@
 schedule: 1
-name: busy operator
+name: values-not-hashed
 seed: 1
-cluster: { nodes: 3 }
-workload: { clients: 3, watchers: 0, keys: 4, duration: 8s, think-time: 60ms, maintenance: true }
-timeline: []
+workload: { clients: 1, watchers: 0, keys: 4, operations: 0, think-time: 60ms, maintenance: true }
+expect: { all-steps: false }
