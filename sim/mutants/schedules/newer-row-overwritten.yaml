@@ -1,10 +1,10 @@
-# Both sides of a partition write the same keys, and later exchange their rows.
+# Pushed rows arrive late, after the replica has accepted newer writes of the same keys.
 schedule: 1
-name: eventual replicas diverge
-seed: 1
+name: eventual rows arrive late
+seed: 3
 cluster: { flare: { split-size: 64KiB, keep-tombstones: 60m } }
 workload: { clients: 1, keys: 2, operations: 5, mix: [get], eventual-until: 7s }
 timeline:
-  - { at: 4s, for: 3s, partition: { from: follower, to: rest } }
-  - { at: 6s, crash: { node: all, restart: 100ms } }
+  - { at: 3s, for: 4s, slow-disk: { node: all, sync: 50ms..300ms } }
+  - { at: 4s, for: 3s, degrade-network: { latency: 300ms..900ms } }
 expect: { all-steps: false }
