@@ -150,7 +150,10 @@ describe('all nodes are killed at once', () => {
     await Promise.all(NODES.map((node) => cluster.child(node).stop()))
     const directories = VOTERS.map((node) => cluster.node(node).data)
     const argv = [PLASMA, 'iam', 'audit', 'verify', ...directories]
-    const { code, stdout } = await runProgram(process.execPath, argv, { timeoutMs: WAIT_MS })
+    const { code, stdout } = await runProgram(process.execPath, argv, {
+      env: { NO_COLOR: '1' },
+      timeoutMs: WAIT_MS,
+    })
     assert.equal(code, 0, stdout)
     assert.match(stdout, /n1 decisions: records 1 to \d+, intact\nn1 changes: records 1 to/)
   })
