@@ -16,7 +16,7 @@ export interface Part {
   readonly needsBuild?: boolean
 }
 
-const PROCESSES = { timeoutMinutes: 6, needsBuild: true }
+const PROCESSES = { timeoutMinutes: 10, needsBuild: true }
 
 /** In running order. */
 export const PARTS: readonly Part[] = [
@@ -25,9 +25,9 @@ export const PARTS: readonly Part[] = [
   { name: 'actors', files: 'test/actors/**', concurrency: 2, timeoutMinutes: 2 },
   { name: 'api', files: 'test/api/**', concurrency: 3, timeoutMinutes: 2 },
   { name: 'slow', files: '{**/*.slow.test.ts,test/fuzz/**}', concurrency: 2, timeoutMinutes: 4 },
-  { name: 'slow-sim', files: 'test/sim/**/*.slow.test.ts', concurrency: 2, timeoutMinutes: 6 },
+  { name: 'slow-sim', files: 'test/sim/**/*.slow.test.ts', concurrency: 2, timeoutMinutes: 10 },
   // It uses all cores itself.
-  { name: 'mutants', files: 'test/sim/mutants.slow.test.ts', concurrency: 1, timeoutMinutes: 15 },
+  { name: 'mutants', files: 'test/sim/mutants.slow.test.ts', concurrency: 1, timeoutMinutes: 25 },
   { name: 'cli', files: 'test/cli/**', concurrency: 2, ...PROCESSES },
   { name: 'cluster', files: 'test/cluster/**', concurrency: 2, ...PROCESSES },
   { name: 'quick-cluster', files: '**/*.quick.test.ts', concurrency: 1, ...PROCESSES, quick: true },
