@@ -6,7 +6,8 @@ import { generateSchedule } from '../../sim/engine/faults/generate.ts'
 import { checkTimestamps, type TimestampCall } from '../../sim/flaredb/checkers/timestamps.ts'
 import { runOracle } from './oracle-run.ts'
 
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
+/** Seeds 12 and 13 have few faults. */
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 14]
 
 it('timestamps stay unique and ordered under faults, and the oracle recovers', () => {
   for (const seed of SEEDS) {
