@@ -1,10 +1,9 @@
-# No other client runs, so the lease lives on one keep-alive.
+# The lease is renewed shortly before it would expire.
 schedule: 1
 name: a lease is renewed once
 seed: 1
 cluster: { nodes: 1 }
-workload: { clients: 0, watchers: 0 }
+workload: { clients: 1, watchers: 0, duration: 12s, think-time: 1s }
 timeline:
-  - { at: 1s, call: { client: holder, grant: { lease: lock, ttl: 2s } } }
-  - { at: 2500ms, call: { client: holder, keep-alive: { lease: lock } } }
-  - { at: 5s, call: { client: holder, get: { key: k0 } } }
+  - { at: 2s, call: { client: holder, grant: { lease: lock, ttl: 5s } } }
+  - { at: 6s, call: { client: holder, keep-alive: { lease: lock } } }
