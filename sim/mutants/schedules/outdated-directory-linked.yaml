@@ -1,7 +1,7 @@
 schedule: 1
 name: outdated-directory-linked
 seed: 1
-workload: { clients: 1, watchers: 0, keys: 3, operations: 0, think-time: 500ms }
+workload: { clients: 1, watchers: 0, keys: 3, duration: 7s, think-time: 500ms }
 timeline:
   - { at: 2s, for: 4s, misconfigure: { node: n1, mistake: old-directory } }
 expect: { all-steps: false }
