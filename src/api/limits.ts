@@ -14,6 +14,8 @@ export interface ClientLimits {
   readonly maxTxnOps: number
   /** Shorter TTLs are raised to this. */
   readonly minLeaseSeconds: number
+  /** The election timeout, which determines how long calls wait for a leader. */
+  readonly electionMs: number
   /** A watch stream with this many unsent bytes gets no more events until its client reads. */
   readonly watchWindowBytes: number
   /** The unsent bytes of a thread's watch streams above which the slowest ones are reset. */
@@ -34,6 +36,7 @@ export const ETCD_LIMITS: ClientLimits = {
   maxResponseBytes: DEFAULT_MAX_RESPONSE_BYTES,
   maxTxnOps: 128,
   minLeaseSeconds: 2,
+  electionMs: 1_000,
   watchWindowBytes: 512 * 1024,
   watchBufferBytes: 128 * 1024 * 1024,
   maxWatchers: 500_000,

@@ -26,8 +26,9 @@ import { authService, iamAuthService } from './chainfire/auth/service.ts'
 import { clusterService } from './chainfire/cluster-service.ts'
 import type { EtcdServiceDeps } from './chainfire/deps.ts'
 import { importService } from './chainfire/import-service.ts'
-import { etcdInterceptor, LeaderMonitor } from './chainfire/interceptor.ts'
+import { etcdInterceptor } from './chainfire/interceptor.ts'
 import { kvService } from './chainfire/kv-service.ts'
+import { LeaderMonitor } from './chainfire/leader-monitor.ts'
 import { leaseService } from './chainfire/lease-service.ts'
 import { lockServices } from './chainfire/locks/services.ts'
 import { maintenanceService } from './chainfire/maintenance-service.ts'
@@ -97,7 +98,7 @@ const GRACE_MS = 1_000
 /** Rejects with the error of `listen`, such as EADDRINUSE or EACCES. */
 export async function openClientServer(deps: ClientServerOptions): Promise<ClientServer> {
   const { limits, meter, log } = deps
-  const leaders = new LeaderMonitor(deps.chainfire)
+  const leaders = new LeaderMonitor(deps.chainfire, limits.electionMs)
   const slowLog = new SlowLog(log, limits.slowMs)
   const requests = new FlareRequestMetrics(meter)
   const latency = new CallLatency(meter)
@@ -137,12 +138,14 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
     (gateway.handles(stream.fields[':path'] ?? '') ? gateway : server).open(stream),
   )
   const listener = await Listener.open({ ...deps, transport, gateway, slots })
+  void leaders.run()
   return {
     port: listener.port,
     connections: () => transport.connections(),
     renew: (identity) => listener.renew(identity),
     async close() {
       server.stop()
+      leaders.close()
       await listener.close(GRACE_MS)
     },
   }

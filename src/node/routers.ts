@@ -2,6 +2,7 @@
  * Creates the promise-based clients through which one thread's request handlers reach the actors.
  */
 
+import { RECOVERING_STATUS } from '../actors/chainfire/group/protocol.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../api/chainfire/router/router.ts'
@@ -31,7 +32,9 @@ export function chainfireRouter(
   group: GroupId = CHAINFIRE,
 ): Chainfire {
   const timeoutMs = routerTimeoutMs(tree)
-  return createChainfireRouter(external, { node: tree.node, group, shard, timeoutMs })
+  const router = createChainfireRouter(external, { node: tree.node, group, shard, timeoutMs })
+  // The status is polled, which on a store would only produce dead letters.
+  return tree.groups.includes(group) ? router : { ...router, status: async () => RECOVERING_STATUS }
 }
 
 export function flareRouter({ tree }: NodeSpec, external: ExternalCaller): AsyncFlareRouter {

@@ -197,7 +197,7 @@ export function replicatedGroups(
   return [CHAINFIRE, SYSTEM, ...extra]
 }
 
-function clientLimits({ limits, log }: NodeConfig): ClientLimits {
+function clientLimits({ limits, log, raft }: NodeConfig): ClientLimits {
   const { maxRequestBytes, maxResponseBytes, maxTxnOps, maxWatchers, maxConcurrentStreams } = limits
   const { slowMs } = log
   return {
@@ -208,6 +208,8 @@ function clientLimits({ limits, log }: NodeConfig): ClientLimits {
     maxWatchers,
     maxConcurrentStreams,
     slowMs,
+    // Links and disks are no faster with a shorter timeout.
+    electionMs: Math.max(ETCD_LIMITS.electionMs, raft.electionTicks * raft.tickMs),
   }
 }
 

@@ -6,7 +6,7 @@ import type { SnapshotDeps } from '../backup/snapshot-handler.ts'
 import type { Chainfire } from '../chainfire/router/chainfire.ts'
 import type { TokenComponents } from '../iam/tokens/components.ts'
 import type { ClientLimits } from '../limits.ts'
-import type { LeaderMonitor } from './interceptor.ts'
+import type { LeaderMonitor } from './leader-monitor.ts'
 import type { Membership } from './membership.ts'
 
 export interface EtcdServiceDeps {

@@ -10,7 +10,7 @@ import {
   type StreamingHandler,
   service,
 } from '../../rpc/grpc/service.ts'
-import { Status } from '../../rpc/grpc/status.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
 import {
   LeaseDefinition,
   type LeaseKeepAliveRequest,
@@ -22,17 +22,23 @@ import type { EtcdServiceDeps } from './deps.ts'
 import { encodeRepeated } from './encoded-pairs.ts'
 import { ETCD_ERRORS, statusOf } from './errors.ts'
 import { checkSize, resultOf } from './kv-service.ts'
+import { ELECTION_PATIENCE } from './leader-monitor.ts'
 import { leaseAccess } from './lease-access.ts'
 import { headerOf } from './membership.ts'
+import type { Unavailable } from './router/chainfire.ts'
+import { onLease } from './rules.ts'
 
 const MAX_TTL_SECONDS = 9_000_000_000n
 /** The number of `LeaseTimeToLiveResponse.keys`. */
 const KEYS_FIELD = 5
 /** Per stream. */
 const MAX_KEEP_ALIVES_IN_FLIGHT = 256
-/** A keep-alive waits 3 s for an election: an error would end the stream, and all renewals on it. */
-const LEADER_RETRIES = 30
-const LEADER_RETRY_MS = 100
+/** A keep-alive waits these out: an error would end the stream, and all renewals on it. */
+const TRANSIENT: ReadonlySet<Unavailable> = new Set(['no-leader', 'leader-changed', 'overloaded'])
+const RETRY_MS = 100
+/** No lease has this ID. */
+const NO_LEASE = 0n
+const RENEW_ANY = { ...onLease('keep-alive', 'any'), inAnyScope: true } as const
 /** A longer list is encoded in several turns of the event loop. */
 const LEASES_PER_TURN = 4000
 
@@ -97,27 +103,28 @@ export function leaseService(deps: EtcdServiceDeps): readonly Method[] {
 function keepAliveHandler(
   deps: EtcdServiceDeps,
 ): StreamingHandler<LeaseKeepAliveRequest, LeaseKeepAliveResponse> {
-  const { membership } = deps
+  const { chainfire, gate, leaders, limits, membership } = deps
+  const retries = (ELECTION_PATIENCE * limits.electionMs) / RETRY_MS
   return (call) => {
     const leases = leaseAccess(deps, call)
     let lastResponse: Promise<void> = Promise.resolve()
     let inFlight = 0
     let closed = false
-    let aborted = false
-    const renew = async (id: bigint) => {
+    let hasAdmitted = false
+    const renew = async (attempt: () => ReturnType<typeof leases.keepAlive>) => {
       for (let retry = 0; ; retry++) {
-        const outcome = await leases.keepAlive(id)
-        const reason = 'unavailable' in outcome && outcome.unavailable
-        const isElecting = reason === 'no-leader' || reason === 'leader-changed'
-        if (!isElecting || aborted || retry === LEADER_RETRIES) return outcome
-        await sleep(LEADER_RETRY_MS, undefined, { ref: false })
+        const outcome = await attempt()
+        const isTransient = 'unavailable' in outcome && TRANSIENT.has(outcome.unavailable)
+        if (!isTransient || call.isClosed) return outcome
+        // Only the monitor may say "no leader", after which clients give up their leases.
+        if (retry >= retries) return (await leaders.check()) ?? ETCD_ERRORS.timeout
+        await sleep(RETRY_MS, undefined, { ref: false })
       }
     }
-    const respond = async (
-      { ID }: LeaseKeepAliveRequest,
-      earlier: Promise<void>,
-    ): Promise<void> => {
-      const outcome = await renew(ID)
+    const respond = async (ID: bigint, isDenied: boolean, earlier: Promise<void>) => {
+      const outcome = await renew(() =>
+        isDenied ? chainfire.keepAlive(NO_LEASE) : leases.keepAlive(ID),
+      )
       await earlier
       inFlight--
       call.hold(inFlight >= MAX_KEEP_ALIVES_IN_FLIGHT)
@@ -129,20 +136,29 @@ function keepAliveHandler(
       call.send({ header: headerOf(membership, outcome.header), ID, TTL })
       if (closed && inFlight === 0) call.finish()
     }
+    const enqueue = (id: bigint, isDenied: boolean): void => {
+      inFlight++
+      if (inFlight >= MAX_KEEP_ALIVES_IN_FLIGHT) call.hold(true)
+      lastResponse = respond(id, isDenied, lastResponse)
+    }
     return {
-      message(request) {
-        inFlight++
-        if (inFlight >= MAX_KEEP_ALIVES_IN_FLIGHT) call.hold(true)
-        lastResponse = respond(request, lastResponse)
+      message({ ID }) {
+        hasAdmitted = true
+        enqueue(ID, false)
+      },
+      // A forbidden lease is reported as missing, unless the caller may renew none.
+      rejected({ ID }, { code }) {
+        if (code !== Code.PERMISSION_DENIED) return false
+        if (!hasAdmitted && !gate.authorizer?.allows(call, RENEW_ANY)) return false
+        enqueue(ID, true)
+        return true
       },
       halfClosed() {
         closed = true
         if (inFlight === 0) call.finish()
       },
       drained() {},
-      aborted() {
-        aborted = true
-      },
+      aborted() {},
     }
   }
 }

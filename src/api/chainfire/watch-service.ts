@@ -3,9 +3,9 @@
  * Matching and ordering are in src/core/chainfire/watch.
  */
 
-import { exactBytes } from '../../base/bytes.ts'
+import { EMPTY, exactBytes } from '../../base/bytes.ts'
 import { type Method, type StreamingHandler, service } from '../../rpc/grpc/service.ts'
-import { Code, type CodeNumber } from '../../rpc/grpc/status.ts'
+import { Code, type Status } from '../../rpc/grpc/status.ts'
 import {
   type WatchCreateRequest,
   WatchCreateRequest_FilterType,
@@ -17,9 +17,11 @@ import { TurnBudget } from '../../rpc/turn-budget.ts'
 import { toNumber } from '../limits.ts'
 import { INVALID_TOKEN, NO_USER } from './auth/errors.ts'
 import type { EtcdServiceDeps } from './deps.ts'
+import { ETCD_ERRORS } from './errors.ts'
 import { headerOf } from './membership.ts'
-import type { WatchCreate, WatchResponse } from './router/chainfire.ts'
+import type { WatchCreate } from './router/chainfire.ts'
 import { WatchFrames } from './watch-frames.ts'
+import { type Watch, WatchPermissions } from './watch-permissions.ts'
 import { WatchMemory, WatchSender } from './watch-sender.ts'
 
 /**
@@ -35,40 +37,17 @@ const ZERO_BYTE = Uint8Array.of(0)
 /** A larger ID would be rounded in the responses. */
 const ID_TOO_LARGE = 'watch_id must be between -(2^53 - 1) and 2^53 - 1'
 
-/** Status codes that fail only one watch instead of its stream, with their names in grpc-go. */
-const PER_WATCH: Partial<Record<CodeNumber, string>> = {
-  [Code.PERMISSION_DENIED]: 'PermissionDenied',
-  [Code.RESOURCE_EXHAUSTED]: 'ResourceExhausted',
-}
-
-/** These too, so that an etcd client logs in again and repeats the request. */
+/** With the codes' names in grpc-go. An etcd client logs in again and repeats the request. */
 const LOGIN_ERRORS = new Map([
   [NO_USER, 'InvalidArgument'],
   [INVALID_TOKEN, 'Unauthenticated'],
 ])
 
-/** A create request that has no response yet: admitted, or rejected with this cancel reason. */
-type PendingCreate = { readonly drop: () => void } | { readonly cancelReason: string }
-
-/** Tracks the permissions that the active watches of one stream depend on. Creates are answered in order. */
-class WatchPermissions {
-  readonly pending: PendingCreate[] = []
-  readonly #active = new Map<number, () => void>()
-
-  /** Returns the response to send to the client. */
-  onResponse(response: WatchResponse): WatchResponse {
-    const { created, canceled, watchId } = response
-    const create = created ? this.pending.shift() : undefined
-    if (create !== undefined) {
-      if ('cancelReason' in create) return { ...response, ...create }
-      if (canceled) create.drop()
-      else this.#active.set(watchId, create.drop)
-    } else if (canceled) {
-      this.#active.get(watchId)?.()
-      this.#active.delete(watchId)
-    }
-    return response
-  }
+/** Undefined for a status that ends the whole stream instead of one watch. */
+function cancelReasonOf(status: Status): string | undefined {
+  const name =
+    status.code === Code.PERMISSION_DENIED ? 'PermissionDenied' : LOGIN_ERRORS.get(status)
+  return name && `rpc error: code = ${name} desc = ${status.message}`
 }
 
 export function watchService(deps: EtcdServiceDeps): readonly Method[] {
@@ -92,41 +71,49 @@ function watchHandler({
       pacer.spend(1)
       if (!pacer.allows(updateHold) || awaitsCreates) call.hold(true)
     }
-    const permissions = new WatchPermissions()
+    const permissions = new WatchPermissions((watchId) => stream.cancel(watchId))
     const sender = new WatchSender(frames, memory, {
       sendFrame: (frame) => call.sendFrame(frame),
       consumed: (bytes) => stream.consumed(bytes),
       evict: () => call.reset(),
     })
     const stream = chainfire.watch(limits.watchWindowBytes, (response) => {
-      sender.send(permissions.onResponse(response))
-      if (!awaitsCreates || permissions.pending.length > 0) return
+      const allowed = permissions.onResponse(response)
+      if (allowed === undefined) stream.consumed(response.bytes)
+      else sender.send(allowed)
+      if (!awaitsCreates || permissions.pendingCount > 0) return
       awaitsCreates = false
       updateHold()
     })
-    const create = (request: WatchCreate, pending: PendingCreate): void => {
-      if (permissions.pending.push(pending) >= MAX_PENDING_CREATES) awaitsCreates = true
+    const create = (request: WatchCreate, watch: Watch): void => {
+      permissions.onCreate(watch)
+      if (permissions.pendingCount >= MAX_PENDING_CREATES) awaitsCreates = true
       stream.create(request)
     }
     const reject = (request: WatchCreateRequest, cancelReason: string): void => {
       // A negative revision always fails, and the failure keeps its place among the other responses.
-      create({ ...createFrom(request), startRevision: -1 }, { cancelReason })
+      create(
+        { ...createFrom({ ...request, key: EMPTY, rangeEnd: EMPTY }), startRevision: -1 },
+        { cancelReason, release() {} },
+      )
     }
     const admit = (message: WatchCreateRequest): void => {
       const request = createFrom(message)
-      const share = Number.isSafeInteger(Number(message.watchId))
-        ? quota.take(request)
-        : ID_TOO_LARGE
+      const share = checkCreate(message, limits.maxRequestBytes) ?? quota.take(request)
       if (typeof share === 'string') {
         reject(message, share)
         return
       }
-      const release = call.retain()
-      const drop = (): void => {
-        share()
-        release()
+      const unretain = call.retain((status) =>
+        permissions.deny(watch, cancelReasonOf(status) ?? status.message),
+      )
+      const watch: Watch = {
+        release() {
+          share()
+          unretain()
+        },
       }
-      create(request, { drop })
+      create(request, watch)
     }
     return {
       message({ requestUnion: request }) {
@@ -136,9 +123,9 @@ function watchHandler({
         pace()
       },
       rejected({ requestUnion: request }, status) {
-        const name = PER_WATCH[status.code] ?? LOGIN_ERRORS.get(status)
-        if (request?.$case !== 'createRequest' || name === undefined) return false
-        reject(request.value, `rpc error: code = ${name} desc = ${status.message}`)
+        const reason = cancelReasonOf(status)
+        if (request?.$case !== 'createRequest' || reason === undefined) return false
+        reject(request.value, reason)
         pace()
         return true
       },
@@ -155,6 +142,16 @@ function watchHandler({
       },
     }
   }
+}
+
+/** Returns the reason to reject a request that the watch server, which all streams share, cannot take. */
+function checkCreate(
+  { key, rangeEnd, watchId }: WatchCreateRequest,
+  maxKeyBytes: number,
+): string | undefined {
+  if (Math.max(key.length, rangeEnd.length) > maxKeyBytes)
+    return ETCD_ERRORS.requestTooLarge.message
+  return Number.isSafeInteger(Number(watchId)) ? undefined : ID_TOO_LARGE
 }
 
 function createFrom(request: WatchCreateRequest): WatchCreate {

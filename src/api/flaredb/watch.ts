@@ -63,7 +63,9 @@ class WatchStream implements WatchListener {
   }
 
   onError(problem: Parameters<WatchListener['onError']>[0]): void {
-    this.#call.finish(statusOf(problem))
+    // A feed only reads, so it can be resumed after any failure that passes.
+    const isTransient = /^(overloaded|undetermined|locked)$/.test(problem.reason)
+    this.#call.finish(statusOf(isTransient ? { ...problem, reason: 'unavailable' } : problem))
   }
 
   drained(): void {

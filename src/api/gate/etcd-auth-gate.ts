@@ -20,7 +20,7 @@ import type { AuthTokens } from '../chainfire/auth/tokens.ts'
 import { ETCD_ERRORS } from '../chainfire/errors.ts'
 import { MANAGE_AUTH } from '../chainfire/rules.ts'
 import { bearerCredentialOf } from '../iam/tokens/authenticator.ts'
-import { isStream, OpenStreams } from './open-streams.ts'
+import { type Decide, isStream, OpenStreams } from './open-streams.ts'
 import { RULES } from './rules.ts'
 
 /** The services to which etcd's users do not apply. Every other one is protected. */
@@ -53,6 +53,8 @@ for (const name of RULES.keys()) {
 }
 ETCD_RULES.delete('etcdserverpb.Auth/AuthStatus')
 const requireRoot: Rule<unknown> = () => ROOT_ONLY
+
+const allowAll: Decide = () => undefined
 
 const KEY_ACCESS: Readonly<Record<string, KeyAccess>> = {
   'chainfire:kv:read': 'read',
@@ -131,16 +133,14 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
     call: InterceptedCall,
     required: readonly RequiredAccess[],
   ): Rejection {
-    const rejection = this.#decide(table, call, required)
-    if (rejection === undefined && isStream(call)) this.#streams.track(call, required)
-    return rejection
+    return this.#streams.onDecision(call, required, this.#decide(table, call, required))
   }
 
   async #recheckStreams(): Promise<void> {
     const table = await this.#deps.cache.current()
     if (table !== undefined && table === this.#streamsTable) return
     this.#streamsTable = table
-    this.#streams.recheck((call, required) => this.#decide(table, call, required))
+    this.#streams.recheck((call) => this.#deciderFor(table, call))
   }
 
   #decide(
@@ -148,11 +148,18 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
     call: InterceptedCall,
     required: readonly RequiredAccess[],
   ): Rejection {
-    if (table === undefined) return ETCD_ERRORS.noLeader
-    if (!table.isEnabled) return this.#deps.isRemote(call.peer) ? NOT_ENABLED : undefined
+    const decide = this.#deciderFor(table, call)
+    return decide instanceof Status ? decide : decide(required)
+  }
+
+  #deciderFor(table: AccessTable | undefined, call: InterceptedCall): Decide | Status {
+    // etcd's clients do not resume a stream after "no leader".
+    if (table === undefined) return isStream(call) ? ETCD_ERRORS.timeout : ETCD_ERRORS.noLeader
+    if (!table.isEnabled) return this.#deps.isRemote(call.peer) ? NOT_ENABLED : allowAll
     const user = this.#authenticate(table, call)
     if (user instanceof Status) return user
-    return isRoot(user) || required.every((each) => permits(table, user, each)) ? undefined : DENIED
+    if (isRoot(user)) return allowAll
+    return (required) => (required.every((each) => permits(table, user, each)) ? undefined : DENIED)
   }
 
   #authenticate(table: AccessTable, call: InterceptedCall): User | Status {

@@ -4,6 +4,7 @@
  * calls fail with UNAVAILABLE rather than PERMISSION_DENIED.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports.ts'
 import type { KindAccess } from '../../core/durable/iam.ts'
@@ -13,7 +14,7 @@ import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { AuthorizationRequest, ResourceRef, Scope } from '../../core/iam/types.ts'
-import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
+import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import {
   AUDIT_FULL,
@@ -34,7 +35,7 @@ import {
 import { ANONYMOUS, type AnyRule, type RequiredAccess } from '../access/rule.ts'
 import { actorRules } from '../durable/rules.ts'
 import type { ChangePoller } from '../iam/state/change-poller.ts'
-import { isStream, OpenStreams } from './open-streams.ts'
+import { type Decide, isStream, OpenStreams } from './open-streams.ts'
 import { RULES } from './rules.ts'
 
 export interface GatePolicy {
@@ -68,6 +69,7 @@ const NO_RULE = new Status(
 const ETCD_DENIED = new Status(Code.PERMISSION_DENIED, 'etcdserver: permission denied')
 
 const RATE_LIMITED = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
+const RATE_RETRY_MS = 200
 
 /** The kinds that a project owns through its resource patterns. No pattern moves a lease or the system into a project. */
 const OWNED_BY_PATTERN: ReadonlySet<string> = new Set(['actor', 'key', 'namespace'])
@@ -115,12 +117,14 @@ export class IamGate implements Gate, Authorizer {
     if (rule === ANONYMOUS) return undefined
     const required = rule(request)
     const startMs = performance.now()
-    const result = this.#check(call, required)
-    const complete = (status: Rejection): Rejection => {
+    const complete = (decide: Decide | Status): Rejection | Promise<Rejection> => {
+      const status = decide instanceof Status ? decide : decide(required)
       const rejection = this.#recordMetrics(status, startMs) ?? this.#checkRateLimit(call)
-      if (rejection === undefined && isStream(call)) this.#streams.track(call, required)
-      return rejection
+      // A rejection would end a watch or all renewals, so a stream is slowed down instead.
+      if (rejection === RATE_LIMITED && isStream(call)) return this.#admitLater(call, request)
+      return this.#streams.onDecision(call, required, rejection)
     }
+    const result = this.#authenticate(call, false)
     return result instanceof Promise ? result.then(complete) : complete(result)
   }
 
@@ -149,7 +153,7 @@ export class IamGate implements Gate, Authorizer {
 
   /** When the policy or a token changes, and every second to catch expiry. */
   #recheckStreams(): void {
-    this.#streams.recheck((call, required) => this.#check(call, required, true))
+    this.#streams.recheck((call) => this.#authenticate(call, true))
   }
 
   #toRequest(
@@ -184,6 +188,13 @@ export class IamGate implements Gate, Authorizer {
     return RATE_LIMITED
   }
 
+  async #admitLater(call: InterceptedStream, request: unknown): Promise<Rejection> {
+    const name = subjectOf(admittedCaller(call).principal)
+    do await sleep(RATE_RETRY_MS, undefined, { ref: false })
+    while (!call.isClosed && this.#calls.isExhausted(name, this.#rateLimit, performance.now()))
+    return call.isClosed ? RATE_LIMITED : this.admit(call, request)
+  }
+
   #recordMetrics(result: Rejection, startMs: number): Rejection {
     this.#meter.count(OUTCOMES[result?.code ?? Code.OK] ?? UNAUTHENTICATED_OUTCOME)
     this.#meter.observe('plasma_iam_decision_seconds', (performance.now() - startMs) / 1000)
@@ -194,19 +205,18 @@ export class IamGate implements Gate, Authorizer {
    * `isRecheck` skips the audit record of an allowed call, because open streams are rechecked every
    * second.
    */
-  #check(
+  #authenticate(
     call: InterceptedCall,
-    required: readonly RequiredAccess[],
-    isRecheck = false,
-  ): Rejection | Promise<Rejection> {
+    isRecheck: boolean,
+  ): Decide | Status | Promise<Decide | Status> {
     const caller = this.#authenticator.authenticate(
       call,
       isStream(call) ? callerOf(call) : undefined,
     )
-    const proceed = (identity: Caller | Status): Rejection =>
+    const proceed = (identity: Caller | Status): Decide | Status =>
       identity instanceof Status
         ? this.#rejectUnauthenticated(call, identity)
-        : this.#authorize(call, identity, required, isRecheck)
+        : (required) => this.#authorize(call, identity, required, isRecheck)
     return caller instanceof Promise ? caller.then(proceed) : proceed(caller)
   }
 

@@ -1,17 +1,16 @@
 /** The admitted streams of a gate, which it authorizes again for as long as they are open. */
 
 import type { InterceptedCall, InterceptedStream, Rejection } from '../../rpc/grpc/interceptor.ts'
-import { Status } from '../../rpc/grpc/status.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { RequiredAccess } from '../access/rule.ts'
 
 type OpenStream = InterceptedStream<RequiredAccess>
 
 export const isStream = (call: InterceptedCall): call is OpenStream => 'abort' in call
 
-type Check = (
-  call: InterceptedCall,
-  required: readonly RequiredAccess[],
-) => Rejection | Promise<Rejection>
+/** Decides for a caller that is authenticated. */
+export type Decide = (required: readonly RequiredAccess[]) => Rejection
+type Authenticate = (call: InterceptedCall) => Decide | Status | Promise<Decide | Status>
 
 const INTERVAL_MS = 1_000
 
@@ -29,15 +28,24 @@ export class OpenStreams {
     return isStream(call) && this.#calls.has(call)
   }
 
-  track(call: OpenStream, required: readonly RequiredAccess[]): void {
+  /** Takes the gate's decision about any request message, and returns the one for the client. */
+  onDecision(
+    call: InterceptedCall,
+    required: readonly RequiredAccess[],
+    rejection: Rejection,
+  ): Rejection {
+    if (!isStream(call)) return rejection
+    if (rejection !== undefined)
+      return this.#calls.has(call) && !isDenial(rejection) ? resumable(rejection) : rejection
     call.granted = required
     this.#calls.add(call)
     this.#timer ??= setInterval(() => this.#tick(), INTERVAL_MS).unref()
+    return undefined
   }
 
-  /** Aborts each stream that `check` rejects. */
-  recheck(check: Check): void {
-    for (const call of this.#calls) if (!call.isClosed) void recheckOne(call, check)
+  /** Ends whatever is no longer allowed: a part of a stream if possible, or else the stream. */
+  recheck(authenticate: Authenticate): void {
+    for (const call of this.#calls) if (!call.isClosed) void recheckOne(call, authenticate)
   }
 
   #tick(): void {
@@ -51,7 +59,29 @@ export class OpenStreams {
   }
 }
 
-async function recheckOne(call: OpenStream, check: Check): Promise<void> {
-  const rejection = await check(call, [call.granted, ...call.retained].flat())
-  if (rejection instanceof Status) call.abort(rejection)
+async function recheckOne(call: OpenStream, authenticate: Authenticate): Promise<void> {
+  const decide = await authenticate(call)
+  const rejection = decide instanceof Status ? resumable(decide) : recheckParts(call, decide)
+  if (rejection !== undefined) call.abort(isDenial(rejection) ? rejection : resumable(rejection))
 }
+
+function recheckParts(call: OpenStream, decide: Decide): Rejection {
+  const whole = decide(call.granted)
+  if (whole !== undefined) return whole
+  for (const part of call.retained) {
+    const rejection = decide(part.granted)
+    if (rejection === undefined) continue
+    if (!isDenial(rejection)) return rejection
+    call.retained.delete(part)
+    part.onDenied(rejection)
+  }
+  return undefined
+}
+
+const isDenial = ({ code }: Status): boolean => code === Code.PERMISSION_DENIED
+
+/**
+ * etcd's clients give up all watches of a stream after most other codes. After this one they log
+ * in again and resume. If they cannot, the new stream gets the final error.
+ */
+const resumable = ({ message }: Status): Status => new Status(Code.UNAVAILABLE, message)

@@ -58,7 +58,7 @@ export async function* watch(
         if (response.created) needsNewLogin = endpoints.loginCheck()
         const batch = batchOf(response)
         // The first response fixes the resume point, so that a reconnect misses no events.
-        if (batch.events.length > 0 || next === 0) next = batch.revision + 1
+        if (!batch.created || next === 0) next = Math.max(next, batch.revision + 1)
         yield batch
       }
     } catch (error) {

@@ -19,6 +19,7 @@ import type {
   InterceptedStream,
   MessageInterceptor,
   Rejection,
+  Retained,
 } from './interceptor.ts'
 import {
   LARGE_RESPONSE_BYTES,
@@ -134,6 +135,7 @@ export const TWO_MESSAGES = new Status(
   Code.INTERNAL,
   'cardinality violation: received multiple request messages for non-client-streaming RPC',
 )
+const NOTHING: readonly unknown[] = []
 const UNEXPECTED_EOF = new Status(Code.INTERNAL, 'unexpected EOF')
 
 /** The hot path: the request is copied once, and the response is sent in one write. */
@@ -337,8 +339,8 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   readonly peer: Peer
   readonly method: Method
   caller: unknown
-  granted: readonly unknown[] = []
-  readonly retained = new Set<readonly unknown[]>()
+  granted = NOTHING
+  readonly retained = new Set<Retained>()
   readonly #context: CallContext
   readonly #stream: TransportStream
   readonly #deframer: MessageDeframer
@@ -376,10 +378,10 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     return this.#done
   }
 
-  retain(): () => void {
-    const { granted } = this
-    this.retained.add(granted)
-    return () => this.retained.delete(granted)
+  retain(onDenied: (status: Status) => void): () => void {
+    const retained = { granted: this.granted, onDenied }
+    this.retained.add(retained)
+    return () => this.retained.delete(retained)
   }
 
   /** Called when the server shuts down. */
@@ -387,15 +389,20 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     this.abort(SERVER_STOPPED)
   }
 
-  /** Runs the call interceptor, then the handler. Messages are buffered until then. */
+  /** Runs the call interceptor, then the handler. Flow control stops the client until then. */
   start(handler: StreamingHandler<unknown, unknown>): void {
     this.#context.openStreams.add(this)
     const result = this.#context.callInterceptor(this.fields, this.method)
     if (result === undefined) this.#startHandler(handler)
     else if (result instanceof Status) this.finish(result)
     else {
+      this.#holdForInterceptor(true)
       result.then(
-        (status) => (status ? this.finish(status) : this.#startHandler(handler)),
+        (status) => {
+          if (status) this.finish(status)
+          this.#holdForInterceptor(false)
+          this.#startHandler(handler)
+        },
         (error: unknown) => this.finish(unexpectedErrorStatus(this.#context, this.method, error)),
       )
     }
@@ -464,6 +471,11 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     this.#heldByHandler = on
     this.#updateFlowControl()
     if (!on) this.#deliverBuffered()
+  }
+
+  #holdForInterceptor(on: boolean): void {
+    this.#heldByInterceptor = on
+    this.#updateFlowControl()
   }
 
   get #held(): boolean {
@@ -542,16 +554,15 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     this.#notify((listener) => {
       if (rejection === undefined) listener.message(request)
       else if (!listener.rejected?.(request, rejection)) this.abort(rejection)
+      if (listener.rejected) this.granted = NOTHING
     })
   }
 
   #awaitAdmission(result: Promise<Rejection>, request: unknown): void {
-    this.#heldByInterceptor = true
-    this.#updateFlowControl()
+    this.#holdForInterceptor(true)
     result.then(
       (status) => {
-        this.#heldByInterceptor = false
-        this.#updateFlowControl()
+        this.#holdForInterceptor(false)
         this.#deliver(request, status)
         this.#deliverBuffered()
       },

@@ -36,9 +36,15 @@ export interface InterceptedCall {
 /** A streaming call, which an interceptor may reauthorize and abort for as long as it is open. */
 export interface InterceptedStream<Permission = unknown> extends InterceptedCall {
   readonly isClosed: boolean
-  /** The permissions that the latest admitted message needed. Set by the interceptor. */
+  /** The permissions that the whole stream depends on. The interceptor sets them for each message. */
   granted: readonly Permission[]
-  /** The permissions of earlier messages that are still being served, such as active watches. */
-  readonly retained: Iterable<readonly Permission[]>
+  /** What depends on further permissions, and can end alone. */
+  readonly retained: Set<Retained<Permission>>
   abort(status: Status): void
+}
+
+/** The result of an earlier message that is still being served, such as a watch. */
+export interface Retained<Permission = unknown> {
+  readonly granted: readonly Permission[]
+  onDenied(status: Status): void
 }

@@ -109,10 +109,10 @@ export interface StreamingCall<Response> {
    */
   hold(on: boolean): void
   /**
-   * Keeps reauthorizing the current message's permissions until the returned function is called:
-   * the stream ends if the caller loses them. By default, only the latest message is reauthorized.
+   * Keeps reauthorizing the current message's permissions until the returned function is called. If
+   * the caller loses them, `onDenied` is called once, and the stream stays open.
    */
-  retain(): () => void
+  retain(onDenied: (status: Status) => void): () => void
   /** Ends the call, by default with OK. Later calls do nothing. */
   finish(status?: Status): void
   /** Logs an exception of the handler, and aborts the call with UNKNOWN. */
@@ -132,7 +132,8 @@ export interface StreamingListener<Request> {
   message(request: Request): void
   /**
    * The interceptor rejected this message. Returns true if the listener responds to it and the
-   * stream stays open.
+   * stream stays open. Without this method, the stream also ends when the caller later loses the
+   * permissions of its latest message.
    */
   rejected?(request: Request, status: Status): boolean
   /** The client sends no more messages. */

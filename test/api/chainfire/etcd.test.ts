@@ -242,7 +242,7 @@ describe('etcd services on one node', { timeout: 30_000 }, () => {
 })
 
 describe('etcd services without a leader', { timeout: 30_000 }, () => {
-  it('require-leader calls fail immediately, and open streams fail after a delay', async (context: TestContext) => {
+  it('require-leader streams fail after a delay, and calls from then on', async (context: TestContext) => {
     const cluster = new InlineCluster({ nodes: 3 })
     const leader = await cluster.leader()
     const time = autoAdvanceTime(cluster)

@@ -44,6 +44,7 @@ test('a watch beyond the limit is rejected alone, until another one ends', async
   const [first, second, third] = [open(), open(), open()]
   assert.deepEqual([await first.create(), await first.create()], ['', ''])
   assert.match(await first.create(), /too many watchers on this stream.*limits\.maxWatchers/)
+  assert.match(await second.create('k'.repeat(ETCD_LIMITS.maxRequestBytes + 1)), /too large/)
   assert.equal(await second.create('k'.repeat(1024)), '')
   assert.match(await third.create(), /too many watchers on this server/)
   await first.send({ $case: 'cancelRequest', value: { watchId: 0n } })

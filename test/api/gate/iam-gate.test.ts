@@ -33,7 +33,7 @@ const callAs = (userId: string): InterceptedCall => {
 }
 const RANGE = RangeRequest.decode(Uint8Array.of(10, 1, 97))
 
-it('the rate limit applies per principal, and 0 disables it', () => {
+it('the rate limit applies per principal, and 0 disables it; a stream waits instead of failing', async (t) => {
   const gateWith = (callsPerSecond: number): IamGate =>
     new IamGate({
       policy: { snapshot, locate, poller: { listen() {} } },
@@ -47,6 +47,12 @@ it('the rate limit applies per principal, and 0 disables it', () => {
   assert.equal(limited.admit(callAs('ada'), RANGE), undefined)
   assert.match(JSON.stringify(limited.admit(callAs('ada'), RANGE)), /too many requests/)
   assert.equal(limited.admit(callAs('bob'), RANGE), undefined)
+  const awake = setInterval(() => {}, 1000)
+  t.after(() => clearInterval(awake))
+  const stream = { ...callAs('ada'), isClosed: false, retained: new Set(), abort() {} }
+  const delayed = limited.admit(stream, RANGE)
+  assert.ok(delayed instanceof Promise)
+  assert.equal(await delayed, undefined)
   const unlimited = gateWith(0)
   for (let i = 0; i < 100; i++) assert.equal(unlimited.admit(callAs('ada'), RANGE), undefined)
 })

@@ -30,6 +30,8 @@ import { ManualClock, NOTE, unwrap } from '../../support/token-cluster.ts'
 
 const HOUR_MS = 3_600_000
 const INVALID = { code: status.UNAUTHENTICATED, details: 'etcdserver: invalid auth token' }
+/** Clients log in again and resume. */
+const ENDED = { ...INVALID, code: status.UNAVAILABLE }
 const DENIED = { code: status.PERMISSION_DENIED, details: 'etcdserver: permission denied' }
 const NO_BYTES = new Uint8Array()
 
@@ -100,10 +102,10 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     )
     return id
   }
-  async function deny(id: string, key: string): Promise<void> {
+  async function deny(id: string, key: string, action = 'kv:watch', kind = 'key'): Promise<void> {
     const rule = role(`no-${++count}`, {
-      actions: ['chainfire:kv:watch'],
-      resources: [`key/${key}`],
+      actions: [`chainfire:${action}`],
+      resources: [`${kind}/${key}`],
     })
     const denyBinding = binding(rule.record.id, user(id), rule.record.id, {}, 'deny')
     await root.iam.change(changeOf(createOp(rule), createOp(denyBinding)))
@@ -180,7 +182,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     assert.equal((await watch.next()).events.length, 1)
     assert.ok((await renewals.send({ ID: lease.id })).TTL > 0n)
     const streams = [watch, renewals, policy, feed]
-    const ends = streams.map((stream) => assert.rejects(stream.end(), INVALID))
+    const ends = streams.map((stream) => assert.rejects(stream.end(), ENDED))
     const early = await Promise.race([...ends, advanceAndRecheck(0).then(() => 'open')])
     assert.equal(early, 'open')
 
@@ -236,7 +238,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
       await advanceAndRecheck(2 * HOUR_MS)
       assert.equal((await watch.send(create('later'))).canceled, false)
       await end()
-      await assert.rejects(watch.end(), INVALID)
+      await assert.rejects(watch.end(), ENDED)
     })
   }
 
@@ -251,7 +253,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     )
     const watch = await openWatch(grant.access.token)
     await advanceAndRecheck(HOUR_MS)
-    await assert.rejects(watch.end(), INVALID)
+    await assert.rejects(watch.end(), ENDED)
   })
 
   it('is not authenticated by a certificate that expired after the handshake', async () => {
@@ -270,7 +272,7 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     assert.deepEqual(accepted, [true, false])
   })
 
-  it('rejects a denied watch alone and in order, and ends only for the permission of an active one', async () => {
+  it('rejects a denied watch alone and in order, and cancels only the one that loses its permission', async () => {
     const id = await newUser()
     await deny(id, 'secret')
     const watch = await openWatch(await login(id, (await credential(id)).secret), 'first')
@@ -288,8 +290,31 @@ describe('a long-lived stream', { timeout: 300_000 }, () => {
     await root.kv.put('secret', 'v')
     await root.kv.put('last', 'v')
     assert.equal((await watch.next()).watchId, last.watchId)
-    await deny(id, 'first')
-    await assert.rejects(watch.end(), DENIED)
+    await deny(id, 'last')
+    await root.kv.put('last', 'lost')
+    await root.kv.put('first', 'v')
+    const lost = await watch.next()
+    assert.deepEqual(
+      [lost.watchId, lost.canceled, lost.cancelReason, lost.events],
+      [last.watchId, true, secret.cancelReason, []],
+    )
+    assert.equal(String((await watch.next()).events[0]?.kv?.key), 'first')
+  })
+
+  it('reports a forbidden lease as missing, and goes on renewing the others', async () => {
+    const id = await newUser()
+    const token = await login(id, (await credential(id)).secret)
+    const grant = async () => ({ ID: (await server.clientAs(token).lease.grant(600)).id })
+    const [kept, early, late] = [await grant(), await grant(), await grant()]
+    await deny(id, String(early.ID), 'lease:keep-alive', 'lease')
+    const renewals = streamReader(
+      grpc.stream(LeaseDefinition.fullName, LeaseDefinition.methods.leaseKeepAlive, { token }),
+    )
+    assert.partialDeepStrictEqual(await renewals.send(early), { ...early, TTL: 0n })
+    assert.equal((await renewals.send(late)).TTL, 600n)
+    await deny(id, String(late.ID), 'lease:keep-alive', 'lease')
+    assert.equal((await renewals.send(late)).TTL, 0n)
+    assert.equal((await renewals.send(kept)).TTL, 600n)
   })
 
   it('the TypeScript client renews its token through a function, and reports denied watches', async () => {
