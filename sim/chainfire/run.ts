@@ -87,7 +87,7 @@ export class ChainfireSuite implements Suite {
       ...(this.#operator ? [this.#operator] : []),
       ...(this.#locks ? [this.#locks] : []),
       ...(cluster.iam ? createIamWorkloads(this.#world, workload) : []),
-      ...(workload.etcdAuth ? [new EtcdAuthWorkload(this.#world)] : []),
+      ...(workload.etcdAuth ? [new EtcdAuthWorkload(this.#world, cluster.nodes)] : []),
       ...(workload.tickets ? [new TicketWorkload(this.#world)] : []),
     ]
   }

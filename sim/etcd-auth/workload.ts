@@ -4,7 +4,10 @@
  * issued directly, because hashing a password needs a real thread.
  */
 
+import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
+import { rangeOf } from '../../src/actors/chainfire/system/requests.ts'
 import { OPEN_GATE } from '../../src/api/access/gate.ts'
+import { CHAINFIRE } from '../../src/api/chainfire/auth/marker.ts'
 import { createEtcdAuth, type EtcdAuth } from '../../src/api/gate/etcd-auth.ts'
 import { EMPTY, keyBytes } from '../../src/base/bytes.ts'
 import { nodeName } from '../../src/base/ids.ts'
@@ -15,8 +18,9 @@ import {
   INITIAL_STATE,
   type KeyRange,
 } from '../../src/core/chainfire/auth/state.ts'
-import type { Rejection } from '../../src/rpc/grpc/interceptor.ts'
+import type { InterceptedCall, Rejection } from '../../src/rpc/grpc/interceptor.ts'
 import { Code } from '../../src/rpc/grpc/status.ts'
+import { askAsync } from '../../src/runtime/index.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { Violation } from '../engine/report.ts'
 import type { RandomStream } from '../engine/world/random.ts'
@@ -33,11 +37,18 @@ const ROLES = ['r1', 'r2']
 const RECENT_TOKENS = 8
 const METHODS = { read: 'Range', write: 'DeleteRange', root: 'Compact' }
 
+interface Endpoint extends EtcdAuth {
+  readonly isInitialMember: boolean
+  /** The revision that a read of Chainfire sees, or undefined if it fails. */
+  read(serializable: boolean): Promise<number | undefined>
+}
+
 export class EtcdAuthWorkload {
   readonly #world: World
   readonly #random: RandomStream
+  readonly #initialNodes: number
   /** Their calls never return if the shard dies. */
-  readonly #endpoints = new Map<Shard, EtcdAuth>()
+  readonly #endpoints = new Map<Shard, Endpoint>()
   readonly #changes: ChangeCall[] = []
   readonly #accesses: AccessCall[] = []
   readonly #tokens: { readonly token: string; readonly login: Login }[] = []
@@ -45,7 +56,8 @@ export class EtcdAuthWorkload {
   #seen: AuthState = INITIAL_STATE
   #calls = 0
 
-  constructor(world: World) {
+  constructor(world: World, initialNodes: number) {
+    this.#initialNodes = initialNodes
     this.#world = world
     this.#random = world.randomness.stream('etcd-auth', '')
   }
@@ -78,7 +90,7 @@ export class EtcdAuthWorkload {
     return checkAuthHistory(this.#changes, this.#accesses)
   }
 
-  async #change({ store }: EtcdAuth): Promise<void> {
+  async #change({ store, read }: Endpoint): Promise<void> {
     const change = this.#randomChange()
     const call: ChangeCall = { client: 'admin', invokeUs: this.#nowUs, change, reads: [] }
     this.#changes.push(call)
@@ -86,13 +98,11 @@ export class EtcdAuthWorkload {
       call.reads.push({ state, atUs: this.#nowUs })
       this.#seen = state
     }
-    this.#end(
-      call,
-      await (change === 'enable' ? store.enable(onRead) : store.change(change, onRead)),
-    )
+    this.#end(call, await store.change(change, onRead))
+    if (change.op === 'enable') call.revision = await read(false)
   }
 
-  async #access({ gate, tokens }: EtcdAuth): Promise<void> {
+  async #access({ gate, tokens, read, isInitialMember }: Endpoint): Promise<void> {
     const random = this.#random
     const { users, epoch } = this.#seen
     if (users.length > 0 && random.below(4) === 0) {
@@ -105,14 +115,19 @@ export class EtcdAuthWorkload {
     const request: Request = { access: random.pick(['read', 'write', 'root'] as const), ...range }
     const call: AccessCall = { client: 'user', invokeUs: this.#nowUs, login, request }
     this.#accesses.push(call)
-    const intercepted = {
+    const intercepted: InterceptedCall = {
       method: { service: 'etcdserverpb.KV', name: METHODS[request.access] },
       fields: token === undefined ? {} : { token },
       peer: { address: '', certificate: undefined },
       caller: undefined,
     }
     const message = { key: keyBytes(range.key), rangeEnd: keyBytes(range.rangeEnd) }
-    this.#end(call, await gate.admit(intercepted, message))
+    const rejection = await gate.admit(intercepted, message)
+    if (rejection !== undefined || request.access !== 'read') return this.#end(call, rejection)
+    const revision = await read(random.below(2) === 0)
+    if (revision === undefined) return
+    if (isInitialMember) call.revision = revision
+    this.#end(call, intercepted.checkResponse?.())
   }
 
   #end(call: ChangeCall | AccessCall, rejection: Rejection): void {
@@ -127,7 +142,7 @@ export class EtcdAuthWorkload {
     const root = this.#seen.users.find(({ name }) => name === 'root')
     if (root === undefined) return { op: 'add-user', user: 'root', password }
     if (!root.roles.includes('root')) return { op: 'grant-role', user: 'root', role: 'root' }
-    if (random.below(this.#seen.mode === 'disabled' ? 5 : 30) === 0) return 'enable'
+    if (random.below(this.#seen.mode === 'disabled' ? 5 : 30) === 0) return { op: 'enable' }
     if (random.below(40) === 0) return { op: 'disable' }
     const user = random.below(10) === 0 ? 'root' : random.pick(USERS)
     const role = random.below(10) === 0 ? 'root' : random.pick(ROLES)
@@ -158,28 +173,37 @@ export class EtcdAuthWorkload {
     return this.#world.scheduler.nowUs
   }
 
-  #pickEndpoint(): EtcdAuth | undefined {
+  #pickEndpoint(): Endpoint | undefined {
     const node = this.#random.pick(this.#world.nodes)
     const { workers, clock } = node.setup
     const shard = node.shards[workers === 0 ? 0 : this.#random.between(1, workers)]
     if (!node.up || node.paused || shard === undefined || node.files.roster === undefined)
       return undefined
-    const endpoint =
-      this.#endpoints.get(shard) ??
-      createEtcdAuth(this.#world.microtasks.wrap(shard.external), {
-        node: nodeName(node.name),
-        roster: () => node.files.roster,
-        timeoutMs: TIMEOUT_MS,
-        secrets: ['the secret of a run'],
-        hasher: { hash: () => undefined },
-        baseGate: OPEN_GATE,
-        namesUser: () => false,
-        isRemote: () => false,
-        // Tokens do not expire, whatever happens to the date.
-        clock: { monotonicMs: () => clock.monotonicMs(), wallMs: () => 0 },
-        randomBytes: (length) => new Uint8Array(length),
-        meter: NOOP_METER,
-      })
+    if (this.#endpoints.has(shard)) return this.#endpoints.get(shard)
+    const external = this.#world.microtasks.wrap(shard.external)
+    const group = groupActor.ref(nodeName(node.name), CHAINFIRE)
+    const read = async (serializable: boolean) => {
+      const request = { ...rangeOf('etcd-auth'), serializable }
+      const answer = await askAsync(external, group, { kind: 'range', request }, TIMEOUT_MS)
+      return answer.ok ? answer.value.header.revision : undefined
+    }
+    const auth = createEtcdAuth(external, {
+      marker: node.authMarker,
+      node: nodeName(node.name),
+      roster: () => node.files.roster,
+      timeoutMs: TIMEOUT_MS,
+      secrets: ['the secret of a run'],
+      hasher: { hash: () => undefined },
+      baseGate: OPEN_GATE,
+      namesUser: () => false,
+      isRemote: () => false,
+      // Tokens do not expire, whatever happens to the date.
+      clock: { monotonicMs: () => clock.monotonicMs(), wallMs: () => 0 },
+      randomBytes: (length) => new Uint8Array(length),
+      meter: NOOP_METER,
+    })
+    const isInitialMember = this.#world.nodes.indexOf(node) < this.#initialNodes
+    const endpoint = { ...auth, read, isInitialMember }
     this.#endpoints.set(shard, endpoint)
     return endpoint
   }

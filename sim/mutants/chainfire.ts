@@ -356,9 +356,18 @@ export const CHAINFIRE = [
     edit(STORE, 'affectsAccess ? await', 'affectsAccess && false ? await'),
   ),
   mutant(
-    'auth-enabled-without-members',
-    'a member that is cut off does not take authentication for disabled',
-    edit(STORE, 'for (const member of members) nodes.add(member)', ''),
+    'auth-write-not-confirmed',
+    'a member that missed AuthEnable admits no write',
+    edit(
+      'api/chainfire/auth/cache.ts',
+      "if (witness === 'replica') return this.#table",
+      'return this.#table',
+    ),
+  ),
+  mutant(
+    'auth-marker-ignored',
+    'a member that missed AuthEnable shows no later data',
+    edit('api/gate/etcd-auth-gate.ts', 'marker.epoch <= epoch', 'marker.epoch >= 0'),
   ),
   mutant(
     'auth-new-replica-trusted',

@@ -10,6 +10,7 @@ clocks:
 workload: { clients: 1, watchers: 0, operations: 40, think-time: 400ms, etcd-auth: true }
 timeline:
   - { at: 1500ms, for: 4s, partition: { from: n3, to: rest } }
+  - { at: 6s, crash: { node: n2, restart: 2500ms } }
   - { at: 9s, crash: { node: all, restart: 300ms } }
   - { at: 13s, join: { node: n4, role: learner } }
   - { at: 13s, for: 3s, slow-disk: { node: n4, sync: 50ms..150ms } }

@@ -43,6 +43,8 @@ export interface NodeActorDeps {
    * replica has committed. `roster` may return it only later.
    */
   saveRoster(roster: Roster, from?: NodeName): void
+  /** Tells all threads at once the highest epoch of an `auth-marker` that this node has applied. */
+  readonly authMarker?: { raise(epoch: number): void }
   /** The kinds of durable actors that this node can run. Default: none. */
   readonly durableActors?: readonly DurableActor[]
   /** Users' node-local actors. Default: none. */

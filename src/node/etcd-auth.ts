@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { OPEN_GATE } from '../api/access/gate.ts'
 import { PasswordHasher } from '../api/chainfire/auth/hasher.ts'
+import { AuthMarker } from '../api/chainfire/auth/marker.ts'
 import { createEtcdAuth, type EtcdAuth, NODE_CERTIFICATE_GATE } from '../api/gate/etcd-auth.ts'
 import type { Log } from '../base/ports.ts'
 import { ROOT } from '../core/chainfire/auth/state.ts'
@@ -37,6 +38,7 @@ export function startEtcdAuth(
     roster,
     timeoutMs: routerTimeoutMs(spec.tree),
     secrets: spec.tokens.secrets,
+    marker: new AuthMarker(spec.authMarker),
     hasher: new PasswordHasher(spec.hashLock),
     baseGate: hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE,
     namesUser: certificateFilter(spec, log),

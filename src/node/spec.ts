@@ -14,6 +14,7 @@ import {
 } from '../actors/options.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
 import { createHashLock } from '../api/chainfire/auth/hasher.ts'
+import { AuthMarker } from '../api/chainfire/auth/marker.ts'
 import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
@@ -79,6 +80,8 @@ export interface NodeSpec {
   readonly tokens: NodeTokens
   /** Shared by all threads, so that they hash one password at a time. */
   readonly hashLock: BigInt64Array
+  /** The memory of the node's `AuthMarker`. */
+  readonly authMarker: SharedArrayBuffer
   readonly audit: AuditBufferOptions
   readonly clientLimits: ClientLimits
   readonly logLevel: LogLevel
@@ -156,6 +159,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       secrets: [config.cluster.secret].flat(),
     },
     hashLock: createHashLock(),
+    authMarker: new AuthMarker().memory,
     clientLimits: { ...clientLimits(config), maxConnections: input.maxConnections.client },
     logLevel: config.log.level,
     faults: config.debug.faults,

@@ -3,6 +3,7 @@
 import { defineActors, PORTS } from '../actors/tree.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
+import { AuthMarker } from '../api/chainfire/auth/marker.ts'
 import { MetricsRegistry } from '../base/metrics-registry.ts'
 import type { LogLevel } from '../base/ports.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
@@ -72,6 +73,7 @@ export function setUpThread(
   const guard = new UserCodeGuard(spec.incidents.current, user.slot)
   const actors = defineActors(tree, {
     disk,
+    authMarker: new AuthMarker(spec.authMarker),
     ...rosterAccess,
     ...user.actors,
     runUserCode: guard.run,

@@ -112,6 +112,7 @@ export const etcdAuthOf = (
     node,
     roster: () => cluster.roster(node),
     timeoutMs: 8_000,
+    marker: cluster.authMarkers.get(node)!,
     hasher: { hash: async (_source, password) => hash('sha256', password, 'buffer') },
     baseGate: OPEN_GATE,
     namesUser: () => true,

@@ -16,6 +16,7 @@ import {
   type NodeActorOptions,
 } from '../../src/actors/options.ts'
 import { defineActors, PORTS } from '../../src/actors/tree.ts'
+import { AuthMarker } from '../../src/api/chainfire/auth/marker.ts'
 import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
@@ -72,6 +73,8 @@ export class InlineCluster {
   readonly names: readonly NodeName[]
   readonly groups: readonly GroupId[] = [CHAINFIRE, SYSTEM]
   readonly marks = new Map<string, number>()
+  /** Of each node's latest process. */
+  readonly authMarkers = new Map<NodeName, AuthMarker>()
   /** How far each node's wall clock is ahead, in milliseconds. It survives restarts. */
   readonly skews = new Map<NodeName, number>()
   /** Called before each batch is committed. Returning false drops the batch. */
@@ -125,7 +128,10 @@ export class InlineCluster {
       ...(this.#options.audit && { audit: this.#options.audit }),
       ...overrides,
     }
+    const authMarker = new AuthMarker()
+    this.authMarkers.set(name, authMarker)
     const definitions = defineActors(options, {
+      authMarker,
       disk: () => store.stats(),
       roster: () => this.roster(name),
       confirmedRoster: () => this.roster(name),

@@ -98,6 +98,7 @@ function run(view: View, command: Command): CommandResult {
       return { op: 'compact' }
     case 'lease-checkpoint':
     case 'hash-check':
+    case 'auth-marker':
       return { op: command.op }
     case 'alarm':
       return { op: 'alarm', affected: [] }

@@ -7,6 +7,7 @@
  */
 
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
+import { AuthMarker } from '../../../src/api/chainfire/auth/marker.ts'
 import { must } from '../../../src/base/assert.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
@@ -96,6 +97,8 @@ interface Process {
 export class SimNode {
   readonly setup: NodeSetup
   readonly #random: RandomStream
+  /** Of the latest process. */
+  authMarker = new AuthMarker()
   #running: Process | undefined
   #starts = 0
   #wipes = 0
@@ -175,6 +178,7 @@ export class SimNode {
       admits: (greeting) => this.admits(greeting),
       run: (kind, task) => this.#run(number, kind, task),
     })
+    this.authMarker = new AuthMarker()
     this.#running = {
       number,
       store,
@@ -318,6 +322,7 @@ export class SimNode {
     const { scheduler, clock, events } = this.setup
     return this.setup.program({
       disk: () => store.stats(),
+      authMarker: this.authMarker,
       roster: () => admission.roster,
       confirmedRoster: () => admission.confirmedRoster,
       saveRoster: (roster, from) => {

@@ -4,20 +4,11 @@
  * perhaps for its last state.
  */
 
+import type { AuthChange } from '../../../src/core/chainfire/auth/changes.ts'
 import type { AuthState } from '../../../src/core/chainfire/auth/state.ts'
 import { shownBy, type Violation } from '../../engine/report.ts'
 import type { CallId } from '../../engine/violation.ts'
-import {
-  apply,
-  type Change,
-  decide,
-  enableSteps,
-  type Facts,
-  factsOf,
-  isEnabled,
-  type Login,
-  type Request,
-} from './model.ts'
+import { apply, decide, type Facts, factsOf, isEnabled, type Login, type Request } from './model.ts'
 
 interface Call extends CallId {
   returnUs?: number
@@ -26,14 +17,18 @@ interface Call extends CallId {
 }
 
 export interface ChangeCall extends Call {
-  readonly change: Change | 'enable'
+  readonly change: AuthChange
   /** The state that each attempt to commit has read. */
   readonly reads: { readonly state: AuthState; readonly atUs: number }[]
+  /** For `enable`: at least Chainfire's revision when it returned. */
+  revision?: number | undefined
 }
 
 export interface AccessCall extends Call {
   readonly login: Login | undefined
   readonly request: Request
+  /** For a read on a node that was a member from the start: the revision that it saw. */
+  revision?: number | undefined
 }
 
 interface Version {
@@ -42,11 +37,8 @@ interface Version {
   readonly successors: { readonly facts: Facts; readonly atUs: number }[]
 }
 
-const MODE_ORDER = { enabling: 0, enabled: 1, disabled: 2 }
-
 /** Grows with every commit. */
-const orderOf = ({ revision, epoch, mode }: AuthState): number =>
-  (revision + epoch) * 3 + MODE_ORDER[mode]
+const orderOf = ({ revision, epoch }: AuthState): number => revision + epoch
 
 const same = (a: Facts, b: Facts): boolean => a.join('\n') === b.join('\n')
 
@@ -65,7 +57,7 @@ export function checkAuthHistory(
       report('history', `no change explains the state ${JSON.stringify(facts)}`)
   }
   /** From `atUs` on, no decision may use a version before `index`. */
-  const barriers: { readonly atUs: number; readonly index: number }[] = []
+  const barriers: { readonly atUs: number; readonly index: number; readonly by: ChangeCall }[] = []
   for (const call of changes) {
     const { state } = call.reads.at(-1) ?? {}
     if (call.result === undefined || state === undefined) continue
@@ -74,15 +66,23 @@ export function checkAuthHistory(
     if (after === undefined)
       report('change', `${JSON.stringify(call.change)} returned "${call.result}"`, call)
     else if (state.mode === 'enabled' || changesMode(call))
-      barriers.push({ atUs: call.returnUs as number, index: after })
+      barriers.push({ atUs: call.returnUs as number, index: after, by: call })
   }
   for (const call of accesses) {
     if (call.result === undefined) continue
-    const first = Math.max(
-      0,
-      ...barriers.map(({ atUs, index }) => (atUs < call.invokeUs ? index : 0)),
+    const passed = barriers.filter(({ atUs }) => atUs < call.invokeUs)
+    const statesAfter = (some: typeof barriers): Facts[] =>
+      statesBetween(
+        versions,
+        Math.max(0, ...some.map(({ index }) => index)),
+        call.returnUs as number,
+      )
+    // Only `enable` ends anonymous access, and a node that missed it may still show the earlier data.
+    const closing = passed.filter(
+      ({ by }) => by.change.op === 'enable' && !showsEarlierData(call, by),
     )
-    const possible = statesBetween(versions, first, call.returnUs as number)
+    const open = statesAfter(closing).filter((facts) => !isEnabled(facts))
+    const possible = [...statesAfter(passed), ...open]
     const expected = new Set(possible.map((facts) => decide(facts, call.login, call.request)))
     if (expected.has(call.result)) continue
     const what = `${JSON.stringify(call.request)} by ${call.login?.user ?? 'no user'}`
@@ -91,8 +91,11 @@ export function checkAuthHistory(
   return violations
 }
 
+const showsEarlierData = (read: AccessCall, enable: ChangeCall): boolean =>
+  read.revision !== undefined && read.revision <= (enable.revision ?? Number.POSITIVE_INFINITY)
+
 const changesMode = ({ change, result }: ChangeCall): boolean =>
-  result === 'allowed' && (change === 'enable' || change.op === 'disable')
+  result === 'allowed' && (change.op === 'enable' || change.op === 'disable')
 
 function versionsOf(changes: readonly ChangeCall[], onFork: (call: Call) => void) {
   const initial: AuthState = { mode: 'disabled', epoch: 0, revision: 1, users: [], roles: [] }
@@ -105,9 +108,8 @@ function versionsOf(changes: readonly ChangeCall[], onFork: (call: Call) => void
       const version = versions.get(orderOf(state)) ?? { facts, successors: [] }
       versions.set(orderOf(state), version)
       if (!same(version.facts, facts)) onFork(call)
-      const results = call.change === 'enable' ? enableSteps(facts) : [apply(facts, call.change)]
-      for (const next of results)
-        if (typeof next !== 'string') version.successors.push({ facts: next, atUs })
+      const next = apply(facts, call.change)
+      if (typeof next !== 'string') version.successors.push({ facts: next, atUs })
     }
   }
   return versions
@@ -120,10 +122,7 @@ function resultIndexOf(
   before: number,
 ): number | undefined {
   const { facts } = versions[before] as Version
-  if (change === 'enable' && result !== 'allowed') return 0
-  const expected =
-    change === 'enable' ? [facts, ...enableSteps(facts)].find(isEnabled) : apply(facts, change)
-  if (expected === undefined) return undefined
+  const expected = apply(facts, change)
   if (typeof expected === 'string') return expected === result ? before : undefined
   if (result !== 'allowed') return undefined
   if (same(expected, facts)) return before

@@ -3,8 +3,6 @@
 import type { AuthChange } from '../../../src/core/chainfire/auth/changes.ts'
 import type { AuthState, KeyRange } from '../../../src/core/chainfire/auth/state.ts'
 
-export type Change = Exclude<AuthChange, { readonly op: `${string}-enable` }>
-
 /**
  * Sorted facts, whose words are separated by spaces: `mode MODE EPOCH`, `user NAME SALT`, `role NAME`,
  * `holds USER ROLE` and `permits ROLE KEY END TYPE`.
@@ -46,18 +44,18 @@ export const isEnabled = (facts: Facts): boolean => has(facts, 'mode enabled')
 const withMode = (facts: Facts, mode: string, epoch = epochOf(facts)): Facts =>
   edit(facts, ['mode'], `mode ${mode} ${epoch}`)
 
-/** The states that one step of `AuthEnable` may produce. */
-export function enableSteps(facts: Facts): Facts[] {
-  const hasRoot = has(facts, 'holds root root')
-  if (has(facts, 'mode enabling'))
-    return [withMode(facts, 'disabled'), ...(hasRoot ? [withMode(facts, 'enabled')] : [])]
-  return hasRoot && !isEnabled(facts) ? [withMode(facts, 'enabling', epochOf(facts) + 1)] : []
+function enable(facts: Facts): Facts | string {
+  if (isEnabled(facts)) return facts
+  if (!has(facts, 'user root')) return 'root user does not exist'
+  if (!has(facts, 'holds root root')) return 'root user does not have root role'
+  return withMode(facts, 'enabled', epochOf(facts) + 1)
 }
 
 /** Returns the next facts, or etcd's error. */
-export function apply(facts: Facts, change: Change): Facts | string {
+export function apply(facts: Facts, change: AuthChange): Facts | string {
   if ('user' in change) return applyToUser(facts, change)
-  if (!('role' in change)) return withMode(facts, 'disabled')
+  if (!('role' in change))
+    return change.op === 'enable' ? enable(facts) : withMode(facts, 'disabled')
   const { role } = change
   const exists = has(facts, `role ${role}`)
   if (change.op === 'add-role')
@@ -73,7 +71,7 @@ export function apply(facts: Facts, change: Change): Facts | string {
   return has(facts, permits) ? edit(facts, [permits]) : 'permission is not granted to the role'
 }
 
-function applyToUser(facts: Facts, change: Extract<Change, { user: string }>): Facts | string {
+function applyToUser(facts: Facts, change: Extract<AuthChange, { user: string }>): Facts | string {
   const user = `user ${change.user}`
   const isAdd = change.op === 'add-user'
   if (has(facts, user) === isAdd) return isAdd ? 'user name already exists' : 'user name not found'

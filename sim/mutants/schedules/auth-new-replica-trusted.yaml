@@ -1,6 +1,6 @@
 schedule: 1
 name: auth-new-replica-trusted
-seed: 1
+seed: 5
 cluster: { joining-nodes: 2, shards: 2 }
 clocks:
   n1: { drift: 400ppm }

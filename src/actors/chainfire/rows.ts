@@ -76,7 +76,7 @@ function leaseKey(keys: GroupKeys, id: bigint): Bytes {
 
 /** The fixed part of a lease row. The owner follows, one byte per character. */
 const LEASE_BYTES = 24
-const META_BYTES = 48
+const META_BYTES = 56
 /** If there has been an import, its state precedes the alarms. Its first byte is no alarm's. */
 const IMPORT_BYTES = 57
 const IMPORT_TAG = 0xff
@@ -144,6 +144,7 @@ export function readMeta(keys: GroupKeys, value: Bytes): KvMeta {
     compactRevision: getUint64(payload, 24) - 1,
     finishedCompactRevision: getUint64(payload, 32) - 1,
     hash: getUint64(payload, 40),
+    authEpoch: getUint64(payload, 48),
     alarms,
     ...(hasImport && { import: readImport(new ByteReader(payload, META_BYTES + 1)) }),
   }
@@ -193,6 +194,7 @@ function putMeta(key: Bytes, meta: KvMeta): StoreOp {
   putUint64(payload, 24, meta.compactRevision + 1)
   putUint64(payload, 32, meta.finishedCompactRevision + 1)
   putUint64(payload, 40, meta.hash)
+  putUint64(payload, 48, meta.authEpoch)
   if (meta.import) writeImport(new ByteWriter(payload, META_BYTES), meta.import)
   for (const { type, member } of meta.alarms) {
     payload[offset] = ALARM_TYPES.indexOf(type)

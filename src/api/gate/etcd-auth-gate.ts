@@ -11,11 +11,13 @@ import type { AuthState, KeyRange, User } from '../../core/chainfire/auth/state.
 import type { ResourceRef } from '../../core/iam/types.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
+import type { TxnRequest } from '../../rpc/proto/etcdserverpb/kv.ts'
 import type { Peer } from '../../rpc/transport.ts'
 import type { Gate, KeyAuthorizer } from '../access/gate.ts'
 import { ANONYMOUS, type RequiredAccess, type Rule } from '../access/rule.ts'
-import type { AuthCache } from '../chainfire/auth/cache.ts'
-import { DENIED, INVALID_TOKEN, NO_USER } from '../chainfire/auth/errors.ts'
+import type { AuthCache, Witness } from '../chainfire/auth/cache.ts'
+import { DENIED, ENABLED_MEANWHILE, INVALID_TOKEN, NO_USER } from '../chainfire/auth/errors.ts'
+import type { AuthMarker } from '../chainfire/auth/marker.ts'
 import type { AuthTokens } from '../chainfire/auth/tokens.ts'
 import { ETCD_ERRORS } from '../chainfire/errors.ts'
 import { MANAGE_AUTH } from '../chainfire/rules.ts'
@@ -56,6 +58,20 @@ const requireRoot: Rule<unknown> = () => ROOT_ONLY
 
 const allowAll: Decide = () => undefined
 
+/** They change nothing, except that they renew leases, for which etcd needs no user either. */
+const READS =
+  /^http\/|^etcdserverpb\.\w+\/(?:Range|Watch|LeaseKeepAlive|Hash|HashKV|Snapshot|Defragment)$|^v3electionpb\.Election\/(?:Leader|Observe)$/
+const CHAINFIRE_SERVICES =
+  /^(?:etcdserverpb\.(?:KV|Lease|Maintenance)|v3\w+\.\w+|plasma\.v1\.Import)\//
+
+interface Policy {
+  readonly rule: Rule<unknown> | typeof ANONYMOUS
+  readonly witness: Witness
+}
+
+const onlyReads = ({ success, failure }: TxnRequest): boolean =>
+  [success, failure].every((ops) => ops.every(({ request }) => request?.$case === 'requestRange'))
+
 const KEY_ACCESS: Readonly<Record<string, KeyAccess>> = {
   'chainfire:kv:read': 'read',
   'chainfire:kv:watch': 'read',
@@ -64,7 +80,8 @@ const KEY_ACCESS: Readonly<Record<string, KeyAccess>> = {
 }
 
 export interface EtcdAuthGateDeps {
-  readonly cache: Pick<AuthCache, 'current' | 'latest'>
+  readonly cache: Pick<AuthCache, 'current' | 'latest' | 'epoch'>
+  readonly marker: AuthMarker
   readonly tokens: AuthTokens
   readonly baseGate: Gate
   readonly namesUser: (certificate: X509Certificate) => boolean
@@ -78,7 +95,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   #streamsTable: AccessTable | undefined
   readonly #commonNames = new WeakMap<X509Certificate, string>()
   /** Avoids building a name for every request. */
-  readonly #rules = new WeakMap<InterceptedCall['method'], Rule<unknown> | typeof ANONYMOUS>()
+  readonly #policies = new WeakMap<InterceptedCall['method'], Policy>()
 
   constructor(deps: EtcdAuthGateDeps) {
     this.#deps = deps
@@ -108,39 +125,64 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   }
 
   #admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
-    const rule = this.#ruleOf(call.method)
+    const { rule, witness } = this.#policyOf(call.method)
     const isRemote = this.#deps.isRemote(call.peer)
     if (rule === ANONYMOUS)
       return isRemote && OTHER_SERVICES.test(call.method.service) ? LOCAL_SERVICE : undefined
-    const table = this.#deps.cache.current()
+    const isRead =
+      witness === 'replica' || (call.method.name === 'Txn' && onlyReads(request as TxnRequest))
+    // An outdated replica would turn a remote caller away for good.
+    const table = this.#deps.cache.current(isRemote ? 'system' : isRead ? 'replica' : witness)
     if (table instanceof Promise)
-      return table.then((confirmed) => this.#admitBy(confirmed, call, rule(request)))
-    const needsDecision = table.isEnabled || isRemote || isStream(call)
-    return needsDecision ? this.#admitBy(table, call, rule(request)) : undefined
+      return table.then((confirmed) => this.#admitBy(confirmed, call, rule(request), isRead))
+    if (table.isEnabled || isRemote || isStream(call))
+      return this.#admitBy(table, call, rule(request), isRead)
+    if (isRead) this.#guard(call, table)
+    return undefined
   }
 
-  #ruleOf(method: InterceptedCall['method']): Rule<unknown> | typeof ANONYMOUS {
-    let rule = this.#rules.get(method)
-    if (rule === undefined) {
-      rule = ETCD_RULES.get(`${method.service}/${method.name}`) ?? requireRoot
-      this.#rules.set(method, rule)
+  #policyOf(method: InterceptedCall['method']): Policy {
+    let policy = this.#policies.get(method)
+    if (policy === undefined) {
+      const name = `${method.service}/${method.name}`
+      const group = CHAINFIRE_SERVICES.test(name) ? 'chainfire' : 'system'
+      const witness = READS.test(name) ? 'replica' : group
+      policy = { rule: ETCD_RULES.get(name) ?? requireRoot, witness }
+      this.#policies.set(method, policy)
     }
-    return rule
+    return policy
   }
 
   #admitBy(
     table: AccessTable | undefined,
     call: InterceptedCall,
     required: readonly RequiredAccess[],
+    isRead: boolean,
   ): Rejection {
-    return this.#streams.onDecision(call, required, this.#decide(table, call, required))
+    const rejection = this.#decide(table, call, required)
+    // Only a recheck, which covers the stream's earlier messages, replaces its guard.
+    if (rejection === undefined && isRead && !call.checkResponse) this.#guard(call, table)
+    return this.#streams.onDecision(call, required, rejection)
+  }
+
+  /** Keeps the data after the next marker from a call that was admitted without authentication. */
+  #guard(call: InterceptedCall, table: AccessTable | undefined): void {
+    const { cache, marker } = this.#deps
+    // The cache may have moved on while the call waited for `table`.
+    const epoch = table === cache.latest ? cache.epoch : (table?.state.epoch ?? 0)
+    call.checkResponse = () =>
+      table?.isEnabled || marker.epoch <= epoch ? undefined : ENABLED_MEANWHILE
   }
 
   async #recheckStreams(): Promise<void> {
-    const table = await this.#deps.cache.current()
+    const table = await this.#deps.cache.current('replica')
     if (table !== undefined && table === this.#streamsTable) return
     this.#streamsTable = table
-    this.#streams.recheck((call) => this.#deciderFor(table, call))
+    this.#streams.recheck((call) => {
+      const decide = this.#deciderFor(table, call)
+      if (call.checkResponse && !(decide instanceof Status)) this.#guard(call, table)
+      return decide
+    })
   }
 
   #decide(

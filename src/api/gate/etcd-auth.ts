@@ -8,17 +8,16 @@ import { MembershipDefinition } from '../../rpc/proto/plasma/v1/membership.ts'
 import type { Peer } from '../../rpc/transport.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import type { Gate } from '../access/gate.ts'
-import { AuthCache } from '../chainfire/auth/cache.ts'
+import { AuthCache, type AuthCacheOptions } from '../chainfire/auth/cache.ts'
 import type { PasswordHasher } from '../chainfire/auth/hasher.ts'
 import { Passwords } from '../chainfire/auth/passwords.ts'
 import type { AuthServiceDeps } from '../chainfire/auth/service.ts'
 import { AuthStore } from '../chainfire/auth/store.ts'
 import { AuthTokens } from '../chainfire/auth/tokens.ts'
-import type { RecordStoreOptions } from '../iam/state/record-store.ts'
 import { certificatePrincipal } from '../iam/tokens/authenticator.ts'
 import { EtcdAuthGate } from './etcd-auth-gate.ts'
 
-export interface EtcdAuthOptions extends RecordStoreOptions {
+export interface EtcdAuthOptions extends AuthCacheOptions {
   /** The cluster secrets, current one first. */
   readonly secrets: readonly string[]
   readonly hasher: Pick<PasswordHasher, 'hash'>

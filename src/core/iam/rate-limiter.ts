@@ -32,12 +32,6 @@ export class RateLimiter {
     const [oldest] = this.#until.keys()
     this.#until.delete(oldest as string)
   }
-
-  /** Takes back one `add`. */
-  refund(key: string, { intervalMs }: RateLimit): void {
-    const untilMs = this.#until.get(key)
-    if (untilMs !== undefined) this.#until.set(key, untilMs - intervalMs)
-  }
 }
 
 export const ACCOUNT_LIMIT: RateLimit = { burst: 10, intervalMs: 6_000 }

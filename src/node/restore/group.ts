@@ -51,6 +51,7 @@ export class RestoredGroup {
       finishedCompactRevision: revision,
       hash: 0,
       alarms: [],
+      authEpoch: 0,
     }
     return [kvOp(this.#keys, { row: 'meta', meta }), ...soleVoterOps(this.#group, node, BASE)]
   }

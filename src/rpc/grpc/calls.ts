@@ -144,6 +144,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
   readonly peer: Peer
   readonly method: Method
   caller: unknown
+  checkResponse: InterceptedCall['checkResponse']
   requestBytes = 0
   releasesRequest = false
   trace: CallTrace | undefined
@@ -172,6 +173,10 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     this.#handler = handler
     this.#stream = stream
     if (timeoutMs !== undefined) this.#deadline = context.deadlines.set(this, timeoutMs)
+  }
+
+  get isClosed(): boolean {
+    return this.#done
   }
 
   data(chunk: Bytes): void {
@@ -268,8 +273,9 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
 
   #respond(result: unknown): void {
     if (this.#done) return
-    if (result instanceof Status) {
-      this.#fail(result)
+    const status = result instanceof Status ? result : this.checkResponse?.()
+    if (status !== undefined) {
+      this.#fail(status)
       return
     }
     let frame: Frame
@@ -339,6 +345,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   readonly peer: Peer
   readonly method: Method
   caller: unknown
+  checkResponse: InterceptedCall['checkResponse']
   granted = NOTHING
   readonly retained = new Set<Retained>()
   readonly #context: CallContext
@@ -456,6 +463,13 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
 
   sendFrame(frame: Frame): boolean {
     if (this.#done) return true
+    const rejection = this.checkResponse?.()
+    if (rejection !== undefined) {
+      this.finish(rejection)
+      // The handler is in the middle of sending.
+      queueMicrotask(() => this.#notify((listener) => listener.aborted()))
+      return true
+    }
     if (!this.#headersSent) this.#sendHeaders()
     this.#context.meter.count(this.#sentMetric)
     const writable = sendData(this.#stream, frame)

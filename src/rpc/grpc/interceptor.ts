@@ -31,6 +31,8 @@ export interface InterceptedCall {
   readonly peer: Peer
   /** The authenticated identity, set by the interceptor for the handler. */
   caller: unknown
+  /** Set by the interceptor. Runs before each response message; a status ends the call instead. */
+  checkResponse?: (() => Rejection) | undefined
 }
 
 /** A streaming call, which an interceptor may reauthorize and abort for as long as it is open. */

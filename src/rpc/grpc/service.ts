@@ -58,6 +58,8 @@ export interface Call {
   readonly peer: Peer
   /** Set by the `MessageInterceptor`. */
   readonly caller: unknown
+  /** The client has canceled the call, or its deadline has passed. */
+  readonly isClosed: boolean
   /** The encoded size of the request message. */
   readonly requestBytes: number
   /**

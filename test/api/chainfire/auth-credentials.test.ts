@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { hash, randomBytes } from 'node:crypto'
-import { describe, it } from 'node:test'
+import { describe, it, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import { createHashLock, PasswordHasher } from '../../../src/api/chainfire/auth/hasher.ts'
+import { MAX_WAITING_LOGINS, USER_LIMIT } from '../../../src/api/chainfire/auth/login-queue.ts'
 import { Passwords } from '../../../src/api/chainfire/auth/passwords.ts'
 import { AuthTokens, TOKEN_TTL_MS } from '../../../src/api/chainfire/auth/tokens.ts'
 import { ETCD_ERRORS } from '../../../src/api/chainfire/errors.ts'
@@ -20,7 +21,7 @@ function manualClock() {
 }
 
 describe('a login', () => {
-  function setUp() {
+  function setUp(t: TestContext) {
     const clock = manualClock()
     const hasher = {
       hashes: 0,
@@ -30,52 +31,86 @@ describe('a login', () => {
       },
     }
     const passwords = new Passwords(hasher, clock, randomBytes)
-    const logIn = (name: string, password: string, address = '10.0.0.1') =>
-      passwords.verify({ address, name, password }, name.startsWith('ada') ? STORED : undefined)
-    return { clock, hasher, logIn }
+    const logIn = (name: string, password: string, peer = connect(), isAbandoned = () => false) =>
+      passwords.verify(
+        { peer, name, password, isAbandoned },
+        name.startsWith('ada') ? STORED : undefined,
+      )
+    /** Guesses until the test ends. */
+    const guess = (count: number, nameOf: (i: number) => string, peer = connect()) =>
+      times(count, (i) => logIn(nameOf(i), `guess ${i}`, peer, () => t.signal.aborted))
+    return { clock, hasher, logIn, guess }
   }
+  const connect = (address = '10.0.0.1') => ({ address, certificate: undefined })
+  const times = <T>(length: number, make: (i: number) => T) =>
+    Array.from({ length }, (_, i) => make(i))
+  /** Nothing else can happen before the clock advances. */
+  const isWaiting = (login: Promise<unknown>) => Promise.race([login, setTimeout(60, 'waiting')])
 
-  it('of an unknown user costs the same hashes, and has the same limit, as a wrong password', async () => {
+  it('of an unknown user costs the same hashes, and has the same pace, as a wrong password', async (t) => {
     for (const name of ['ada', 'nobody']) {
-      const { hasher, logIn } = setUp()
-      for (let i = 0; i < 10; i++) assert.equal(await logIn(name, 'wrong'), authFailed)
-      assert.equal(await logIn(name, 'wrong'), tooManyRequests)
-      assert.equal(hasher.hashes, 10)
+      const { clock, hasher, guess } = setUp(t)
+      const guesses = guess(50, () => name)
+      assert.equal(await guesses[9], authFailed)
+      assert.equal(await isWaiting(guesses[10]!), 'waiting')
+      clock.nowMs += USER_LIMIT.intervalMs
+      assert.equal(await guesses[10], authFailed)
+      assert.equal(await isWaiting(guesses[11]!), 'waiting')
+      assert.equal(hasher.hashes, 11)
     }
   })
 
-  it('is limited only at the address of the failures, and only for a time', async () => {
-    const { clock, logIn } = setUp()
-    assert.equal(await logIn('ada', 'right'), undefined)
-    for (let i = 0; i < 10; i++) await logIn('ada', `guess ${i}`)
-    assert.equal(await logIn('ada', 'right'), tooManyRequests)
-    assert.equal(await logIn('ada', 'right', '10.0.0.2'), undefined)
-    clock.nowMs += 6000
-    assert.equal(await logIn('ada', 'right'), undefined)
+  it('waits for one turn behind the guesses of its address, even if its password is known', async (t) => {
+    for (const nameOf of [() => 'ada', (i: number) => `user ${i}`]) {
+      const { clock, logIn, guess } = setUp(t)
+      assert.equal(await logIn('ada', 'right'), undefined)
+      assert.equal(await isWaiting(guess(200, nameOf)[100]!), 'waiting')
+      const logins = times(20, () => logIn('ada', 'right'))
+      assert.equal(await isWaiting(logins[0]!), 'waiting')
+      assert.equal(await logIn('ada', 'right', connect('10.0.0.2')), undefined)
+      clock.nowMs += USER_LIMIT.intervalMs
+      for (const login of logins) assert.equal(await login, undefined)
+    }
   })
 
-  it('counts while its hash is computed, and no longer once it has succeeded', async () => {
-    const { hasher, logIn } = setUp()
-    await Promise.all(Array.from({ length: 50 }, (_, i) => logIn('ada', `guess ${i}`)))
-    assert.equal(hasher.hashes, 10)
-    await Promise.all(Array.from({ length: 200 }, (_, i) => logIn(`user ${i}`, 'guess')))
-    assert.equal(hasher.hashes, 100)
-    for (let i = 0; i < 200; i++)
-      assert.equal(await logIn(`ada ${i}`, 'right', '10.0.0.2'), undefined)
-    for (let i = 0; i < 9; i++) await logIn('ada 0', `guess ${i}`, '10.0.0.2')
-    assert.equal(await logIn('ada 0', 'right', '10.0.0.2'), undefined)
+  it('does not wait for processes that repeat old passwords', async (t) => {
+    const { hasher, logIn } = setUp(t)
+    for (let round = 0; round < 3; round++) {
+      const stale = times(3000, (i) => logIn(i % 2 ? 'ada' : 'deleted', `old ${i % 18}`))
+      assert.equal(await logIn('ada', 'right'), undefined)
+      for (const login of stale) assert.equal(await login, authFailed)
+    }
+    assert.equal(hasher.hashes, 19)
   })
 
-  it('that succeeded before needs no hash, even from an address at its limit', async () => {
-    const { hasher, logIn } = setUp()
-    await Promise.all([logIn('ada', 'right'), logIn('ada', 'right')])
-    for (let i = 0; i < 100; i++) await logIn(`user ${i}`, 'guess')
-    assert.equal(await logIn('ada 2', 'right'), tooManyRequests)
-    assert.equal(await logIn('ada', 'right'), undefined)
-    assert.equal(hasher.hashes, 101)
-    // Guesses that are compared only with the remembered password count too.
-    for (let i = 0; i < 10; i++) await logIn('ada', `guess ${i}`)
-    assert.equal(await logIn('ada', 'right'), tooManyRequests)
+  it('succeeds for a whole fleet at once', async (t) => {
+    const { hasher, logIn } = setUp(t)
+    for (const login of times(2000, (i) => logIn(`ada ${i % 500}`, 'right')))
+      assert.equal(await login, undefined)
+    assert.equal(hasher.hashes, 500)
+  })
+
+  it('displaces a guess from a full queue, and leaves it unchecked when it is abandoned', async (t) => {
+    const { clock, hasher, logIn, guess } = setUp(t)
+    await Promise.all(guess(10, () => 'ada'))
+    let isAbandoned = false
+    const peer = connect()
+    const flood = times(MAX_WAITING_LOGINS + 1, (i) =>
+      logIn('ada', `${i}`, peer, () => isAbandoned),
+    )
+    assert.equal(await flood.at(-1), tooManyRequests)
+    assert.equal(
+      await logIn('ada', 'right', peer),
+      tooManyRequests,
+      'the same answer as for a guess',
+    )
+    assert.equal(await logIn('ada', 'right', connect('10.0.0.2')), undefined)
+    const login = logIn('ada', 'right')
+    isAbandoned = true
+    await Promise.all(flood)
+    clock.nowMs += USER_LIMIT.intervalMs
+    assert.equal(await login, undefined)
+    assert.equal(hasher.hashes, 11)
   })
 })
 

@@ -2,14 +2,22 @@
 
 import assert from 'node:assert/strict'
 import type { X509Certificate } from 'node:crypto'
-import { describe, it } from 'node:test'
-import { DENIED, NO_USER } from '../../../src/api/chainfire/auth/errors.ts'
-import type { RequestedChange } from '../../../src/api/chainfire/auth/store.ts'
+import { describe, it, mock } from 'node:test'
+import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { putOf, writeOf } from '../../../src/actors/chainfire/system/requests.ts'
+import { DENIED, ENABLED_MEANWHILE, NO_USER } from '../../../src/api/chainfire/auth/errors.ts'
+import { rowsOf } from '../../../src/api/chainfire/auth/records.ts'
 import { ETCD_ERRORS } from '../../../src/api/chainfire/errors.ts'
 import type { EtcdAuth } from '../../../src/api/gate/etcd-auth.ts'
 import { RULES } from '../../../src/api/gate/rules.ts'
+import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { nodeName } from '../../../src/base/ids.ts'
+import type { AuthChange } from '../../../src/core/chainfire/auth/changes.ts'
+import { INITIAL_STATE } from '../../../src/core/chainfire/auth/state.ts'
+import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
+import { askAsync } from '../../../src/runtime/index.ts'
 import { encode, METHODS } from '../../fuzz/messages.ts'
 import { etcdAuthOf } from '../../support/client-server.ts'
 import { InlineCluster } from '../../support/inline-cluster.ts'
@@ -18,6 +26,10 @@ const [N1, N2, N3] = [nodeName('n1'), nodeName('n2'), nodeName('n3')]
 const password = { salt: Uint8Array.of(1), hash: EMPTY }
 const anyone = () => undefined
 const RANGE = 'etcdserverpb.KV/Range'
+const DELETE = 'etcdserverpb.KV/DeleteRange'
+const ENABLE = { op: 'enable' } as const
+const ANONYMOUS_METHODS =
+  /^(flaredb|iam|grpc)\.|\.Actors\/|\/(Authenticate|MemberList|ListMembers|CheckRemoval|Status)$/
 const KEY = { key: Uint8Array.of(97), rangeEnd: EMPTY }
 
 function callOf(path: string, token?: string) {
@@ -30,7 +42,7 @@ async function setUp() {
   const cluster = new InlineCluster({ nodes: 3 })
   await cluster.leader()
   const auth = etcdAuthOf(cluster, N1)
-  const changes: readonly RequestedChange[] = [
+  const changes: readonly AuthChange[] = [
     { op: 'add-user', user: 'root', password },
     { op: 'add-user', user: 'ada', password },
     { op: 'grant-role', user: 'root', role: 'root' },
@@ -50,7 +62,7 @@ async function setUp() {
 }
 
 describe("while etcd's authentication is disabled", () => {
-  it('a node without a quorum admits requests, also after a restart', async () => {
+  it('a node without a quorum admits reads, also after a restart', async () => {
     const { cluster, admit } = await setUp()
     for (const node of [N1, N2, N3]) cluster.crash(node)
     cluster.start(N3)
@@ -59,29 +71,72 @@ describe("while etcd's authentication is disabled", () => {
     assert.equal(auth.gate.admit(callOf(RANGE), KEY), undefined, 'the next request does not wait')
   })
 
-  it('enabling fails, and changes nothing, if a member is down', async () => {
-    const { cluster, auth } = await setUp()
+  it("a write needs only Chainfire's quorum", async () => {
+    const { cluster, auth, admit } = await setUp()
+    const reads = mock.method(RecordStore.prototype, 'read')
+    assert.equal(await admit(auth, DELETE, KEY), undefined)
+    assert.equal(reads.mock.callCount(), 0)
+    reads.mock.restore()
+    for (const node of [N2, N3]) cluster.crash(node)
+    assert.equal(await admit(etcdAuthOf(cluster, N1), DELETE, KEY), ETCD_ERRORS.noLeader)
+  })
+})
+
+describe('a node that missed AuthEnable', () => {
+  it('admits only reads, and withholds their responses once it has later data', async () => {
+    const { cluster, auth, admit } = await setUp()
     cluster.crash(N3)
-    const rejection = await cluster.resolve(auth.store.enable(anyone))
-    assert.match(rejection?.message ?? '', /member n3 did not confirm/)
-    assert.partialDeepStrictEqual(await cluster.resolve(auth.store.read()), { mode: 'disabled' })
+    assert.equal(await cluster.resolve(auth.store.change(ENABLE, anyone)), undefined)
+    assert.equal(await admit(etcdAuthOf(cluster, N2), RANGE, KEY), NO_USER)
+    for (const node of [N1, N2]) cluster.crash(node)
+    cluster.start(N3)
+    const late = etcdAuthOf(cluster, N3)
+    const admitted: InterceptedCall[] = []
+    const decide = async (path: string, request: unknown) => {
+      const call = callOf(path)
+      if ((await late.gate.admit(call, request)) === undefined) admitted.push(call)
+    }
+    const put = { request: { $case: 'requestPut', value: { ...KEY, lease: 0n } } }
+    const decisions = [decide('etcdserverpb.KV/Txn', { compare: [], success: [], failure: [put] })]
+    for (const path of METHODS.keys())
+      if (!ANONYMOUS_METHODS.test(path)) decisions.push(decide(path, await emptyRequestOf(path)))
+    await cluster.resolve(Promise.all(decisions))
+    assert.equal(
+      admitted
+        .map(({ method }) => method.name)
+        .sort()
+        .join(),
+      'Defragment,Hash,HashKV,Leader,LeaseKeepAlive,Observe,Range,Snapshot,Txn,Watch',
+    )
+    for (const call of admitted) assert.equal(call.checkResponse?.(), undefined)
+
+    cluster.start(N1)
+    await cluster.leader()
+    assert.equal(await admit(late, DELETE, KEY), NO_USER)
+    await cluster.resolve(cluster.router(N3).alarms())
+    for (const call of admitted) assert.equal(call.checkResponse?.(), ENABLED_MEANWHILE)
   })
 
-  it('enabling fails while a node that the system group has removed is still leaving', async () => {
-    const { cluster } = await setUp()
-    const roster = cluster.roster(N1)!
-    const leaving = { ...roster.members[0]!, name: nodeName('n4'), state: 'leaving' } as const
-    const members = [...roster.members, leaving]
-    const { store } = etcdAuthOf(cluster, N1, { roster: () => ({ ...roster, members }) })
-    const rejection = await cluster.resolve(store.enable(anyone))
-    assert.match(rejection?.message ?? '', /member n4 did not confirm/)
+  it('gets the marker although the call was interrupted before it', async () => {
+    const { cluster, auth, admit } = await setUp()
+    const rows = rowsOf({ ...INITIAL_STATE, mode: 'enabled', epoch: 1 })
+    const write = writeOf(
+      [],
+      rows.map(({ key, value }) => putOf(key, value)),
+    )
+    await cluster.resolve(
+      askAsync(cluster.node(N1).external(1), groupActor.ref(N1, SYSTEM), write, 5000),
+    )
+    assert.equal(await admit(auth, RANGE, KEY), NO_USER)
+    await cluster.resolve(cluster.router(N1).write({ op: 'hash-check' }))
+    assert.equal(cluster.authMarkers.get(N1)?.epoch, 1)
   })
 })
 
 describe("while etcd's authentication is enabled", () => {
   it("the callers of a grpc-gateway proxy do not get its certificate's user", async () => {
     const { cluster, auth } = await setUp()
-    assert.equal(await cluster.resolve(auth.store.enable(anyone)), undefined)
+    assert.equal(await cluster.resolve(auth.store.change(ENABLE, anyone)), undefined)
     const certificate = { toLegacyObject: () => ({ subject: { CN: 'root' } }) } as X509Certificate
     const admit = (fields: Record<string, string>) => {
       const call = { ...callOf(RANGE), fields, peer: { address: '', certificate } }
@@ -93,7 +148,7 @@ describe("while etcd's authentication is enabled", () => {
 
   it('a node that restarts without a quorum admits nothing', async () => {
     const { cluster, auth, admit } = await setUp()
-    assert.equal(await cluster.resolve(auth.store.enable(anyone)), undefined)
+    assert.equal(await cluster.resolve(auth.store.change(ENABLE, anyone)), undefined)
     for (const node of [N1, N2, N3]) cluster.crash(node)
     cluster.start(N3)
     assert.equal(await admit(etcdAuthOf(cluster, N3), RANGE, KEY), ETCD_ERRORS.noLeader)
@@ -101,7 +156,7 @@ describe("while etcd's authentication is enabled", () => {
 
   it('a change that was admitted earlier needs root when it commits', async () => {
     const { cluster, auth } = await setUp()
-    await cluster.resolve(auth.store.enable(anyone))
+    await cluster.resolve(auth.store.change(ENABLE, anyone))
     const call = callOf('etcdserverpb.Auth/AuthDisable')
     const late = auth.store.change({ op: 'disable' }, (state) =>
       auth.gate.requireRootIn(state, call),
@@ -111,19 +166,20 @@ describe("while etcd's authentication is enabled", () => {
 
   it('every RPC needs root, unless it is listed here', async () => {
     const { cluster, auth, admit } = await setUp()
-    await cluster.resolve(auth.store.enable(anyone))
+    await cluster.resolve(auth.store.change(ENABLE, anyone))
     await admit(auth, RANGE, KEY)
     const table = auth.cache.latest
     const [ada, root] = ['ada', 'root'].map((name) => auth.tokens.issue(table, table.user(name)!))
-    const open =
-      /^(flaredb|iam|grpc)\.|\.Actors\/|\/(Authenticate|MemberList|ListMembers|CheckRemoval|Status)$/
     const forUsers = /\.(KV\/(?!Compact)|Watch\/|Lease\/|Lock\/|Election\/|Maintenance\/Alarm)/
     for (const path of [...METHODS.keys(), 'plasma.v1.Future/Method']) {
-      const request = RULES.has(path) && !open.test(path) ? await emptyRequestOf(path) : {}
+      const request =
+        RULES.has(path) && !ANONYMOUS_METHODS.test(path) ? await emptyRequestOf(path) : {}
       const results = [undefined, ada, root].map((token) =>
         auth.gate.admit(callOf(path, token), request),
       )
-      const expected = open.test(path) ? [] : [NO_USER, forUsers.test(path) ? undefined : DENIED]
+      const expected = ANONYMOUS_METHODS.test(path)
+        ? []
+        : [NO_USER, forUsers.test(path) ? undefined : DENIED]
       assert.deepEqual(results, [expected[0], expected[1], undefined], path)
     }
   })
@@ -148,7 +204,7 @@ it("another machine gets only what etcd's users protect, and only while they do"
     all.filter((path) => harmless.test(path)),
   )
 
-  await cluster.resolve(local.store.enable(anyone))
+  await cluster.resolve(local.store.change(ENABLE, anyone))
   await admit(remote, RANGE, KEY)
   const table = remote.cache.latest
   const root = remote.tokens.issue(table, table.user('root')!)

@@ -3,8 +3,10 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { status } from '@grpc/grpc-js'
-import type { RequestedChange } from '../../../src/api/chainfire/auth/store.ts'
+import { putOf as putOp } from '../../../src/actors/chainfire/system/requests.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
+import type { AuthChange } from '../../../src/core/chainfire/auth/changes.ts'
+import type { Command } from '../../../src/core/chainfire/kv/types.ts'
 import { WatchCreateRequest, WatchDefinition } from '../../../src/rpc/proto/etcdserverpb/watch.ts'
 import { etcdAuthOf, openServerOn } from '../../support/client-server.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
@@ -28,12 +30,12 @@ it('streams through changes of users and the loss of the quorum', {
     await server.close()
     await time.stop()
   })
-  async function change(...changes: readonly RequestedChange[]): Promise<void> {
+  async function change(...changes: readonly AuthChange[]): Promise<void> {
     for (const each of changes)
       assert.equal(await auth.store.change(each, () => undefined), undefined)
   }
   async function login(name: string) {
-    const table = (await auth.cache.current())!
+    const table = (await auth.cache.current('system'))!
     return { token: auth.tokens.issue(table, table.user(name)!) }
   }
   async function watch(fields: Record<string, string>, ...keys: readonly string[]) {
@@ -62,7 +64,16 @@ it('streams through changes of users and the loss of the quorum', {
       permission: { type: 'read', key, rangeEnd: '' },
     })
   const anonymous = assert.rejects((await watch({}, 'kept'))(), resumable('user name is empty'))
-  assert.equal(await auth.store.enable(() => undefined), undefined)
+  const withheld = assert.rejects(
+    (await watch({}, 'secret'))(),
+    resumable('authentication was enabled during this call; try again'),
+  )
+  // Like a node that has caught up on Chainfire first.
+  const marker = { op: 'auth-marker', epoch: 1 } as const
+  await cluster.router(node).write(marker)
+  await cluster.router(node).write(putOp('secret', EMPTY) as Command)
+  await withheld
+  await change({ op: 'enable' })
   await anonymous
 
   const root = await login('root')

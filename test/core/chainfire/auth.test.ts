@@ -1,4 +1,4 @@
-/** The limits of etcd's users and roles, and the steps of enabling. `sim/etcd-auth` checks the rest. */
+/** The limits of etcd's users and roles. `sim/etcd-auth` checks the rest. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
@@ -52,15 +52,4 @@ it('bounds names, keys and the total size, and a full state can still shrink', (
   assert.ok(sizeOf(full) <= MAX_STATE_BYTES)
   assert.equal(applyAuthChange(full, permit('x'.repeat(4096))), 'too-many')
   assert.ok(sizeOf(after(full, { op: 'delete-role', role: 'r' })) < 100)
-})
-
-it('an attempt to enable cannot finish or cancel a later one, and needs root until the end', () => {
-  const begin = { op: 'begin-enable' } as const
-  const second = after(WITH_ROOT, begin, { op: 'disable' }, begin)
-  assert.equal(applyAuthChange(second, { op: 'finish-enable', epoch: 1 }), 'enable-interrupted')
-  assert.equal(applyAuthChange(second, { op: 'cancel-enable', epoch: 1 }), second)
-  const finish = { op: 'finish-enable', epoch: 2 } as const
-  assert.equal(after(second, finish, { op: 'cancel-enable', epoch: 2 }).mode, 'enabled')
-  const rootless = after(second, { op: 'delete-user', user: 'root' })
-  assert.equal(applyAuthChange(rootless, finish), 'root-user-missing')
 })

@@ -76,6 +76,7 @@ const applied: KvMeta = {
   compactRevision: 4,
   finishedCompactRevision: 5,
   hash: 7,
+  authEpoch: 6,
   alarms: [
     { type: 'NOSPACE', member: 8n },
     { type: 'CORRUPT', member: 9n },

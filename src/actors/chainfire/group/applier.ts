@@ -136,6 +136,7 @@ export class Applier {
       reads.onCommandApplied()
       if (command.op === 'hash-check') corruptionCheck.onApplied(entry.index)
       else if (command.op === 'alarm') this.#logAlarm(command, result)
+      else if (command.op === 'auth-marker') this.#replica.publishAuthEpoch()
     }
     for (const write of leaseWrites) this.#unwritten.push(write)
     kv.finishEntry(entry)

@@ -280,6 +280,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     replica.keys = keys
     replica.kv = kv
     replica.revisions = revisions
+    replica.publishAuthEpoch()
     resume()
     this.#notifier.sendState()
     this.#compactor.schedule()

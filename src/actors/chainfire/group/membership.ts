@@ -9,7 +9,6 @@ import type { NodeName, PeerId } from '../../../base/ids.ts'
 import { isMember, membersOf } from '../../../core/raft/configuration.ts'
 import type { RaftMessage } from '../../../core/raft/types.ts'
 import type { MemberAnnouncement } from '../command.ts'
-import { refused } from '../schemas.ts'
 import { stopAfterDiskLoss } from './bootstrap.ts'
 import { type GroupHandlers, groupActor } from './protocol.ts'
 import type { Replica } from './replica.ts'
@@ -28,7 +27,7 @@ export class Membership {
   }
 
   readonly handlers: GroupHandlers<
-    'raft' | 'incarnation-rejected' | 'knows-peer' | 'find-peer' | 'applied-state' | 'durable-state'
+    'raft' | 'incarnation-rejected' | 'knows-peer' | 'find-peer' | 'applied-state'
   > = {
     raft: ({ message, incarnation }, from) => this.#onRaftMessage(message, from.node, incarnation),
     'incarnation-rejected': ({ peer, incarnation }, from) => {
@@ -46,14 +45,6 @@ export class Membership {
     },
     'applied-state': (_, caller) =>
       caller.replyNow({ isMember: this.#appliedMembers()?.includes(this.#replica.self) === true }),
-    'durable-state': (_, caller) => {
-      const { context, directory, kv } = this.#replica
-      const peers = this.#appliedMembers()
-      if (peers === undefined) return caller.rejectNow(refused('no-leader'))
-      const members = peers.flatMap((peer) => directory.nodeOf(peer) ?? [])
-      const { revision } = kv
-      context.whenAllDurable(() => caller.replyNow({ revision, members }))
-    },
   }
 
   /** Undefined while a snapshot replaces the applied state. */

@@ -202,11 +202,6 @@ export const kvProtocol = {
   ),
   /** Whether this member has applied the entry that added it to the group. Needs no quorum. */
   'applied-state': request({}, { reply: struct({ isMember: bool }), error: kvFailure }),
-  /** A revision that this member keeps across a crash, and the group's members at that point. */
-  'durable-state': request(
-    {},
-    { reply: struct({ revision: count, members: list(node, MAX_MEMBERS) }), error: kvFailure },
-  ),
   /** The active alarms. Linearizable. */
   alarms: request({}, { reply: struct({ header, alarms }), error: kvFailure }),
   /** Hashes this member's versions up to `revision`, or all of them if it is 0. */

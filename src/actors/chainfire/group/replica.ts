@@ -61,6 +61,8 @@ export class Replica implements Peers<SnapshotHeader> {
   readonly raftPeer: RaftPeer<SnapshotHeader>
   /** The cached roster. It may be stale. */
   readonly roster: () => Roster | undefined
+  /** Call it when `kv.authEpoch` may have grown, before any later data can be read. */
+  readonly publishAuthEpoch: () => void
   readonly connectivity = new Connectivity()
   /** A snapshot replaces this, `keys` and `revisions`. */
   kv: KvMachine
@@ -77,7 +79,9 @@ export class Replica implements Peers<SnapshotHeader> {
     this.options = options
     this.directory = directory
     this.roster = () => nodeDeps.roster()
+    this.publishAuthEpoch = () => nodeDeps.authMarker?.raise(this.kv.authEpoch)
     this.kv = store.kv
+    this.publishAuthEpoch()
     this.revisions = store.revisions
     this.raftPeer = new RaftPeer({
       context,

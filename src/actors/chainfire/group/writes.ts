@@ -278,10 +278,10 @@ function splitBySize(writes: readonly PendingWrite[]): readonly PendingWrite[][]
   return batches
 }
 
-/** A fenced member still changes alarms, and expires leases for as long as it leads. */
+/** A fenced member still changes alarms, enables authentication, and expires leases for as long as it leads. */
 function passesFence(command: Command): boolean {
   if (command.op === 'lease-revoke') return command.term !== 0
-  return command.op === 'alarm' || command.op === 'lease-checkpoint'
+  return ['alarm', 'auth-marker', 'lease-checkpoint'].includes(command.op)
 }
 
 /** The limit as a multiple of the quota, while a physical compaction is about to free space. */

@@ -22,6 +22,11 @@ export const MAX_PASSWORD_LENGTH = 1024
 export const NO_USER = invalid('user name is empty')
 export const INVALID_TOKEN = etcd(Code.UNAUTHENTICATED, 'invalid auth token')
 export const DENIED = etcd(Code.PERMISSION_DENIED, 'permission denied')
+/** Clients retry it, and the next attempt is decided by the users and roles. */
+export const ENABLED_MEANWHILE = etcd(
+  Code.UNAVAILABLE,
+  'authentication was enabled during this call; try again',
+)
 export const NO_PERMISSION = invalid('permission not given')
 export const UNKNOWN_PERMISSION = invalid('unknown permission type')
 export const LONG_PASSWORD = invalid(`a password has at most ${MAX_PASSWORD_LENGTH} characters`)
@@ -33,10 +38,6 @@ export const MANAGED_BY_IAM = failed(
 export const AUTH_ERRORS: Readonly<Record<AuthError, Status>> = {
   'root-user-missing': failed('root user does not exist'),
   'root-role-missing': failed('root user does not have root role'),
-  'enable-interrupted': etcd(
-    Code.ABORTED,
-    'authentication was disabled while it was being enabled',
-  ),
   'user-empty': NO_USER,
   'user-exists': failed('user name already exists'),
   'user-not-found': failed('user name not found'),
@@ -54,11 +55,6 @@ export const AUTH_ERRORS: Readonly<Record<AuthError, Status>> = {
       `and ${MAX_STATE_BYTES / 1024} KiB for all of them with their permissions; delete some first`,
   ),
 }
-
-export const memberUnreachable = (node: string): Status =>
-  failed(
-    `authentication was not enabled, because member ${node} did not confirm it; start or remove that member, and try again`,
-  )
 
 /** For a failed read or write of the system group. */
 export const statusOfProblem = ({ reason }: Problem): Status =>

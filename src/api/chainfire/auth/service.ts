@@ -2,7 +2,7 @@
 
 import { keyBytes, keyText } from '../../../base/bytes.ts'
 import type { Meter } from '../../../base/ports.ts'
-import { findByName } from '../../../core/chainfire/auth/changes.ts'
+import { type AuthChange, findByName } from '../../../core/chainfire/auth/changes.ts'
 import type { AuthState, PasswordHash, Permission } from '../../../core/chainfire/auth/state.ts'
 import type { Problem } from '../../../core/iam/outcome.ts'
 import type { InterceptedCall, Rejection } from '../../../rpc/grpc/interceptor.ts'
@@ -22,7 +22,7 @@ import {
   UNKNOWN_PERMISSION,
 } from './errors.ts'
 import type { Passwords } from './passwords.ts'
-import type { AuthStore, RequestedChange } from './store.ts'
+import type { AuthStore } from './store.ts'
 import type { AuthTokens } from './tokens.ts'
 
 const FAILURES = 'plasma_etcd_auth_failures_total'
@@ -57,7 +57,7 @@ export function authService(
 
   const done = (rejection: Rejection) => respond(rejection ?? {})
 
-  const change = (call: InterceptedCall, requested: RequestedChange) =>
+  const change = (call: InterceptedCall, requested: AuthChange) =>
     store.change(requested, (state) => gate.requireRootIn(state, call)).then(done)
 
   async function read<T extends object>(select: (state: AuthState) => T | Status) {
@@ -75,7 +75,7 @@ export function authService(
   }
 
   return service(AuthDefinition, {
-    authEnable: (_, call) => store.enable((state) => gate.requireRootIn(state, call)).then(done),
+    authEnable: (_, call) => change(call, { op: 'enable' }),
     authDisable: (_, call) => change(call, { op: 'disable' }),
     authStatus: () =>
       read(({ mode, revision }) => ({
@@ -83,12 +83,12 @@ export function authService(
         authRevision: BigInt(revision),
       })),
 
-    async authenticate({ name, password }, { peer }) {
-      const table = await cache.current()
+    async authenticate({ name, password }, call) {
+      const table = await cache.current('chainfire')
       if (table === undefined) return ETCD_ERRORS.timeout
       if (!table.isEnabled) return ETCD_ERRORS.authNotEnabled
       const user = table.user(name)
-      const login = { address: peer.address, name, password }
+      const login = { peer: call.peer, name, password, isAbandoned: () => call.isClosed }
       const rejection = await passwords.verify(login, user?.password)
       if (rejection === undefined && user) return respond({ token: tokens.issue(table, user) })
       meter.count(FAILURES)

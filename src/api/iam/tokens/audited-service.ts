@@ -56,33 +56,25 @@ export class AuditedTokenService {
   }
 
   /**
-   * Authenticates a client. After too many failures from an address, only cached credentials are
-   * checked. A valid key therefore still works, and an attacker cannot lock out its owner.
+   * Authenticates a client. These credentials cannot be guessed, so each is checked, and too many
+   * failures from an address only change the error, which tells the client to slow down.
    */
   async authenticate(
     credential: ClientCredential,
     action: TokenEvent['action'] = 'iam:token:issue',
   ): Promise<Outcome<OAuthClient>> {
-    const { failures, clock, meter } = this.#deps
+    const { clients, failures, clock, meter } = this.#deps
     const account = ('secret' in credential && credential.account) || ''
-    const isLimited = failures.isLimited(this.#source, account, clock.monotonicMs())
-    const client = await this.#checkCredential(credential, isLimited)
+    const client = await ('secret' in credential
+      ? clients.bySecret(credential.secret, credential.account)
+      : clients.byAssertion(credential.assertion))
     if (client.ok || client.problem.reason !== 'denied') return client
+    const isLimited = failures.isLimited(this.#source, account, clock.monotonicMs())
     if (isLimited) meter.count('plasma_iam_logins_held_back_total')
     else failures.recordFailure(this.#source, account, clock.monotonicMs())
     const rejection = isLimited ? RATE_LIMITED : client
     await this.#record(action, undefined, rejection)
     return rejection
-  }
-
-  #checkCredential(
-    credential: ClientCredential,
-    cachedOnly: boolean,
-  ): Promise<Outcome<OAuthClient>> {
-    const { clients } = this.#deps
-    return 'secret' in credential
-      ? clients.bySecret(credential.secret, credential.account, cachedOnly)
-      : clients.byAssertion(credential.assertion, cachedOnly)
   }
 
   async issueForClient(client: OAuthClient, requestedScope: string): Promise<Outcome<TokenGrant>> {

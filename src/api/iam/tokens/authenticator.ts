@@ -110,13 +110,13 @@ export class TokenAuthenticator implements Authenticator {
 
   /** Authenticates an access token, an API key or the bootstrap credential. */
   authenticateSecret(text: string): Caller | Status | Promise<Caller | Status> {
-    const cached = this.authenticateCached(text)
+    const cached = this.#authenticateCached(text)
     if (cached !== undefined) return cached
     return looksLikeApiKey(text) ? this.#authenticateNewKey(text) : this.#verify(text)
   }
 
   /** Returns undefined if authentication needs a signature check or a poll of the records. */
-  authenticateCached(text: string): Caller | Status | undefined {
+  #authenticateCached(text: string): Caller | Status | undefined {
     if (looksLikeApiKey(text)) {
       return parseApiKey(text) === undefined ? INVALID_TOKEN : this.#authenticateKey(text)
     }

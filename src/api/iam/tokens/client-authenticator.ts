@@ -69,13 +69,12 @@ export class ClientAuthenticator {
     this.#deps = deps
   }
 
-  /** With `cachedOnly`, an unknown key fails without waiting for a poll. */
-  async byAssertion(assertion: string, cachedOnly = false): Promise<Outcome<OAuthClient>> {
+  async byAssertion(assertion: string): Promise<Outcome<OAuthClient>> {
     const { catchUp, clock, credentials, policy } = this.#deps
     if (!policy.isFresh) return STALE_POLICY
     const signer = await verifyAssertion(assertion, this.#deps, async (kid) => {
       // The key may have just been registered on another node.
-      if (!cachedOnly && credentials.keyPair(kid, clock.wallMs()) === undefined) await catchUp()
+      if (credentials.keyPair(kid, clock.wallMs()) === undefined) await catchUp()
       return credentials.keyPair(kid, clock.wallMs())
     })
     if (signer === undefined) return this.#reject()
@@ -86,15 +85,13 @@ export class ClientAuthenticator {
 
   /**
    * Accepts an API key or access token. `id`, if given, must name its owner (`service-account/ci`
-   * or `ci`). With `cachedOnly`, only credentials that this thread has cached succeed.
+   * or `ci`).
    */
-  async bySecret(secret: string, id?: string, cachedOnly = false): Promise<Outcome<OAuthClient>> {
+  async bySecret(secret: string, id?: string): Promise<Outcome<OAuthClient>> {
     const { authenticator, policy } = this.#deps
     if (!policy.isFresh) return STALE_POLICY
-    const caller = cachedOnly
-      ? authenticator.authenticateCached(secret)
-      : await authenticator.authenticateSecret(secret)
-    if (caller === undefined || caller instanceof Status) return this.#reject()
+    const caller = await authenticator.authenticateSecret(secret)
+    if (caller instanceof Status) return this.#reject()
     const { principal, ceiling = [], expiresMs } = caller
     const isOwner = id === undefined || id === subjectOf(principal) || id === principal.id
     if (!isOwner) return this.#reject()

@@ -17,11 +17,6 @@ import {
   type User,
 } from './state.ts'
 
-type ModeChange =
-  | { readonly op: 'begin-enable' | 'disable' }
-  /** `epoch` is that of the state after `begin-enable`. */
-  | { readonly op: 'finish-enable' | 'cancel-enable'; readonly epoch: number }
-
 type UserChange = { readonly user: string } & (
   | { readonly op: 'delete-user' }
   /** Unlike `change-password`, `reset-password` also gives a password to a user added without one. */
@@ -39,7 +34,7 @@ type RoleChange = { readonly role: string } & (
 )
 
 export type AuthChange =
-  | ModeChange
+  | { readonly op: 'enable' | 'disable' }
   | UserChange
   | RoleChange
   | { readonly op: 'add-user'; readonly user: string; readonly password: PasswordHash | undefined }
@@ -48,7 +43,6 @@ export type AuthChange =
 export type AuthError =
   | 'root-user-missing'
   | 'root-role-missing'
-  | 'enable-interrupted'
   | 'user-empty'
   | 'user-exists'
   | 'user-not-found'
@@ -64,11 +58,11 @@ export type AuthError =
 /** Returns the next state, which is `state` itself if nothing changes. */
 export function applyAuthChange(state: AuthState, change: AuthChange): AuthState | AuthError {
   switch (change.op) {
-    case 'begin-enable':
-    case 'finish-enable':
-    case 'cancel-enable':
+    case 'enable':
+      return enable(state)
     case 'disable':
-      return changeMode(state, change)
+      if (state.mode === 'disabled') return state
+      return { ...state, mode: 'disabled', revision: state.revision + 1 }
     case 'add-user':
       return addUser(state, change.user, change.password)
     case 'add-role':
@@ -85,21 +79,12 @@ export function applyAuthChange(state: AuthState, change: AuthChange): AuthState
 export const findByName = <T extends User | Role>(items: readonly T[], name: string) =>
   items.find((item) => item.name === name)
 
-function changeMode(state: AuthState, change: ModeChange): AuthState | AuthError {
-  const { mode, epoch, revision } = state
-  if (change.op === 'disable') {
-    if (mode === 'disabled') return state
-    return { ...state, mode: 'disabled', revision: mode === 'enabled' ? revision + 1 : revision }
-  }
-  if (mode === 'enabled') return state
-  const isSameAttempt = 'epoch' in change && mode === 'enabling' && change.epoch === epoch
-  if (change.op === 'cancel-enable') return isSameAttempt ? { ...state, mode: 'disabled' } : state
+function enable(state: AuthState): AuthState | AuthError {
+  if (state.mode === 'enabled') return state
   const root = findByName(state.users, ROOT)
   if (root === undefined) return 'root-user-missing'
   if (!root.roles.includes(ROOT)) return 'root-role-missing'
-  if (change.op === 'finish-enable')
-    return isSameAttempt ? { ...state, mode: 'enabled' } : 'enable-interrupted'
-  return mode === 'enabling' ? state : { ...state, mode: 'enabling', epoch: epoch + 1 }
+  return { ...state, mode: 'enabled', epoch: state.epoch + 1 }
 }
 
 function addUser(

@@ -62,14 +62,12 @@ const role = struct({
   permissions: list(permission, MAX_STATE_BYTES),
 })
 
-/** `enabling` allows everything, like `disabled`. See docs/internals/chainfire.md#etcds-users. */
-export type AuthMode = Infer<typeof mode>
-export const mode = oneOf('disabled', 'enabling', 'enabled')
+export const mode = oneOf('disabled', 'enabled')
 
 export interface AuthState extends Infer<typeof authState> {}
 export const authState = struct({
   mode,
-  /** Counts the attempts to enable authentication. A token is valid in one epoch. */
+  /** Counts how often authentication was enabled. A token is valid in one epoch. */
   epoch: count,
   /** etcd's `authRevision`. */
   revision: count,

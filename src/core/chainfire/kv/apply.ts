@@ -95,7 +95,8 @@ export function* execute(command: Command, state: ApplyState): Sliced<Execution>
       return { result: { op: 'alarm', affected: change.affected }, alarms: change.alarms }
     }
     case 'hash-check':
-      return { result: { op: 'hash-check' } }
+    case 'auth-marker':
+      return { result: { op: command.op } }
     case 'lease-grant':
       return grant(command, state)
     case 'lease-revoke':

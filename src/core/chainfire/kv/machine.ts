@@ -96,6 +96,7 @@ export class KvMachine {
   #finishedCompactRevision: number
   #compaction: IndexCompaction | undefined
   #alarms: readonly Alarm[]
+  #authEpoch: number
   /** Pins of the snapshots that are reading the rows. */
   readonly #snapshotPins = new Set<Pin>()
 
@@ -112,6 +113,7 @@ export class KvMachine {
     this.#compactRevision = meta.compactRevision
     this.#finishedCompactRevision = meta.finishedCompactRevision
     this.#alarms = meta.alarms
+    this.#authEpoch = meta.authEpoch
   }
 
   get revision(): number {
@@ -129,6 +131,10 @@ export class KvMachine {
 
   get alarms(): readonly Alarm[] {
     return this.#alarms
+  }
+
+  get authEpoch(): number {
+    return this.#authEpoch
   }
 
   get appliedIndex(): number {
@@ -182,6 +188,7 @@ export class KvMachine {
     this.#revision = (txn ?? imported)?.revision ?? this.#revision
     this.#compactRevision = compactTo ?? this.#compactRevision
     this.#alarms = alarms ?? this.#alarms
+    if (command.op === 'auth-marker') this.#authEpoch = Math.max(this.#authEpoch, command.epoch)
     this.#keyCount = this.#index.live
     for (const { type, member } of alarms ?? NONE) hash.bytes(keyBytes(`${type}${member}`))
     if (leaseWrites !== undefined) for (const write of leaseWrites) hashWrite(hash, write)
@@ -210,6 +217,7 @@ export class KvMachine {
       compactRevision: this.#compactRevision,
       hash: this.#hash.value,
       alarms: this.#alarms,
+      authEpoch: this.#authEpoch,
     }
   }
 
@@ -412,6 +420,7 @@ function emptyState(): KvState {
     finishedCompactRevision: NEVER_COMPACTED,
     hash: 0,
     alarms: NONE,
+    authEpoch: 0,
   }
   return { index: new KeyIndex(), lessor: new Lessor(), meta }
 }

@@ -274,6 +274,8 @@ export const command = union('op', {
   alarm: struct({ action: oneOf('activate', 'deactivate'), alarm }),
   /** Changes nothing. It marks the position in the log at which all members hash their data. */
   'hash-check': struct({}),
+  /** Marks the position from which the data belongs to this epoch of etcd's authentication. */
+  'auth-marker': struct({ epoch: count }),
 })
 
 /** Deterministic command errors. src/api/chainfire/errors.ts maps them to etcd's statuses. */
@@ -308,6 +310,7 @@ export const commandResults = {
   'hash-check': struct({}),
   error: struct({ error: kvError }),
   import: struct({ state: optional(importState), keys: count, leases: count }),
+  'auth-marker': struct({}),
 }
 
 export type CommandResult = Infer<typeof commandResult>
@@ -362,6 +365,8 @@ export interface KvMeta {
   readonly hash: number
   /** In order of activation. */
   readonly alarms: readonly Alarm[]
+  /** The highest epoch of an `auth-marker`, or 0. */
+  readonly authEpoch: number
 }
 
 /** A lease change, for the lease expirer. */

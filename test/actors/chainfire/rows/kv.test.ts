@@ -54,6 +54,7 @@ describe("Chainfire's rows on disk", () => {
       compactRevision: 1,
       finishedCompactRevision: 1,
       hash: 0,
+      authEpoch: 0,
       alarms: [],
     }
     const writes: KvWrite[] = [version(2), version(3), { row: 'meta', meta }]
@@ -86,6 +87,7 @@ describe("Chainfire's rows on disk", () => {
       compactRevision: -1,
       finishedCompactRevision: -1,
       hash: 123,
+      authEpoch: 4,
       alarms: [
         { type: 'CORRUPT', member: 2n ** 64n - 1n },
         { type: 'NOSPACE', member: 0n },

@@ -286,11 +286,11 @@ describe('tokens', { timeout: 600_000 }, () => {
     // A valid key works from the same address, and other addresses are unaffected.
     assert.equal(await login(secret, '10.9.9.9'), 'done')
     assert.equal(await login(wrong, '10.9.9.8'), 'denied')
-    // An uncached key would need a poll.
+    // So does one that this node has yet to learn.
     const { secret: uncached = '' } = unwrap(await second.credentials.create(request, NOTE))
-    assert.equal(await login(uncached, '10.9.9.9'), 'too-often')
-    world.clock.advance(60_000)
     assert.equal(await login(uncached, '10.9.9.9'), 'done')
+    world.clock.advance(60_000)
+    assert.equal(await login(wrong, '10.9.9.9'), 'denied')
   })
 
   it('are returned only after their audit record is durable', async () => {
@@ -322,11 +322,6 @@ describe('tokens', { timeout: 600_000 }, () => {
       first.clients.byAssertion(await signJwt({ ...claims, ...overrides }, 'JWT', signer))
     assert.deepEqual(unwrap(await authenticateWith({})).principal, CI)
     const signed = await signJwt(claims, 'JWT', signer)
-    assert.equal(
-      reasonOf(await second.clients.byAssertion(signed, true)),
-      'denied',
-      'the key is not cached yet',
-    )
     assert.deepEqual(
       unwrap(await second.clients.byAssertion(signed)).principal,
       CI,
