@@ -92,6 +92,7 @@ const LAYERS = {
     'src/formats',
     'src/api',
     'src/node/config',
+    'src/node/os/directories.ts',
     'src/client/actors',
   ],
   bench: [
@@ -101,6 +102,7 @@ const LAYERS = {
     'src/client',
     'src/local',
     'src/node/config',
+    'src/node/os/directories.ts',
     GENERATED,
   ],
 }

@@ -5,10 +5,11 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { packageFile } from '../src/node/config/own-files.ts'
+import { makeDirectory } from '../src/node/os/directories.ts'
 import { describeEnvironment, type Environment, namespaceCommand } from './environment.ts'
 import { type Options, parseOptions, USAGE } from './options.ts'
 import { buildReport, growthSvg, markdownReport, progressLine, terminalReport } from './report.ts'
@@ -29,7 +30,7 @@ export async function main(args: readonly string[]): Promise<number> {
     }
     namespace = namespaceCommand()
     environment = describeEnvironment(options, namespace.length > 0)
-    if (options.out !== undefined) mkdirSync(options.out, { recursive: true })
+    if (options.out !== undefined) makeDirectory(options.out)
   } catch (error) {
     console.error(`plasma: ${(error as Error).message}\nSee plasma bench --help.`)
     return 1

@@ -1,8 +1,8 @@
 /** Prepares a directory for an agent. */
 
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type ClusterFlags, setUpService } from 'plasma/cli'
+import { type ClusterFlags, makeDirectory, setUpService } from 'plasma/cli'
 import type { PlasmaClient } from 'plasma/client'
 import { host } from './actors/host.ts'
 import { scheduler } from './actors/scheduler.ts'
@@ -36,7 +36,7 @@ export async function setUpAgent(
     settings: `data: data\nimages: images\n${settings}`,
   })
   const image = join(directory, 'images', `${SAMPLE_IMAGE}.raw`)
-  mkdirSync(join(directory, 'images'), { recursive: true })
+  makeDirectory(join(directory, 'images'))
   writeFileSync(image, bootSector(SAMPLE_GREETING))
   return [...files, image]
 }

@@ -1,14 +1,14 @@
 /** An ordinary gRPC client for one node, without retries or failover. */
 
 import { Client as Channel, type ClientDuplexStream, credentials, Metadata } from '@grpc/grpc-js'
+import { CHANNEL_OPTIONS } from '../../src/client/connection.ts'
 import type { Client, Method } from './methods.ts'
 
-const CHANNEL_OPTIONS = {
-  'grpc.max_receive_message_length': -1,
+const OPTIONS = {
+  ...CHANNEL_OPTIONS,
   // A restarted node must be noticed at once, because that time is measured.
   'grpc.initial_reconnect_backoff_ms': 50,
   'grpc.max_reconnect_backoff_ms': 50,
-  'grpc.use_local_subchannel_pool': 1,
 }
 
 export class GrpcClient implements Client {
@@ -17,7 +17,7 @@ export class GrpcClient implements Client {
   readonly #streams: { cancel(): void }[] = []
 
   constructor(endpoint: string, token: string | undefined) {
-    this.#channel = new Channel(endpoint, credentials.createInsecure(), CHANNEL_OPTIONS)
+    this.#channel = new Channel(endpoint, credentials.createInsecure(), OPTIONS)
     if (token !== undefined) this.#metadata.set('authorization', `Bearer ${token}`)
   }
 

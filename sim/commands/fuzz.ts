@@ -1,8 +1,8 @@
 /** `plasma sim fuzz`. */
 
 import { randomInt } from 'node:crypto'
-import { mkdir } from 'node:fs/promises'
 import { availableParallelism } from 'node:os'
+import { makeDirectory } from '../../src/node/os/directories.ts'
 import { Fuzzer, type FuzzStatus } from '../engine/failure/fuzz.ts'
 import { EXIT } from '../engine/report.ts'
 import { SUITES } from '../suites.ts'
@@ -30,7 +30,7 @@ export async function runFuzz(flags: FuzzFlags): Promise<number> {
     (flags.suite ? [flags.suite] : SUITES).map((name) => loadSuite(name)),
   )
   // An unusable directory must not be noticed only after the first failure.
-  await mkdir(directory, { recursive: true })
+  makeDirectory(directory)
   const pool = new RunPool(jobs)
   let endMs = performance.now() + flags.minutes * 60_000
   const interrupt = (): void => {

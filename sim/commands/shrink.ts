@@ -1,6 +1,6 @@
 /** `plasma sim shrink`. */
 
-import { mkdir } from 'node:fs/promises'
+import { makeDirectory } from '../../src/node/os/directories.ts'
 import { explainFailure } from '../engine/failure/explain.ts'
 import { formatSize, RunAborted } from '../engine/failure/shrink.ts'
 import { EXIT } from '../engine/report.ts'
@@ -34,7 +34,7 @@ export async function runShrink(path: string | undefined, flags: ShrinkFlags): P
       output.result({ verdict: 'pass' }, `${schedule.name} passes, so there is nothing to shrink`)
       return EXIT.pass
     }
-    await mkdir(flags.out, { recursive: true })
+    makeDirectory(flags.out)
     const failure = await explainFailure(run, schedule, report, {
       // A number of attempts replaces the time limit, so that the result can be repeated.
       budget: flags.attempts ? { attempts: flags.attempts } : { ms: flags.seconds * 1000 },

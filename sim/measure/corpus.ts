@@ -1,9 +1,10 @@
 /** The runs that are measured, and their block counts. The counts are kept until a source changes. */
 
 import { createHash } from 'node:crypto'
-import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
+import { makeDirectory } from '../../src/node/os/directories.ts'
 import { parseSchedule } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import type { RunReport } from '../engine/report.ts'
@@ -53,7 +54,7 @@ export async function measure(cases: readonly Case[], jobs: number): Promise<Mea
   const digest = createHash('sha256')
   for (const file of filesIn('{src,sim}/**/*.{ts,yaml}')) digest.update(readSource(file))
   const directory = join(PACKAGE_ROOT, 'coverage', digest.digest('hex').slice(0, 12))
-  mkdirSync(directory, { recursive: true })
+  makeDirectory(directory)
   const pathOf = (each: Case) => join(directory, `${encodeURIComponent(formatCase(each))}.json`)
   const missing = cases.filter((each) => !existsSync(pathOf(each)))
   await inParallel(missing, jobs, (share) =>

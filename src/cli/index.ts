@@ -1,6 +1,7 @@
 /** `plasma/cli`: flags, output, config files and logging for programs that are built on Plasma. */
 
 export type { Log, LogLevel } from '../base/ports.ts'
+export { makeDirectory } from '../node/os/directories.ts'
 export { CommandError, reportError } from './error.ts'
 export { parseCount, parseDurationMs, parseSize } from './flags.ts'
 export { Authority, type CertificateRequest, type CertificateWithKey } from './init/certificates.ts'

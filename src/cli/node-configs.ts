@@ -1,10 +1,11 @@
 /** Loads the node configs that a command-line argument names. */
 
-import { readdirSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { topLevelKeys } from '../node/config/document.ts'
 import { loadConfig } from '../node/config/load.ts'
 import { ConfigError } from '../node/config/problem.ts'
-import type { NodeConfig } from '../node/config/schema.ts'
+import { configSchema, type NodeConfig } from '../node/config/schema.ts'
 import { NodeError } from '../node/error.ts'
 
 export interface ConfiguredNode {
@@ -12,9 +13,15 @@ export interface ConfiguredNode {
   readonly config: NodeConfig
 }
 
-/** Loads one config file, or all config files of a directory in name order. */
-export function loadNodeConfigs(path: string, sets: readonly string[]): ConfiguredNode[] {
-  const files = isDirectory(path) ? yamlFilesIn(path) : [path]
+/** Loads one config file, or all node configs of a directory in name order. `onSkip` gets its other YAML files. */
+export function loadNodeConfigs(
+  path: string,
+  sets: readonly string[],
+  onSkip = (_file: string): void => {},
+): ConfiguredNode[] {
+  const found = isDirectory(path) ? yamlFilesIn(path) : [path]
+  const files = found.filter((file) => file === path || describesNode(file))
+  for (const file of found) if (!files.includes(file)) onSkip(file)
   if (files.length === 0) {
     throw new NodeError(`no config files in ${path}; create them with plasma init ${path}`)
   }
@@ -49,6 +56,22 @@ export function findNodeConfigs(directory: string): ConfiguredNode[] {
       throw error
     }
   })
+}
+
+/** Judges by the keys, so that a node config with a mistake is reported and not skipped. */
+function describesNode(file: string): boolean {
+  let text: string
+  try {
+    text = readFileSync(file, 'utf8')
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== 'EISDIR'
+  }
+  const keys = topLevelKeys(text)
+  if (keys.has('node') && keys.has('cluster')) return true
+  const known = [...keys].filter((key) => Object.hasOwn(configSchema.shape, key))
+  // In an application's config, `cluster` lists the endpoints.
+  const hasCluster = keys.has('cluster') && !/^[^#\n]*\bendpoints\b/m.test(text)
+  return 2 * known.length > keys.size && (keys.has('node') || keys.has('links') || hasCluster)
 }
 
 function yamlFilesIn(directory: string): string[] {

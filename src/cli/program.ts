@@ -58,10 +58,18 @@ export async function runProgram(apps: Applications): Promise<void> {
       )
     }
     await program.parseAsync()
+    if (!isInvoked('node')) setTimeout(exitWhenWritten, LINGER_MS).unref()
   } catch (error) {
     // Exit now, because worker threads that already started would keep the process alive.
     process.exit(reportError(error))
   }
+}
+
+/** gRPC cannot close a socket whose handshake is unanswered, and that would keep the process alive. */
+const LINGER_MS = 1000
+
+function exitWhenWritten(): void {
+  process.stdout.write('', () => process.stderr.write('', () => process.exit()))
 }
 
 /** Whether a command's module must be loaded. Completion needs all of them. */

@@ -8,6 +8,7 @@ import { nodeArguments, startPlasma } from '../local/process.ts'
 import { wasRemoved } from '../node/disk/data-directory.ts'
 import { openStandardOutput } from '../node/telemetry/log-writer.ts'
 import { type ConfiguredNode, loadNodeConfigs } from './node-configs.ts'
+import { printNotice } from './output.ts'
 import { onParentExit, onShutdownSignal } from './shutdown.ts'
 import { LiveView } from './status/live-view.ts'
 
@@ -27,7 +28,9 @@ export async function runUp(
   sets: readonly string[],
   followStartup?: (node: ConfiguredNode, startup: Startup) => Promise<void>,
 ): Promise<number> {
-  const nodes = loadNodeConfigs(directory, sets)
+  const nodes = loadNodeConfigs(directory, sets, (file) =>
+    printNotice(`skipping ${file}, which is not a node config`),
+  )
   const view = process.stdout.isTTY ? new LiveView(nodes) : undefined
   const onLine = view === undefined ? forwardToStdout() : (line: string) => view.addLogLine(line)
   const running = nodes.map((node) => ({

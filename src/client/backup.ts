@@ -16,12 +16,15 @@ export interface BackupOptions {
   readonly idleMs?: number
 }
 
-/** Tries each endpoint once, until one starts to send. After that, a failure ends the backup. */
+/**
+ * Tries each endpoint until one starts to send, and the first one again, whose connection may have been
+ * dead. After that, a failure ends the backup.
+ */
 export async function* downloadBackup(
   endpoints: Endpoints,
   { idleMs = 60_000 }: BackupOptions,
 ): AsyncGenerator<BackupChunk, void, void> {
-  for (let untried = endpoints.names.length - 1; ; untried--) {
+  for (let untried = endpoints.names.length; ; untried--) {
     let hasStarted = false
     try {
       for await (const chunk of download(endpoints, idleMs)) {
@@ -31,7 +34,7 @@ export async function* downloadBackup(
       return
     } catch (error) {
       const mayRetry = error instanceof CallFailed && error.outcome !== 'refused'
-      if (hasStarted || !mayRetry || untried === 0) throw error
+      if (hasStarted || !mayRetry || untried === 0 || endpoints.isClosed) throw error
       endpoints.rotate()
     }
   }

@@ -3,15 +3,9 @@
  * is retried only if it certainly was not applied, or if it is idempotent.
  */
 
-import { isIP } from 'node:net'
-import { checkServerIdentity, createSecureContext } from 'node:tls'
 import {
-  Client,
   type ClientDuplexStream,
-  type ClientOptions,
   type ClientReadableStream,
-  connectivityState,
-  credentials,
   InterceptingCall,
   type Interceptor,
   Metadata,
@@ -20,8 +14,12 @@ import {
 } from '@grpc/grpc-js'
 import { AuthDefinition } from '../rpc/proto/etcdserverpb/auth.ts'
 import { type Encoder, encodeMessage } from '../rpc/protobuf.ts'
+import { Connection } from './connection.ts'
 import { CallFailed, failureOf } from './failure.ts'
+import type { ClientTls } from './handshake.ts'
 import { PasswordLogin, type UserCredentials } from './password-login.ts'
+
+export type { ClientTls }
 
 /** A method of a generated service definition. */
 export interface UnaryMethod<Request, Response> {
@@ -83,15 +81,6 @@ interface Call<Request, Response> {
   readonly options: CallOptions
 }
 
-/** PEM contents, as in etcdctl's `--cacert`, `--cert` and `--key`. */
-export interface ClientTls {
-  /** The CAs that verify server certificates. Default: Node's trust store. */
-  readonly ca?: string | undefined
-  /** The client certificate, for mutual TLS. */
-  readonly cert?: string | undefined
-  readonly key?: string | undefined
-}
-
 /** The result of the last attempt, and whether an earlier one got no response. */
 type AttemptResult<Response> =
   | { readonly response: Response; readonly maybeApplied: boolean; readonly failure: undefined }
@@ -138,11 +127,6 @@ export async function* responsesOf<Response>(
   }
 }
 
-interface Connection {
-  readonly endpoint: string
-  readonly client: Client
-}
-
 /** A credential, or a function that returns the current one. It is called before every call and stream. */
 export type TokenSource = string | (() => Promise<string>)
 
@@ -159,19 +143,15 @@ export interface EndpointsOptions {
 const BACKOFF_MS = 25
 /** With less time left, another attempt would only hide why the last one failed. */
 const MIN_RETRY_BUDGET_MS = 250
-const CHANNEL_OPTIONS = {
-  'grpc.max_receive_message_length': -1,
-  'grpc.max_send_message_length': -1,
-  'grpc.initial_reconnect_backoff_ms': 100,
-  'grpc.max_reconnect_backoff_ms': 1_000,
-  // Clients share no connections, so closing one does not affect another.
-  'grpc.use_local_subchannel_pool': 1,
-}
+/** On a slow link, sending a larger request looks like silence. */
+const MAX_ABANDONED_BYTES = 64 * 1024
 
 export class Endpoints {
   readonly #options: EndpointsOptions
   readonly #clients: readonly Connection[]
   readonly #login: PasswordLogin | undefined
+  /** Adds the credential, if there is one. */
+  readonly #interceptors: readonly Interceptor[]
   #current = 0
   #isClosed = false
 
@@ -183,25 +163,22 @@ export class Endpoints {
     const login = user && new PasswordLogin(() => this.read(fullName, methods.authenticate, user))
     this.#login = login
     const interceptor = login?.interceptor ?? (token && bearerInterceptor(token))
-    const settings = interceptor
-      ? { ...CHANNEL_OPTIONS, interceptors: [interceptor] }
-      : CHANNEL_OPTIONS
+    this.#interceptors = interceptor ? [interceptor] : []
     this.#clients = options.endpoints.map((given) => {
       const [scheme, endpoint] = given.includes('://')
         ? given.replace(/\/$/, '').split('://')
         : ['', given]
       const secure = scheme === '' ? options.tls !== undefined : scheme === 'https'
-      return {
-        endpoint: endpoint as string,
-        client: secure
-          ? tlsClient(endpoint as string, settings, options.tls)
-          : new Client(endpoint as string, credentials.createInsecure(), settings),
-      }
+      return new Connection(endpoint as string, secure ? (options.tls ?? {}) : undefined)
     })
   }
 
   get names(): readonly string[] {
     return this.#clients.map(({ endpoint }) => endpoint)
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
   }
 
   /** The connection that the next request uses. */
@@ -231,11 +208,13 @@ export class Endpoints {
     request: Request,
   ): ResponseStream<Response> {
     const connection = this.current()
-    const stream = connection.client.makeServerStreamRequest(
+    const { client, interceptors } = this.#prepare(connection, true)
+    const stream = client.makeServerStreamRequest(
       pathOf(service, method),
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => method.responseType.decode(bytes),
       encodeRequest(connection, method, request),
+      { interceptors },
     )
     const failOver = (): void => {
       if (connection === this.current()) this.rotate()
@@ -244,17 +223,17 @@ export class Endpoints {
     return { stream, endpoint, failOver, failure: (error) => failureOf(endpoint, error) }
   }
 
-  /** Opens a bidirectional stream on the current endpoint. `deadline` is in Unix milliseconds. */
+  /** Opens a bidirectional stream on the current endpoint. */
   duplex<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
-    deadline = Number.POSITIVE_INFINITY,
   ): ClientDuplexStream<Request, Response> {
-    return this.current().client.makeBidiStreamRequest(
+    const { client, interceptors } = this.#prepare(this.current(), true)
+    return client.makeBidiStreamRequest(
       pathOf(service, method),
       (request: Request) => Buffer.from(encodeMessage(method.requestType, request)),
       (bytes: Buffer) => method.responseType.decode(bytes),
-      { deadline },
+      { interceptors },
     )
   }
 
@@ -305,8 +284,8 @@ export class Endpoints {
       throw new CallFailed(connection.endpoint, status.CANCELLED, 'the client is closed', 'refused')
     }
     try {
-      await awaitConnection(connection, deadline)
-      return await unary(connection, call, deadline)
+      await connection.ready(deadline)
+      return await this.#unary(connection, call, deadline, false)
     } catch (error) {
       const isRejection = error instanceof CallFailed && error.outcome === 'refused'
       if (!isRejection && connection === this.current()) this.rotate()
@@ -316,7 +295,7 @@ export class Endpoints {
 
   close(): void {
     this.#isClosed = true
-    for (const { client } of this.#clients) client.close()
+    for (const connection of this.#clients) connection.close()
   }
 
   async #callWithRetries<Request, Response>(
@@ -328,29 +307,69 @@ export class Endpoints {
     let readyConnection =
       endpoint === undefined ? this.#readyConnection(route?.preferred) : undefined
     const needsNewLogin = this.loginCheck()
+    // Only once, so that a server which is merely slow gets the rest of the time.
+    let mayAbandon = repeatable && options.retry !== false
     for (let maybeApplied = false; ; readyConnection = undefined) {
       const connection = readyConnection ?? this.#selectConnection(endpoint)
       try {
-        await awaitConnection(connection, deadline)
+        await connection.ready(deadline)
         const tryMs = repeatable ? (options.tryMs ?? Infinity) : Infinity
         const until = Math.min(deadline, Date.now() + tryMs)
-        return { response: await unary(connection, call, until), maybeApplied, failure: undefined }
+        const response = await this.#unary(connection, call, until, mayAbandon)
+        return { response, maybeApplied, failure: undefined }
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
         if (needsNewLogin(error)) continue
         if (readyConnection !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
         const retries = options.retry !== false && this.#shouldRetry(error, repeatable, deadline)
+        const movesOn = retries || (repeatable && RETRYABLE_CODES.has(error.code))
+        // When concurrent requests fail together, only the first one rotates the endpoint.
+        if (movesOn && endpoint === undefined && connection === this.current()) this.rotate()
         if (!retries) return { maybeApplied, failure: error }
         maybeApplied ||= error.outcome === 'unknown'
-        // When concurrent requests fail together, only the first one rotates the endpoint.
-        if (endpoint === undefined && connection === this.current()) this.rotate()
+        mayAbandon &&= !maybeApplied
         await new Promise((resolve) => setTimeout(resolve, BACKOFF_MS))
       }
     }
   }
 
+  #unary<Request, Response>(
+    connection: Connection,
+    { path, method, request, options }: Call<Request, Response>,
+    deadline: number,
+    mayAbandon: boolean,
+  ): Promise<Response> {
+    const { route, credential } = options
+    const metadata = new Metadata()
+    if (credential !== undefined) metadata.set('authorization', bearerOf(connection, credential))
+    for (const [name, value] of Object.entries(route?.fields ?? {})) metadata.set(name, value)
+    const encoded = encodeRequest(connection, method, request)
+    const isSmall = encoded.length <= MAX_ABANDONED_BYTES
+    const { client, interceptors } = this.#prepare(connection, mayAbandon && isSmall)
+    return new Promise((resolve, reject) => {
+      const call = client.makeUnaryRequest(
+        path,
+        (bytes: Buffer) => bytes,
+        (bytes: Buffer) => method.responseType.decode(bytes),
+        encoded,
+        metadata,
+        { deadline, interceptors },
+        (error: ServiceError | null, response?: Response) => {
+          if (error) reject(failureOf(connection.endpoint, error))
+          else resolve(response as Response)
+        },
+      )
+      if (route !== undefined) call.on('metadata', (fields: Metadata) => route.onMetadata(fields))
+    })
+  }
+
+  #prepare(connection: Connection, repeatable: boolean) {
+    const { client, monitor } = connection.prepare(repeatable)
+    return { client, interceptors: [monitor, ...this.#interceptors] }
+  }
+
   #shouldRetry(error: CallFailed, repeatable: boolean, deadline: number): boolean {
-    if (Date.now() + MIN_RETRY_BUDGET_MS >= deadline) return false
+    if (this.#isClosed || Date.now() + MIN_RETRY_BUDGET_MS >= deadline) return false
     if (error.outcome === 'not-done') return true
     return repeatable && (RETRYABLE_CODES.has(error.code) || error.isUndetermined)
   }
@@ -358,8 +377,7 @@ export class Endpoints {
   /** Returns the connection only if it is ready now. */
   #readyConnection(endpoint: string | undefined): Connection | undefined {
     const found = this.#clients.find((connection) => connection.endpoint === endpoint)
-    const state = found?.client.getChannel().getConnectivityState(true)
-    return state === connectivityState.READY ? found : undefined
+    return found?.isReady ? found : undefined
   }
 
   #selectConnection(endpoint: string | undefined): Connection {
@@ -394,45 +412,8 @@ const bearerInterceptor =
       },
     })
 
-function tlsClient(
-  endpoint: string,
-  settings: ClientOptions,
-  { ca, cert, key }: ClientTls = {},
-): Client {
-  // An intermediate CA is a trust anchor too, as for etcdctl.
-  const trust = ca ? { ca, allowPartialTrustChain: true } : {}
-  const context = createSecureContext({ ...trust, cert, key })
-  const host = endpoint.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1')
-  if (isIP(host) === 0)
-    return new Client(endpoint, credentials.createFromSecureContext(context), settings)
-  // grpc-js always sends a server name. TLS does not allow an address there, and Node warns about it.
-  const forAddress = credentials.createFromSecureContext(context, {
-    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
-  })
-  return new Client(endpoint, forAddress, {
-    ...settings,
-    'grpc.ssl_target_name_override': 'address.invalid',
-  })
-}
-
 /** The statuses after which an idempotent request is retried. */
 const RETRYABLE_CODES = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
-
-const CONNECT_TIMEOUT_MS = 1_000
-
-/**
- * Waits for the connection first, so that a connection failure proves that a write was not sent.
- */
-function awaitConnection(connection: Connection, deadline: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const until = Math.min(deadline, Date.now() + CONNECT_TIMEOUT_MS)
-    connection.client.waitForReady(until, (error) => {
-      if (!error) return resolve()
-      const text = `no connection to ${connection.endpoint} within ${CONNECT_TIMEOUT_MS} ms`
-      reject(new CallFailed(connection.endpoint, status.UNAVAILABLE, text, 'not-done'))
-    })
-  })
-}
 
 /**
  * Encodes before the call. gRPC would report a failure as INTERNAL, which makes a write
@@ -458,30 +439,4 @@ function bearerOf({ endpoint }: Connection, { token }: CredentialOptions): strin
   if (typeof token === 'string' && TOKEN.test(token)) return `Bearer ${token}`
   const text = 'the token of this call is empty or malformed'
   throw new CallFailed(endpoint, status.UNAUTHENTICATED, text, 'refused')
-}
-
-function unary<Request, Response>(
-  connection: Connection,
-  { path, method, request, options }: Call<Request, Response>,
-  deadline: number,
-): Promise<Response> {
-  const { route, credential } = options
-  const metadata = new Metadata()
-  if (credential !== undefined) metadata.set('authorization', bearerOf(connection, credential))
-  for (const [name, value] of Object.entries(route?.fields ?? {})) metadata.set(name, value)
-  return new Promise((resolve, reject) => {
-    const call = connection.client.makeUnaryRequest(
-      path,
-      (bytes: Buffer) => bytes,
-      (bytes: Buffer) => method.responseType.decode(bytes),
-      encodeRequest(connection, method, request),
-      metadata,
-      { deadline },
-      (error: ServiceError | null, response?: Response) => {
-        if (error) reject(failureOf(connection.endpoint, error))
-        else resolve(response as Response)
-      },
-    )
-    if (route !== undefined) call.on('metadata', (fields: Metadata) => route.onMetadata(fields))
-  })
 }

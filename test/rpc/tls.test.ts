@@ -12,7 +12,9 @@ import type { ClientServerOptions } from '../../src/api/server.ts'
 import { connect } from '../../src/client/connect.ts'
 import type { ClientTls } from '../../src/client/endpoints.ts'
 import { textOf } from '../../src/client/values.ts'
+import { Listener } from '../../src/rpc/listener.ts'
 import { TlsAcceptor, type TlsIdentity } from '../../src/rpc/tls.ts'
+import type { Transport } from '../../src/rpc/transport.ts'
 import { TestCertificates } from '../support/certificates.ts'
 import { runProgram } from '../support/child.ts'
 import { type RunningServer, startServer } from '../support/client-server.ts'
@@ -102,7 +104,7 @@ describe('a client port with TLS', () => {
   })
 
   it('is not trusted by a client with another CA', async () => {
-    await assert.rejects(roundTrip(running, { ca: untrusted.ca }), /no connection/)
+    await assert.rejects(roundTrip(running, { ca: untrusted.ca }), /not trusted.*--cacert/)
     await assert.rejects(httpGet(running, { ca: untrusted.ca }), {
       code: 'SELF_SIGNED_CERT_IN_CHAIN',
     })
@@ -115,7 +117,7 @@ describe('a client port with TLS', () => {
       tls: { ...server, ca: certificates.ca, clientAuth: 'none' },
     })
     t.after(() => other.close())
-    await assert.rejects(roundTrip(other, { ca: certificates.ca }), /no connection/)
+    await assert.rejects(roundTrip(other, { ca: certificates.ca }), /another name.*127\.0\.0\.2/)
   })
 
   it('responds to plaintext HTTP with a hint to use https, and closes other non-TLS connections', async () => {
@@ -123,7 +125,7 @@ describe('a client port with TLS', () => {
     http.write('GET /health HTTP/1.1\r\nhost: here\r\n\r\n')
     assert.match(await readAll(http), /^HTTP\/1\.1 400 .*This port requires TLS: use https\.\n$/s)
     const grpc = connect({ endpoints: [`http://${running.endpoint}`], timeoutMs: 1500 })
-    await assert.rejects(grpc.kv.get('x'), /no connection/)
+    await assert.rejects(grpc.kv.get('x'), /requires TLS.*--cacert/)
     grpc.close()
     const broken = connectPlain(running.port, '127.0.0.1')
     broken.write(Buffer.from([0x16, 3, 1, 0, 4, 0xff, 0xff, 0xff, 0xff]))
@@ -261,4 +263,48 @@ describe('a client port with client certificates', () => {
     assert.equal(await curl(), ' 000')
     assert.deepEqual(subjects, ['CN=client'])
   })
+})
+
+/** Answers HTTP/2's preface with an empty SETTINGS frame. */
+const NO_TRANSPORT = {
+  accept: (socket: Socket) => void socket.end(Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0])),
+  close: async () => {},
+} as unknown as Transport
+
+describe('a client that cannot connect says why', { concurrency: true }, () => {
+  const identity = async (clientAuth: TlsIdentity['clientAuth'], days = 1) => ({
+    ...(await certificates.server(days)),
+    ca: certificates.ca,
+    clientAuth,
+  })
+  const trusting = () => ({ ca: certificates.ca })
+  const foreign = async () => ({ ...trusting(), ...(await untrusted.client()) })
+  const none = () => undefined
+  for (const [mistake, serverTls, clientTls, expected] of [
+    ['TLS against plain text', none, trusting, /does not use TLS/],
+    ['an expired certificate', () => identity('none', -1), trusting, /has expired/],
+    ['no client certificate', () => identity('required'), trusting, /client certificate.*--cert/],
+    ['a foreign client certificate', () => identity('optional'), foreign, /client certificate/],
+    ['the HTTP port', none, none, /use the client port/],
+    ['the HTTP port with TLS', () => identity('none'), trusting, /use the client port/],
+  ] as const) {
+    it(`for ${mistake}, in requests and in streams`, async (t) => {
+      const listener = await Listener.open({
+        host: '127.0.0.1',
+        port: 0,
+        reusePort: false,
+        tls: await serverTls(),
+        httpHandler: (_request, response) => response.end(),
+        ...(!mistake.includes('HTTP port') && { transport: NO_TRANSPORT }),
+      })
+      const endpoints = [`127.0.0.1:${listener.port}`]
+      const client = connect({ endpoints, tls: await clientTls(), timeoutMs: 1000 })
+      t.after(() => {
+        client.close()
+        return listener.close(0)
+      })
+      await assert.rejects(client.backup().next(), expected)
+      await assert.rejects(client.kv.get('x'), expected)
+    })
+  }
 })

@@ -84,11 +84,19 @@ function openUpstream({ endpoint, tls, pingIntervalMs = PING_INTERVAL_MS }: Prox
   let isWaiting = true
   // The API server's own pings end at the proxy.
   const timer = setInterval(() => {
-    if (isWaiting) return session.destroy()
+    if (isWaiting) return end()
     if (upstream.streams === 0 || session.destroyed) return
     isWaiting = true
-    session.ping(() => (isWaiting = false))
+    // After a GOAWAY every ping fails, so the remaining streams end within two intervals.
+    session.ping((error) => (isWaiting = error !== null))
   }, pingIntervalMs)
+  // The session emits `close` only after its socket has sent everything, which a dead one never does.
+  const end = (): void => {
+    clearInterval(timer)
+    session.destroy()
+    ready.resolve(false)
+    for (const client of upstream.clients) client.destroy()
+  }
   session.on('error', ignore)
   session.once('remoteSettings', () => {
     isWaiting = false
@@ -98,11 +106,7 @@ function openUpstream({ endpoint, tls, pingIntervalMs = PING_INTERVAL_MS }: Prox
   session.once('goaway', () => {
     for (const client of upstream.clients) client.close()
   })
-  session.once('close', () => {
-    clearInterval(timer)
-    ready.resolve(false)
-    for (const client of upstream.clients) client.destroy()
-  })
+  session.once('close', end)
   return upstream
 }
 

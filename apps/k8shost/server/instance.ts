@@ -2,9 +2,9 @@
 
 import { randomBytes } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
-import { chmod, mkdir, readdir, rm } from 'node:fs/promises'
+import { chmod, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Log } from 'plasma/cli'
+import { type Log, makeDirectory } from 'plasma/cli'
 import type { PlasmaClient } from 'plasma/client'
 import type { Entry, Status } from '../actors.ts'
 import { requestApi } from '../api-client.ts'
@@ -89,7 +89,7 @@ export class Instance {
     const { config, client, log } = this.#deps
     const { id, key } = this.#entry
     const [record, directory] = [this.#record, this.#directory]
-    await mkdir(directory, { recursive: true, mode: 0o700 })
+    makeDirectory(directory, 0o700)
     await chmod(directory, 0o700)
     for (const name of await readdir(directory)) {
       if (name.endsWith('.sock')) await rm(join(directory, name))

@@ -1,11 +1,11 @@
 /** k8shost-server: while it holds the lock, it runs the control planes that the registry lists. */
 
-import { mkdir, readdir, realpath, rm } from 'node:fs/promises'
+import { readdir, realpath, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CallFailed, type PlasmaClient, textOf } from 'plasma/chainfire'
-import { CommandError, type Log } from 'plasma/cli'
+import { CommandError, type Log, makeDirectory } from 'plasma/cli'
 import { connect } from 'plasma/client'
 import { type Entry, registry } from '../actors.ts'
 import { LOCK_KEY, REGISTRY_KEY } from '../names.ts'
@@ -22,9 +22,11 @@ const NEW_KEY_MS = 5000
 
 /** Runs until `signal` aborts. Rejects with a `CommandError` if it cannot work with the cluster. */
 export async function runServer(config: ServerConfig, log: Log, signal: AbortSignal) {
-  await mkdir(planesDirectory(config), { recursive: true, mode: 0o700 }).catch((error: Error) => {
-    throw new CommandError(`cannot create the data directory: ${error.message}`)
-  })
+  try {
+    makeDirectory(planesDirectory(config), 0o700)
+  } catch (error) {
+    throw new CommandError(`cannot create the data directory: ${(error as Error).message}`)
+  }
   // kube-controller-manager deletes a released hostPath volume on this machine if its path contains /tmp/.
   if ((await realpath(planesDirectory(config))).includes('/tmp/')) {
     log.warn({ data: config.data }, 'tenants can delete files below a tmp directory; move data')

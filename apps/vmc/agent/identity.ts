@@ -2,10 +2,10 @@
 
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import { existsSync, linkSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { CommandError } from 'plasma/cli'
+import { CommandError, makeDirectory } from 'plasma/cli'
 import { sha256 } from '../qemu/disks.ts'
 
 /**
@@ -34,7 +34,7 @@ export function readIdentity(directory: string, name: string) {
   const temporary = `${file}.${process.pid}`
   try {
     if (!existsSync(file)) {
-      mkdirSync(directory, { recursive: true, mode: 0o700 })
+      makeDirectory(directory, 0o700)
       const text = `${randomBytes(16).toString('hex')} ${name}\n`
       writeFileSync(temporary, text, { mode: 0o600, flush: true })
       linkSync(temporary, file)

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { makeDirectory } from 'plasma/cli'
 import type { Disk, Guest, Hypervisor, Launch } from '../hypervisor.ts'
 import { Disks, removeEntries } from './disks.ts'
 import { TenantError, tenantError } from './errors.ts'
@@ -100,7 +101,7 @@ export class QemuHypervisor implements Hypervisor {
   async #prepare(): Promise<string> {
     for (const directory of [this.#runs, this.#disks.localDirectory]) {
       // Access to a QMP socket is access to the agent's account.
-      await mkdir(directory, { recursive: true, mode: 0o700 })
+      makeDirectory(directory, 0o700)
     }
     return processPrefix(this.#options.machine)
   }

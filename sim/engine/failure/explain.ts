@@ -1,7 +1,8 @@
 /** Turns a failed run into a small schedule file, a diagram and a report. */
 
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { makeDirectory } from '../../../src/node/os/directories.ts'
 import { formatSchedule } from '../faults/format.ts'
 import { parseSchedule } from '../faults/parse.ts'
 import type { Schedule } from '../faults/schedule.ts'
@@ -79,7 +80,7 @@ export async function saveSchedule(
     directory,
     `${stem.length > 70 ? `${stem.slice(0, 50)}-${stem.slice(-19)}` : stem}.yaml`,
   )
-  await mkdir(directory, { recursive: true })
+  makeDirectory(directory)
   await writeFile(file, formatSchedule(schedule))
   return file
 }

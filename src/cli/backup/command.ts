@@ -14,7 +14,7 @@ import {
 import { NodeError } from '../../node/error.ts'
 import { secondsOption } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
-import { formatSize } from '../output.ts'
+import { formatSize, printNotice } from '../output.ts'
 import { barOf } from '../progress.ts'
 import { type ClusterFlags, type Session, withAdminSession, withClusterFlags } from '../session.ts'
 import { onShutdownSignal } from '../shutdown.ts'
@@ -27,6 +27,10 @@ interface BackupFlags extends ClusterFlags {
 }
 
 const RENDER_INTERVAL_MS = 100
+const MAX_ATTEMPTS = 3
+
+/** The connection was lost during the download. */
+class Interrupted extends CallFailed {}
 
 export function defineCommand(backup: Command): void {
   withClusterFlags(backup)
@@ -53,11 +57,16 @@ async function create({ client, out }: Session, flags: BackupFlags, file = ''): 
   if (file === '') throw new NodeError('the name of the file is empty')
   // Exiting removes the partial file.
   onShutdownSignal(() => process.exit(130))
-  const source = withProgress(client.backup({ idleMs: flags.timeout }))
-  if (file === '-') console.error(formatSummary(file, await toStdout(source), out.json))
-  else {
-    const summary = await saveBackupFile(file, source, { overwrite: flags.force === true })
-    console.log(formatSummary(file, summary, out.json))
+  const download = () => withProgress(client.backup({ idleMs: flags.timeout }))
+  if (file === '-') return console.error(formatSummary(file, await toStdout(download()), out.json))
+  for (let attempt = 1; ; attempt++) {
+    try {
+      const summary = await saveBackupFile(file, download(), { overwrite: flags.force === true })
+      return console.log(formatSummary(file, summary, out.json))
+    } catch (error) {
+      if (!(error instanceof Interrupted) || attempt === MAX_ATTEMPTS) throw error
+      printNotice(`${error.message}; starting again`)
+    }
   }
 }
 
@@ -102,7 +111,8 @@ async function* withProgress(chunks: AsyncIterable<BackupChunk>): AsyncGenerator
     const position = received > 0 ? ` after ${formatSize(received)}` : ''
     const fix = outcome === 'unknown' ? '; check that the node is running, or use another' : ''
     const text = `the backup from ${endpoint} failed${position}: ${message.trim()}${fix}`
-    throw new CallFailed(endpoint, code, text, outcome)
+    const Failure = received > 0 && outcome !== 'refused' ? Interrupted : CallFailed
+    throw new Failure(endpoint, code, text, outcome)
   } finally {
     render?.clear()
   }

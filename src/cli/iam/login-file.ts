@@ -1,8 +1,9 @@
 /** Stores the CLI's logins, keyed by endpoint list, in a file that only its owner can read. */
 
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { makeDirectory } from '../../node/os/directories.ts'
 
 export interface Login {
   readonly accessToken: string
@@ -28,7 +29,7 @@ export function saveLogin(endpoints: string, login: Login | undefined): void {
   const { [endpoints]: _, ...others } = readLogins()
   const logins = login === undefined ? others : { ...others, [endpoints]: login }
   const file = fileName()
-  mkdirSync(dirname(file), { recursive: true, mode: 0o700 })
+  makeDirectory(dirname(file), 0o700)
   const tempFile = `${file}.${process.pid}`
   writeFileSync(tempFile, `${JSON.stringify(logins, null, 2)}\n`, { mode: 0o600 })
   renameSync(tempFile, file)

@@ -4,7 +4,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { parseFirstPort, portsOf } from '../../local/ports.ts'
 import {
@@ -18,6 +18,7 @@ import { checkConfig } from '../../node/config/load.ts'
 import { ConfigError } from '../../node/config/problem.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
+import { makeDirectory } from '../../node/os/directories.ts'
 import type { NewFile } from './certificates.ts'
 
 export interface InitOptions {
@@ -79,8 +80,13 @@ export async function initCluster(directory: string, options: InitOptions): Prom
     )
   }
   for (const { path, text, secret } of files) {
-    mkdirSync(dirname(path), { recursive: true })
-    writeFileSync(path, text, { mode: secret ? 0o600 : 0o644 })
+    try {
+      makeDirectory(dirname(path))
+      writeFileSync(path, text, { mode: secret ? 0o600 : 0o644 })
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException
+      throw new NodeError(`cannot write ${path} (${code}); choose another directory`)
+    }
   }
   return files.map(({ path }) => path)
 }

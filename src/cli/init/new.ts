@@ -1,9 +1,10 @@
 /** `plasma new`: creates a project with an actor, a simulation test and a local cluster. */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { PACKAGE_ROOT, RUNS_FROM_SOURCE } from '../../node/config/own-files.ts'
 import { NodeError } from '../../node/error.ts'
+import { makeDirectory } from '../../node/os/directories.ts'
 import { initCluster } from './command.ts'
 import { ACTOR, ACTOR_TEST, COMMANDS, GITIGNORE, readme } from './new-files.ts'
 
@@ -25,7 +26,7 @@ export async function runNew(directory: string): Promise<void> {
     if (existsSync(directory) && readdirSync(directory).length > 0) {
       throw new NodeError(`${directory} is not empty; choose another directory`)
     }
-    mkdirSync(directory, { recursive: true })
+    makeDirectory(directory)
     for (const [file, text] of Object.entries(files)) writeFileSync(join(directory, file), text)
   } catch (error) {
     if (error instanceof NodeError) throw error

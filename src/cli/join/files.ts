@@ -1,6 +1,6 @@
 /** Writes the config file and the certificates of a node that has redeemed a ticket. */
 
-import { existsSync, mkdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { NodePorts } from '../../local/ports.ts'
 import {
@@ -15,6 +15,7 @@ import { withDirectoryErrors, writeAtomically } from '../../node/disk/data-direc
 import { syncDirectory } from '../../node/disk/start-history.ts'
 import type { Redeemed } from '../../node/join/redeem.ts'
 import { PLACEHOLDER, sharedKeys } from '../../node/join/shared-config.ts'
+import { makeDirectory } from '../../node/os/directories.ts'
 
 /** What the operator decides about the node. */
 export interface LocalSettings {
@@ -146,7 +147,7 @@ export function writeJoinedFiles(
 ): void {
   withDirectoryErrors(directory, () => {
     const certs = join(directory, CERTIFICATES)
-    if (certificates.size > 0) mkdirSync(certs, { recursive: true })
+    if (certificates.size > 0) makeDirectory(certs)
     for (const [file, pem] of certificates) writeAtomically(join(certs, file), pem)
     if (certificates.size > 0) syncDirectory(certs)
     writeAtomically(configPath(directory, config.node), text)

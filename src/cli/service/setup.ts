@@ -1,12 +1,13 @@
 /** Prepares a program that runs beside a cluster: its service account, API key and config file. */
 
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
 import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import type { Change } from '../../client/iam/client.ts'
 import type { PolicyRecord } from '../../core/iam/policy/records.ts'
 import type { Permission } from '../../core/iam/types.ts'
+import { makeDirectory } from '../../node/os/directories.ts'
 import { CommandError } from '../error.ts'
 import { type ConnectionFlags, parseEndpoints } from '../flags.ts'
 import type { Output } from '../output.ts'
@@ -50,7 +51,7 @@ export async function setUpService(
     publicKey: new Uint8Array(0),
   })
   try {
-    mkdirSync(dirname(file), { recursive: true })
+    makeDirectory(dirname(file))
     createFiles([
       { path: keyFile, text: `${secret}\n`, mode: 0o600 },
       { path: file, text: `${clusterText(flags, keyFile)}${settings}`, mode: 0o666 },

@@ -5,6 +5,7 @@ import { get as getPlain, type IncomingMessage } from 'node:http'
 import { get as getSecure, type RequestOptions } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { describeTlsError, NEEDS_TLS } from '../../client/handshake.ts'
 import { localAddress, withoutZone } from '../../node/config/addresses.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import type { StatusReport } from '../../node/telemetry/status-report.ts'
@@ -38,9 +39,11 @@ export async function fetchStatus<Report = StatusReport>(
   try {
     const { status, body } = await getPage(`${url}${path}`, credentials(), token)
     if (status === 200) return { report: JSON.parse(body) as Report }
+    if (body.includes('requires TLS')) return { report: undefined, failure: NEEDS_TLS }
     return { report: undefined, failure: status === 401 ? AUTH_REQUIRED : body.trim() }
   } catch (error) {
-    return { report: undefined, failure: describeTlsError(error) }
+    // Other errors need no text, because the node is shown as down.
+    return { report: undefined, failure: describeTlsError(error as Error) }
   }
 }
 
@@ -86,18 +89,6 @@ function get(text: string, given: RequestOptions): Promise<IncomingMessage> {
       : getPlain(url, { ...options, signal, agent: false }, resolve)
     request.on('error', reject)
   })
-}
-
-/** Explains TLS errors. Other errors need no text, because the node is shown as down. */
-function describeTlsError(error: unknown): string | undefined {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : ''
-  if (/TLSV1.*(CERTIFICATE|UNKNOWN_CA)/.test(code)) {
-    return 'client certificate missing or rejected; use --cert and --key'
-  }
-  if (/CERT|SIGNATURE|ALTNAME/.test(code)) {
-    return `server certificate is not trusted (${code}); use --cacert`
-  }
-  return undefined
 }
 
 function readReady(data: string): { http: string } | undefined {

@@ -1,14 +1,10 @@
 /** The Chainfire lease API. TTLs are in seconds. */
 
-import { type ServiceError, status } from '@grpc/grpc-js'
-import { LeaseDefinition, type LeaseKeepAliveResponse } from '../../rpc/proto/etcdserverpb/lease.ts'
+import { LeaseDefinition } from '../../rpc/proto/etcdserverpb/lease.ts'
 import type { CallOptions, Endpoints } from '../endpoints.ts'
-import { CallFailed, failureOf } from '../failure.ts'
 
 const SERVICE = LeaseDefinition.fullName
 const METHODS = LeaseDefinition.methods
-/** The statuses after which the next request uses another endpoint. */
-const FAILOVER_CODES = new Set<number>([status.UNAVAILABLE, status.DEADLINE_EXCEEDED])
 
 export interface LeaseTimeToLive {
   /** -1 if the lease does not exist. */
@@ -39,31 +35,11 @@ export class Lease {
   }
 
   /** Renews the lease once. Returns the new TTL, or 0 if the lease has expired. */
-  keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    const { endpoint } = this.#endpoints.current()
-    const deadline = Date.now() + (options.timeoutMs ?? 5_000)
-    const call = this.#endpoints.duplex(SERVICE, METHODS.leaseKeepAlive, deadline)
-    return new Promise((resolve, reject) => {
-      call.on('data', (response: LeaseKeepAliveResponse) => {
-        resolve(Number(response.TTL))
-        call.cancel()
-      })
-      call.on('error', (error: ServiceError) => {
-        if (FAILOVER_CODES.has(error.code)) this.#endpoints.rotate()
-        reject(failureOf(endpoint, error))
-      })
-      call.on('end', () => {
-        reject(
-          new CallFailed(
-            endpoint,
-            status.UNKNOWN,
-            'the stream ended without a response',
-            'unknown',
-          ),
-        )
-      })
-      call.write({ ID: id })
-    })
+  async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
+    // A stream with one request and one response looks like any other call.
+    const call = { ...options, timeoutMs: options.timeoutMs ?? 5_000 }
+    const response = await this.#endpoints.read(SERVICE, METHODS.leaseKeepAlive, { ID: id }, call)
+    return Number(response.TTL)
   }
 
   async timeToLive(

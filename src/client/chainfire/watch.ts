@@ -46,7 +46,8 @@ export async function* watch(
 ): AsyncGenerator<WatchBatch, void, void> {
   let next = options.startRevision ?? 0
   let needsNewLogin = endpoints.loginCheck()
-  while (!options.signal?.aborted) {
+  const hasEnded = () => options.signal?.aborted || endpoints.isClosed
+  while (!hasEnded()) {
     const { endpoint } = endpoints.current()
     const stream = endpoints.duplex(WatchDefinition.fullName, WatchDefinition.methods.watch)
     const cancel = () => stream.cancel()
@@ -62,7 +63,7 @@ export async function* watch(
         yield batch
       }
     } catch (error) {
-      if (options.signal?.aborted) return
+      if (hasEnded()) return
       const failure = asFailure(endpoint, error)
       if (!canResume(error) && !needsNewLogin(failure)) throw failure
     } finally {

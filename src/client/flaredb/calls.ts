@@ -86,6 +86,10 @@ export class Calls {
     }
   }
 
+  get isClosed(): boolean {
+    return this.#endpoints.isClosed
+  }
+
   close(): void {
     this.#endpoints.close()
   }

@@ -93,7 +93,8 @@ export class Watch implements AsyncIterable<Change> {
   async *batches(): AsyncGenerator<ChangeBatch, void, void> {
     const { signal, timeoutMs = RECONNECT_TIMEOUT_MS } = this.#options
     let lastResponseMs = Date.now()
-    while (!signal?.aborted) {
+    const hasEnded = () => signal?.aborted || this.#calls.isClosed
+    while (!hasEnded()) {
       const { stream, failOver, failure } = this.#calls.stream(
         SERVICE,
         METHODS.watch,
@@ -108,7 +109,7 @@ export class Watch implements AsyncIterable<Change> {
           this.#resolved = resolved
         }
       } catch (error) {
-        if (signal?.aborted) return
+        if (hasEnded()) return
         if (!canResume(error) || Date.now() - lastResponseMs > timeoutMs) {
           throw error instanceof StreamSilent
             ? new FlareError('unavailable', 'the watch timed out: no node responded')

@@ -55,7 +55,8 @@ export class Remote {
         if (!(error instanceof CallFailed)) throw error
         if (error.outcome === 'refused') throw this.#rejection(method.name, error)
         if (SERVER_ERROR.test(error.message)) this.#hasAnswered = true
-        if (attempts >= endpoints.names.length) this.#onOutage(error, performance.now() - startMs)
+        // The first attempt may have used a dead connection.
+        if (attempts > endpoints.names.length) this.#onOutage(error, performance.now() - startMs)
         if (error.codeName === 'DEADLINE_EXCEEDED') timeoutMs *= 2
         if (connection === endpoints.current()) endpoints.rotate()
         await pause(RETRY_MS)
@@ -65,7 +66,8 @@ export class Remote {
 
   #onOutage({ message }: CallFailed, waitedMs: number): void {
     const { name, timeoutMs, warn } = this.#options
-    const text = `${name} is unavailable: ${message}`
+    const cause = name === 'etcd' ? message.replace(/--(?=cacert|cert|key)/g, '--etcd-') : message
+    const text = `${name} is unavailable: ${cause}`
     if (!this.#hasAnswered && waitedMs >= Math.min(timeoutMs, FIRST_CONTACT_MS)) {
       const flags =
         name === 'etcd'

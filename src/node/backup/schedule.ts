@@ -3,11 +3,12 @@
  * directory takes its own. The file names are the only state, so the schedule survives restarts.
  */
 
-import { mkdir, readdir, rm, stat, statfs } from 'node:fs/promises'
+import { readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import { NodeError } from '../error.ts'
+import { makeDirectoryAsync } from '../os/directories.ts'
 import { fileError, PARTIAL_SUFFIX, saveBackupFile } from './file.ts'
 
 export interface ScheduleOptions {
@@ -111,7 +112,7 @@ export class BackupSchedule {
     const name = fileName(prefix, startMs)
     const file = join(directory, name)
     try {
-      await mkdir(directory, { recursive: true, mode: 0o700 })
+      await makeDirectoryAsync(directory, 0o700)
       await this.#removePartialFiles(prefix)
       const { bytes } = await saveBackupFile(file, this.#pieces(), { overwrite: false })
       this.#lastMs = startMs

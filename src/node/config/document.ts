@@ -83,6 +83,13 @@ export function readDocument(file: string, text: string, options: ReadOptions = 
   }
 }
 
+/** The top-level keys, also of a text that has syntax errors. */
+export function topLevelKeys(text: string): Set<string> {
+  const { contents } = parseDocument(text, { logLevel: 'silent' })
+  const parsed = isMap(contents) ? contents.items.map(({ key }) => String(key)) : []
+  return new Set([...parsed, ...(text.match(/^\w+(?=:)/gm) ?? [])])
+}
+
 /** Unresolved aliases and excessive aliasing are only detected here. */
 function valuesOf(file: string, document: Document): unknown {
   try {

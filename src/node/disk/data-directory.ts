@@ -8,15 +8,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClusterConfig } from '../../core/membership/identity.ts'
 import { type Roster, roster as rosterSchema } from '../../core/membership/roster.ts'
@@ -26,6 +18,7 @@ import { createIdentity, type NodeIdentity, publicKeyOf } from '../../net/swarm/
 import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import type { CachedPeer } from '../../net/swarm/swarm-options.ts'
 import { NodeError } from '../error.ts'
+import { makeDirectory } from '../os/directories.ts'
 import { processStart } from '../os/process-table.ts'
 import { checkStoreOwner, claimStore, hasData, syncDirectory } from './start-history.ts'
 
@@ -121,7 +114,7 @@ export function replaceDataDirectory(directory: DataDirectory): void {
     const old = join(path, `before-rejoin-${new Date().toISOString().replaceAll(':', '')}`)
     for (const name of ['FORMAT', 'key', 'store', 'members.json', 'ready.json']) {
       if (!existsSync(join(path, name))) continue
-      mkdirSync(old, { recursive: true })
+      makeDirectory(old)
       renameSync(join(path, name), join(old, name))
     }
     writeDirectory(directory)
@@ -374,7 +367,7 @@ interface Lock {
 /** The first write to a data directory. The version check precedes it, so a directory in another format stays untouched. */
 function lockDirectory(path: string, node: string): void {
   if (existsSync(join(path, 'FORMAT'))) readFormat(path)
-  mkdirSync(path, { recursive: true })
+  makeDirectory(path)
   const holder = lockHolder(path)
   if (holder !== undefined) {
     throw new NodeError(

@@ -13,7 +13,6 @@ import {
   closeSync,
   existsSync,
   fsyncSync,
-  mkdirSync,
   openSync,
   readdirSync,
   readFileSync,
@@ -22,6 +21,7 @@ import {
 import { join } from 'node:path'
 import type { NodeStart } from '../../core/membership/identity.ts'
 import { MAX_MEMBERS } from '../../core/membership/roster.ts'
+import { makeDirectory } from '../os/directories.ts'
 
 const storeOf = (data: string): string => join(data, 'store')
 const startsOf = (data: string): string => join(data, 'store', 'STARTS')
@@ -30,7 +30,7 @@ export const supersededFile = (data: string): string => join(data, 'store', 'SUP
 
 /** Creates an empty store that belongs to this incarnation. */
 export function claimStore(data: string, incarnation: string): void {
-  mkdirSync(storeOf(data), { recursive: true })
+  makeDirectory(storeOf(data))
   writeFileSync(startsOf(data), incarnation, { flush: true })
   syncDirectory(storeOf(data))
 }

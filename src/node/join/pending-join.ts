@@ -3,12 +3,13 @@
  * is redeemed for it. The ticket itself is never written.
  */
 
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createIdentity, type NodeIdentity } from '../../net/swarm/node-identity.ts'
 import { withDirectoryErrors, writeAtomically } from '../disk/data-directory.ts'
 import { syncDirectory } from '../disk/start-history.ts'
 import { NodeError } from '../error.ts'
+import { makeDirectory } from '../os/directories.ts'
 
 export type JoinRecord =
   /** `name` is set once the cluster has admitted the node. */
@@ -44,7 +45,7 @@ export class PendingJoin {
   /** Throws `NodeError`. */
   save(record: JoinRecord): void {
     withDirectoryErrors(this.#data, () => {
-      mkdirSync(this.#data, { recursive: true })
+      makeDirectory(this.#data)
       writeAtomically(this.#file, `${JSON.stringify(record)}\n`)
       syncDirectory(this.#data)
     })

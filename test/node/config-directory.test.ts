@@ -1,0 +1,49 @@
+/** Which YAML files of a directory count as node configs. */
+
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import { loadNodeConfigs } from '../../src/cli/node-configs.ts'
+
+const NODE = `cluster: { name: c, secret: a-secret-that-is-long-enough, nodes: [n1] }
+node: n1
+data: data
+`
+
+function load(t: TestContext, texts: readonly string[]): string[] {
+  const directory = mkdtempSync(join(tmpdir(), 'plasma-configs-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  mkdirSync(join(directory, 'directory.yaml'))
+  for (const [i, text] of texts.entries()) writeFileSync(join(directory, `${i}.yaml`), text)
+  return loadNodeConfigs(directory, []).map(({ config }) => config.node)
+}
+
+it('skips other YAML files', (t) => {
+  const others = [
+    '',
+    '- a list',
+    'services:\n  plasma:\n    node: n1',
+    'apiVersion: v1\nkind: ConfigMap\ndata: { a: $UNSET }\n---\nkind: Pod',
+    'cluster:\n  endpoints: [a:1]\ndata: data\nimages: images',
+    'node: 24\nscript: test',
+    'http: { routers: {} }',
+    '{{ if .Values.template }}: [',
+  ]
+  assert.deepEqual(load(t, [...others, NODE]), ['n1'])
+  assert.throws(() => load(t, others), /no config files/)
+})
+
+it('reports a node config with a mistake', (t) => {
+  for (const [right, wrong] of [
+    ['node:', 'nod:'],
+    ['cluster:', 'clustr:'],
+    ['node: n1\n', ''],
+    ['] }', ''],
+    ['data: data', 'a: 1\nb: 2\nc: 3'],
+  ] as const) {
+    const texts = [NODE, NODE.replace(right, wrong)]
+    assert.throws(() => load(t, texts), { name: 'ConfigError', message: /1\.yaml/ })
+  }
+})
