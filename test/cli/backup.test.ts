@@ -9,6 +9,7 @@ import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { ETCDCTL, unlessEtcd } from '../support/etcd.ts'
 import { PLASMA } from '../support/program.ts'
+import { startProxy } from '../support/proxy.ts'
 
 const SETS = ['shards=1', 'backup.directory=saved', 'backup.intervalSeconds=2', 'backup.keep=1']
 
@@ -43,6 +44,14 @@ it('saves and verifies backups', { timeout: 180_000, skip: unlessEtcd() }, async
   const { namespaces } = await succeeds(`${save} && plasma backup verify b`)
   assert.ok(namespaces.some((each: { consistency: string }) => each.consistency === 'one-replica'))
   await succeeds('plasma backup - | plasma backup verify -', `127.0.0.1:1,${endpoint}`)
+  // One endpoint never answers TLS's handshake, and the other goes silent during the download.
+  const [silent, failing] = [await startProxy(t, endpoint), await startProxy(t, endpoint, 1e6)]
+  silent.silence(Infinity)
+  await succeeds(
+    'plasma backup --force --timeout 3 a',
+    `https://${silent.endpoint},${failing.endpoint}`,
+  )
+  assert.ok(failing.accepted > 1)
   await fails('plasma backup a', 1, /^plasma: a exists/)
   await fails('plasma backup - > /dev/full', 1, /^plasma: .*the disk is full/)
   await fails('plasma backup - | head -c 1', 1, /closed the pipe/)

@@ -12,6 +12,7 @@ import { Remote } from '../../src/client/import/remote.ts'
 import { runImport } from '../../src/client/import/run.ts'
 import { textOf } from '../../src/client/values.ts'
 import { TRANSPORT_DEFAULTS } from '../../src/rpc/transport.ts'
+import { bankAccount } from '../support/bank-actors.ts'
 import {
   MEMBERSHIP,
   openServerOn,
@@ -20,6 +21,8 @@ import {
 } from '../support/client-server.ts'
 import { collect } from '../support/collect.ts'
 import { startFlareServer } from '../support/flare-server.ts'
+import { startIamServer } from '../support/iam-server.ts'
+import { account, binding, user } from '../support/policy-requests.ts'
 import { startProxy } from '../support/proxy.ts'
 
 // Only to shorten the tests.
@@ -139,6 +142,22 @@ describe('when a connection goes silent', { concurrency: true, timeout: 90_000 }
     await db.namespace().put('a', '1')
     for await (const { changes } of batches) if (changes.length > 0) return
     assert.fail('the feed has ended')
+  })
+
+  it("an actor's call is applied once, and a transaction commits", async (t) => {
+    const node = await startIamServer(account('root'), binding('root', user('root'), 'SystemAdmin'))
+    const { proxy, client } = await start(t, { token: 'root' }, node.endpoint)
+    const db = connectFlare({ endpoints: [proxy.endpoint], token: 'root', timeoutMs: 30_000 })
+    t.after(() => {
+      db.close()
+      return node.close()
+    })
+    const ada = client.actor(bankAccount, 'ada')
+    await Promise.all([ada.deposit({ amount: 1 }), db.namespace().put('a', '0')])
+    proxy.mute()
+    const committed = db.transact(async (transaction) => transaction.namespace().put('a', '1'))
+    assert.equal(await ada.deposit({ amount: 1 }), 2)
+    await committed
   })
 
   it('an import goes on with both clusters', async (t) => {

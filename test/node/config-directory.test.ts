@@ -10,6 +10,10 @@ import { loadNodeConfigs } from '../../src/cli/node-configs.ts'
 const NODE = `cluster: { name: c, secret: a-secret-that-is-long-enough, nodes: [n1] }
 node: n1
 data: data
+client: { host: 127.0.0.1, port: 2379 }
+http: { host: 127.0.0.1, port: 8081 }
+links: { host: 127.0.0.1, port: 24791, bootstrap: [] }
+access: open
 `
 
 function load(t: TestContext, texts: readonly string[]): string[] {
@@ -41,7 +45,7 @@ it('reports a node config with a mistake', (t) => {
     ['cluster:', 'clustr:'],
     ['node: n1\n', ''],
     ['] }', ''],
-    ['data: data', 'a: 1\nb: 2\nc: 3'],
+    ['data: data', 'a: 1\nb: 2\nc: 3\nd: 4\ne: 5\nf: 6'],
   ] as const) {
     const texts = [NODE, NODE.replace(right, wrong)]
     assert.throws(() => load(t, texts), { name: 'ConfigError', message: /1\.yaml/ })

@@ -14,13 +14,20 @@ export interface SilentProxy {
   mute(): void
 }
 
-export async function startProxy(t: TestContext, target: string): Promise<SilentProxy> {
+/** The first connection goes silent after it has delivered `firstBytes` from the target. */
+export async function startProxy(
+  t: TestContext,
+  target: string,
+  firstBytes = Infinity,
+): Promise<SilentProxy> {
   const links: (readonly [near: Socket, far: Socket])[] = []
   let unanswered = 0
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => {
     const far = connect(Number(target.split(':')[1]), '127.0.0.1').setNoDelay()
     links.push([near.on('error', () => {}), far.on('error', () => {})])
     if (unanswered-- <= 0) near.pipe(far).pipe(near)
+    if (links.length > 1) return
+    far.on('data', () => far.bytesRead > firstBytes && far.unpipe().resume())
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.after(() => {
