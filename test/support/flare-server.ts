@@ -9,6 +9,9 @@ import type { ClientServerOptions } from '../../src/api/server.ts'
 import { openServerOn } from './client-server.ts'
 import { NODES, ScriptedRegions } from './scripted-regions.ts'
 
+/** These tests do not use Chainfire, but a server watches its leader. */
+const NO_CHAINFIRE = { status: async () => ({ leader: NODES[0] }) } as unknown as Chainfire
+
 export interface FlareServer {
   readonly endpoint: string
   readonly cluster: ScriptedRegions
@@ -26,8 +29,7 @@ export async function startFlareServerWith(
   const cluster = new ScriptedRegions(...splitKeys).live()
   const options = { node: NODES[0] as never, timeoutMs: 5000 }
   const flare = createAsyncFlareRouter(cluster, options)
-  // These tests do not use Chainfire.
-  const server = await openServerOn({} as Chainfire, { flare, ...overrides })
+  const server = await openServerOn(NO_CHAINFIRE, { flare, ...overrides })
   return { endpoint: `127.0.0.1:${server.port}`, cluster, close: () => server.close() }
 }
 
@@ -55,6 +57,6 @@ async function startServerThatHangs(
         : (target[name as keyof AsyncFlareRouter] as () => unknown).bind(target)
     },
   })
-  const server = await openServerOn({} as Chainfire, { flare })
+  const server = await openServerOn(NO_CHAINFIRE, { flare })
   return { endpoint: `127.0.0.1:${server.port}`, close: () => server.close() }
 }
