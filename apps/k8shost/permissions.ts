@@ -76,10 +76,7 @@ export function permissionsFor(key: string, request: Request): readonly Permissi
   return [permission, { ...permission, action: ADMIN }]
 }
 
-/**
- * Other objects lead to full access. For example, a Secret in kube-system yields the token of a controller,
- * and a Node's address can make the API server call itself with its own certificate.
- */
+/** Other objects lead to full access. For example, a Secret in kube-system yields the token of a controller. */
 function isWorkload({ resourceAttributes }: Request): boolean {
   if (!resourceAttributes?.namespace) return false
   const { namespace, group, resource } = resourceAttributes

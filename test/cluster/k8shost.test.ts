@@ -1,8 +1,10 @@
 /** k8shost with the real Kubernetes programs, on a cluster with IAM and TLS. The tests run in order. */
 
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
-import { writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, test } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
@@ -41,6 +43,8 @@ describe('k8shost', { skip }, () => {
 
   const path = (...parts: string[]): string => join(cluster.directory, ...parts)
   const planeDirectory = (key: string): string => path('k/data/planes', ids.get(key) ?? '')
+  /** Kubernetes deletes a released volume only if its path contains /tmp/. */
+  const hostPath = (): string => path('tmp/volume')
   const kubeconfigOf = (key: string): string => path(key.replaceAll('/', '-'))
 
   const plasma = (token: string, ...args: string[]): Promise<ProgramResult> =>
@@ -149,7 +153,6 @@ describe('k8shost', { skip }, () => {
       }),
     )
     assert.doesNotMatch(server.output, /does not compact|only some voters/)
-    assert.equal(/tenants can delete files/.test(server.output), path().includes('/tmp/'))
     await ok(kubectl(SHOP, keys.ada, 'create namespace w'))
     const created = await ok(kubectl(SHOP, keys.ada, 'create secret generic s0 -n w -o json'))
     watchedRevision = Number(JSON.parse(created).metadata.resourceVersion)
@@ -178,6 +181,68 @@ describe('k8shost', { skip }, () => {
     await assert.rejects(ada.kv.get(`/k8shost/objects/${ids.get(SHOP)}/`, { prefix: true }), {
       codeName: 'PERMISSION_DENIED',
     })
+  })
+
+  test("a tenant reaches neither the files nor the ports of the server's machine", async (t) => {
+    let connections = 0
+    const local = createServer((socket) => {
+      connections++
+      socket.destroy()
+    })
+    await once(local.listen(0, '127.0.0.1'), 'listening')
+    t.after(() => local.close())
+    const { port } = local.address() as AddressInfo
+    await mkdir(hostPath(), { recursive: true })
+    const object = (apiVersion: string, kind: string, fields: object) => ({
+      apiVersion,
+      kind,
+      metadata: { name: 'local' },
+      ...fields,
+    })
+    const webhook = (resource: string, clientConfig: object) => ({
+      name: `${resource}.example.com`,
+      clientConfig,
+      rules: [{ apiGroups: [''], apiVersions: ['v1'], operations: ['*'], resources: [resource] }],
+      sideEffects: 'None',
+      admissionReviewVersions: ['v1'],
+    })
+    const items = [
+      object('v1', 'PersistentVolume', {
+        spec: {
+          capacity: { storage: '1Gi' },
+          accessModes: ['ReadWriteOnce'],
+          hostPath: { path: hostPath() },
+          persistentVolumeReclaimPolicy: 'Delete',
+          claimRef: { namespace: 'w', name: 'deleted', uid: 'deleted' },
+        },
+      }),
+      object('v1', 'Node', {
+        spec: { unschedulable: true },
+        status: {
+          addresses: [{ type: 'InternalIP', address: '127.0.0.1' }],
+          daemonEndpoints: { kubeletEndpoint: { Port: port } },
+        },
+      }),
+      object('v1', 'Service', { spec: { type: 'ExternalName', externalName: 'localhost' } }),
+      object('admissionregistration.k8s.io/v1', 'ValidatingWebhookConfiguration', {
+        webhooks: [
+          webhook('resourcequotas', { url: `https://127.0.0.1:${port}` }),
+          webhook('podtemplates', { service: { namespace: 'default', name: 'local', port } }),
+        ],
+      }),
+    ]
+    const run = (command: string, input?: object) =>
+      kubectl(SHOP, keys.ada, command, JSON.stringify(input))
+    await ok(run('create -f -', { apiVersion: 'v1', kind: 'List', items }))
+    const quota = 'create quota q --dry-run=server'
+    await eventually('no webhook', async () => (await run(quota)).code !== 0)
+    const template = { spec: { containers: [{ name: 'c', image: 'c' }] } }
+    await fails(run(quota), /workerNetworks/)
+    await fails(run('create -f -', object('v1', 'PodTemplate', { template })), /workerNetworks/)
+    await fails(run('get --raw /api/v1/nodes/local/proxy/'), /workerNetworks|not allowed/)
+    await fails(run('get --raw /logs/'), /NotFound/)
+    await fails(run('get --raw /debug/pprof/'), /NotFound/)
+    assert.equal(connections, 0)
   })
 
   test('a Deployment yields its Pods, in its own control plane only', async () => {
@@ -336,6 +401,7 @@ describe('k8shost', { skip }, () => {
       await ok(kubectl(SHOP, keys.ada, 'get deployments -o name')),
       'deployment.apps/web',
     )
+    assert.ok(existsSync(hostPath()), 'a controller deleted a directory')
     assert.deepEqual(await server.stop(), { code: 0, signal: null })
     assert.ok(!startedComponents().some(({ componentPid }) => isRunning(componentPid)))
     await eventually('stale status', async () => (await statusOf(SHOP))?.phase === 'unknown')

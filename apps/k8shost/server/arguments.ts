@@ -6,6 +6,7 @@ import type { CertificateWithKey } from 'plasma/cli'
 import { base64, kubeconfigOf } from '../api-client.ts'
 import { objectPrefix } from '../names.ts'
 import { localHostOf, type Program, type ServerConfig, urlOf } from './config.ts'
+import { CONTROLLERS } from './controllers.ts'
 import type { PlaneRecord } from './storage.ts'
 import { USER_PREFIX, type Webhooks } from './webhooks.ts'
 
@@ -20,13 +21,15 @@ export interface Wiring {
   /** The IP address of `advertise`. */
   readonly address: string
   readonly sockets: readonly string[]
+  /** The socket of the proxy for all other connections of the API server. */
+  readonly egress: string
   readonly webhooks: Webhooks
 }
 
 /** Writes the files that the returned arguments name. */
 export function prepareArguments(
   config: ServerConfig,
-  { id, directory, record: { port, pki }, address, sockets, webhooks }: Wiring,
+  { id, directory, record: { port, pki }, address, sockets, egress, webhooks }: Wiring,
 ): Record<Program, readonly string[]> {
   const file = (name: string, content: string | object): string => {
     const path = join(directory, name)
@@ -76,13 +79,16 @@ export function prepareArguments(
       'kubelet-client-certificate': file('admin.crt', pki.leaves.admin.cert),
       'kubelet-client-key': file('admin.key', pki.leaves.admin.key),
       'kubelet-preferred-address-types': 'InternalIP,ExternalIP,Hostname',
+      'egress-selector-config-file': file('egress.json', egressConfig(egress)),
+      // The controllers would follow a redirect, and do not use the proxy.
+      'aggregator-reject-forwarding-redirect': true,
       'enable-admission-plugins': 'NodeRestriction',
       'allow-privileged': true,
       profiling: false,
     }),
     'kube-controller-manager': flags({
       ...controller('controller-manager', pki.leaves.controllerManager),
-      controllers: '*,bootstrapsigner,tokencleaner',
+      controllers: CONTROLLERS.join(),
       'use-service-account-credentials': true,
       'service-account-private-key-file': serviceAccountKey,
       'root-ca-file': ca,
@@ -98,6 +104,16 @@ export function prepareArguments(
 
 const flags = (values: Record<string, string | number | boolean>): readonly string[] =>
   Object.entries(values).map(([name, value]) => `--${name}=${value}`)
+
+/** Webhooks with a URL count as `controlplane`. */
+const egressConfig = (udsName: string): object => ({
+  apiVersion: 'apiserver.k8s.io/v1beta1',
+  kind: 'EgressSelectorConfiguration',
+  egressSelections: ['cluster', 'controlplane'].map((name) => ({
+    name,
+    connection: { proxyProtocol: 'HTTPConnect', transport: { uds: { udsName } } },
+  })),
+})
 
 /** IAM comes first, so that its denials win. The components do not depend on it. */
 const authorizationConfig = (kubeConfigFile: string): object => ({

@@ -47,6 +47,9 @@ const schema = z
     limits: z
       .strictObject({ total: integer(MAX_PLANES, 8), perProject: integer(MAX_PLANES, 2) })
       .prefault({}),
+    workerNetworks: z
+      .array(z.union([z.cidrv4(), z.cidrv6()], { error: 'must be a network, such as 10.1.0.0/16' }))
+      .default([]),
     programs: z.partialRecord(z.enum(PROGRAMS), z.string().min(1)).default({}),
   })
   .refine(({ host, advertise }) => advertise !== undefined || !isWildcard(host), {
@@ -62,6 +65,8 @@ export interface ServerConfig {
   readonly advertise: string
   readonly ports: { readonly first: number; readonly last: number }
   readonly limits: { readonly total: number; readonly perProject: number }
+  /** In CIDR notation. */
+  readonly workerNetworks: readonly string[]
   /** Absolute paths. */
   readonly programs: Readonly<Record<Program, string>>
 }

@@ -11,6 +11,7 @@ import { requestApi } from '../api-client.ts'
 import { prepareArguments } from './arguments.ts'
 import { Component } from './component.ts'
 import { hostsOf, localHostOf, type Program, type ServerConfig, urlOf } from './config.ts'
+import { serveEgress } from './egress.ts'
 import { serveEtcdProxy } from './etcd-proxy.ts'
 import { needsRenewal } from './pki.ts'
 import { loadRecord, type PlaneRecord, replaceApiKey } from './storage.ts'
@@ -92,22 +93,27 @@ export class Instance {
     makeDirectory(directory, 0o700)
     await chmod(directory, 0o700)
     for (const name of await readdir(directory)) {
-      if (name.endsWith('.sock')) await rm(join(directory, name))
+      if (/\.(sock|http)$/.test(name)) await rm(join(directory, name))
     }
     const { address } = await lookup(config.advertise, { order: 'ipv4first' })
     this.#apiKey = await replaceApiKey(client, id, record)
     this.#keyCheckedMs = performance.now()
+    // Unique, because an earlier server removes its sockets when it notices that it was replaced.
+    const newSocket = (type: string) => join(directory, `${randomBytes(4).toString('hex')}.${type}`)
     const sockets: string[] = []
     for (const endpoint of config.cluster.endpoints) {
-      // Unique, because an earlier server removes its sockets when it notices that it was replaced.
-      const path = join(directory, `${randomBytes(4).toString('hex')}.sock`)
+      const path = newSocket('sock')
       const { tls } = config.cluster
       this.#listeners.push(await serveEtcdProxy({ path, endpoint, tls, token: () => this.#apiKey }))
       sockets.push(path)
     }
     const webhooks = await serveWebhooks(client, key, record.pki.leaves.serving, log)
     this.#listeners.push(webhooks)
-    this.#args = prepareArguments(config, { id, directory, record, address, sockets, webhooks })
+    const egress = newSocket('http')
+    const allowed = { workerNetworks: config.workerNetworks, webhooks: new URL(webhooks.url).host }
+    this.#listeners.push(await serveEgress({ path: egress, ...allowed }))
+    const wiring = { id, directory, record, address, sockets, egress, webhooks }
+    this.#args = prepareArguments(config, wiring)
     this.#run('kube-apiserver')
   }
 

@@ -1,6 +1,6 @@
 /** k8shost-server: while it holds the lock, it runs the control planes that the registry lists. */
 
-import { readdir, realpath, rm } from 'node:fs/promises'
+import { readdir, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -26,10 +26,6 @@ export async function runServer(config: ServerConfig, log: Log, signal: AbortSig
     makeDirectory(planesDirectory(config), 0o700)
   } catch (error) {
     throw new CommandError(`cannot create the data directory: ${(error as Error).message}`)
-  }
-  // kube-controller-manager deletes a released hostPath volume on this machine if its path contains /tmp/.
-  if ((await realpath(planesDirectory(config))).includes('/tmp/')) {
-    log.warn({ data: config.data }, 'tenants can delete files below a tmp directory; move data')
   }
   const client = connect({ ...config.cluster, timeoutMs: REQUEST_TIMEOUT_MS })
   const server = new Server({ config, client, log })
