@@ -1,6 +1,5 @@
 /** `plasma k8s`. */
 
-import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Command } from 'commander'
 import {
@@ -13,6 +12,7 @@ import {
   parseDurationMs,
   printSetup,
   type Session,
+  shareableTlsFiles,
   shutdownSignal,
   useLocalNode,
   withClusterFlags,
@@ -123,10 +123,7 @@ async function kubeconfig({ client }: Session, flags: ClusterFlags, key: string)
     throw new CommandError(`${key} has no address yet; it is ${summaryOf(status)}`)
   }
   const launcher = new URL('bin/plasma.js', import.meta.resolve('plasma/package.json'))
-  const tls = (['cacert', 'cert', 'key'] as const).flatMap((name) => {
-    const path = flags[name]
-    return path === undefined ? [] : [`--${name}=${resolve(path)}`]
-  })
+  const tls = (await shareableTlsFiles(flags)).map(([name, path]) => `--${name}=${path}`)
   const exec = {
     apiVersion: EXEC_API,
     command: process.execPath,

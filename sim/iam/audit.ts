@@ -1,7 +1,7 @@
 /**
  * The audit workload: endpoints record decisions and events during faults. At the end, each node's
  * audit chain must verify against all published checkpoints and contain every acknowledged event
- * and every denial from a surviving endpoint.
+ * and every denial from a surviving endpoint. If it was trimmed, it must contain a quiet user's events.
  */
 
 import { auditActor } from '../../src/actors/iam/audit/protocol.ts'
@@ -27,6 +27,9 @@ import type { Endpoint, Endpoints } from './endpoints.ts'
 
 const THINK_TIME_US = 15_000
 const DECISIONS = 2000
+/** One in this many records is an event of a user that stays within its share of the log. */
+const QUIET_EVERY = 50
+const QUIET = 'quiet'
 const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
 export class AuditWorkload {
@@ -55,7 +58,9 @@ export class AuditWorkload {
     const endpoint = this.#endpoints.pick(this.#random)
     if (endpoint === undefined) return
     this.#recorded++
-    if (this.#random.below(4) === 0) this.#recordEvent(endpoint, `event ${this.#recorded}`)
+    const isEvent = this.#random.below(4) === 0
+    if (this.#recorded % QUIET_EVERY === 0) this.#recordEvent(endpoint, QUIET)
+    else if (isEvent) this.#recordEvent(endpoint, 'busy')
     else this.#recordDecision(endpoint)
   }
 
@@ -110,22 +115,22 @@ export class AuditWorkload {
     const links = rows.flatMap((row) => readLinkRow(row).link ?? [])
     const signed = chainCheckpoints.map((checkpoint) => ({ ...checkpoint, publicKey }))
     messages.push(...chainFaults(chain, links, signed).map((fault) => `on ${name}, ${fault}`))
-    // Completeness can be checked only if no records were trimmed.
-    if (messages.length === 0 && first === 1) messages.push(...this.#missingRecords(node, rows))
+    if (messages.length === 0) messages.push(...this.#missingRecords(node, rows, first > 1))
     return messages.map((message) => ({ invariant: 'audit', message }))
   }
 
-  #missingRecords(node: SimNode, rows: readonly Row[]): string[] {
+  #missingRecords(node: SimNode, rows: readonly Row[], isTrimmed: boolean): string[] {
     const records = rows.map((row) =>
       decodeAuditRecord(bodyOfLink(readLinkRow(row).link as Uint8Array)),
     )
     const reasons = new Set(records.map(({ reason }) => reason))
     const missingRecords = (this.#acknowledged.get(node.name) ?? []).filter(
-      (event) => !reasons.has(event),
+      (event) => !reasons.has(event) && (!isTrimmed || event.startsWith(QUIET)),
     )
     const messages = missingRecords.map(
       (event) => `${event} was acknowledged by ${node.name} but is not in its audit log`,
     )
+    if (isTrimmed) return messages
     for (const endpoint of this.#survivors.filter((each) => each.node === node)) {
       const denied = records.filter(
         ({ source, outcome }) => source === endpoint.name && outcome === 'denied',
@@ -171,7 +176,8 @@ export class AuditWorkload {
     endpoint.audit.recordDenied(decision)
   }
 
-  #recordEvent(endpoint: Endpoint, reason: string): void {
+  #recordEvent(endpoint: Endpoint, user: string): void {
+    const reason = `${user} event ${this.#recorded}`
     const { name } = endpoint.node
     const { process } = endpoint.node
     this.#pending++
@@ -183,7 +189,12 @@ export class AuditWorkload {
     // The callback never runs if the shard dies.
     this.#schedule(8_000_000, end)
     endpoint.audit.recordEvent(
-      { ...this.#record(endpoint, 'allowed'), kind: 'token', reason },
+      {
+        ...this.#record(endpoint, 'allowed'),
+        kind: 'token',
+        principal: { kind: 'user', id: user },
+        reason,
+      },
       (recorded) => {
         end()
         if (recorded && process === endpoint.node.process) {

@@ -18,6 +18,15 @@ export const IAM = [
     ),
   ),
   mutant(
+    'audit-flood-evicts',
+    'a full audit log keeps the records of a principal that is within its share',
+    edit(
+      'actors/iam/audit/chain.ts',
+      'shares.protects(record, link.length, context.systemMs)',
+      'false',
+    ),
+  ),
+  mutant(
     'record-after-change',
     'an administrative change and its record are one transaction',
     edit(

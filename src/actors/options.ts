@@ -157,7 +157,7 @@ export interface AuditOptions {
   /** A chain that has grown is signed at this interval, and after `checkpointRecords` records. */
   readonly checkpointMs: number
   readonly checkpointRecords: number
-  /** The oldest records are deleted when the chain exceeds this size. 0 keeps all records. */
+  /** Records are deleted when the chain exceeds this size. 0 keeps all records. */
   readonly keepBytes: number
 }
 

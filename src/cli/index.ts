@@ -5,7 +5,7 @@ export { makeDirectory } from '../node/os/directories.ts'
 export { CommandError, reportError } from './error.ts'
 export { parseCount, parseDurationMs, parseSize } from './flags.ts'
 export { Authority, type CertificateRequest, type CertificateWithKey } from './init/certificates.ts'
-export { useLocalNode } from './local-node.ts'
+export { shareableTlsFiles, useLocalNode } from './local-node.ts'
 export { EXIT, formatSize, Output } from './output.ts'
 export { confirm } from './prompt.ts'
 export {

@@ -1,7 +1,7 @@
 /** Lets a command that runs in a cluster's directory find the cluster without flags. */
 
 import { readFileSync, statSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { localAddress } from '../node/config/addresses.ts'
@@ -44,6 +44,42 @@ export async function useLocalNode(command: Command): Promise<void> {
   printNotice(
     'using the bootstrap credential; it expires after a day, or once an administrator exists, whose key you then pass with --token',
   )
+}
+
+/**
+ * The absolute paths of the TLS files in `flags`, by flag name, for a file that may leave this machine. It
+ * omits those that hold a private key of a node in the working directory, which `useLocalNode` may have
+ * chosen, and prints a notice if the cluster needs another certificate.
+ */
+export async function shareableTlsFiles(
+  flags: ConnectionFlags,
+): Promise<[flag: string, path: string][]> {
+  const { findNodeConfigs } = await import('./node-configs.ts')
+  const { clientAuthOf } = await import('../node/config/tls-files.ts')
+  const settings = findNodeConfigs('.').flatMap(({ config }) => config.tls ?? [])
+  // By content, because a file can be copied or linked.
+  const secrets = settings.flatMap(({ key, issuerKey }) => [key, issuerKey].map(textOf))
+  const isSecret = (path: string | undefined): boolean =>
+    secrets.some((secret) => secret !== '' && textOf(path).includes(secret))
+  const isNode = isSecret(flags.key) || isSecret(flags.cert)
+  if (isNode && settings.some((tls) => clientAuthOf(tls) === 'required')) {
+    printNotice(
+      "plasma: the node's own certificate is left out, but the cluster requires one; add a client's cert and key, or repeat this with --cert and --key",
+    )
+  }
+  return (['cacert', 'cert', 'key'] as const).flatMap((name) => {
+    const path = flags[name]
+    return path === undefined || (isNode && name !== 'cacert') ? [] : [[name, resolve(path)]]
+  })
+}
+
+/** Empty if the file cannot be read. */
+function textOf(path: string | undefined): string {
+  try {
+    return path === undefined ? '' : readFileSync(path, 'utf8').trim()
+  } catch {
+    return ''
+  }
 }
 
 async function bootstrapCredential(nodes: readonly ConfiguredNode[]): Promise<string | undefined> {

@@ -1,20 +1,25 @@
 import assert from 'node:assert/strict'
-import { mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { Command } from 'commander'
 import { z } from 'zod'
 import {
   clusterSection,
   connectOptionsOfSection,
   loadConfigFile,
   setUpService,
+  useLocalNode,
+  withClusterFlags,
 } from '../../src/cli/index.ts'
 import type { PlasmaClient } from '../../src/client/connect.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
 import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
+import { runProgram } from '../support/child.ts'
 import { type IamServer, startAuthenticatingServer } from '../support/iam-server.ts'
 import { account, binding, org, role, user } from '../support/policy-requests.ts'
+import { PLASMA } from '../support/program.ts'
 import { NOTE, unwrap } from '../support/token-cluster.ts'
 
 const READ = { actions: ['chainfire:kv:read'], resources: ['*'] }
@@ -63,6 +68,34 @@ describe('setUpService', { timeout: 120_000 }, () => {
       assert.deepEqual(permissionsOf('agent')?.[0]?.actions, permissions[0]?.actions)
       await assert.rejects(setUp('agent', file), /exists; remove it/)
     }
+  })
+
+  it("never names a node's private key", async (t) => {
+    const [directory, previous] = [newDirectory(), process.cwd()]
+    assert.equal((await runProgram(process.execPath, [PLASMA, 'init', directory, '--tls'])).code, 0)
+    process.chdir(directory)
+    t.after(() => process.chdir(previous))
+    const sectionFor = async (...args: string[]) => {
+      const command = withClusterFlags(new Command()).parse(args, { from: 'user' })
+      await useLocalNode(command.setOptionValue('token', 'unused'))
+      const file = join(newDirectory(), 'agent.yaml')
+      const setup = { account: 'tls', permissions: [READ], file, settings: '' }
+      await setUpService(client, command.opts(), setup)
+      const { cacert, cert, key } = loadConfigFile(
+        file,
+        z.object({ cluster: clusterSection }),
+      ).cluster
+      return [cacert, cert, key].map((path) => path && basename(path))
+    }
+    const withoutKey = ['ca.crt', undefined, undefined]
+    assert.deepEqual(await sectionFor(), withoutKey)
+    copyFileSync('certs/n2.key', 'copy.key')
+    assert.deepEqual(await sectionFor('--cert=certs/n2.crt', '--key=copy.key'), withoutKey)
+    assert.deepEqual(await sectionFor('--cert=certs/client.crt', '--key=certs/client.key'), [
+      'ca.crt',
+      'client.crt',
+      'client.key',
+    ])
   })
 
   it('leaves no key behind if it cannot write the config', async () => {

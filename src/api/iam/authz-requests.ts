@@ -6,6 +6,7 @@
 
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { compileCeiling, decide } from '../../core/iam/decide.ts'
+import { disclose } from '../../core/iam/disclosure.ts'
 import type { ConsideredRule, Explanation } from '../../core/iam/explain.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
 import { parseResource } from '../../core/iam/resource-id.ts'
@@ -126,6 +127,17 @@ export class RequestParser {
   /** Whether the caller may query other principals' access to the entire resource. Audits a denial. */
   mayQuery(target: Target): boolean {
     return this.#mayQuery(target, true)
+  }
+
+  /** As much of a decision by `snapshot` as the caller may see. */
+  reveal(request: AuthorizationRequest, decision: Decision, snapshot = this.#snapshot): Decision {
+    if (decision.allowed || decision.rule === undefined || this.isTrusted(request)) return decision
+    return disclose(snapshot, request, decision)
+  }
+
+  /** Like `mayQuery`, for a call that proceeds either way. */
+  isTrusted(target: Target): boolean {
+    return this.#mayQuery(target, false)
   }
 
   #mayQuery({ resource, subranges }: Target, isRequired: boolean): boolean {

@@ -1,12 +1,13 @@
 /** `iam.v1.IamAuthz`: authorization decisions, explanations, reverse queries and simulation. */
 
 import { decide } from '../../core/iam/decide.ts'
+import { isKnownTo } from '../../core/iam/disclosure.ts'
 import { explain } from '../../core/iam/explain.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
 import { Tenancy } from '../../core/iam/policy/tenancy.ts'
 import { whatCan, whoCan } from '../../core/iam/reverse.ts'
 import type { Snapshot } from '../../core/iam/snapshot.ts'
-import type { AuthorizationRequest } from '../../core/iam/types.ts'
+import type { AuthorizationRequest, Decision } from '../../core/iam/types.ts'
 import { MAX_BATCH, mapField, wirePrincipal } from '../../formats/iam/fields.ts'
 import {
   type Method,
@@ -89,11 +90,12 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
       catchInvalidField(async () => {
         const snapshot = await snapshotFor(policy, request.consistency)
         if (snapshot instanceof Status) return snapshot
-        const parsed = new RequestParser(call, snapshot, policy, audit).parse(request)
+        const parser = new RequestParser(call, snapshot, policy, audit)
+        const parsed = parser.parse(request)
         if (parsed instanceof Status) return parsed
         const decision = decide(snapshot, parsed)
         return auditDecisions(audit, call, [parsed], [decision])
-          ? wireDecision(decision)
+          ? wireDecision(parser.reveal(parsed, decision))
           : AUDIT_FULL
       }),
 
@@ -103,15 +105,14 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
           return invalid('requests', `must have at most ${MAX_BATCH} entries`)
         const snapshot = await snapshotFor(policy, consistency)
         if (snapshot instanceof Status) return snapshot
-        const parsed = new RequestParser(call, snapshot, policy, audit).parseAll(
-          'requests',
-          requests,
-        )
+        const parser = new RequestParser(call, snapshot, policy, audit)
+        const parsed = parser.parseAll('requests', requests)
         if (parsed instanceof Status) return parsed
         const decisions = parsed.map((each) => decide(snapshot, each))
         if (!auditDecisions(audit, call, parsed, decisions)) return AUDIT_FULL
         const revision = BigInt(snapshot.revision)
-        return { responses: decisions.map((each) => wireDecision(each, revision)) }
+        const shown = parsed.map((each, index) => parser.reveal(each, decisions[index] as Decision))
+        return { responses: shown.map((each) => wireDecision(each, revision)) }
       }),
 
     explain: (request, call) =>
@@ -154,7 +155,9 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
         const target = parseTarget(request.resource, policy)
         const parser = new RequestParser(call, snapshot, policy, audit)
         if (!isSelf(principal, call) && !parser.mayQuery(target)) return QUERY_DENIED
-        const result = whatCan(snapshot, principal, target.resource, Date.now(), page)
+        const [isTrusted, nowMs] = [parser.isTrusted(target), Date.now()]
+        const isShown = (rule: string) => isTrusted || isKnownTo(snapshot, principal, rule, nowMs)
+        const result = whatCan(snapshot, principal, target.resource, nowMs, page, isShown)
         return {
           held: result.held.map(wireHeldPermission),
           guardrails: [...result.guardrails],
@@ -192,9 +195,11 @@ export function authzService(policy: PolicyCache, audit: GateAudit | undefined):
           questions,
         )
         if (after instanceof Status) return after
+        const answer = (snapshot: Snapshot, request: AuthorizationRequest) =>
+          wireDecision(parser.reveal(request, decide(snapshot, request), snapshot))
         const answers = before.map((each, index) => ({
-          before: wireDecision(decide(current, each)),
-          after: wireDecision(decide(simulated, after[index] as AuthorizationRequest)),
+          before: answer(current, each),
+          after: answer(simulated, after[index] as AuthorizationRequest),
         }))
         return { answers }
       }),

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/iam/client.ts'
+import { isMoved } from '../../core/iam/audit/record.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseTime, UNIT_SECONDS } from '../flags.ts'
 import { EXIT, printNotice } from '../output.ts'
@@ -37,7 +38,7 @@ export const withAuditFlags = (command: Command): Command =>
     .option('--action <pattern>', 'filter by action, such as chainfire:kv:*')
 
 /**
- * Yields records node by node, oldest first. With `newest`, yields that many per node, newest
+ * Yields records node by node, in the order of their numbers. With `newest`, yields that many per node, newest
  * first.
  */
 export async function* readAuditLog(
@@ -49,12 +50,24 @@ export async function* readAuditLog(
   const newestFirst = Number.isFinite(newest)
   const nodes = flags.node === undefined ? await nodesOf(client) : [flags.node]
   for (const node of nodes) {
-    let remaining = newest
-    for await (const record of readNodeLog(client, { node, filter, newestFirst }, flags)) {
+    const records = readNodeLog(client, { node, filter, newestFirst }, flags)
+    for await (const record of newestFirst ? await newestOf(records, newest) : records) {
       yield { node, record }
-      if (--remaining === 0) break
     }
   }
+}
+
+/** Moved records are older than their numbers suggest, so they only fill up the rest. */
+async function newestOf(records: AsyncIterable<AuditRecord>, limit: number) {
+  const byAge = (a: AuditRecord, b: AuditRecord): number => Number(b.atMs - a.atMs)
+  const found: AuditRecord[] = []
+  let moved: AuditRecord[] = []
+  for await (const record of records) {
+    if (isMoved(record)) moved.push(record)
+    else if (found.push(record) === limit) break
+    if (moved.length > 2 * limit) moved = moved.sort(byAge).slice(0, limit)
+  }
+  return [...found, ...moved.sort(byAge)].slice(0, limit)
 }
 
 /** An unreachable node is reported and sets the exit code, but does not stop the command. */

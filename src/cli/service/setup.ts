@@ -1,7 +1,7 @@
 /** Prepares a program that runs beside a cluster: its service account, API key and config file. */
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
-import { basename, dirname, resolve } from 'node:path'
+import { basename, dirname } from 'node:path'
 import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import type { Change } from '../../client/iam/client.ts'
@@ -10,6 +10,7 @@ import type { Permission } from '../../core/iam/types.ts'
 import { makeDirectory } from '../../node/os/directories.ts'
 import { CommandError } from '../error.ts'
 import { type ConnectionFlags, parseEndpoints } from '../flags.ts'
+import { shareableTlsFiles } from '../local-node.ts'
 import type { Output } from '../output.ts'
 
 export interface ServiceSetup {
@@ -24,7 +25,7 @@ export interface ServiceSetup {
 
 /**
  * Creates the account unless it exists, sets its role's permissions, and writes a new API key and a
- * config with the endpoints and TLS files of `flags`, including a client certificate. Returns the files.
+ * config with the endpoints and the `shareableTlsFiles` of `flags`. Returns the files.
  * Throws `CallFailed`, and `CommandError` if a file exists or cannot be written, or if a record with
  * this ID has another purpose. A failure leaves no file, and revokes the key.
  */
@@ -54,7 +55,7 @@ export async function setUpService(
     makeDirectory(dirname(file))
     createFiles([
       { path: keyFile, text: `${secret}\n`, mode: 0o600 },
-      { path: file, text: `${clusterText(flags, keyFile)}${settings}`, mode: 0o666 },
+      { path: file, text: `${await clusterText(flags, keyFile)}${settings}`, mode: 0o666 },
     ])
   } catch (error) {
     const advice = await client.tokens.deleteCredential({ principal, id }).then(
@@ -72,11 +73,9 @@ export function printSetup(out: Output, files: readonly string[], command: strin
   out.result({ files }, lines.join('\n'))
 }
 
-function clusterText(flags: ConnectionFlags, keyFile: string): string {
-  const tlsFiles = (['cacert', 'cert', 'key'] as const).flatMap((name) => {
-    const path = flags[name]
-    return path === undefined ? [] : `  ${name}: ${JSON.stringify(resolve(path))}\n`
-  })
+async function clusterText(flags: ConnectionFlags, keyFile: string): Promise<string> {
+  const files = await shareableTlsFiles(flags)
+  const tlsFiles = files.map(([name, path]) => `  ${name}: ${JSON.stringify(path)}\n`)
   const endpoints = `  endpoints: ${JSON.stringify(parseEndpoints(flags))}\n`
   const tokenFile = `  tokenFile: ${JSON.stringify(basename(keyFile))}\n`
   return ['cluster:\n', endpoints, ...tlsFiles, tokenFile].join('')

@@ -102,19 +102,25 @@ export interface WhatCan {
   readonly next: string | undefined
 }
 
-/** Lists the permissions of unexpired bindings: denies first, each from the resource up. */
+/**
+ * Lists the permissions of unexpired bindings: denies first, each from the resource up. `isShown` selects
+ * the denies and guardrails by their IDs.
+ */
 export function whatCan(
   snapshot: Snapshot,
   principal: PrincipalRef,
   resource: ResourceRef,
   nowMs: number,
   { after = '', limit }: Page,
+  isShown = (_restriction: string): boolean => true,
 ): WhatCan {
   const path: ScopeNode[] = []
   snapshot.guardrailTree.path(resource, path)
-  const guardrails = path.flatMap((node) => node.guardrails.map(({ guardrail }) => guardrail.id))
+  const guardrails = path
+    .flatMap((node) => node.guardrails.map(({ guardrail }) => guardrail.id))
+    .filter(isShown)
   const { allows, denies } = snapshot.grantsOf(principal)
-  const grants = [...denies, ...allows]
+  const grants = [...denies.filter(({ binding }) => isShown(binding.id)), ...allows]
     .filter((grant) => isInScope(resource, grant.scope) && !grant.isExpired(nowMs))
     .map((grant) => ({ grant, rank: rankOf(grant) }))
     .filter(({ rank }) => rank > after)

@@ -277,7 +277,7 @@ const audit = z
     keepBytes: integer(0, 1024 * 1024 * MIB)
       .default(AUDIT_DEFAULTS.keepBytes)
       .describe(
-        'Audit log size in bytes above which a node deletes its oldest records. 0 keeps all',
+        'Audit log size in bytes above which a node deletes records of those who have the most. 0 keeps all',
       ),
   })
   .describe('Audit log settings, used when access is iam')

@@ -257,6 +257,47 @@ describe("a node's audit log", () => {
     const first = records[0]?.[0] ?? 0
     assert.ok(first > 300 && first < 480, `begins at ${first}`)
     const result = await audit.verify()
-    assert.deepEqual([faultsOf(result), result.first, result.last], [[], first, 501])
+    assert.deepEqual([faultsOf(result), result.first, result.last], [[], first, 502])
   })
+
+  const FLOODS: Record<string, (i: number) => Partial<AuditRecord>> = {
+    'one principal': () => ({}),
+    'the accounts of a project': (i) => ({ principal: { kind: 'user', id: `acme/lab/u${i}` } }),
+    'the projects of an org': (i) => ({ principal: { kind: 'user', id: `evil/p${i}/u` } }),
+    'the subjects of an issuer': (i) => ({ principal: { kind: 'federated', id: `corp#${i}` } }),
+    'unauthenticated callers': (i) => ({
+      principal: undefined,
+      source: `10.0.${i >> 8}.${i % 256}`,
+    }),
+    'questions about the victim': () => ({
+      principal: { kind: 'user', id: 'acme/shop/ada' },
+      details: { by: 'user/eve' },
+    }),
+  }
+  for (const [name, fieldsOf] of Object.entries(FLOODS)) {
+    it(`keeps earlier records within its size limit during a flood by ${name}`, async () => {
+      const audit = new AuditCluster({ audit: { ...AUDIT_OPTIONS, keepBytes: 30_000 } })
+      const { cluster } = audit
+      const now = cluster.world.clock.wallMs()
+      const victim = Array.from({ length: 10 }, (_, i) => denial(now + i, 'acme/shop/ada'))
+      await audit.append(denial(now, 'eve'), ...victim)
+      for (let round = 0; round < 3; round++) {
+        const flood = Array.from({ length: 500 }, (_, i) => 500 * round + i)
+        await audit.append(...flood.map((i) => ({ ...denial(now + 100, 'eve'), ...fieldsOf(i) })))
+        await cluster.world.advance(3_000)
+        if (round > 0) continue
+        cluster.crash(N1)
+        cluster.start(N1)
+      }
+      const { records } = await audit.read({ kind: 'authz', toMs: now + 100 })
+      assert.deepEqual(
+        records.map(([, { details }]) => details.movedFrom).sort((a, b) => Number(a) - Number(b)),
+        Array.from({ length: 11 }, (_, i) => 2 + i),
+      )
+      const result = await audit.verify()
+      assert.deepEqual(faultsOf(result), [])
+      // A link has over 120 bytes.
+      assert.ok(result.records < 250, `${result.records} records`)
+    })
+  }
 })

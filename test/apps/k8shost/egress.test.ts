@@ -16,7 +16,8 @@ test('only the listed networks are reachable, and never this machine', () => {
   assert.ok(!isWorkerAddress(['198.51.100.0/24'], '198.51.101.7'))
   const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map((a) => a.address))
   const local = ['127.0.0.2', '0.0.0.0', '::', '::1', '::ffff:7f00:1', '169.254.169.254', 'fe80::1']
-  for (const address of [...own, ...local]) assert.ok(!isWorkerAddress(EVERYWHERE, address), address)
+  for (const address of [...own, ...local])
+    assert.ok(!isWorkerAddress(EVERYWHERE, address), address)
 })
 
 test('the proxy reaches the webhooks, and no other local port under any name', async (t) => {

@@ -1,4 +1,7 @@
-/** A node's audit chain in its local store: appending, querying and deleting the oldest records. */
+/**
+ * A node's audit chain in its local store. It shrinks only at its start, so that it has no gaps. A record
+ * there that must be kept is appended again.
+ */
 
 import { assert } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
@@ -18,8 +21,10 @@ import {
   type AuditQuery,
   type AuditRecord,
   type ChainEntry,
+  movedFrom,
   selectPage,
 } from '../../../core/iam/audit/record.ts'
+import { Shares } from '../../../core/iam/audit/shares.ts'
 import type { Context } from '../../../runtime/index.ts'
 import type { Row, StoreOp } from '../../../storage/store.ts'
 import { MAX_PAGE_RECORDS } from './protocol.ts'
@@ -37,6 +42,8 @@ import {
 import { type ChainState, decodeAuditRecord, encodeAuditRecord } from './schemas.ts'
 
 const SCAN_LIMIT = { rows: MAX_PAGE_RECORDS, bytes: 512 * 1024 }
+/** The fraction of the size limit that is divided into shares. Each pass over the chain frees the rest. */
+const SHARED_FRACTION = 3 / 4
 
 export class AuditChain {
   readonly #context: Context
@@ -44,6 +51,9 @@ export class AuditChain {
   #state: ChainState
   #firstSeq: number
   #trimming = false
+  readonly #shares = new Shares()
+  /** The records of earlier starts that `#shares` lacks. They are read only once the chain is full. */
+  readonly #uncounted: { from: number; readonly to: number }
 
   /** Loads the stored chain, or starts one called `name`. */
   constructor(context: Context, name: string, signer: Signer) {
@@ -56,6 +66,7 @@ export class AuditChain {
         : readAuditState(state)
     const start = context.read(checkpointKey('begins'))
     this.#firstSeq = start === undefined ? 1 : readCheckpoint('begins', start).seq + 1
+    this.#uncounted = { from: this.#firstSeq, to: this.#state.seq }
   }
 
   /** The chain's name, last record and size. */
@@ -78,6 +89,7 @@ export class AuditChain {
       const link = nextLink(head, encodeAuditRecord(record), sha256)
       head = headOf(link)
       bytes += link.length
+      this.#shares.add(record, link.length)
       ops.push(linkOp(head.seq, link))
     }
     this.#state = { chain: this.#state.chain, ...head, bytes }
@@ -97,47 +109,77 @@ export class AuditChain {
     )
   }
 
-  /** Deletes the oldest records in the background until at most `maxBytes` remain. */
+  /** Deletes records in the background until at most `maxBytes` remain. */
   trim(maxBytes: number): void {
     if (this.#state.bytes <= maxBytes || this.#trimming) return
     this.#trimming = true
-    this.#context.scan(linkRange(this.#firstSeq, this.#state.seq - 1), SCAN_LIMIT, ({ rows }) => {
-      this.#trimming = false
-      if (this.#delete(excessRows(rows, this.#state.bytes - maxBytes))) this.trim(maxBytes)
+    this.#count(() => this.#sweep(maxBytes, this.#state.seq - 1))
+  }
+
+  #count(done: () => void): void {
+    const { from, to } = this.#uncounted
+    if (from > to) {
+      done()
+      return
+    }
+    this.#context.scan(linkRange(from, to), SCAN_LIMIT, ({ rows }) => {
+      this.#uncounted.from = to + 1
+      for (const row of rows) {
+        const { seq, link } = readLinkRow(row)
+        const record = link && tryDecodeRecord(link)
+        if (link && record) this.#shares.add(record, link.length)
+        this.#uncounted.from = seq + 1
+      }
+      this.#count(done)
+    })
+  }
+
+  #sweep(maxBytes: number, lastSeq: number): void {
+    this.#context.scan(linkRange(this.#firstSeq, lastSeq), SCAN_LIMIT, ({ rows }) => {
+      if (this.#removePrefix(rows, maxBytes)) this.#sweep(maxBytes, lastSeq)
+      else this.#trimming = false
     })
   }
 
   /**
-   * Deletes a prefix of the chain atomically with a signed checkpoint of its new start, without which
-   * verification would report the records as missing. Returns false if there is nothing to delete.
+   * Deletes or moves rows while the chain is too large, atomically with a signed checkpoint of its new start,
+   * without which verification would report them as missing. Returns false if it removed none.
    */
-  #delete(rows: readonly Row[]): boolean {
-    const context = this.#context
-    const last = rows.at(-1)
-    const link = last && readLinkRow(last).link
-    if (link === undefined) return false
-    const { chain, bytes } = this.#state
-    const start = { kind: 'begins', chain, ...headOf(link), atMs: context.systemMs } as const
-    const deletes = rows.map(([key]): StoreOp => ({ type: 'delete', key }))
-    context.writeLazily([checkpointOp(signCheckpoint(start, this.#signer)), ...deletes])
+  #removePrefix(rows: readonly Row[], maxBytes: number): boolean {
+    const [context, shares] = [this.#context, this.#shares]
+    shares.divide(maxBytes * SHARED_FRACTION)
+    let last: ChainHead | undefined
+    let count = 0
+    let moved = 0
+    for (const [index, row] of rows.entries()) {
+      if (shares.bytes <= maxBytes) break
+      const { seq, link } = readLinkRow(row)
+      // The prefix ends at a readable link, whose hash gets signed.
+      if (link === undefined) continue
+      last = headOf(link)
+      count = index + 1
+      const record = tryDecodeRecord(link)
+      if (record === undefined) continue
+      if (shares.protects(record, link.length, context.systemMs)) {
+        this.append([movedFrom(seq, record)])
+        moved++
+      }
+      shares.add(record, -link.length)
+    }
+    this.#state = { ...this.#state, bytes: shares.bytes }
+    if (last === undefined) return false
+    const { chain } = this.#state
+    const start = { kind: 'begins', chain, ...last, atMs: context.systemMs } as const
+    context.write([
+      checkpointOp(signCheckpoint(start, this.#signer)),
+      auditStateOp(this.#state),
+      ...rows.slice(0, count).map(([key]): StoreOp => ({ type: 'delete', key })),
+    ])
     context.compact(linkRange(this.#firstSeq, start.seq))
-    // The next append persists the new size.
-    const deletedBytes = rows.reduce((sum, [, value]) => sum + value.length, 0)
-    this.#state = { ...this.#state, bytes: Math.max(0, bytes - deletedBytes) }
     this.#firstSeq = start.seq + 1
-    context.meter.count('plasma_audit_removed_total', rows.length)
+    context.meter.count('plasma_audit_removed_total', count - moved)
     return true
   }
-}
-
-/** The prefix that frees `excessBytes`, shortened to end at a readable link, whose hash gets signed. */
-function excessRows(rows: readonly Row[], excessBytes: number): readonly Row[] {
-  let count = 0
-  for (let freed = 0; count < rows.length && freed < excessBytes; count++) {
-    freed += (rows[count] as Row)[1].length
-  }
-  while (count > 0 && readLinkRow(rows[count - 1] as Row).link === undefined) count--
-  return rows.slice(0, count)
 }
 
 function decodeEntry(row: Row): ChainEntry {

@@ -1,11 +1,13 @@
 /**
  * Buffers access decisions until they are appended to the node's audit chain. Allowed requests may
  * be sampled. Denials never are, but identical ones within a second merge into one record. On
- * overflow, dropped records are counted and the count is logged as a record of its own.
+ * overflow, each owner can still add a few records. The others are dropped, and their count is logged
+ * as a record of its own.
  */
 
 import type { AuditRecord } from './record.ts'
 import { RECORD_DEFAULTS } from './record.ts'
+import { ownerOf } from './shares.ts'
 
 export interface AuditBufferOptions {
   /** Records one in this many allowed requests. 0 records none. */
@@ -38,6 +40,8 @@ export class AuditBuffer {
   #inFlight = 0
   #allowed = 0
   readonly #dropped = new Map<'allowed' | 'denied', DroppedRecords>()
+  /** The records that overflowed since the last append, by each prefix of their owner's path. */
+  readonly #reserved = new Map<string, number>()
 
   constructor(options: AuditBufferOptions) {
     this.#options = options
@@ -55,7 +59,7 @@ export class AuditBuffer {
     this.#allowed += 1
     if (allowsEvery === 0 || this.#allowed % allowsEvery !== 0) return true
     const record = createRecord()
-    if (this.size >= capacity) this.#countDropped('allowed', record)
+    if (!this.#admit(record, capacity)) this.#countDropped('allowed', record)
     else if (allowsEvery === 1) this.#ready.push(record)
     else {
       const details = { ...record.details, [SAMPLED]: allowsEvery }
@@ -80,6 +84,18 @@ export class AuditBuffer {
     return this.size >= this.#options.capacity && this.#options.whenFull === 'deny'
   }
 
+  /** Beyond `limit`, a tenant gets a sixteenth of the capacity, and each level below it half as much. */
+  #admit(record: AuditRecord, limit: number): boolean {
+    const { capacity } = this.#options
+    if (this.size < limit) return true
+    if (this.size >= 3 * capacity) return false
+    const keys = ownerOf(record).map((_, depth, path) => path.slice(0, depth + 1).join(' '))
+    const countOf = (key: string): number => this.#reserved.get(key) ?? 0
+    if (keys.some((key, depth) => countOf(key) >= capacity >> (4 + depth))) return false
+    for (const key of keys) this.#reserved.set(key, countOf(key) + 1)
+    return true
+  }
+
   #merge(
     outcome: 'allowed' | 'denied',
     record: AuditRecord,
@@ -97,7 +113,7 @@ export class AuditBuffer {
       this.#merging.delete(key)
       this.#ready.push(merging.record)
     }
-    if (this.size >= capacity) this.#countDropped(outcome, record)
+    if (!this.#admit(record, capacity)) this.#countDropped(outcome, record)
     else this.#merging.set(key, { record, untilMs: nowMs + MERGE_WINDOW_MS })
   }
 
@@ -118,6 +134,7 @@ export class AuditBuffer {
   /** Reports that a batch from `take` is durable. */
   acknowledge(records: readonly AuditRecord[]): void {
     this.#inFlight -= records.filter(isDecision).length
+    this.#reserved.clear()
   }
 
   /** Returns a batch from `take` to the front of the buffer. */

@@ -57,6 +57,16 @@ export const RECORD_DEFAULTS = {
   details: {},
 } as const
 
+/** A copy for the end of the chain, which names the number that the record first had. */
+export const movedFrom = (seq: number, record: AuditRecord): AuditRecord => ({
+  ...record,
+  details: { movedFrom: seq, ...record.details },
+})
+
+/** A moved record is older than all records of its chain that were never moved. */
+export const isMoved = ({ details }: Pick<AuditRecord, 'details'>): boolean =>
+  details.movedFrom !== undefined
+
 /** Undefined fields match every record. */
 export interface AuditFilter extends Infer<typeof auditFilter> {}
 export const auditFilter = struct({
@@ -138,7 +148,9 @@ export function selectPage(
     if (records.length === query.limit) return { records, damaged, next: seq + step || undefined }
   }
   // A few wrong timestamps must not hide later records, so only a full page can end the search.
-  const isComplete = entries.every(({ record }) => record && isPastTimeRange(query, record))
+  const isComplete =
+    entries.every(({ record }) => record && isPastTimeRange(query, record)) &&
+    entries.filter(({ record }) => record && !isMoved(record)).length > entries.length / 2
   const last = entries.at(-1)
   return {
     records,
@@ -147,7 +159,6 @@ export function selectPage(
   }
 }
 
-function isPastTimeRange({ filter, order }: AuditQuery, { atMs }: AuditRecord): boolean {
-  const { fromMs = 0, toMs = Infinity } = filter
-  return order === 'newest' ? atMs < fromMs - MAX_DISORDER_MS : atMs > toMs + MAX_DISORDER_MS
-}
+/** Never in the order `oldest`, because moved records of any age may follow. */
+const isPastTimeRange = ({ filter, order }: AuditQuery, { atMs }: AuditRecord): boolean =>
+  order === 'newest' && atMs < (filter.fromMs ?? 0) - MAX_DISORDER_MS

@@ -14,7 +14,7 @@ import { Draft } from './record-source.ts'
 import { type PolicyRecord, type RecordKind, scopeOfId } from './records.ts'
 import { requirementsOf } from './requirements.ts'
 import type { PolicyStore } from './store.ts'
-import { ChangeRejected, checkReferences, validateRecord } from './validate.ts'
+import { ChangeRejected, checkReferences, checkUnowned, validateRecord } from './validate.ts'
 
 export type Operation =
   | { readonly type: 'create'; readonly record: PolicyRecord }
@@ -77,6 +77,8 @@ function applyOperation(
       guard.require(required, overrideAction)
     }
   }
+  // Only now, because only those who may assign a resource may learn its owner.
+  if (after?.of === 'project') checkUnowned(after.record, draft)
   if (after !== undefined) draft.put(after)
   else if (before !== undefined && 'deleted' in before.record) draft.put(toTombstone(before))
   else draft.remove(kind, id)

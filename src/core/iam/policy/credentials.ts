@@ -12,7 +12,12 @@ import type { PrincipalRef } from '../types.ts'
 import { EscalationGuard, type Grantor, type Requirement } from './escalation.ts'
 import { isActive, type RecordSource } from './record-source.ts'
 import { scopeOfId } from './records.ts'
-import { isPrincipal, requirementsToActAs, requirementsToLockOut } from './requirements.ts'
+import {
+  isPrincipal,
+  requirementsToActAs,
+  requirementsToLockOut,
+  requirementsToUse,
+} from './requirements.ts'
 import { ChangeRejected } from './validate.ts'
 
 const UNSCOPED = [{ actions: ['*', ...Object.values(ESCALATION_ACTIONS)], resources: ['*'] }]
@@ -49,9 +54,7 @@ export function checkNewCredential(
     }
     const outlives = (expiresMs || Number.POSITIVE_INFINITY) > presented.untilMs
     if (!isPrincipal(principal)(grantor.principal)) {
-      const error = `${name} has permissions that you do not hold, or has them for longer than you`
-      const held = requirementsToActAs([principal], { records, nowMs: grantor.nowMs }, [principal])
-      requireAll(records, grantor, held, error)
+      requireAll(records, grantor, requirementsToUse(principal, { records, nowMs: grantor.nowMs }))
       if (!outlives || presented.isRenewable) return
       const recordScope = { scope: scopeOfId(principal.id), untilMs: 0 }
       if (

@@ -70,6 +70,12 @@ export function requirementsOf(
   }
 }
 
+/** For an account, whose bindings may belong to other tenants: the error names none of them. */
+export function requirementsToUse(account: PrincipalRef, context: CheckContext): Requirement[] {
+  const error = `${account.kind}/${account.id} has permissions that you do not hold, or has them for longer than you`
+  return requirementsToActAs([account], context, [account]).map((each) => ({ ...each, error }))
+}
+
 /** Everything that the principals are allowed, whether or not their accounts are enabled. */
 export const requirementsToActAs = (
   principals: readonly PrincipalRef[],
@@ -281,6 +287,6 @@ function forAccount(
   const disabled = { ...before, scope: scopeOfId(id) }
   return [
     ...(before.imposedBy === undefined ? [] : [forOwner(kind, disabled, update)]),
-    ...(after.disabled ? [] : requirementsToActAs([principal], context, [principal])),
+    ...(after.disabled ? [] : requirementsToUse(principal, context)),
   ]
 }

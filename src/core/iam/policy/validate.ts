@@ -52,7 +52,10 @@ const MAX_TITLE_LENGTH = 256
 const MAX_MEMBERS = 5_000
 const MAX_PROJECT_PATTERNS = 100
 
-/** Throws `ChangeRejected` naming the invalid field. References are resolved in `records`. */
+/**
+ * Throws `ChangeRejected` naming the invalid field. References are resolved in `records`, but only after
+ * their scope is checked, so that an error does not show what exists in another tenant.
+ */
 export function validateRecord(record: PolicyRecord, records: RecordSource): void {
   const { id } = record.record
   checkId(record, records)
@@ -69,7 +72,7 @@ export function validateRecord(record: PolicyRecord, records: RecordSource): voi
     case 'service-account':
       return
     case 'project':
-      checkProjectResources(record.record, records)
+      checkProjectResources(record.record)
       return
     case 'group':
       checkMembers(record.record, records)
@@ -116,10 +119,10 @@ function checkScopeExists({ org, project }: Scope, field: string, records: Recor
 }
 
 function checkScope({ id, scope }: Binding | Guardrail, records: RecordSource): void {
-  checkScopeExists(scope, 'scope', records)
   const prefix = idPrefixOf(scope)
   const isValid = id.startsWith(prefix) && !id.slice(prefix.length).includes('/')
   checkField(isValid, 'id', `must be ${prefix}NAME to match its scope`)
+  checkScopeExists(scope, 'scope', records)
   const { resource } = scope
   if (resource === undefined) return
   checkField(
@@ -129,26 +132,23 @@ function checkScope({ id, scope }: Binding | Guardrail, records: RecordSource): 
   )
 }
 
-/** A resource may belong to only one project. */
-function checkProjectResources({ id, resources }: ProjectRecord, records: RecordSource): void {
+function checkProjectResources({ resources }: ProjectRecord): void {
   checkField(
     resources.length <= MAX_PROJECT_PATTERNS,
     'resources',
     `must have at most ${MAX_PROJECT_PATTERNS} patterns`,
   )
-  const patterns = resources.map((text, index) =>
-    compileField(`resources[${index}]`, () => new ResourcePattern(text)),
-  )
+  for (const [index, text] of resources.entries()) {
+    compileField(`resources[${index}]`, () => new ResourcePattern(text))
+  }
   checkField(!resources.includes('*'), 'resources', 'must name a kind, like key/acme/shop/*')
-  const owned = records.get('project', id)?.resources ?? []
-  if (resources.some((text) => !owned.includes(text))) checkUnowned(id, patterns, records)
 }
 
-function checkUnowned(
-  id: string,
-  patterns: readonly ResourcePattern[],
-  records: RecordSource,
-): void {
+/** A resource may belong to only one project. The error names the other one. */
+export function checkUnowned({ id, resources }: ProjectRecord, records: RecordSource): void {
+  const before = records.get('project', id)?.resources ?? []
+  if (resources.every((text) => before.includes(text))) return
+  const patterns = resources.map((text) => new ResourcePattern(text))
   for (const other of records.all('project')) {
     if (other.id === id) continue
     for (const text of other.resources) {
@@ -170,6 +170,15 @@ function checkBinding(binding: Binding, records: RecordSource): void {
   const { principal, role, scope, condition } = binding
   checkScope(binding, records)
   checkField(
+    isVisibleFrom(role, scope),
+    'role',
+    `role ${role} is not visible from the binding's scope`,
+  )
+  if (principal.kind === 'group') {
+    const text = `group ${principal.id} is not visible from the binding's scope`
+    checkField(isVisibleFrom(principal.id, scope), 'principal', text)
+  }
+  checkField(
     isActive(records, principal),
     'principal',
     `${principal.kind} ${principal.id} does not exist or is disabled`,
@@ -179,15 +188,6 @@ function checkBinding(binding: Binding, records: RecordSource): void {
     'role',
     `role ${role} does not exist`,
   )
-  checkField(
-    isVisibleFrom(role, scope),
-    'role',
-    `role ${role} is not visible from the binding's scope`,
-  )
-  if (principal.kind === 'group') {
-    const text = `group ${principal.id} is not visible from the binding's scope`
-    checkField(isVisibleFrom(principal.id, scope), 'principal', text)
-  }
   if (condition !== undefined) compileField('condition', () => compileCondition(condition))
 }
 
@@ -200,11 +200,11 @@ function checkMembers({ id, members }: GroupRecord, records: RecordSource): void
   const wasMember = isAmong(records.get('group', id)?.members ?? [])
   for (const [index, member] of members.entries()) {
     const field = `members[${index}]`
+    const isForeign = member.kind === 'group' && !isVisibleFrom(member.id, scopeOfId(id))
+    checkField(!isForeign, field, `group ${member.id} is not visible from this group's scope`)
     // Existing members may stay after being disabled or deleted: they hold no permissions.
     const isAllowed = wasMember(member) || isActive(records, member)
     checkField(isAllowed, field, `${member.kind} ${member.id} does not exist or is disabled`)
-    const isForeign = member.kind === 'group' && !isVisibleFrom(member.id, scopeOfId(id))
-    checkField(!isForeign, field, `group ${member.id} is not visible from this group's scope`)
   }
   const childrenOf = (group: string): readonly string[] =>
     groupsAmong(group === id ? members : (records.get('group', group)?.members ?? []))

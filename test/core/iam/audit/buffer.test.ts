@@ -117,6 +117,17 @@ describe('the audit buffer', () => {
     )
   })
 
+  it("admits others' records when one tenant has filled it, and stays bounded", () => {
+    const buffer = createBuffer({ whenFull: 'drop-allows', capacity: 256 })
+    for (let i = 0; i < 2000; i++) decide(buffer, decision('denied', `evil/p${i}/u`), 0)
+    decide(buffer, decision('denied', 'ada'), 0)
+    decide(buffer, decision('allowed', 'acme/shop/bob'), 0)
+    for (let i = 0; i < 2000; i++) decide(buffer, decision('denied', `u${i}`), 0)
+    assert.equal(buffer.size, 3 * 256)
+    const ids = buffer.take(0, ALL, true).map(({ principal }) => principal?.id)
+    assert.ok(ids.includes('ada') && ids.includes('acme/shop/bob'))
+  })
+
   it('puts a requeued batch before newer records', () => {
     const buffer = createBuffer()
     decide(buffer, decision('allowed', 'first'), 0)
