@@ -45,10 +45,10 @@ export function flareOptions(spec: FlareSpec, cluster: ClusterSpec): FlareOption
   }
 }
 
-/** Small limits, so that a short run signs many checkpoints and trims old audit records. */
+/** Small limits, so that a short run signs many checkpoints, and a single node trims its audit log. */
 export const auditOptions = (node: string): AuditOptions => ({
   signingSeed: sha256(keyBytes(`key of ${node}`)),
   checkpointMs: 700,
   checkpointRecords: 40,
-  keepBytes: 200_000,
+  keepBytes: 100_000,
 })
