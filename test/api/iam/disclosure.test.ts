@@ -65,7 +65,7 @@ it("tells a tenant nothing about another's records", async (t) => {
     const results = await Promise.allSettled([
       ...questions.map((question) => iam.authorize(question)),
       ...questions.map((question) => iam.whatCan({ ...question, pageSize: 0, pageToken: '' })),
-      iam.batchAuthorize({ requests: questions, consistency: undefined }),
+      iam.batchAuthorize(questions),
       iam.simulate({ operations, questions }),
       ...probes.map((record) => iam.create(record)),
       iam.write([{ record: project('evil/own', 'key/own/*', 'key/s*'), revision: 0 }]),
