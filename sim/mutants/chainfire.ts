@@ -240,7 +240,7 @@ export const CHAINFIRE = [
   mutant(
     'outdated-directory-linked',
     'an outdated copy of a data directory is not linked',
-    edit('core/membership/admission.ts', 'starts.has(start)', 'true'),
+    edit('core/membership/admission.ts', '&& isMissingStart(start)', '&& false'),
   ),
   mutant(
     'watch-splits-revision',

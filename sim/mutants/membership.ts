@@ -9,6 +9,24 @@ export const MEMBERSHIP = [
     edit('core/membership/availability.ts', 'running * 2 > voters.length', 'running > 0'),
   ),
   mutant(
+    'removal-returns-early',
+    'a node may be stopped for good as soon as its removal has returned',
+    edit(
+      'core/membership/changes.ts',
+      'return memberWithId(roster, change.id) === undefined',
+      'return true',
+    ),
+  ),
+  mutant(
+    'removal-skips-drain',
+    'a removal returns only when no region depends on the node',
+    edit(
+      'core/membership/plan.ts',
+      "ownStoreOf(observed, member)?.state === 'gone'",
+      'member !== undefined',
+    ),
+  ),
+  mutant(
     'removal-keeps-version',
     'every change of the roster has a new version',
     edit(

@@ -7,5 +7,5 @@ cluster: { nodes: 4, flare: { split-size: 64KiB } }
 workload: { clients: 1, keys: 2, operations: 20, think-time: 300ms, mix: [get] }
 timeline:
   - { at: 5s, remove: { node: n4 } }
-  - { at: 8s, remove: { node: n3 } }
+  - { at: 8s, remove: { node: n3, stop: true } }
 expect: { marks: [roster.removed] }

@@ -63,7 +63,7 @@ const NOT_APPLIED_REASONS = new Set(['unavailable', 'overloaded'])
 
 function outcomeOf(code: number, text: string): FailureOutcome {
   const reason = reasonIn(text)
-  if (reason === 'undetermined') return 'unknown'
+  if (reason === 'undetermined' || reason === 'in-progress') return 'unknown'
   if (reason !== undefined) return NOT_APPLIED_REASONS.has(reason) ? 'not-done' : 'refused'
   if (NOT_APPLIED_MESSAGES.has(text)) return 'not-done'
   return AMBIGUOUS_CODES.has(code) ? 'unknown' : 'refused'

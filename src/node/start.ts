@@ -29,7 +29,7 @@ import { packageFile } from './config/own-files.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { checkNotRecovering, releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
 import { createPrivateFiles, restrictDataDirectory } from './disk/permissions.ts'
-import { EXIT_FATAL, EXIT_MISCONFIGURED, logAndExit, NodeError } from './error.ts'
+import { EXIT_FATAL, logAndExit, NodeError } from './error.ts'
 import { nodeGateway, nodeRoutes, startHttpAccessControl } from './http-routes.ts'
 import { serveJoiners } from './join/welcome.ts'
 import { connectionLimits, openFileLimit } from './os/file-limit.ts'
@@ -94,7 +94,6 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     membership,
     clientUrl: members.urls[config.node] ?? '',
     log,
-    exit: (reason) => logAndExit(log, reason, EXIT_MISCONFIGURED),
   })
   const links = await nodeLinks.open()
   // The old store stays in place until the cluster has responded. A restored node is the only voter
@@ -116,6 +115,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const shards = await startShards(spec, thread, incidents)
   incidents.attach(shards)
   shards.attach(links)
+  membership.closeServers = () => shards.closeServers()
   nodeLinks.deliverTo({
     up: (peer) => {
       if (members.update(peer.name, peer.clientUrl, log))

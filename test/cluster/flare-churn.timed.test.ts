@@ -70,12 +70,9 @@ describe('FlareDB during membership changes', { timeout: LONG ? 1_200_000 : 240_
 
   it('a node is drained and removed', async (t) => {
     const leaving = cluster.nameOf(1)
-    await cluster.db.admin.setStore(leaving, 'draining')
-    await cluster.waitForRegions(
-      `${leaving} is not empty`,
-      (regions) => replicasOn(leaving, regions) === 0,
-      120_000,
-    )
+    const drained = await cluster.flaredb('store', 'drain', leaving)
+    assert.equal(drained.code, 0, drained.stderr)
+    assert.equal(replicasOn(leaving, await cluster.regions()), 0)
     await assertProgress(t)
     await cluster.nodes.child(1).stop()
     await cluster.db.admin.setStore(leaving, 'gone')

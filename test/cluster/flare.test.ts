@@ -102,6 +102,21 @@ describe('FlareDB on three nodes', { timeout: 300_000 }, () => {
     }
   })
 
+  it('another node follows a new quota, and a namespace that is created again', async () => {
+    const { admin } = client(0)
+    const put = (key: string) => client(1).namespace('again').put(key, '1')
+    await admin.createNamespace('again', 'strong')
+    await put('old')
+    await admin.dropNamespace('again')
+    await admin.createNamespace('again', 'strong')
+    await put('new')
+    await admin.limitNamespace('again', { maxKeys: 1 })
+    await assert.rejects(put('refused'), /reached its limit/)
+    await admin.limitNamespace('again', { maxKeys: 0 })
+    await put('accepted')
+    await admin.dropNamespace('again')
+  })
+
   it('a client sends requests directly to the leader after being forwarded', async () => {
     const leader = await leaderOf(1n)
     const others = cluster.endpoints.filter((_, i) => i !== leader)

@@ -51,7 +51,7 @@ it('1, 3, 5 and 3 nodes under kill -9 lose no acknowledged write', NEEDS_LAB, as
   await settle(4, 'n1', 'n2', 'n3', 'n4', 'n5')
 
   const { members } = writer.clientsOf(4).chainfire
-  await members.remove('n1')
+  await members.remove('n1', { wait: false })
   await crash(3)
   await settle(4, 'n2', 'n3', 'n4', 'n5')
   await until(
@@ -60,7 +60,7 @@ it('1, 3, 5 and 3 nodes under kill -9 lose no acknowledged write', NEEDS_LAB, as
     () => cluster.child(0).process.exitCode !== null,
   )
   assert.match(cluster.child(0).lines.join('\n'), /removed from/)
-  await members.remove('n2')
+  await members.remove('n2', { wait: false })
   await cluster.kill(1)
   await settle(4, 'n3', 'n4', 'n5')
 

@@ -82,7 +82,9 @@ describe('plasma up', () => {
 
   it('keeps the others running when a node is removed', async () => {
     await start()
-    await withClient(cluster.node(0).endpoint, (client) => client.members.remove('n3'))
+    await withClient(cluster.node(2).endpoint, (client) =>
+      client.members.remove('n3', { timeoutMs: 60_000 }),
+    )
     await up.waitForLine(/n3 was removed from cluster/, 60_000)
     await until(
       15_000,

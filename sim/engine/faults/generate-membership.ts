@@ -85,8 +85,10 @@ const replace: Scenario = (plan) => {
   plan.add({ kind: 'replace', node, by: plan.joiningNode(), dead: plan.random.below(3) === 0 })
 }
 
-const remove: Scenario = (plan) =>
-  plan.add({ kind: 'remove', node: plan.anyNode(), dead: plan.random.below(3) === 0 })
+const remove: Scenario = (plan) => {
+  const [node, fate] = [plan.anyNode(), plan.random.below(3)]
+  plan.add({ kind: 'remove', node, dead: fate === 0, stop: fate === 1 })
+}
 
 /** The checkers of regions do not model a disk that is wiped. */
 const replaceDisk: Scenario = (plan) => {
@@ -98,7 +100,7 @@ const replaceDisk: Scenario = (plan) => {
 const removeDuringOutage: Scenario = (plan) => {
   plan.add({ kind: 'crash', node: 'n1', point: 'now', restartUs: 8 * SECOND })
   plan.wait(4 * SECOND)
-  plan.add({ kind: 'remove', node: 'n2', dead: false })
+  plan.add({ kind: 'remove', node: 'n2', dead: false, stop: false })
 }
 
 function replaceAll(plan: Plan): void {
@@ -108,7 +110,7 @@ function replaceAll(plan: Plan): void {
       plan.add({ kind: 'replace', node, by, dead: false })
     } else {
       plan.add({ kind: 'join', node: by, role: 'voter' })
-      plan.add({ kind: 'remove', node, dead: false })
+      plan.add({ kind: 'remove', node, dead: false, stop: false })
     }
   }
 }

@@ -10,7 +10,7 @@ import {
   membershipActor,
 } from '../../../src/actors/membership/protocol.ts'
 import { nodeName } from '../../../src/base/ids.ts'
-import type { Accepted } from '../../../src/core/membership/changes.ts'
+import { type Accepted, hasTakenEffect } from '../../../src/core/membership/changes.ts'
 import {
   type Member,
   memberNamed,
@@ -34,6 +34,7 @@ type InvalidChange = (typeof INVALID_CHANGES)[number]
 
 const TIMEOUT_MS = 3000
 const RETRY_US = 400_000
+const EFFECT_POLL_US = 2000
 const STRANDED_POLL_US = 2_000_000
 
 interface Request {
@@ -113,7 +114,7 @@ export class MemberChanges {
     if (this.#leaving.has(node)) return `${node.name} was leaving already`
     const by = fault.kind === 'replace' ? this.#world.node(fault.by ?? node.name) : undefined
     const { key } = node
-    const request = by ? this.#replace(node, by) : this.#remove(node)
+    const request = by ? this.#replace(node, by) : this.#remove(node, 'stop' in fault && fault.stop)
     const dies = fault.dead && this.#canLose(node)
     const spared = `the cluster could not have survived the death of ${node.name} at that time`
     if (dies) {
@@ -166,7 +167,7 @@ export class MemberChanges {
     }
   }
 
-  #remove(node: SimNode): Request {
+  #remove(node: SimNode, stops = false): Request {
     const sinceUs = this.#world.scheduler.nowUs
     let wasVoter = false
     const request: Request = {
@@ -181,12 +182,23 @@ export class MemberChanges {
           this.#world.mark('member.leader-removed', node.name)
         return { type: 'remove', id: member.id }
       },
-      onAccepted: (_change, roster) => {
+      onAccepted: (change, roster) => {
         if (wasVoter) this.#checkQuorum(request.name, roster, sinceUs)
+        if (stops) this.#stopOnceRemoved(node, change)
         return false
       },
     }
     return request
+  }
+
+  /** Waits as the API does. From then on, nothing may depend on the node. */
+  #stopOnceRemoved(node: SimNode, change: Change): void {
+    const world = this.#world
+    if (!hasTakenEffect(change, world.rosters.latest as Roster)) {
+      this.#after(EFFECT_POLL_US, () => this.#stopOnceRemoved(node, change))
+      return
+    }
+    this.#lose(node, false)
   }
 
   /** Reserves a place, and then lets `by` claim it. */

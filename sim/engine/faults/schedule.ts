@@ -408,7 +408,13 @@ export interface ScriptedCompare {
 export type MemberChange =
   | { readonly kind: 'join'; readonly node: string; readonly role: Role }
   | { readonly kind: 'promote'; readonly node: Target }
-  | { readonly kind: 'remove'; readonly node: Target; readonly dead: boolean }
+  | {
+      readonly kind: 'remove'
+      readonly node: Target
+      readonly dead: boolean
+      /** The node loses power for good as soon as the API would report its removal. */
+      readonly stop: boolean
+    }
   /** `by` is a new node. If it is undefined, the node is wiped and joins under its old name. */
   | {
       readonly kind: 'replace'

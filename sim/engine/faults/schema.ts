@@ -337,6 +337,7 @@ const point = optional(
   'now',
 )
 const restartUs = optional('restart', time, 'Time until the node starts again', '1s')
+const stop = optional('stop', flag, 'The node loses power for good once it is removed', false)
 const dead = optional('dead', flag, 'The node first loses power and never returns', false)
 const client = required('client', name, 'A name for the client')
 
@@ -469,7 +470,7 @@ const FAULTS: Kinds<Fault> = {
     }),
   ],
   promote: ['Makes a learner a voter', mapping({ node })],
-  remove: ['Removes a member', mapping({ node, dead })],
+  remove: ['Removes a member', mapping({ node, dead, stop })],
   replace: [
     'Replaces a member',
     mapping({

@@ -94,7 +94,7 @@ export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerA
     cache: files.roster && { roster: files.roster, provisional: files.provisional },
     rejoin,
     restored: false,
-    starts: new Set(files.starts),
+    isMissingStart: (start) => !files.starts.includes(start),
     lastStarts: files.lastStarts,
     proposedId: Buffer.from(sha256(keyBytes(start))).toString('hex', 0, 8),
     saveCache: ({ roster, provisional }) => {

@@ -1,6 +1,6 @@
 /**
  * `etcdserverpb.Cluster`. etcd's members are the roster's voters and learners. One that is leaving
- * counts as removed already, because etcd's clients expect that once MemberRemove has returned.
+ * is still listed, because scripts stop a node that is not.
  */
 
 import { nodeName } from '../../base/ids.ts'
@@ -15,7 +15,10 @@ import { ETCD_ERRORS } from './errors.ts'
 import { headerOf } from './membership.ts'
 
 const etcdMembers = ({ members }: Roster): readonly Member[] =>
-  members.filter(({ role, state }) => role !== 'store' && state !== 'leaving')
+  members.filter(({ role }) => role !== 'store')
+
+/** How long a list that need not be linearizable waits for the leader's. */
+const LIST_TIMEOUT_MS = 500
 
 const idOf = ({ id }: Member): bigint => BigInt(`0x${id}`)
 
@@ -53,9 +56,11 @@ export function clusterService({ chainfire, membership }: EtcdServiceDeps): read
 
   return service(ClusterDefinition, {
     async memberList({ linearizable }) {
-      const read = linearizable ? await readRoster(membership) : undefined
-      if (read?.ok === false) return ETCD_ERRORS.noLeader
-      const roster = read?.value ?? membership.roster()
+      // This node's copy may lack a change that another has just acknowledged.
+      const timeoutMs = linearizable ? membership.timeoutMs : LIST_TIMEOUT_MS
+      const read = await readRoster({ ...membership, timeoutMs })
+      if (!read.ok && linearizable) return ETCD_ERRORS.noLeader
+      const roster = read.ok ? read.value : membership.roster()
       return roster === undefined ? ETCD_ERRORS.noLeader : responseOf(roster)
     },
 
@@ -105,7 +110,8 @@ function statusOf({ code, message }: MembershipError, roster: Roster | undefined
   // etcd tells voters that are down from a configuration that could never have a quorum.
   if (code === 'would-lose-quorum' && roster !== undefined && votersOf(roster).length === 1)
     return ETCD_ERRORS.notEnoughStarted
-  return ERRORS[code] ?? new Status(Code.FAILED_PRECONDITION, `etcdserver: ${message}`)
+  const status = code === 'in-progress' ? Code.UNAVAILABLE : Code.FAILED_PRECONDITION
+  return ERRORS[code] ?? new Status(status, `etcdserver: ${message}`)
 }
 
 const MAX_PEER_URLS = 4

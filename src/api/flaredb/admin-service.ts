@@ -1,5 +1,6 @@
 /** `flaredb.v1.Admin`: manages namespaces, regions and stores, and allocates timestamps. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
 import { nodeName } from '../../base/ids.ts'
 import { MAX_TIMESTAMPS_PER_REQUEST } from '../../core/flaredb/oracle/allocator.ts'
@@ -13,7 +14,7 @@ import type { Gate } from '../access/gate.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
 import type { RecordStore } from '../iam/state/record-store.ts'
 import { toNumber } from '../limits.ts'
-import { invalid, routerFor, statusOf } from './calls.ts'
+import { budgetMsOf, invalid, routerFor, statusOf } from './calls.ts'
 import {
   digestsOf,
   modeInfoOf,
@@ -124,6 +125,7 @@ export function adminService(
       const keys = maxKeys === undefined ? undefined : Number(maxKeys)
       const result = await routerFor(flare, call).setNamespaceQuota(name, { bytes, keys })
       if (!result.ok) return statusOf(result.problem)
+      await awaitHeartbeats(flare, Math.min(budgetMsOf(call) / 2, MAX_HEARTBEAT_WAIT_MS))
       const { namespace, ...view } = result.value
       return { namespace: namespaceOf(namespace, view) }
     },
@@ -219,6 +221,21 @@ export function adminService(
     action: RegionAction,
   ): Promise<EmptyResponse | Status> {
     return emptyOrStatus(await routerFor(flare, call).addOperator(idOf(region), action))
+  }
+}
+
+const HEARTBEAT_POLL_MS = 50
+const MAX_HEARTBEAT_WAIT_MS = 3000
+
+/** Stores learn quotas from the replies to their heartbeats. One that stays silent is not waited for. */
+async function awaitHeartbeats(flare: AsyncFlareRouter, maxMs: number): Promise<void> {
+  const startMs = performance.now()
+  for (let elapsedMs = 0; elapsedMs < maxMs; elapsedMs = performance.now() - startMs) {
+    const listed = await flare.within(maxMs - elapsedMs).stores()
+    // This also lets the last reply arrive.
+    await sleep(HEARTBEAT_POLL_MS)
+    const live = listed.ok ? listed.value.stores.filter(({ contact }) => contact === 'live') : []
+    if (live.every(({ heartbeatAgeMs = maxMs }) => heartbeatAgeMs < elapsedMs)) return
   }
 }
 

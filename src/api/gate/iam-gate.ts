@@ -46,7 +46,7 @@ export interface GatePolicy {
    * parts.
    */
   locate(resource: ResourceRef): Pick<AuthorizationRequest, 'resource' | 'subranges'>
-  readonly poller: Pick<ChangePoller, 'listen'>
+  readonly poller: Pick<ChangePoller, 'listen' | 'refresh'>
 }
 
 const STALE_POLICY = new Status(
@@ -67,6 +67,9 @@ const NO_RULE = new Status(
 )
 /** etcd clients compare this text. */
 const ETCD_DENIED = new Status(Code.PERMISSION_DENIED, 'etcdserver: permission denied')
+
+/** Never sent: a denial that rests on a copy of the policy which may lack a new grant. */
+const UNCONFIRMED = new Status(Code.PERMISSION_DENIED, 'iam: denied')
 
 const RATE_LIMITED = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 const RATE_RETRY_MS = 200
@@ -110,7 +113,11 @@ export class IamGate implements Gate, Authorizer {
     this.#rateLimit = { burst: callsPerSecond, intervalMs: 1000 / callsPerSecond }
   }
 
-  admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
+  admit(
+    call: InterceptedCall,
+    request: unknown,
+    isRefreshed = false,
+  ): Rejection | Promise<Rejection> {
     const { method } = call
     const rule = this.#rules.get(`${method.service}/${method.name}`)
     if (rule === undefined) return NO_RULE
@@ -119,12 +126,16 @@ export class IamGate implements Gate, Authorizer {
     const startMs = performance.now()
     const complete = (decide: Decide | Status): Rejection | Promise<Rejection> => {
       const status = decide instanceof Status ? decide : decide(required)
+      if (status === UNCONFIRMED) {
+        const refreshed = new Promise((done) => this.#policy.poller.refresh(done))
+        return refreshed.then(() => this.admit(call, request, true))
+      }
       const rejection = this.#recordMetrics(status, startMs) ?? this.#checkRateLimit(call)
       // A rejection would end a watch or all renewals, so a stream is slowed down instead.
       if (rejection === RATE_LIMITED && isStream(call)) return this.#admitLater(call, request)
       return this.#streams.onDecision(call, required, rejection)
     }
-    const result = this.#authenticate(call, false)
+    const result = this.#authenticate(call, false, isRefreshed)
     return result instanceof Promise ? result.then(complete) : complete(result)
   }
 
@@ -208,6 +219,7 @@ export class IamGate implements Gate, Authorizer {
   #authenticate(
     call: InterceptedCall,
     isRecheck: boolean,
+    isFinal = true,
   ): Decide | Status | Promise<Decide | Status> {
     const caller = this.#authenticator.authenticate(
       call,
@@ -216,7 +228,7 @@ export class IamGate implements Gate, Authorizer {
     const proceed = (identity: Caller | Status): Decide | Status =>
       identity instanceof Status
         ? this.#rejectUnauthenticated(call, identity)
-        : (required) => this.#authorize(call, identity, required, isRecheck)
+        : (required) => this.#authorize(call, identity, required, isRecheck, isFinal)
     return caller instanceof Promise ? caller.then(proceed) : proceed(caller)
   }
 
@@ -225,6 +237,7 @@ export class IamGate implements Gate, Authorizer {
     caller: Caller,
     required: readonly RequiredAccess[],
     isRecheck: boolean,
+    isFinal = true,
   ): Rejection {
     call.caller = caller
     const { snapshot } = this.#policy
@@ -239,6 +252,7 @@ export class IamGate implements Gate, Authorizer {
       const query = this.#toRequest(call, access, nowMs)
       const decision = decide(snapshot, query)
       if (!decision.allowed) {
+        if (!isFinal) return UNCONFIRMED
         this.#audit.recordDenied(decisionRecord(call, query, decision))
         return permissionDenied(call, query, access.target)
       }

@@ -1,8 +1,11 @@
 /** Finding and changing members, for both the membership service and etcd's Cluster service. */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MAX_REASON_LENGTH } from '../../actors/iam/rows.ts'
-import type { Member, Roster } from '../../core/membership/roster.ts'
+import { hasTakenEffect, labelOf } from '../../core/membership/changes.ts'
+import { type Member, memberWithId, type Roster } from '../../core/membership/roster.ts'
 import type { Call } from '../../rpc/grpc/service.ts'
+import { budgetMsOf } from '../flaredb/calls.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
 import type { MembershipDeps } from './deps.ts'
 import {
@@ -17,19 +20,50 @@ import {
 /** The other changes are made by the nodes themselves. */
 type AdminChange = Exclude<Change, { readonly type: 'join' | 'rejoin' }>
 
-/** Derives a change from the current roster, audits it and makes it. */
+const POLL_MS = 20
+/** For a call without an earlier deadline. */
+const MAX_WAIT_MS = 60_000
+
+/**
+ * Derives a change from the current roster, audits it and makes it. Unless `waits` is false, succeeds
+ * only once it has taken effect, and fails with `in-progress` just before the call's deadline.
+ */
 export async function changeMembers(
   deps: MembershipDeps,
   call: Call,
   plan: (roster: Roster) => MembershipOutcome<AdminChange>,
+  waits = true,
 ): Promise<MembershipOutcome<Changed>> {
+  const deadlineMs = deps.external.nowMs() + Math.min(budgetMsOf(call), MAX_WAIT_MS)
   const roster = await readRoster(deps)
   if (!roster.ok) return roster
   const change = plan(roster.value)
   if (!change.ok) return change
   const action = `cluster:member:${change.value.type}`
   const details = detailsOf(roster.value, change.value)
-  return audited(deps, call, action, details, () => changeRoster(deps, change.value))
+  const made = await audited(deps, call, action, details, () => changeRoster(deps, change.value))
+  return made.ok && waits ? awaitEffect(deps, change.value, made.value, deadlineMs) : made
+}
+
+/** Watches this thread's copy of the roster, because a removed node can read no other. */
+async function awaitEffect(
+  deps: MembershipDeps,
+  change: AdminChange,
+  changed: Changed,
+  deadlineMs: number,
+): Promise<MembershipOutcome<Changed>> {
+  const label = labelOf(changed.member)
+  for (let { roster } = changed; ; await sleep(POLL_MS, undefined, { ref: false })) {
+    const cached = deps.roster()
+    if (cached !== undefined && cached.version > roster.version) roster = cached
+    const member = memberWithId(roster, changed.member.id)
+    if (hasTakenEffect(change, roster))
+      return { ok: true, value: { ...changed, roster, member: member ?? changed.member } }
+    if (member === undefined) return refusal('not-found', `${label} was removed meanwhile`)
+    if (deps.external.nowMs() + POLL_MS < deadlineMs) continue
+    const advice = 'stop no node yet; repeat the call to wait again, or see "plasma member list"'
+    return refusal('in-progress', `the change of ${label} is recorded, but not complete; ${advice}`)
+  }
 }
 
 function detailsOf({ members }: Roster, change: AdminChange) {

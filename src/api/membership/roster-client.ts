@@ -1,25 +1,25 @@
 /** Reads and changes the roster through this node's membership actor. Nothing here rejects or retries. */
 
 import { SYSTEM } from '../../actors/chainfire/system/group.ts'
-import { type MembershipProtocol, membershipActor } from '../../actors/membership/protocol.ts'
+import {
+  type MembershipError as ActorError,
+  type MembershipProtocol,
+  membershipActor,
+} from '../../actors/membership/protocol.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
-import {
-  type AskResult,
-  askAsync,
-  type MessageOf,
-  type ReplyOf,
-  type ResultOf,
-} from '../../runtime/index.ts'
+import { type AskResult, askAsync, type MessageOf, type ReplyOf } from '../../runtime/index.ts'
 import type { MembershipDeps } from './deps.ts'
 
 export type Change = MessageOf<MembershipProtocol, 'change'>['change']
 export type Changed = ReplyOf<MembershipProtocol, 'change'>
 export type Progress = ReplyOf<MembershipProtocol, 'get-progress'>
-export type MembershipError = Extract<
-  ResultOf<MembershipProtocol, 'change'>,
-  { readonly reason: 'rejected' }
->['error']
+
+/** After `in-progress` the change is recorded, and a repeated call waits for it again. */
+export interface MembershipError {
+  readonly code: ActorError['code'] | 'in-progress'
+  readonly message: string
+}
 
 export type MembershipOutcome<T> =
   | { readonly ok: true; readonly value: T }
@@ -72,6 +72,7 @@ export async function changeRoster(
 
 /** Other errors are refusals, for which the state of the cluster must change first. */
 const CODES: Partial<Record<MembershipError['code'], CodeNumber>> = {
+  'in-progress': Code.UNAVAILABLE,
   invalid: Code.INVALID_ARGUMENT,
   'not-found': Code.NOT_FOUND,
   'name-exists': Code.ALREADY_EXISTS,

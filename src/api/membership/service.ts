@@ -11,6 +11,7 @@ import {
   type MemberHealth,
   type MemberProgress,
   MembershipDefinition,
+  type RemoveMemberRequest,
 } from '../../rpc/proto/plasma/v1/membership.ts'
 import { type ClusterHealth, clusterHealth } from './cluster-report.ts'
 import type { MembershipDeps } from './deps.ts'
@@ -27,18 +28,21 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
   async function change(
     call: Call,
     plan: Parameters<typeof changeMembers>[2],
+    waits = true,
   ): Promise<MemberChange | Status> {
-    const outcome = await changeMembers(deps, call, plan)
+    const outcome = await changeMembers(deps, call, plan, waits)
     if (!outcome.ok) return statusOf(outcome.error)
     const { member, roster, warnings } = outcome.value
     return { member: wireMember(deps, member), version: BigInt(roster.version), warnings }
   }
 
-  const changeOne = (type: 'promote' | 'remove', text: string, call: Call) =>
-    change(call, (roster) => {
-      const member = findMember(roster, text)
-      return member.ok ? { ok: true, value: { type, id: member.value.id } } : member
-    })
+  const changeOne = (type: 'promote' | 'remove', request: RemoveMemberRequest, call: Call) => {
+    const plan = (roster: Roster) => {
+      const member = findMember(roster, request.member)
+      return member.ok ? ({ ok: true, value: { type, id: member.value.id } } as const) : member
+    }
+    return change(call, plan, !request.noWait)
+  }
 
   return service(MembershipDefinition, {
     async listMembers() {
@@ -60,8 +64,8 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
       return { members, version: BigInt(roster.version), stale: !read.ok, autoCompaction }
     },
     addMember: (request, call) => change(call, (roster) => planAdd(deps, roster, request)),
-    promoteMember: ({ member }, call) => changeOne('promote', member, call),
-    removeMember: ({ member }, call) => changeOne('remove', member, call),
+    promoteMember: (request, call) => changeOne('promote', request, call),
+    removeMember: (request, call) => changeOne('remove', request, call),
     checkRemoval: async ({ id }) => ({
       removed: deps.roster()?.removed.some((member) => member.id === id) ?? false,
     }),

@@ -6,6 +6,7 @@ import type { Region } from '../../client/flaredb/index.ts'
 import { parseUint64 } from '../flags.ts'
 import { field, formatSize } from '../output.ts'
 import { type Session, withSession } from './run.ts'
+import { waitUntilMoved } from './wait.ts'
 
 const COLUMNS = [
   ['region', 'right'],
@@ -53,6 +54,7 @@ export function addRegionCommands(flare: Command): void {
     .argument('<id>')
     .argument('<from>')
     .argument('<to>')
+    .option('--no-wait', 'return once the move has begun')
     .action(withSession(move))
   region
     .command('explain')
@@ -86,12 +88,17 @@ async function transfer({ db, out }: Session, id: string, to: string) {
   out.result(STARTED, `leadership of region ${id} is being transferred to ${to}`)
 }
 
-async function move({ db, out }: Session, id: string, from: string, to: string) {
+async function move(session: Session, id: string, from: string, to: string) {
+  const { db, out, options } = session
   await db.admin.move(idOf(id), from, to)
-  out.result(
-    STARTED,
-    `region ${id} is being moved from ${from} to ${to}; check progress with "region ls"`,
-  )
+  const complete = options.wait === true
+  if (complete) {
+    await waitUntilMoved(session, from, idOf(id), ([region]) =>
+      region?.doing === '' ? `the move was canceled; see "region explain ${id}"` : undefined,
+    )
+  }
+  const verb = complete ? 'was' : 'is being'
+  out.result({ ...STARTED, complete }, `region ${id} ${verb} moved from ${from} to ${to}`)
 }
 
 async function explain({ db, out }: Session, id: string) {

@@ -2,10 +2,11 @@
 
 import type { Command } from 'commander'
 import colors from 'picocolors'
-import type { StoreInfo, StoreStateName } from '../../client/flaredb/index.ts'
+import type { Region, StoreInfo } from '../../client/flaredb/index.ts'
 import { parseCount } from '../flags.ts'
 import { dateOf, formatSize } from '../output.ts'
 import { type Session, withSession } from './run.ts'
+import { waitUntilMoved } from './wait.ts'
 
 const COLUMNS = [
   'store',
@@ -26,19 +27,18 @@ export function addStoreCommands(flare: Command): void {
     .command('ls')
     .description('List stores and show the placement driver leader')
     .action(withSession(list))
-  for (const [name, state, text] of STATES) {
-    store
-      .command(name)
-      .description(text)
-      .argument('<store>')
-      .action(withSession((session, storeName) => set(session, storeName as string, state)))
-  }
+  store
+    .command('drain')
+    .description('Move all replicas off a store, which stays in the cluster')
+    .argument('<store>')
+    .option('--no-wait', 'return once the store is draining')
+    .action(withSession(drain))
+  store
+    .command('up')
+    .description('Return a store to service')
+    .argument('<store>')
+    .action(withSession(up))
 }
-
-const STATES = [
-  ['drain', 'draining', 'Move all replicas off a store, which stays in the cluster'],
-  ['up', 'up', 'Return a store to service'],
-] as const satisfies readonly (readonly [string, StoreStateName, string])[]
 
 export function addTimestampCommand(flare: Command): void {
   flare
@@ -54,9 +54,28 @@ async function list({ db, out }: Session) {
   out.print(` ${colors.dim('driver')} ${response.driver}, epoch ${response.driverEpoch}`)
 }
 
-async function set({ db, out }: Session, name: string, state: StoreStateName) {
-  await db.admin.setStore(name, state)
-  out.result({ store: name, state }, `store ${name} is ${state}`)
+async function drain(session: Session, name: string) {
+  const { db, out, options } = session
+  await db.admin.setStore(name, 'draining')
+  const complete = options.wait === true
+  if (complete) await waitUntilMoved(session, name, undefined, obstacleOf)
+  const text = `store ${name} is ${complete ? 'empty' : 'draining'}`
+  out.result({ store: name, state: 'draining', complete }, text)
+
+  async function obstacleOf(left: readonly Region[]): Promise<string | undefined> {
+    const { stores } = await db.admin.stores()
+    const targets = stores.filter(({ state, contact }) => state === 'up' && contact === 'live')
+    if (targets.some((store) => store.name === name)) return `store ${name} was set up again`
+    const canMove = ({ peers, doing }: Region): boolean =>
+      doing !== '' || targets.some((target) => peers.every(({ store }) => store !== target.name))
+    if (left.some(canMove)) return undefined
+    return `store ${name} is draining, but no other store can take its replicas; start or add one`
+  }
+}
+
+async function up({ db, out }: Session, name: string) {
+  await db.admin.setStore(name, 'up')
+  out.result({ store: name, state: 'up' }, `store ${name} is up`)
 }
 
 async function allocateTimestamps({ db, out }: Session, count: string) {

@@ -26,6 +26,9 @@ interface ChangeFlags extends ClusterFlags {
   readonly timeout: number
 }
 
+/** The command waits by itself, to show warnings and progress, and to outlast its endpoint. */
+const RECORD_ONLY = { wait: false }
+
 export function defineCommand(member: Command): void {
   withClusterFlags(member).configureHelp({ showGlobalOptions: true })
   member.hook('preAction', useLocalNode).hook('preAction', () => {
@@ -105,13 +108,13 @@ async function reserve(session: Session, flags: ChangeFlags, place: NewMember): 
 }
 
 async function promote(session: Session, flags: ChangeFlags, name: string): Promise<void> {
-  const change = await session.client.members.promote(name)
+  const change = await session.client.members.promote(name, RECORD_ONLY)
   await finish(session, flags, change, [], { done: 'is a voter', begun: 'is being promoted' })
 }
 
 async function remove(session: Session, flags: ChangeFlags, name: string): Promise<void> {
   const fallbacks = flags.wait === false ? [] : await clientUrlsOf(session)
-  const { member, ...rest } = await session.client.members.remove(name)
+  const { member, ...rest } = await session.client.members.remove(name, RECORD_ONLY)
   const change = { ...rest, member: { ...member, state: 'leaving' } }
   await finish(session, flags, change, fallbacks, {
     done: 'was removed',

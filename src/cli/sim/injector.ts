@@ -144,7 +144,7 @@ export class Injector {
       case 'promote':
         return operator.promote(node)
       case 'remove':
-        return operator.remove(node)
+        return operator.remove(node, fault.stop)
       case 'replace':
         return operator.replace(node, cluster.node(fault.by ?? node.name))
     }

@@ -43,20 +43,24 @@ export class Operator {
 
   async promote(node: RealNode): Promise<void> {
     await this.#change(async (client, members) => {
-      if (memberOf(members, node).role !== 'voter') await client.members.promote(node.name)
+      if (memberOf(members, node).role !== 'voter')
+        await client.members.promote(node.name, { wait: false })
     })
   }
 
-  async remove(node: RealNode): Promise<void> {
+  async remove(node: RealNode, stops: boolean): Promise<void> {
     const { id } = await this.#change(async (_, members) => memberOf(members, node))
     const { role } = node
     // The node may exit before the response arrives.
     node.role = undefined
     try {
       await this.#change(async (client, members) => {
-        const isStaying = members.some((member) => member.id === id && member.state !== 'leaving')
-        if (isStaying) await client.members.remove(id)
+        const isStaying = members.some(
+          (member) => member.id === id && (stops || member.state !== 'leaving'),
+        )
+        if (isStaying) await client.members.remove(id, { wait: stops })
       })
+      if (stops) await node.lose()
     } catch (error) {
       if (node.files) node.role = role
       throw error

@@ -11,7 +11,6 @@ import type { CallOptions, Endpoints, UnaryMethod } from '../endpoints.ts'
 export type { ClusterMember }
 export type MemberList = ListMembersResponse
 
-/** The change is recorded, and the cluster will complete it. `list` shows its progress. */
 export interface MemberChange extends WireChange {
   readonly member: ClusterMember
 }
@@ -23,6 +22,11 @@ export interface NewMember {
   readonly role?: 'voter' | 'learner' | 'store' | undefined
   /** A member to remove once the new one has joined. */
   readonly replaces?: string | undefined
+}
+
+interface ChangeOptions extends CallOptions {
+  /** If false, resolves once the change is recorded; `list` shows its progress. Default: true. */
+  readonly wait?: boolean
 }
 
 const { fullName, methods } = MembershipDefinition
@@ -45,12 +49,17 @@ export class Members {
     return this.#change(methods.addMember, { name, role, replaces }, options)
   }
 
-  promote(member: string, options: CallOptions = {}): Promise<MemberChange> {
-    return this.#change(methods.promoteMember, { member }, options)
+  /** Resolves once the member votes. It waits like `remove`. */
+  promote(member: string, { wait = true, ...options }: ChangeOptions = {}): Promise<MemberChange> {
+    return this.#change(methods.promoteMember, { member, noWait: !wait }, options)
   }
 
-  remove(member: string, options: CallOptions = {}): Promise<MemberChange> {
-    return this.#change(methods.removeMember, { member }, options)
+  /**
+   * Resolves once the node may be stopped. If that takes longer than the timeout or a minute, rejects
+   * with `membership: in-progress`; the removal continues, and another call waits again.
+   */
+  remove(member: string, { wait = true, ...options }: ChangeOptions = {}): Promise<MemberChange> {
+    return this.#change(methods.removeMember, { member, noWait: !wait }, options)
   }
 
   /** Whether the endpoint knows that the removal of this ID is complete. It needs no valid token. */

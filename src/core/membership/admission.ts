@@ -67,8 +67,8 @@ export interface AdmissionOptions {
   readonly rejoin: boolean
   /** `plasma restore` created the data directory, so it must bootstrap a cluster and not join one. */
   readonly restored: boolean
-  /** Every start that ran on this data directory, the current one included. */
-  readonly starts: ReadonlySet<string>
+  /** Whether the start provably was this node's, but did not run on this copy of its data directory. */
+  isMissingStart(start: string): boolean
   readonly lastStarts: readonly NodeStart[]
   /** Becomes the cluster ID if this node bootstraps the cluster. */
   readonly proposedId: string
@@ -445,8 +445,8 @@ export class PeerAdmission {
 
   /** Whether the peer has seen a start that the data directory does not list. */
   #isOutdated({ lastStarts }: NodeProfile): boolean {
-    const { self, starts } = this.#options
-    return lastStarts.some(({ key, start }) => key === self.key && !starts.has(start))
+    const { self, isMissingStart } = this.#options
+    return lastStarts.some(({ key, start }) => key === self.key && isMissingStart(start))
   }
 
   #checkOutdated(peer: NodeProfile, nowMs: number): Decision | undefined {

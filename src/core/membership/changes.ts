@@ -47,6 +47,7 @@ export const change = union('type', {
   }),
   /** Gives a member that lost its data directory a new one. Repeating it has no effect. */
   rejoin: struct(identity),
+  /** Repeating it while the member is joining has no effect. */
   promote: struct({ id: memberId }),
   update: struct({ id: memberId, peerUrls }),
   /** Repeating it while the member is leaving has no effect. */
@@ -84,7 +85,7 @@ const refuse = (code: Refusal['code'], message: string): Refusal => ({ code, mes
 const notFound = (id: string): Refusal =>
   refuse('not-found', `there is no member with ID ${id}; plasma member list shows the IDs`)
 
-const labelOf = ({ name, id }: Member): string => name || `member ${id}`
+export const labelOf = ({ name, id }: Member): string => name || `member ${id}`
 
 /** `newId` is the ID of the member that the change creates, if it does. */
 export function applyChange(
@@ -102,6 +103,15 @@ export function applyChange(
   if (change.type === 'remove') return remove(roster, member, health)
   const updated = { ...member, peerUrls: change.peerUrls }
   return checkUrls(roster, updated) ?? accept(withMember(roster, updated), updated)
+}
+
+/**
+ * Whether `roster`, which records the change, shows that it has taken effect. A removed member is then
+ * in no group or region, so it may be stopped for good, and its name and URLs are free.
+ */
+export function hasTakenEffect(change: Change, roster: Roster): boolean {
+  if (change.type === 'remove') return memberWithId(roster, change.id) === undefined
+  return change.type !== 'promote' || memberWithId(roster, change.id)?.state === 'active'
 }
 
 const accept = (roster: Roster, member: Member, warnings: readonly string[] = []): Accepted => ({
@@ -173,6 +183,7 @@ function rejoin(roster: Roster, identity: NodeIdentity): ChangeOutcome {
 
 function promote(roster: Roster, member: Member, health: ClusterHealth): ChangeOutcome {
   const label = labelOf(member)
+  if (member.role === 'voter' && member.state === 'joining') return accept(roster, member)
   if (member.role !== 'learner') {
     return refuse('not-learner', `${label} is a ${member.role}; only a learner can be promoted`)
   }

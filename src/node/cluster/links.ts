@@ -24,8 +24,6 @@ export interface LinksOptions {
   readonly membership: NodeMembership
   readonly clientUrl: string
   readonly log: Log
-  /** Logs the reason and exits, because the node is misconfigured. */
-  exit(reason: string): never
 }
 
 /** How often a node that has no cluster yet logs which members it waits for. */
@@ -121,12 +119,13 @@ export class NodeLinks {
   #admit(peer: PeerIdentity): Admission {
     const decision = this.#decide(peer)
     if (decision.type !== 'exit') return decision
-    const { membership, log, exit } = this.#options
+    const { membership, log } = this.#options
     const { reason, permanent } = decision
     if (permanent) {
       tryUpdateFile('SUPERSEDED', log, () => markSuperseded(membership.directory.path, reason))
     }
-    return exit(reason)
+    membership.exit(reason)
+    return { type: 'reject', reason }
   }
 
   #decide(peer: PeerIdentity): Decision {
@@ -158,7 +157,7 @@ export class NodeLinks {
    * is misconfigured.
    */
   #onRejected({ cause, outbound, address, remoteKey, reason }: Rejection): void {
-    const { membership, exit } = this.#options
+    const { membership } = this.#options
     if (cause === 'identity' || !outbound || address === undefined) return
     if (this.#everLinked || membership.admission.isSoleMember) return
     // Anyone may answer at the address of a removed node, so then only a voter's own key counts.
@@ -170,7 +169,7 @@ export class NodeLinks {
     if (source !== undefined) this.#rejectedAt.add(source)
     if (this.#rejectedAt.size < majorityOf(voters)) return
     const others = `the other nodes (${[...this.#rejectedAt].join(', ')})`
-    exit(
+    membership.exit(
       {
         secret: `cluster.secret differs from that of ${others}; give every node of the cluster the same secret`,
         cluster: `cluster.name differs from that of ${others}: ${reason}; correct it, or links.bootstrap`,

@@ -4,6 +4,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { tryUpdateFile } from '../../base/best-effort.ts'
 import type { Log } from '../../base/ports.ts'
 import { PeerAdmission, rejoinObstacle } from '../../core/membership/admission.ts'
@@ -28,9 +29,11 @@ import {
   writeFormat,
 } from '../disk/data-directory.ts'
 import {
+  isOwnStart,
   readPeerStarts,
   readStarts,
   recordStart,
+  startId,
   supersededFile,
   whySuperseded,
   writePeerStarts,
@@ -79,6 +82,8 @@ export function tuningSettings({ raft, limits, flare, unsafe, debug }: NodeConfi
 
 /** The delay before a roster that could not be written is written again. */
 const WRITE_RETRY_MS = 5000
+/** How long a removed node may take to answer its last calls. */
+const LAST_CALLS_MS = 2000
 
 export class NodeMembership {
   directory: DataDirectory
@@ -87,7 +92,10 @@ export class NodeMembership {
   readonly admission: PeerAdmission
   /** One element, shared with all threads: the cluster ID, or 0 until it is known. */
   readonly clusterId = new BigUint64Array(new SharedArrayBuffer(8))
-  readonly #start = randomBytes(8).toString('hex')
+  /** Set once the node serves clients. */
+  closeServers: (() => Promise<void>) | undefined
+  #closing: Promise<void> | undefined
+  readonly #start: string
   readonly #clusterConfig: ClusterConfig
   readonly #rejoin: boolean
   readonly #log: Log
@@ -105,6 +113,8 @@ export class NodeMembership {
     const expected = { path: data, clusterName: config.cluster.name, node }
     this.directory = rejoin ? prepareRejoin(expected) : openDataDirectory(expected)
     const { cluster: stored, publicKey, incarnation, restore } = this.directory.identity
+    const { keySeed } = this.directory
+    this.#start = startId(keySeed)
     const self = { name: node, key: publicKey, start: this.#start, address }
     const removal = stored && removalOf(cacheAtStart(stored, self).roster, self)
     if (removal !== undefined) throw new NodeError(removal)
@@ -128,6 +138,7 @@ export class NodeMembership {
     this.#rejoin = rejoin
     this.#log = log
     if (stored !== undefined) this.#reconcile(stored, configuredMembers, options)
+    const starts = new Set([...(rejoin ? [] : readStarts(data)), this.#start])
     this.admission = new PeerAdmission({
       self,
       incarnation,
@@ -137,7 +148,7 @@ export class NodeMembership {
       cache: stored,
       rejoin,
       restored: restore !== undefined,
-      starts: new Set([...(rejoin ? [] : readStarts(data)), this.#start]),
+      isMissingStart: (start) => !starts.has(start) && isOwnStart(keySeed, start),
       lastStarts: rejoin ? [] : withDirectoryErrors(data, () => readPeerStarts(data)),
       proposedId: restore?.clusterId ?? randomBytes(8).toString('hex'),
       saveCache: (cache) => this.#onAdopted(cache),
@@ -159,7 +170,16 @@ export class NodeMembership {
   /** See `PeerAdmission.update`. Exits the process if the roster lacks this node. */
   saveRoster(roster: Roster, from?: string): void {
     const reason = this.admission.update(roster, SYSTEM_CLOCK.monotonicMs(), from)
-    if (reason !== undefined) logAndExit(this.#log, reason, EXIT_MISCONFIGURED)
+    if (reason !== undefined) this.exit(reason)
+  }
+
+  /** Exits the process. A removed node first answers its calls, one of which may await the removal. */
+  exit(reason: string): void {
+    const exit = () => logAndExit(this.#log, reason, EXIT_MISCONFIGURED)
+    const self = { name: this.config.node, key: this.directory.identity.publicKey }
+    const isRemoved = this.roster !== undefined && removalOf(this.roster, self) !== undefined
+    if (!isRemoved || this.closeServers === undefined) exit()
+    else this.#closing ??= Promise.race([this.closeServers(), sleep(LAST_CALLS_MS)]).finally(exit)
   }
 
   /** Calls `listener` with the newest roster after every change of the cache. */

@@ -8,6 +8,7 @@
  * this directory again.
  */
 
+import { createHmac, randomBytes } from 'node:crypto'
 import {
   appendFileSync,
   closeSync,
@@ -51,6 +52,15 @@ export function checkStoreOwner(data: string, incarnation: string): string | und
   const lost = starts.length > 0 && !existsSync(join(store, 'CURRENT'))
   return lost ? `${store} has lost its file CURRENT` : undefined
 }
+
+/** The ID of a start. It carries a MAC by the node's key, so that a peer cannot make one up. */
+export function startId(keySeed: string, nonce = randomBytes(8).toString('hex')): string {
+  const tag = createHmac('sha256', keySeed).update(`plasma start ${nonce}`).digest('hex')
+  return nonce + tag.slice(0, 16)
+}
+
+export const isOwnStart = (keySeed: string, start: string): boolean =>
+  start === startId(keySeed, start.slice(0, 16))
 
 /** The earlier starts on this directory. */
 export const readStarts = (data: string): string[] => readLines(startsOf(data)).slice(1)

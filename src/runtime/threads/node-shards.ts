@@ -143,9 +143,14 @@ export class NodeShards implements LinkEvents {
     return Promise.all(shards.map((shard) => this.request(shard, name, data)))
   }
 
+  /** Resolves once the calls in flight have been answered or cut off. */
+  async closeServers(): Promise<void> {
+    await Promise.all([this.#main.closeServers(), this.requestAll('close-servers')])
+  }
+
   /** Closes all servers, drains the workers and then shard 0, and finally closes the store. */
   async stop(): Promise<void> {
-    await Promise.all([this.#main.closeServers(), this.requestAll('close-servers')])
+    await this.closeServers()
     const stopMs = this.#options.stopMs ?? 10_000
     await Promise.all([...this.#supervisors.values()].map((supervisor) => supervisor.stop(stopMs)))
     await this.#main.drain()

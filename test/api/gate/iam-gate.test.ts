@@ -36,7 +36,7 @@ const RANGE = RangeRequest.decode(Uint8Array.of(10, 1, 97))
 it('the rate limit applies per principal, and 0 disables it; a stream waits instead of failing', async (t) => {
   const gateWith = (callsPerSecond: number): IamGate =>
     new IamGate({
-      policy: { snapshot, locate, poller: { listen() {} } },
+      policy: { snapshot, locate, poller: { listen() {}, refresh() {} } },
       authenticator: trustingAuthenticator,
       audit: { recordAllowed: () => true, recordDenied() {} },
       meter: NOOP_METER,
@@ -59,7 +59,7 @@ it('the rate limit applies per principal, and 0 disables it; a stream waits inst
 
 it('the key of one zero byte is a key like any other, unless a range starts there', () => {
   const gate = new IamGate({
-    policy: { snapshot, locate, poller: { listen() {} } },
+    policy: { snapshot, locate, poller: { listen() {}, refresh() {} } },
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
@@ -72,10 +72,34 @@ it('the key of one zero byte is a key like any other, unless a range starts ther
   assert.deepEqual(onKeys('read', ALL_KEYS).resource, { kind: 'key', id: '', end: '' })
 })
 
+it('a call is denied only by a policy that has every acknowledged grant', async () => {
+  const denials: unknown[] = []
+  function refresh(done: (isCurrent: boolean) => void): void {
+    policy.snapshot = snapshot
+    done(true)
+  }
+  const outdated = new Snapshot({ ...records, bindings: [] })
+  const policy = { snapshot: outdated, locate, poller: { listen() {}, refresh } }
+  const gate = new IamGate({
+    policy,
+    authenticator: trustingAuthenticator,
+    audit: { recordAllowed: () => true, recordDenied: (record) => void denials.push(record) },
+    meter: NOOP_METER,
+    durableActors: [],
+    callsPerSecond: 0,
+  })
+  assert.equal(await gate.admit(callAs('ada'), RANGE), undefined)
+  assert.match(JSON.stringify(await gate.admit(callAs('eve'), RANGE)), /permission denied/)
+  assert.equal(denials.length, 1)
+})
+
 it('an open stream is audited once when admitted and once when it loses its permission', async () => {
   const audited: string[] = []
   const listeners: RecordListener[] = []
-  const poller = { listen: (listener: RecordListener) => void listeners.push(listener) }
+  const poller = {
+    listen: (listener: RecordListener) => void listeners.push(listener),
+    refresh() {},
+  }
   const policy = { snapshot, locate, poller }
   const gate = new IamGate({
     policy,

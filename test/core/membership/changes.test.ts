@@ -4,7 +4,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { groupId, nodeName } from '../../../src/base/ids.ts'
-import { applyChange, type Change, MAX_REPLICAS } from '../../../src/core/membership/changes.ts'
+import {
+  applyChange,
+  type Change,
+  hasTakenEffect,
+  MAX_REPLICAS,
+} from '../../../src/core/membership/changes.ts'
 import { memberNamed, type Role, type Roster } from '../../../src/core/membership/roster.ts'
 import { groupOf, healthOf, rosterOf } from './fixtures.ts'
 
@@ -127,6 +132,19 @@ test('a removal ends admission by the secret, but a cancelled reservation does n
   const { roster } = accepted(THREE, remove('c'))
   assert.match(refusal(roster, rejoin), /plasma member replace a/)
   assert.equal(accepted(roster, remove('c')).roster, roster)
+})
+
+test('a promotion or removal can be repeated until it has taken effect', () => {
+  const before = rosterOf({ a: {}, b: { role: 'learner' } })
+  const promote: Change = { type: 'promote', id: 'b' }
+  for (const [change, after] of [
+    [promote, rosterOf({ a: {}, b: {} })],
+    [remove('b'), rosterOf({ a: {} })],
+  ] as const) {
+    const { roster } = accepted(before, change)
+    assert.equal(accepted(roster, change).roster, roster)
+    assert.deepEqual([hasTakenEffect(change, roster), hasTakenEffect(change, after)], [false, true])
+  }
 })
 
 test('only a learner that has caught up is promoted', () => {

@@ -50,7 +50,7 @@ export class Process {
       cache: disk.roster && { roster: disk.roster, provisional: disk.provisional },
       rejoin,
       restored: setup.restored ?? false,
-      starts: new Set(disk.starts),
+      isMissingStart: (start) => !disk.starts.includes(start),
       lastStarts: disk.lastStarts,
       proposedId: `id-${start}`,
       saveCache: ({ roster, provisional }) => Object.assign(disk, { roster, provisional }),

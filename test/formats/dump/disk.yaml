@@ -209,7 +209,7 @@ formats:
       (store/RECOVERING): ""
       (store/STARTS): |-
         02020202020202020202020202020202
-        0606060606060606
+        06060606060606065a2f8e1f528a4a17
       (store/SUPERSEDED): reason
     (schemas):
       - clusterId: text 16

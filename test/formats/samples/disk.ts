@@ -193,7 +193,7 @@ disk.output('files of a data directory', () => {
       },
     })
     readIdentity(path)
-    starts.recordStart(path, '06'.repeat(8))
+    starts.recordStart(path, starts.startId('seed', '06'.repeat(8)))
     starts.writePeerStarts(path, [{ name: 'n2', key: peer.publicKey, start: '07'.repeat(8) }])
     starts.markSuperseded(path, 'reason')
     setRecovering(path, true)

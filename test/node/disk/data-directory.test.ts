@@ -235,6 +235,21 @@ describe('the roster cache', () => {
   })
 })
 
+it('a sole voter stops for a start that it has missed, but not for an invented one', () => {
+  const data = initializedDirectory()
+  const first = open(data).admission
+  first.update(afterJoin(must(first.roster, 'a roster'), 'n2', 'key', 'learner'), 0)
+  const missed = first.profile(0)
+  const membership = open(data)
+  membership.run()
+  const { admission } = membership
+  const decide = (start: string) => {
+    const lastStarts = [{ name: 'n1', key: missed.key, start }]
+    return admission.admit({ ...admission.profile(0), name: 'n2', key: 'key', lastStarts }, 0).type
+  }
+  assert.deepEqual(['0'.repeat(32), '', missed.start].map(decide), ['accept', 'accept', 'exit'])
+})
+
 describe('a node without cluster.nodes', () => {
   const config = { node: 'n2', cluster: { ...cluster, nodes: [] } }
 

@@ -128,6 +128,21 @@ export class Writes {
   }
 
   #submit(command: Bytes, caller: PendingWrite['caller'], reply: Reply): void {
+    const { raftPeer, options } = this.#replica
+    if (!this.#checkFence(command) || raftPeer.pendingReads >= options.limits.maxWaiting) {
+      this.#admit(command, caller, reply)
+      return
+    }
+    // Another member may just have acknowledged the end of the alarm.
+    raftPeer.readIndex({
+      deadlineMs: this.#replica.deadlineMs(),
+      canRetry: () => false,
+      onReady: () => this.#admit(command, caller, reply),
+      onFailure: () => caller.rejectNow(refused('corrupt')),
+    })
+  }
+
+  #admit(command: Bytes, caller: PendingWrite['caller'], reply: Reply): void {
     const { context, raftPeer, self } = this.#replica
     const rejection =
       this.#checkFence(command) ??

@@ -5,6 +5,7 @@ import { AdminClient } from './admin-client.ts'
 import type { Done, Outcome } from './outcome.ts'
 import type { RequestTrace } from './request-trace.ts'
 import { FlareRouter, type FlareRouterOptions } from './router.ts'
+import type { BatchPart, EventualPart } from './writer.ts'
 
 export type { RegionDigests, ReplicaDigest } from './admin-client.ts'
 export type { WatchHandle, WatchListener, WatchRequest, WatchUpdate } from './change-feed.ts'
@@ -24,6 +25,29 @@ function promisify<A extends unknown[], T>(
 ): Promise<Outcome<T>> {
   return new Promise((resolve) => method.call(target, ...args, resolve))
 }
+
+/**
+ * Repeats a call once if its namespace was not found. The first attempt may have used the cached ID of
+ * a dropped namespace, whose name a new one has taken.
+ */
+function byName<A extends unknown[], T>(
+  router: FlareRouter,
+  method: (...args: [...A, Done<T>]) => void,
+  args: A,
+  isNotFound?: (value: NoInfer<T>) => boolean,
+): Promise<Outcome<T>> {
+  return new Promise((resolve) =>
+    method.call(router, ...args, (first: Outcome<T>) => {
+      const repeats = first.ok ? isNotFound?.(first.value) : first.problem.reason === 'not-found'
+      if (repeats) method.call(router, ...args, resolve)
+      else resolve(first)
+    }),
+  )
+}
+
+const noPartFound = (parts: readonly (BatchPart | EventualPart)[]): boolean =>
+  parts.length > 0 &&
+  parts.every(({ outcome }) => outcome.type === 'failed' && outcome.problem.reason === 'not-found')
 
 export class AsyncFlareRouter {
   readonly #router: FlareRouter
@@ -45,27 +69,27 @@ export class AsyncFlareRouter {
   }
 
   get(...args: Args<FlareRouter['get']>) {
-    return promisify(this.#router, this.#router.get, args)
+    return byName(this.#router, this.#router.get, args)
   }
 
   scan(...args: Args<FlareRouter['scan']>) {
-    return promisify(this.#router, this.#router.scan, args)
+    return byName(this.#router, this.#router.scan, args)
   }
 
   checksum(...args: Args<FlareRouter['checksum']>) {
-    return promisify(this.#router, this.#router.checksum, args)
+    return byName(this.#router, this.#router.checksum, args)
   }
 
   write(...args: Args<FlareRouter['write']>) {
-    return promisify(this.#router, this.#router.write, args)
+    return byName(this.#router, this.#router.write, args)
   }
 
   batch(...args: Args<FlareRouter['batch']>) {
-    return promisify(this.#router, this.#router.batch, args)
+    return byName(this.#router, this.#router.batch, args, noPartFound)
   }
 
   deleteRange(...args: Args<FlareRouter['deleteRange']>) {
-    return promisify(this.#router, this.#router.deleteRange, args)
+    return byName(this.#router, this.#router.deleteRange, args)
   }
 
   commit(...args: Args<FlareRouter['commit']>) {
@@ -85,15 +109,15 @@ export class AsyncFlareRouter {
   }
 
   rawGet(...args: Args<FlareRouter['rawGet']>) {
-    return promisify(this.#router, this.#router.rawGet, args)
+    return byName(this.#router, this.#router.rawGet, args)
   }
 
   rawScan(...args: Args<FlareRouter['rawScan']>) {
-    return promisify(this.#router, this.#router.rawScan, args)
+    return byName(this.#router, this.#router.rawScan, args)
   }
 
   rawBatch(...args: Args<FlareRouter['rawBatch']>) {
-    return promisify(this.#router, this.#router.rawBatch, args)
+    return byName(this.#router, this.#router.rawBatch, args, noPartFound)
   }
 
   getTimestamps(...args: Args<FlareRouter['getTimestamps']>) {

@@ -54,5 +54,6 @@ function replicasOn({ cluster }: ClusterView, name: NodeName): number {
  * that the driver has not heard of. So a store that is running must report that it is empty.
  */
 function hasDestroyedPeers(view: ClusterView, name: NodeName): boolean {
+  if (view.cluster.regions.size === 0) return true
   return view.liveness(name) !== 'live' || view.cluster.lastHeartbeat(name)?.load.peers === 0
 }

@@ -359,10 +359,17 @@ function findBlocker(
     return { rule: 'mode', acts: false, reason }
   }
   const notReady = (reason: string): RuleExplanation => ({ rule: 'ready', acts: false, reason })
-  if (!view.isWarmedUp)
+  if (!view.isWarmedUp && !canDrainEarly(view))
     return notReady('the placement driver was just elected and is waiting for heartbeats')
   if (leader === undefined) return notReady('its leader is unknown')
   return undefined
+}
+
+/** A caller waits for each removal, and removing the leader elects a new placement driver. */
+function canDrainEarly({ cluster }: ClusterView): boolean {
+  const hasReported = ({ name, state }: StoreRecord): boolean =>
+    state === 'gone' || cluster.leaving.has(name) || cluster.lastHeartbeat(name) !== undefined
+  return cluster.leaving.size > 0 && [...cluster.stores.values()].every(hasReported)
 }
 
 /** Replaces a move that would exceed the concurrency limits with the reason why it must wait. */

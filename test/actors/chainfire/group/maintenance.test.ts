@@ -231,6 +231,14 @@ test('a leader whose data differs is fenced alone, and recovers by rejoining', a
   assert.deepEqual([await alarms(first), await read(leader)], [[], 'ok'])
 })
 
+test('a member accepts writes as soon as another has disarmed its alarm', async () => {
+  const { leader, first, idOf, write, read } = await start({})
+  await write(leader, alarm('activate', 'CORRUPT', idOf(first)))
+  assert.equal(await read(first), 'corrupt')
+  await write(leader, alarm('deactivate', 'CORRUPT', idOf(first)))
+  assert.equal(await write(first, put('key', '')), 'ok')
+})
+
 test('a corrupt leader sends no snapshot', async () => {
   const { cluster, leader, first, second, idOf, write } = await start({
     compactEntries: 10,

@@ -76,11 +76,15 @@ export interface AddMemberRequest {
 export interface PromoteMemberRequest {
   /** A name or an ID. */
   readonly member: string;
+  /** Returns once the change is recorded. */
+  readonly noWait: boolean;
 }
 
 export interface RemoveMemberRequest {
   /** A name or an ID. */
   readonly member: string;
+  /** Returns once the change is recorded. */
+  readonly noWait: boolean;
 }
 
 export interface CheckRemovalRequest {
@@ -93,7 +97,6 @@ export interface CheckRemovalResponse {
   readonly removed: boolean;
 }
 
-/** The change is recorded, and the cluster will complete it. ListMembers shows its progress. */
 export interface MemberChange {
   readonly member:
     | ClusterMember
@@ -643,13 +646,16 @@ export const AddMemberRequest: MessageFns<AddMemberRequest> = {
 };
 
 function createBasePromoteMemberRequest(): PromoteMemberRequest {
-  return { member: "" };
+  return { member: "", noWait: false };
 }
 
 export const PromoteMemberRequest: MessageFns<PromoteMemberRequest> = {
   encode(message: PromoteMemberRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.member !== "") {
       writer.uint32(10).string(message.member);
+    }
+    if (message.noWait !== false) {
+      writer.uint32(16).bool(message.noWait);
     }
     return writer;
   },
@@ -675,6 +681,14 @@ export const PromoteMemberRequest: MessageFns<PromoteMemberRequest> = {
             message.member = reader.string();
             continue;
           }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.noWait = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -689,13 +703,16 @@ export const PromoteMemberRequest: MessageFns<PromoteMemberRequest> = {
 };
 
 function createBaseRemoveMemberRequest(): RemoveMemberRequest {
-  return { member: "" };
+  return { member: "", noWait: false };
 }
 
 export const RemoveMemberRequest: MessageFns<RemoveMemberRequest> = {
   encode(message: RemoveMemberRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.member !== "") {
       writer.uint32(10).string(message.member);
+    }
+    if (message.noWait !== false) {
+      writer.uint32(16).bool(message.noWait);
     }
     return writer;
   },
@@ -719,6 +736,14 @@ export const RemoveMemberRequest: MessageFns<RemoveMemberRequest> = {
             }
 
             message.member = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.noWait = reader.bool();
             continue;
           }
         }
@@ -1380,7 +1405,7 @@ export const MembershipDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Makes a learner a voter. */
+    /** Makes a learner a voter. It waits like RemoveMember. */
     promoteMember: {
       name: "PromoteMember",
       requestType: PromoteMemberRequest as typeof PromoteMemberRequest,
@@ -1389,7 +1414,10 @@ export const MembershipDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Removes a member, after moving its votes and regions to others. */
+    /**
+     * Removes a member, after moving its votes and regions to others. The node may then be stopped. If that takes
+     * longer than the deadline or a minute, it fails with `in-progress`, and a repeated call waits again.
+     */
     removeMember: {
       name: "RemoveMember",
       requestType: RemoveMemberRequest as typeof RemoveMemberRequest,
