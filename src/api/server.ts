@@ -13,6 +13,7 @@ import { GrpcServer, type GrpcServerOptions } from '../rpc/grpc/server.ts'
 import type { Method } from '../rpc/grpc/service.ts'
 import { JsonGateway } from '../rpc/json/gateway.ts'
 import { Listener } from '../rpc/listener.ts'
+import type { MemoryBudget } from '../rpc/memory-budget.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
 import {
   type StreamHandler,
@@ -75,6 +76,8 @@ export interface ClientServerOptions {
     open: StreamHandler,
   ) => Transport
   readonly limits: ClientLimits
+  /** The thread's budget. If absent, the server has its own. */
+  readonly memory?: MemoryBudget
   /** False while the node rejects writes for lack of disk space. */
   readonly hasSpace?: () => Promise<boolean>
   readonly meter: Meter
@@ -163,6 +166,7 @@ export const etcdJsonGateway = (
     load: async () => (await import('./chainfire/json-routes.ts')).ETCD_JSON_API,
     maxJsonBytes: JSON_BYTES_PER_MESSAGE_BYTE * maxMessageBytes,
     open: (stream) => server.open(stream),
+    identify: (call) => server.identify(call),
     log,
   })
 

@@ -16,6 +16,7 @@ import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
+import type { MemoryBudget } from '../rpc/memory-budget.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
 import type { StoreStats } from '../storage/store.ts'
 import {
@@ -97,7 +98,7 @@ export async function startClientServer(
   spec: NodeSpec,
   shard: number,
   ready: ReadyShard,
-  thread: BackupThread,
+  thread: BackupThread & { readonly memory: MemoryBudget },
   actors: UserActorDeps,
 ): Promise<NodeClientServer> {
   const { roster } = thread
@@ -137,6 +138,7 @@ export async function startClientServer(
     ...startGate(spec, shard, access, ready, roster),
     Transport: Http2Transport,
     limits: spec.clientLimits,
+    memory: thread.memory,
     hasSpace: async () => (await health.space.run()) === undefined,
     meter,
     log,

@@ -147,6 +147,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     httpHandler,
     gateway: nodeGateway(spec, access, slots, thread.log),
     slots,
+    memory: thread.memory,
   })
   const certificates = watchCertificates({ config, spec, shards, http, log: thread.log })
   const stopBackups = scheduleBackups(config, backupDeps(spec, shards.external, thread), thread)

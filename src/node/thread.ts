@@ -7,6 +7,7 @@ import { AuthMarker } from '../api/chainfire/auth/marker.ts'
 import { MetricsRegistry } from '../base/metrics-registry.ts'
 import type { LogLevel } from '../base/ports.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
+import { MemoryBudget, threadMemoryBytes } from '../rpc/memory-budget.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
 import type { ActivitySlot } from '../runtime/threads/activity-slot.ts'
 import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
@@ -37,6 +38,7 @@ const NO_DISK: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
 export interface NodeThread extends ShardDeps, RosterAccess {
   readonly meter: MetricsRegistry
   readonly activity: NodeActivity
+  readonly memory: MemoryBudget
   disk(): StoreStats
 }
 
@@ -70,6 +72,11 @@ export function setUpThread(
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   const activity = new NodeActivity(spec.activity, shard)
+  const memory = new MemoryBudget({
+    limitBytes: threadMemoryBytes(tree.workers, shard),
+    meter,
+    log,
+  })
   const guard = new UserCodeGuard(spec.incidents.current, user.slot)
   const actors = defineActors(tree, {
     disk,
@@ -89,6 +96,7 @@ export function setUpThread(
     log,
     meter,
     activity,
+    memory,
     disk,
     ...rosterAccess,
     openStore: async () => {
@@ -103,7 +111,13 @@ export function setUpThread(
       // Workers serve the clients. The main thread does so only if there are no workers.
       const servesClients = shard > 0 || tree.workers === 0
       const server = servesClients
-        ? await startClientServer(spec, shard, ready, { ...rosterAccess, activity }, user.actors)
+        ? await startClientServer(
+            spec,
+            shard,
+            ready,
+            { ...rosterAccess, activity, memory },
+            user.actors,
+          )
         : undefined
       ready.serve(REPORT, () => shardReport(ready, server))
       ready.serve(DRAIN_METRICS, () => meter.drain())

@@ -96,13 +96,16 @@ function send(response: ServerResponse, { status, type, body, headers }: HttpRes
  */
 const DRAIN_FACTOR = 4
 
+/** The limit of a body outside the JSON gateway. */
+export const MAX_BODY_BYTES = 64 * 1024
+
 /**
- * Reads a request body. Resolves with a status as soon as it exceeds `maxBytes`. The connection is
+ * Reads a request body. Resolves with a status as soon as it exceeds `MAX_BODY_BYTES`. The connection is
  * closed if the body is far too large.
  */
-export function readBody(request: IncomingMessage, maxBytes: number): Promise<Buffer | Status> {
+export function readBody(request: IncomingMessage): Promise<Buffer | Status> {
   return new Promise((resolve, reject) => {
-    const body = new RequestBody(maxBytes)
+    const body = new RequestBody(MAX_BODY_BYTES)
     let result: Buffer | Status | undefined
     let bytes = 0
     const check = (hasEnded: boolean): void => {
@@ -113,7 +116,7 @@ export function readBody(request: IncomingMessage, maxBytes: number): Promise<Bu
     request.on('data', (chunk: Buffer) => {
       bytes += chunk.length
       if (result === undefined) body.add(chunk)
-      else if (bytes > DRAIN_FACTOR * maxBytes) request.destroy()
+      else if (bytes > DRAIN_FACTOR * MAX_BODY_BYTES) request.destroy()
       check(false)
     })
     request.on('end', () => check(true))

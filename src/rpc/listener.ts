@@ -11,79 +11,25 @@ import {
   type ServerResponse,
 } from 'node:http'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { NOOP_LOG, NOOP_METER } from '../base/ports.ts'
 import type { ConnectionSlots, Slot } from './connection-slots.ts'
-import { Http1Streams } from './http1-streams.ts'
+import { Http1Connections } from './http1-streams.ts'
 import type { JsonGateway } from './json/gateway.ts'
+import { type Holder, MemoryAccount, MemoryBudget, threadMemoryBytes } from './memory-budget.ts'
 import { isTls, TlsAcceptor, type TlsIdentity } from './tls.ts'
-import { connectionId, type Transport } from './transport.ts'
+import { connectionBytes, connectionId, type Transport } from './transport.ts'
 
-export interface PendingLimits {
-  /** From accepting a connection to detecting its protocol. */
-  readonly timeoutMs: number
-  readonly maxConnections: number
-}
+/** OpenSSL buffers a handshake message of up to this size. */
+const HANDSHAKE_BYTES = 128 * 1024
 
-const PENDING_LIMITS: PendingLimits = { timeoutMs: 30_000, maxConnections: 4096 }
-
-interface PendingConnection {
-  readonly socket: Socket
-  readonly timer: NodeJS.Timeout
-}
-
-/**
- * Tracks accepted connections until their first bytes (after the TLS handshake, if any) identify
- * the protocol. At the limit the oldest is closed, so idle clients cannot block new ones.
- */
-export class PendingConnections {
-  readonly #limits: PendingLimits
-  /**
-   * By `connectionId`, because a TLS socket is a different object from the TCP socket that was
-   * accepted.
-   */
-  readonly #pending = new Map<string, PendingConnection>()
-
-  constructor(limits: PendingLimits = PENDING_LIMITS) {
-    this.#limits = limits
-  }
-
-  get size(): number {
-    return this.#pending.size
-  }
-
-  add(socket: Socket): void {
-    const key = connectionId(socket)
-    const timer = setTimeout(() => socket.destroy(), this.#limits.timeoutMs)
-    const waiting: PendingConnection = { socket, timer }
-    this.#pending.set(key, waiting)
-    socket.on('error', () => socket.destroy())
-    socket.on('close', () => {
-      if (this.#pending.get(key) === waiting) this.#delete(key)
-    })
-    if (this.#pending.size > this.#limits.maxConnections) this.#evictOldest()
-  }
-
-  /** Stops tracking a connection whose protocol is known. */
-  remove(socket: Socket): void {
-    this.#delete(connectionId(socket))
-  }
-
-  /** Closes all pending connections. */
-  clear(): void {
-    for (const { socket } of this.#pending.values()) socket.destroy()
-  }
-
-  #delete(key: string): void {
-    clearTimeout(this.#pending.get(key)?.timer)
-    this.#pending.delete(key)
-  }
-
-  #evictOldest(): void {
-    const [first] = this.#pending
-    if (first === undefined) return
-    this.#delete(first[0])
-    first[1].socket.destroy()
-  }
-}
+/** A connection until its first bytes, after the TLS handshake if any, identify the protocol. */
+const pendingConnection = (socket: Socket, account: MemoryAccount, isSecure: boolean): Holder => ({
+  chargedBytes: 0,
+  measure: () =>
+    connectionBytes(socket, account) + (isSecure && socket.bytesRead > 0 ? HANDSHAKE_BYTES : 0),
+  progress: () => 0,
+  evict: () => socket.destroy(),
+})
 
 /** Classifies a connection by its first bytes. Returns undefined while they are ambiguous. */
 type Detector<Kind> = (prefix: Buffer) => Kind | undefined
@@ -114,6 +60,7 @@ export function sniff<Kind>(
 const PREFACE = Buffer.from('PRI * HTTP/2.0')
 /** TCP keepalive closes connections whose peer has vanished. */
 const SOCKET_OPTIONS = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 }
+const HTTP_OPTIONS = { headersTimeout: 30_000, connectionsCheckingInterval: 5_000 }
 
 export interface ListenerOptions {
   readonly host: string
@@ -132,6 +79,8 @@ export interface ListenerOptions {
   readonly gateway?: JsonGateway | undefined
   /** If absent, connections are not limited. */
   readonly slots?: ConnectionSlots
+  /** Shared by the listeners of a thread. If absent, the listener has its own. */
+  readonly memory?: MemoryBudget
 }
 
 export class Listener {
@@ -139,19 +88,29 @@ export class Listener {
   readonly #tls: TlsAcceptor | undefined
   readonly #transport: Transport | undefined
   readonly #httpServer: HttpServer
-  readonly #pending = new PendingConnections()
-  readonly #http1 = new Http1Streams()
+  readonly #memory: MemoryBudget
+  /**
+   * The connections whose protocol is not known yet. By `connectionId`, because a TLS socket is a different object
+   * from the TCP socket that was accepted.
+   */
+  readonly #pending = new Map<string, MemoryAccount>()
+  readonly #http1 = new Http1Connections()
 
-  private constructor({ transport, httpHandler, gateway, tls, slots }: ListenerOptions) {
+  private constructor({ transport, httpHandler, gateway, tls, slots, memory }: ListenerOptions) {
+    this.#memory =
+      memory ??
+      new MemoryBudget({ limitBytes: threadMemoryBytes(0, 0), meter: NOOP_METER, log: NOOP_LOG })
     this.#transport = transport
-    this.#httpServer = createHttpServer((request, response) => {
+    this.#httpServer = createHttpServer(HTTP_OPTIONS, (request, response) => {
       // The gRPC server pins the connections of the gateway's calls, once they are authorized.
       if (gateway?.handles(request.url ?? '')) {
-        this.#http1.serve(request, response, (stream) => gateway.open(stream))
+        this.#http1.serveStream(request, response, (stream) => gateway.open(stream))
         return
       }
-      httpHandler(request, response)
-      if (slots) pin(slots, request, response)
+      this.#http1.serve(request, response, () => {
+        httpHandler(request, response)
+        if (slots) pin(slots, request, response)
+      })
     })
     // As in etcd, an idle connection of the client port stays open: closing it can race with the
     // client's next request. The slots limit the number of connections.
@@ -166,9 +125,9 @@ export class Listener {
     this.#tls = tls && new TlsAcceptor({ identity: tls, protocols, onConnection })
     this.#server = createServer(SOCKET_OPTIONS, (socket) => {
       slots?.add(socket)
-      this.#pending.add(socket)
+      const account = this.#openAccount(socket)
       if (this.#tls === undefined) onConnection(socket)
-      else sniff(socket, isTls, (speaksTls) => this.#startTls(socket, speaksTls))
+      else sniff(socket, isTls, (speaksTls) => this.#startTls(socket, account, speaksTls))
     })
   }
 
@@ -193,7 +152,7 @@ export class Listener {
 
   async close(graceMs: number): Promise<void> {
     const stopped = new Promise((resolve) => this.#server.close(resolve))
-    this.#pending.clear()
+    for (const { connection } of this.#pending.values()) connection?.evict()
     await Promise.all([this.#transport?.close(graceMs), this.#http1.drain(graceMs)])
     this.#httpServer.closeAllConnections()
     this.#httpServer.close()
@@ -211,16 +170,36 @@ export class Listener {
     })
   }
 
-  #startTls(socket: Socket, speaksTls: boolean): void {
+  #openAccount(socket: Socket): MemoryAccount {
+    const id = connectionId(socket)
+    const account = new MemoryAccount(this.#memory)
+    account.attach(pendingConnection(socket, account, this.#tls !== undefined))
+    this.#pending.set(id, account)
+    socket.on('error', () => socket.destroy())
+    socket.on('close', () => {
+      account.close()
+      if (this.#pending.get(id) === account) this.#pending.delete(id)
+    })
+    return account
+  }
+
+  #startTls(socket: Socket, account: MemoryAccount, speaksTls: boolean): void {
+    account.refresh()
     if (speaksTls) this.#tls?.accept(socket)
     else rejectPlaintext(socket)
   }
 
   #dispatch(socket: Socket): void {
     sniff(socket, detectProtocol, (protocol) => {
-      this.#pending.remove(socket)
-      if (protocol === 'http2' && this.#transport !== undefined) this.#transport.accept(socket)
-      else this.#httpServer.emit('connection', socket)
+      const id = connectionId(socket)
+      const account = this.#pending.get(id)
+      this.#pending.delete(id)
+      if (account?.connection === undefined) socket.destroy()
+      else if (protocol === 'http2' && this.#transport) this.#transport.accept(socket, account)
+      else {
+        this.#http1.accept(socket, account)
+        this.#httpServer.emit('connection', socket)
+      }
     })
   }
 }

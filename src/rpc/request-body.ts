@@ -45,10 +45,21 @@ export class RequestBody {
     return this.#depth > 0
   }
 
+  /** The allocated memory. */
+  get heldBytes(): number {
+    return this.#buffer.length
+  }
+
+  /** Drops what is buffered. */
+  clear(): void {
+    this.#from = this.#scanned = this.#to
+    this.#moveTo(EMPTY)
+  }
+
   /** Copies the chunk. Call `whole` or `next` afterwards. */
   add(chunk: Bytes): void {
     if (this.#to + chunk.length > this.#buffer.length) {
-      this.#moveTo(Buffer.allocUnsafe(2 * (this.#to - this.#from) + chunk.length))
+      this.#moveTo(Buffer.allocUnsafeSlow(2 * (this.#to - this.#from) + chunk.length))
     }
     this.#buffer.set(chunk, this.#to)
     this.#to += chunk.length

@@ -11,6 +11,7 @@ import type { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { TLSSocket } from 'node:tls'
 import type { Bytes } from '../base/bytes.ts'
+import type { MemoryAccount } from './memory-budget.ts'
 
 /** Names are lower case. The values of a repeated field are joined with ", ". */
 export type HeaderFields = Readonly<Record<string, string>>
@@ -51,6 +52,12 @@ export interface StreamReceiver {
   drained(): void
   /** Called at most once, and never after the response has been ended. */
   aborted(reason: AbortReason): void
+  /** The memory that it has allocated for input which no handler has yet. */
+  readonly heldBytes?: number
+  /** Whether it waits for the rest of a request message. */
+  readonly isIncomplete?: boolean
+  /** Whether a handler has received a message. */
+  readonly isAdmitted?: boolean
 }
 
 /** For a stream that was answered at once. */
@@ -61,7 +68,7 @@ export type StreamHandler = (stream: TransportStream) => StreamReceiver
 
 export interface Transport {
   /** Takes over a connection. Bytes already read from it must have been put back. */
-  accept(socket: Socket): void
+  accept(socket: Socket, account?: MemoryAccount): void
   connections(): number
   /**
    * Sends GOAWAY, waits up to `graceMs` for open streams, then destroys the remaining connections.
@@ -98,21 +105,40 @@ export interface Peer {
   readonly certificate: X509Certificate | undefined
   /** The `connectionId`; absent for a caller without a socket. */
   readonly connection?: string
+  /** Absent if the connection's memory is not limited. */
+  readonly account?: MemoryAccount | undefined
 }
 
 /** Names a connection of one port. A TLS socket and the TCP socket under it have the same ID. */
 export const connectionId = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${remoteAddress} ${remotePort}`
 
+/**
+ * The memory of an idle connection, with its buffers for headers. The open file limit alone bounds the number of
+ * trusted ones.
+ */
+export const connectionBytes = (socket: Socket, account: MemoryAccount | undefined): number =>
+  account?.isTrusted ? 0 : (socket instanceof TLSSocket ? 64 : 24) * 1024
+
+/**
+ * The memory of an open stream without its messages. `fieldBytes` includes 32 for each header field. A call's objects
+ * take 1 to 4 KiB, and V8 lets the heap grow to four times its live objects. Callers without credentials are
+ * charged for the worst case.
+ */
+export const streamBytes = (fieldBytes: number, account: MemoryAccount | undefined): number =>
+  (account?.isTrusted ? 4 : 16) * (1024 + fieldBytes)
+
 /** Shared by all streams of a connection. The certificate is read on first use. */
 export class SocketPeer implements Peer {
   readonly address: string
   readonly connection: string
+  readonly account: MemoryAccount | undefined
   readonly #socket: Socket
   #certificate: X509Certificate | undefined
   #certificateLoaded = false
 
-  constructor(socket: Socket) {
+  constructor(socket: Socket, account?: MemoryAccount) {
+    this.account = account
     this.address = socket.remoteAddress ?? ''
     this.connection = connectionId(socket)
     this.#socket = socket

@@ -13,7 +13,7 @@ describe('readBody', { timeout: 60_000 }, () => {
   let server: Server
   before(async () => {
     server = createServer((request, response) => {
-      readBody(request, MAX_BYTES).then(
+      readBody(request).then(
         (body) => response.end(Buffer.isBuffer(body) ? `${body.length} bytes` : 'too large'),
         () => response.destroy(),
       )

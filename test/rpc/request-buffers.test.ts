@@ -68,7 +68,7 @@ function startRequest(releasesRequest: boolean) {
     return promise
   }
   const method = { decode: (bytes: Bytes) => bytes, encode: () => EMPTY } as unknown as Method
-  const stream = { fields: {}, sendResponse() {} } as unknown as TransportStream
+  const stream = { fields: {}, peer: {}, sendResponse() {} } as unknown as TransportStream
   const call = new UnaryCall(CONTEXT, method, handler, stream, undefined)
   call.data(frame(new Uint8Array(50_000)))
   call.end()

@@ -4,7 +4,7 @@ import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { createServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import { z } from 'plasma/actors'
 import { CallFailed, type PlasmaClient } from 'plasma/chainfire'
 import type { CertificateWithKey, Log } from 'plasma/cli'
@@ -23,6 +23,8 @@ export const USER_PREFIX = 'plasma:'
 const SCOPE_EXTRA = 'plasma/scope'
 const MAX_BODY_BYTES = 64 * 1024
 const MAX_REVIEWS_IN_FLIGHT = 256
+/** Connections that have not presented the token. Each can hold a TLS handshake or headers. */
+export const MAX_UNAUTHENTICATED = 2 * MAX_REVIEWS_IN_FLIGHT
 /** Anyone who reaches the API server can cause a review. */
 const WARNING_INTERVAL_MS = 10_000
 const MALFORMED = { allowed: false, reason: 'malformed' }
@@ -68,12 +70,15 @@ export async function serveWebhooks(
 ): Promise<Webhooks> {
   const token = randomBytes(32).toString('hex')
   const expected = Buffer.from(`Bearer ${token}`)
+  /** By remote port, which a TLS socket shares with its TCP socket. Oldest first. */
+  const unauthenticated = new Map<number | undefined, Socket>()
   let inFlight = 0
   let warnedMs = Number.NEGATIVE_INFINITY
 
   async function respond(request: IncomingMessage): Promise<[number, object?]> {
     const given = Buffer.from(request.headers.authorization ?? '')
     if (given.length !== expected.length || !timingSafeEqual(given, expected)) return [401]
+    unauthenticated.delete(request.socket.remotePort)
     if (inFlight >= MAX_REVIEWS_IN_FLIGHT) return [429]
     inFlight++
     try {
@@ -97,6 +102,13 @@ export async function serveWebhooks(
   const server = createServer(certificate, async (request, response) => {
     const [code, body = {}] = await respond(request)
     response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+  })
+  server.on('connection', (socket: Socket) => {
+    const port = socket.remotePort
+    unauthenticated.get(port)?.destroy()
+    unauthenticated.set(port, socket)
+    socket.once('close', () => unauthenticated.get(port) === socket && unauthenticated.delete(port))
+    if (unauthenticated.size > MAX_UNAUTHENTICATED) unauthenticated.values().next().value?.destroy()
   })
   // The API server closes idle connections first, so that no review meets a closing one.
   server.keepAliveTimeout = 120_000

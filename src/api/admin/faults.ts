@@ -36,8 +36,6 @@ const FAULTS: Readonly<Record<string, Fault>> = {
     faults.transferLeader(stringParam(params, 'group'), stringParam(params, 'to')),
 }
 
-const MAX_BODY_BYTES = 64 * 1024
-
 class BadRequest extends Error {
   override readonly name = 'BadRequest'
 }
@@ -59,7 +57,7 @@ export function faultsPage(faults: Faults): HttpHandler {
 }
 
 async function readParams(request: IncomingMessage): Promise<Params> {
-  const body = await readBody(request, MAX_BODY_BYTES)
+  const body = await readBody(request)
   if (body instanceof Status) throw new BadRequest('the request is too large')
   if (body.length === 0) return {}
   try {

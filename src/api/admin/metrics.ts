@@ -336,6 +336,8 @@ export const HELP: Readonly<Record<string, string>> = {
   plasma_client_connections: 'Client connections on a thread.',
   plasma_connections_evicted_total:
     'Connections closed to stay within the open file limit, by port: client or http.',
+  plasma_requests_evicted_total:
+    'Connections and streams ended for unfinished requests or unread responses, by reason: memory or timeout.',
   plasma_log_lines_dropped_total:
     'Log lines dropped because standard output failed or was too slow.',
 }

@@ -13,7 +13,7 @@ import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { TxnRequest } from '../../rpc/proto/etcdserverpb/kv.ts'
 import type { Peer } from '../../rpc/transport.ts'
-import type { Gate, KeyAuthorizer } from '../access/gate.ts'
+import { type CallCredentials, type Gate, type KeyAuthorizer, trustPeer } from '../access/gate.ts'
 import { ANONYMOUS, type RequiredAccess, type Rule } from '../access/rule.ts'
 import type { AuthCache, Witness } from '../chainfire/auth/cache.ts'
 import { DENIED, ENABLED_MEANWHILE, INVALID_TOKEN, NO_USER } from '../chainfire/auth/errors.ts'
@@ -111,6 +111,12 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
     return base ?? this.#admit(call, request)
   }
 
+  identify({ fields, peer }: CallCredentials): void {
+    const token = bearerCredentialOf(fields)
+    const { cache, tokens } = this.#deps
+    if (peer.certificate || (token && tokens.verify(cache.latest, token, false))) trustPeer(peer)
+  }
+
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection {
     return this.#decide(this.#deps.cache.latest, call, required)
   }
@@ -127,6 +133,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   #admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> {
     const { rule, witness } = this.#policyOf(call.method)
     const isRemote = this.#deps.isRemote(call.peer)
+    if (!isRemote && !this.#deps.cache.latest.isEnabled) trustPeer(call.peer)
     if (rule === ANONYMOUS)
       return isRemote && OTHER_SERVICES.test(call.method.service) ? LOCAL_SERVICE : undefined
     const isRead =
@@ -200,6 +207,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
     if (!table.isEnabled) return this.#deps.isRemote(call.peer) ? NOT_ENABLED : allowAll
     const user = this.#authenticate(table, call)
     if (user instanceof Status) return user
+    trustPeer(call.peer)
     if (isRoot(user)) return allowAll
     return (required) => (required.every((each) => permits(table, user, each)) ? undefined : DENIED)
   }

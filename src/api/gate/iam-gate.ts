@@ -28,9 +28,11 @@ import {
 import {
   type Authenticator,
   type Authorizer,
+  type CallCredentials,
   type Caller,
   callerOf,
   type Gate,
+  trustPeer,
 } from '../access/gate.ts'
 import { ANONYMOUS, type AnyRule, type RequiredAccess } from '../access/rule.ts'
 import { actorRules } from '../durable/rules.ts'
@@ -139,6 +141,14 @@ export class IamGate implements Gate, Authorizer {
     return result instanceof Promise ? result.then(complete) : complete(result)
   }
 
+  identify(call: CallCredentials): void {
+    const trust = (caller: Caller | Status) => caller instanceof Status || trustPeer(call.peer)
+    const caller = this.#authenticator.authenticate(call)
+    // `admit` reports a failure.
+    if (caller instanceof Promise) caller.then(trust, () => {})
+    else trust(caller)
+  }
+
   require(call: InterceptedCall, required: readonly RequiredAccess[]): Rejection {
     return this.#authorize(call, admittedCaller(call), required, false)
   }
@@ -240,6 +250,7 @@ export class IamGate implements Gate, Authorizer {
     isFinal = true,
   ): Rejection {
     call.caller = caller
+    trustPeer(call.peer)
     const { snapshot } = this.#policy
     if (snapshot === undefined) return STALE_POLICY
     const nowMs = Date.now()

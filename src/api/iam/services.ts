@@ -57,6 +57,7 @@ export function restGateway({ gate, services, maxRequestBytes, ...deps }: RestDe
     load: async () => (await import('./rest/api.ts')).REST_API,
     maxJsonBytes: maxRequestBytes,
     open: (stream) => server.open(stream),
+    identify: (call) => server.identify(call),
     ...deps,
   })
 }

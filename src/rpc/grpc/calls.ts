@@ -137,6 +137,8 @@ export const TWO_MESSAGES = new Status(
 )
 const NOTHING: readonly unknown[] = []
 const UNEXPECTED_EOF = new Status(Code.INTERNAL, 'unexpected EOF')
+/** etcd clients compare this text. */
+const TOO_MANY_REQUESTS = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 
 /** The hot path: the request is copied once, and the response is sent in one write. */
 export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
@@ -146,6 +148,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
   caller: unknown
   checkResponse: InterceptedCall['checkResponse']
   requestBytes = 0
+  isAdmitted = false
   releasesRequest = false
   trace: CallTrace | undefined
   readonly #startMs = performance.now()
@@ -157,6 +160,9 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
   #deadline: number | undefined
   #slot: Slot | undefined
   #large: LargeResponse | undefined
+  /** The size of the message, until the handler has it. */
+  #messageBytes = 0
+  #halfClosed = false
   #done = false
 
   constructor(
@@ -179,6 +185,14 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     return this.#done
   }
 
+  get heldBytes(): number {
+    return this.#messageBytes + (this.#deframer?.heldBytes ?? 0)
+  }
+
+  get isIncomplete(): boolean {
+    return !this.#halfClosed
+  }
+
   data(chunk: Bytes): void {
     if (this.#done) return
     this.#deframer ??= new MessageDeframer(
@@ -191,6 +205,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
 
   end(): void {
     if (this.#done) return
+    this.#halfClosed = true
     if (this.#deframer?.partial) this.#fail(UNEXPECTED_EOF)
     else if (this.#message === undefined) this.#fail(NO_MESSAGE)
     else this.#intercept(this.#message)
@@ -224,7 +239,10 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
       if (next === undefined) return
       if (next instanceof Status) this.#fail(next)
       else if (this.#message !== undefined) this.#fail(TWO_MESSAGES)
-      else this.#message = next
+      else {
+        this.#message = next
+        this.#messageBytes = next.length
+      }
     }
   }
 
@@ -263,12 +281,22 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
 
   #handle(request: unknown, message: Bytes): void {
     if (this.#done) return
+    const { account } = this.peer
+    // Smaller requests are bounded by their number, and are never refused here.
+    const isLarge = isPoolable(message)
+    if (isLarge && account?.budget.startRequest(message.length, account.isTrusted) === false) {
+      this.#fail(TOO_MANY_REQUESTS)
+      return
+    }
+    this.isAdmitted = true
+    this.#messageBytes = 0
+    if (account) account.sinceMs = this.#startMs
     this.#slot = this.#context.slots?.acquire(this.peer.connection)
     const handled = this.#handler(request, this).then(
       (result) => this.#respond(result),
       (error: unknown) => this.#fail(unexpectedErrorStatus(this.#context, this.method, error)),
     )
-    if (this.releasesRequest && isPoolable(message)) releaseAfter(handled, message)
+    if (isLarge) releaseAfter(handled, this, message)
   }
 
   #respond(result: unknown): void {
@@ -319,6 +347,9 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
   #finish(code: CodeNumber): void {
     if (this.#done) return
     this.#done = true
+    this.#message = undefined
+    this.#deframer = undefined
+    this.#messageBytes = 0
     this.#context.slots?.release(this.#slot)
     if (this.#deadline !== undefined) this.#context.deadlines.cancel(this, this.#deadline)
     countHandled(this.#context, this.method, code)
@@ -332,8 +363,13 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
  * Waits for the handler rather than the call, because a handler keeps running after its client
  * disconnects.
  */
-function releaseAfter(handled: Promise<unknown>, message: Bytes): void {
-  void handled.then(() => releaseBuffer(message))
+function releaseAfter(handled: Promise<unknown>, call: UnaryCall, message: Bytes): void {
+  const { length } = message
+  const reusable = call.releasesRequest ? message : undefined
+  void handled.then(() => {
+    call.peer.account?.budget.endRequest(length)
+    if (reusable) releaseBuffer(reusable)
+  })
 }
 
 /**
@@ -348,6 +384,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   checkResponse: InterceptedCall['checkResponse']
   granted = NOTHING
   readonly retained = new Set<Retained>()
+  isAdmitted = false
   readonly #context: CallContext
   readonly #stream: TransportStream
   readonly #deframer: MessageDeframer
@@ -363,6 +400,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   #heldByHandler = false
   /** A message is waiting for the interceptor, and later ones wait behind it. */
   #heldByInterceptor = false
+  #messageBytes = 0
   #done = false
 
   constructor(
@@ -383,6 +421,14 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
 
   get isClosed(): boolean {
     return this.#done
+  }
+
+  get heldBytes(): number {
+    return this.#deframer.heldBytes + (this.#heldByInterceptor ? this.#messageBytes : 0)
+  }
+
+  get isIncomplete(): boolean {
+    return this.#deframer.partial
   }
 
   retain(onDenied: (status: Status) => void): () => void {
@@ -556,6 +602,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
       return
     }
     this.#context.meter.count(`grpc_server_msg_received_total{${this.method.labels}}`)
+    this.#messageBytes = bytes.length
     const result = this.#context.messageInterceptor.admit(this, request)
     if (result instanceof Promise) this.#awaitAdmission(result, request)
     else this.#deliver(request, result)
@@ -563,6 +610,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
 
   #deliver(request: unknown, rejection: Rejection): void {
     if (rejection === undefined && !this.#done) {
+      this.isAdmitted = true
       this.#slot ??= this.#context.slots?.acquire(this.peer.connection)
     }
     this.#notify((listener) => {
@@ -613,6 +661,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   #close(code: CodeNumber): void {
     this.#done = true
     this.#context.slots?.release(this.#slot)
+    this.#deframer.clear()
     this.#context.openStreams.delete(this)
     if (this.#deadline !== undefined) this.#context.deadlines.cancel(this, this.#deadline)
     countHandled(this.#context, this.method, code)

@@ -94,6 +94,17 @@ export class MessageDeframer {
     return flag === 0 ? body : this.#decompress(body)
   }
 
+  /** The allocated memory. */
+  get heldBytes(): number {
+    return this.#buffer.length
+  }
+
+  /** Drops what is buffered. */
+  clear(): void {
+    this.#from = this.#to
+    this.#moveTo(EMPTY)
+  }
+
   /** Whether an incomplete message is buffered. */
   get partial(): boolean {
     return this.#from < this.#to
@@ -109,9 +120,10 @@ export class MessageDeframer {
     const head = buffered === 0 ? chunk : this.#buffer.subarray(this.#from, this.#to)
     const declared = head.length < PREFIX_BYTES ? 0 : PREFIX_BYTES + head.readUInt32BE(1)
     const isPlausible = needed <= declared && declared <= PREFIX_BYTES + this.#maxBytes
-    this.#moveTo(
-      acquireBuffer(isPlausible ? Math.min(declared, MAX_GROWTH * needed) : needed + buffered),
-    )
+    const length = isPlausible ? Math.min(declared, MAX_GROWTH * needed) : needed + buffered
+    // The start of a message may stay for long, and would keep the whole of Node's pool.
+    const isSmallPart = length < POOL_STEP_BYTES && needed !== declared
+    this.#moveTo(isSmallPart ? Buffer.allocUnsafeSlow(length) : acquireBuffer(length))
   }
 
   #moveTo(buffer: Buffer): void {

@@ -22,6 +22,8 @@ export interface MessageInterceptor {
    * of the call wait.
    */
   admit(call: InterceptedCall, request: unknown): Rejection | Promise<Rejection>
+  /** Marks the peer's memory account as trusted if the credentials are valid. No message has arrived yet. */
+  identify?(call: Pick<InterceptedCall, 'fields' | 'peer'>): void
 }
 
 export interface InterceptedCall {

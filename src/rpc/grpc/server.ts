@@ -58,7 +58,16 @@ export class GrpcServer {
       countHandled(this.#context, method, status.code)
       return reject(stream, status.trailersOnly())
     }
+    this.identify(stream)
     return this.#startCall(method, stream)
+  }
+
+  /** Protects the first request of an authenticated client from eviction while it arrives. */
+  identify(call: Pick<TransportStream, 'fields' | 'peer'>): void {
+    const { account } = call.peer
+    if (account?.isTrusted === false && account.budget.isScarce) {
+      this.#context.messageInterceptor.identify?.(call)
+    }
   }
 
   /** Ends streaming calls with UNAVAILABLE. Unary calls in flight still complete. */

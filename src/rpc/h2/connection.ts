@@ -6,8 +6,10 @@
 import type { Socket } from 'node:net'
 import type { Bytes } from '../../base/bytes.ts'
 import { NumberMap } from '../../base/number-map.ts'
+import type { Holder, MemoryAccount } from '../memory-budget.ts'
 import {
   type AbortReason,
+  connectionBytes,
   type HeaderFields,
   SocketPeer,
   type StreamHandler,
@@ -102,7 +104,9 @@ const EMPTY = Buffer.alloc(0)
  */
 const LINGER_MS = 1_000
 
-export class Connection implements StreamConnection {
+export class Connection implements StreamConnection, Holder {
+  chargedBytes = 0
+  uploadedBytes = 0
   readonly peer: SocketPeer
   readonly #socket: Socket
   readonly #options: TransportOptions
@@ -126,16 +130,21 @@ export class Connection implements StreamConnection {
   /** Takes over the socket. Bytes already read from it must have been put back. */
   constructor(
     socket: Socket,
+    account: MemoryAccount | undefined,
     options: TransportOptions,
     onStream: StreamHandler,
     onClosed: () => void,
   ) {
     this.#onClosed = onClosed
     this.#socket = socket
-    this.peer = new SocketPeer(socket)
+    this.peer = new SocketPeer(socket, account)
     this.#options = options
     this.#onStream = onStream
-    this.#out = new WriteBuffer(socket, () => this.#flushAll())
+    this.#out = new WriteBuffer(
+      socket,
+      () => this.#flushAll(),
+      () => account?.update(this),
+    )
     this.#reader = new FrameReader((frame) => this.#onFrame(frame))
     this.#keepalive = new Keepalive({
       options,
@@ -148,6 +157,25 @@ export class Connection implements StreamConnection {
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.resume()
     this.#sendPreface()
+    account?.attach(this)
+  }
+
+  measure(): number {
+    const socket = this.#socket
+    const held = this.#reader.heldBytes + socket.writableLength
+    return connectionBytes(socket, this.peer.account) + held
+  }
+
+  progress(): number | undefined {
+    return this.#reader.isIncomplete ? this.#socket.bytesRead : undefined
+  }
+
+  evict(): void {
+    this.destroy()
+  }
+
+  streams(): Http2Stream[] {
+    return this.#streams.values().sort((a, b) => b.id - a.id)
   }
 
   get writable(): boolean {
@@ -247,6 +275,7 @@ export class Connection implements StreamConnection {
   #read(chunk: Buffer): void {
     try {
       this.#reader.read(chunk)
+      this.peer.account?.update(this)
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       this.#fail(error.code, error.message)
@@ -282,6 +311,7 @@ export class Connection implements StreamConnection {
 
   /** Sections 6.1 and 6.9.1. */
   #onData({ stream: id, flags, payload, length }: Frame): void {
+    if (payload.length >= MAX_FRAME_BYTES / 2) this.uploadedBytes += payload.length
     this.#unacknowledgedBytes += length
     if (this.#unacknowledgedBytes > CONNECTION_WINDOW) {
       throw new ConnectionError(ErrorCode.flowControl, 'connection flow-control window exceeded')
@@ -328,7 +358,7 @@ export class Connection implements StreamConnection {
       this.#sendReset(id, ErrorCode.protocol)
       return
     }
-    const stream = new Http2Stream(id, fields, this, this.#streamWindow)
+    const stream = new Http2Stream(id, fields, this.#decoder.blockBytes, this, this.#streamWindow)
     if (!stream.checkContentLength(0, end)) {
       this.#sendReset(id, ErrorCode.protocol)
       return
@@ -337,6 +367,7 @@ export class Connection implements StreamConnection {
     stream.requestEnded = end
     stream.receiver = this.#onStream(stream)
     if (end) stream.onEndStream()
+    else stream.account()
   }
 
   /** A second field block on a stream (8.1). */
@@ -406,7 +437,7 @@ export class Connection implements StreamConnection {
 
   #flushAll(): void {
     // Oldest first, so that newer streams cannot starve an old one.
-    for (const stream of this.#streams.values().sort((a, b) => a.id - b.id)) stream.flush()
+    for (const stream of this.streams().reverse()) stream.flush()
   }
 
   #checkNotIdle(id: number): void {
@@ -438,6 +469,7 @@ export class Connection implements StreamConnection {
 
   #removeStream(stream: Http2Stream, resetLocally: boolean): void {
     this.#streams.delete(stream.id)
+    stream.release()
     this.#closedStreams.add(stream.id, resetLocally)
     this.#endIfIdle()
   }
@@ -460,6 +492,7 @@ export class Connection implements StreamConnection {
   #onSocketClosed(): void {
     if (this.#destroyed) return
     this.#destroyed = true
+    this.peer.account?.close()
     this.#keepalive.stop()
     clearTimeout(this.#lingerTimer)
     const reason: AbortReason = this.#closing ? 'closing' : 'connection-lost'

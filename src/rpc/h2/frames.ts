@@ -193,6 +193,16 @@ export class FrameReader {
     this.#onFrame = onFrame
   }
 
+  /** The bytes of an incomplete frame or field block. */
+  get heldBytes(): number {
+    return this.#rest.length + (this.#partialBlock?.payload.length ?? 0)
+  }
+
+  /** Whether the preface, a frame or a field block is incomplete. */
+  get isIncomplete(): boolean {
+    return !this.#settingsReceived || this.#rest.length > 0 || this.#partialBlock !== undefined
+  }
+
   /** Keeps no view of the chunk. */
   read(chunk: Buffer): void {
     if (this.#failed) return

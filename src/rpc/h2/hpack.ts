@@ -1,6 +1,6 @@
 /** HPACK header compression for HTTP/2. Numbers in comments are sections of RFC 7541. */
 
-import type { Bytes } from '../../base/bytes.ts'
+import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { HeaderFields } from '../transport.ts'
 import { ConnectionError, ErrorCode } from './frames.ts'
 import { collectFields, type Field, hasInvalidCharacters } from './request-fields.ts'
@@ -116,6 +116,12 @@ const MAX_FIELD_SECTION_BYTES = 64 * 1024
 const MAX_CACHED_BLOCKS = 32
 const MAX_CACHED_BLOCK_BYTES = 512
 
+interface DecodedBlock {
+  readonly fields: HeaderFields | undefined
+  readonly bytes: number
+  readonly cacheable: boolean
+}
+
 /**
  * Decodes the field blocks of one connection. Throws `ConnectionError` for an undecodable block,
  * and returns undefined for fields that HTTP forbids.
@@ -125,24 +131,33 @@ const MAX_CACHED_BLOCK_BYTES = 512
 export class HpackDecoder {
   /** The dynamic table, newest entry first. */
   readonly #table: Field[] = []
-  readonly #cache = new Map<string, HeaderFields | undefined>()
+  readonly #cache = new Map<string, DecodedBlock>()
   #tableBytes = 0
   #tableLimit = TABLE_BYTES
-  #block: Bytes = new Uint8Array(0)
+  #block: Bytes = EMPTY
   #offset = 0
+  /** The decoded size of the last block, measured like table entries. */
+  blockBytes = 0
 
   read(block: Buffer): HeaderFields | undefined {
-    if (block.length > MAX_CACHED_BLOCK_BYTES) return this.#decode(block).fields
-    const text = block.toString('latin1')
-    if (this.#cache.has(text)) return this.#cache.get(text)
-    const { fields, cacheable } = this.#decode(block)
-    if (!cacheable) return fields
-    if (this.#cache.size === MAX_CACHED_BLOCKS) this.#cache.clear()
-    this.#cache.set(text, fields)
+    const { fields, bytes } =
+      block.length > MAX_CACHED_BLOCK_BYTES ? this.#decode(block) : this.#decodeCached(block)
+    this.blockBytes = bytes
     return fields
   }
 
-  #decode(block: Buffer): { fields: HeaderFields | undefined; cacheable: boolean } {
+  #decodeCached(block: Buffer): DecodedBlock {
+    const text = block.toString('latin1')
+    const cached = this.#cache.get(text)
+    if (cached !== undefined) return cached
+    const decoded = this.#decode(block)
+    if (!decoded.cacheable) return decoded
+    if (this.#cache.size === MAX_CACHED_BLOCKS) this.#cache.clear()
+    this.#cache.set(text, decoded)
+    return decoded
+  }
+
+  #decode(block: Buffer): DecodedBlock {
     this.#block = block
     this.#offset = 0
     const decoded: Field[] = []
@@ -164,7 +179,9 @@ export class HpackDecoder {
       if (bytes > MAX_FIELD_SECTION_BYTES)
         throw new ConnectionError(ErrorCode.enhanceYourCalm, 'field block too large')
     }
-    return { fields: collectFields(decoded), cacheable }
+    // The block is a view, which would keep the socket's whole chunk.
+    this.#block = EMPTY
+    return { fields: collectFields(decoded), bytes, cacheable: cacheable && bytes <= TABLE_BYTES }
   }
 
   #literal(prefixBits: number): Field {

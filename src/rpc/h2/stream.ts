@@ -4,13 +4,15 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
-import type {
-  AbortReason,
-  HeaderFields,
-  Peer,
-  ResetCode,
-  StreamReceiver,
-  TransportStream,
+import type { Holder } from '../memory-budget.ts'
+import {
+  type AbortReason,
+  type HeaderFields,
+  type Peer,
+  type ResetCode,
+  type StreamReceiver,
+  streamBytes,
+  type TransportStream,
 } from '../transport.ts'
 import { ConnectionError, ErrorCode, MAX_WINDOW } from './frames.ts'
 import { encodeHeaders } from './hpack.ts'
@@ -18,6 +20,11 @@ import { contentLength } from './request-fields.ts'
 
 /** The initial receive window of a stream, in bytes. */
 export const STREAM_WINDOW = 1 << 20
+
+/** The memory of a queued buffer, apart from its bytes. */
+const BUFFER_BYTES = 256
+/** This much of a running call of a trusted client is not counted. Watches and locks have their own limits. */
+const ADMITTED_BYTES = 48 * 1024
 
 const CODES: Readonly<Record<ResetCode, number>> = {
   'no-error': ErrorCode.none,
@@ -31,6 +38,8 @@ export interface StreamConnection {
   readonly peer: Peer
   /** False while the write buffer is full. */
   readonly writable: boolean
+  /** The bytes received in large DATA frames, on any stream. */
+  readonly uploadedBytes: number
   writeHeaders(stream: number, block: Bytes, end: boolean): void
   /**
    * Sends bytes starting at `from`, limited by the stream and connection windows. Returns how many
@@ -45,7 +54,8 @@ export interface StreamConnection {
   onSent(): void
 }
 
-export class Http2Stream implements TransportStream {
+export class Http2Stream implements TransportStream, Holder {
+  chargedBytes = 0
   readonly id: number
   readonly fields: HeaderFields
   receiver: StreamReceiver | undefined
@@ -66,8 +76,20 @@ export class Http2Stream implements TransportStream {
   #receiveQueue: Bytes[] = []
   #unacknowledgedBytes = 0
   #received = 0
+  #totalReceived = 0
+  readonly #fieldBytes: number
+  #sendQueueBytes = 0
+  #receiveQueueBytes = 0
+  #released = false
 
-  constructor(id: number, fields: HeaderFields, connection: StreamConnection, window: number) {
+  constructor(
+    id: number,
+    fields: HeaderFields,
+    fieldBytes: number,
+    connection: StreamConnection,
+    window: number,
+  ) {
+    this.#fieldBytes = fieldBytes
     this.id = id
     this.fields = fields
     this.#connection = connection
@@ -79,6 +101,42 @@ export class Http2Stream implements TransportStream {
     return this.#connection.peer
   }
 
+  measure(): number {
+    if (this.#released) return 0
+    const { account } = this.peer
+    const fixed = streamBytes(this.#fieldBytes, account)
+    const input = this.#receiveQueueBytes + (this.receiver?.heldBytes ?? 0)
+    // Running calls share their buffers with others, and stop sending under backpressure.
+    const isRunning = !this.#ended && this.receiver?.isAdmitted && account?.isTrusted
+    if (isRunning) return input + Math.max(0, fixed - ADMITTED_BYTES)
+    return input + fixed + this.#sendQueueBytes
+  }
+
+  progress(): number | undefined {
+    const waits = !this.#ended && !this.#paused && this.receiver?.isIncomplete
+    // On a slow link, a stream may wait long for its turn behind other large messages.
+    return waits ? this.#totalReceived + this.#connection.uploadedBytes : undefined
+  }
+
+  evict(): void {
+    // Clients repeat a refused call, which is safe only if it has not run.
+    const mayHaveRun = this.requestEnded && this.receiver?.isAdmitted
+    this.#connection.reset(this, mayHaveRun ? ErrorCode.cancel : ErrorCode.refused)
+    this.abort('connection-lost')
+  }
+
+  /** Reports the stream's memory to the budget. */
+  account(): void {
+    this.peer.account?.update(this)
+  }
+
+  /** The connection has forgotten the stream. */
+  release(): void {
+    this.#released = true
+    this.#receiveQueue.length = 0
+    this.account()
+  }
+
   sendHeaders(fields: HeaderFields): void {
     if (this.#ended) return
     this.#connection.onSent()
@@ -88,8 +146,12 @@ export class Http2Stream implements TransportStream {
   sendData(bytes: Bytes): boolean {
     if (this.#ended) return true
     this.#connection.onSent()
-    if (bytes.length > 0) this.#sendQueue.push(bytes)
+    if (bytes.length > 0) {
+      this.#sendQueue.push(bytes)
+      this.#sendQueueBytes += bytes.length + BUFFER_BYTES
+    }
     this.#writeQueued()
+    if (this.#sendQueue.length > 0) this.account()
     this.#needsDrain = this.#sendQueue.length > 0 || !this.#connection.writable
     return !this.#needsDrain
   }
@@ -99,6 +161,7 @@ export class Http2Stream implements TransportStream {
     this.#ended = true
     this.#trailers = encodeHeaders(trailers)
     this.#writeQueued()
+    this.account()
   }
 
   sendResponse(headers: HeaderFields, bytes: Bytes, trailers: HeaderFields): void {
@@ -134,12 +197,16 @@ export class Http2Stream implements TransportStream {
 
   pause(): void {
     this.#paused = true
+    this.account()
   }
 
   resume(): void {
     this.#paused = false
-    while (!this.#paused && this.#receiveQueue.length > 0)
-      this.#deliver(this.#receiveQueue.shift() as Bytes)
+    while (!this.#paused && this.#receiveQueue.length > 0) {
+      const bytes = this.#receiveQueue.shift() as Bytes
+      this.#receiveQueueBytes -= bytes.length + BUFFER_BYTES
+      this.#deliver(bytes)
+    }
     this.#deliverEnd()
   }
 
@@ -158,13 +225,18 @@ export class Http2Stream implements TransportStream {
     }
     if (flowBytes > bytes.length) this.#acknowledge(flowBytes - bytes.length)
     if (bytes.length === 0) return
-    if (this.#paused) this.#receiveQueue.push(Buffer.from(bytes))
-    else this.#deliver(bytes)
+    this.#totalReceived += bytes.length
+    if (this.#paused) {
+      this.#receiveQueue.push(unpooledCopy(bytes))
+      this.#receiveQueueBytes += bytes.length + BUFFER_BYTES
+    } else this.#deliver(bytes)
+    this.account()
   }
 
   onEndStream(): void {
     this.requestEnded = true
     this.#deliverEnd()
+    this.account()
   }
 
   /** Returns false if the window overflows (RFC 9113, section 6.9.1). */
@@ -185,12 +257,14 @@ export class Http2Stream implements TransportStream {
     const wasEnded = this.#ended
     this.#ended = true
     this.#dropUnsent()
+    this.release()
     if (!wasEnded) this.receiver?.aborted(reason)
   }
 
   #dropUnsent(): void {
     this.#trailers = undefined
     this.#sendQueue = []
+    this.#sendQueueBytes = 0
   }
 
   #writeQueued(): void {
@@ -202,6 +276,7 @@ export class Http2Stream implements TransportStream {
       if (sent === 0) return
       if (this.#sentOfFirst < first.length) continue
       this.#sendQueue.shift()
+      this.#sendQueueBytes -= first.length + BUFFER_BYTES
       this.#sentOfFirst = 0
     }
     if (this.#trailers === undefined) return
@@ -230,4 +305,11 @@ export class Http2Stream implements TransportStream {
     this.#received -= this.#unacknowledgedBytes
     this.#unacknowledgedBytes = 0
   }
+}
+
+/** A small buffer from Node's pool would keep the whole pool. */
+function unpooledCopy(bytes: Bytes): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length)
+  copy.set(bytes)
+  return copy
 }

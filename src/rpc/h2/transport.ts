@@ -4,6 +4,7 @@
  */
 
 import type { Socket } from 'node:net'
+import type { MemoryAccount } from '../memory-budget.ts'
 import type { StreamHandler, Transport, TransportOptions } from '../transport.ts'
 import { Connection } from './connection.ts'
 
@@ -19,12 +20,12 @@ export class Http2Transport implements Transport {
     this.#onStream = onStream
   }
 
-  accept(socket: Socket): void {
+  accept(socket: Socket, account?: MemoryAccount): void {
     if (this.#closing) {
       socket.destroy()
       return
     }
-    const connection = new Connection(socket, this.#options, this.#onStream, () => {
+    const connection = new Connection(socket, account, this.#options, this.#onStream, () => {
       this.#connections.delete(connection)
       if (this.#connections.size === 0) this.#onEmpty?.()
     })

@@ -8,8 +8,6 @@ import { FRAME_HEADER_BYTES, FrameType, writeFrameHeader } from './frames.ts'
 
 /** Unsent bytes at which backpressure starts. */
 const HIGH_WATER_BYTES = 256 * 1024
-/** Unsent bytes at which a peer that never reads its responses is disconnected. */
-const MAX_UNSENT_BYTES = 64 * 1024 * 1024
 const MAX_CONCAT_BYTES = 64 * 1024
 
 /** A DATA frame whose header is written on flush, so that many streams can share the payload. */
@@ -24,10 +22,12 @@ export class WriteBuffer {
   #bytes = 0
 
   readonly #onDrain: () => void
+  readonly #onWritten: () => void
   /** A writer found the buffer full and must be notified when it drains. */
   #needsDrain = false
 
-  constructor(socket: Socket, onDrain: () => void) {
+  constructor(socket: Socket, onDrain: () => void, onWritten: () => void) {
+    this.#onWritten = onWritten
     this.#socket = socket
     this.#onDrain = onDrain
     socket.on('drain', () => this.#notifyDrain())
@@ -62,8 +62,8 @@ export class WriteBuffer {
       for (const frame of frames) this.#socket.write(concatFrames([frame], bytesOf(frame)))
       this.#socket.uncork()
     }
-    if (this.#socket.writableLength > MAX_UNSENT_BYTES) this.#socket.destroy()
-    else this.#notifyDrain()
+    this.#onWritten()
+    this.#notifyDrain()
   }
 
   #add(frame: Buffer | DataFrame, bytes: number): void {

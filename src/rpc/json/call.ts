@@ -32,6 +32,8 @@ import {
 export interface JsonCallContext {
   /** Starts a gRPC call. */
   readonly open: StreamHandler
+  /** `GrpcServer.identify`. */
+  readonly identify?: (call: TransportStream) => void
   /** The size limit of the JSON text of a request message. */
   readonly maxJsonBytes: number
   readonly budget: TurnBudget
@@ -91,9 +93,22 @@ export class JsonCall implements StreamReceiver, TransportStream {
     this.#route = route
     this.#routed = request
     this.#body = new RequestBody(context.maxJsonBytes)
+    context.identify?.(this)
     // Content-Length alone may exceed the limit.
     const tooLarge = route.body === 'whole' ? this.#nextJson() : undefined
     if (tooLarge !== undefined) this.#onMessage(tooLarge)
+  }
+
+  get heldBytes(): number {
+    return this.#body.heldBytes + (this.#request?.length ?? 0) + (this.#grpc?.heldBytes ?? 0)
+  }
+
+  get isIncomplete(): boolean {
+    return !this.#bodyEnded && (this.#route.body !== 'each-object' || this.#body.partial)
+  }
+
+  get isAdmitted(): boolean {
+    return this.#hasSentPage || this.#grpc?.isAdmitted === true
   }
 
   data(chunk: Bytes): void {
@@ -282,8 +297,10 @@ export class JsonCall implements StreamReceiver, TransportStream {
     if (!(json instanceof Status)) this.#context.budget.spend(json.length)
     const message = this.#guarded(() => this.#route.request(json, this.#routed))
     if (message instanceof Status) this.#reject(message)
-    else if (this.#route.body !== 'each-object') this.#request = message
-    else this.#call().data(framed(message))
+    else if (this.#route.body !== 'each-object') {
+      this.#request = message
+      this.#body.clear()
+    } else this.#call().data(framed(message))
   }
 
   #halfClose(): void {
@@ -316,6 +333,8 @@ export class JsonCall implements StreamReceiver, TransportStream {
   }
 
   #abortCall(reason: AbortReason): void {
+    this.#body.clear()
+    this.#request &&= EMPTY_MESSAGE
     if (this.#done) return
     this.#done = true
     this.#grpc?.aborted(reason)

@@ -74,6 +74,15 @@ export class JsonGateway {
       (error: unknown) => respond(stream, text(500, `cannot load the JSON gateway: ${error}\n`)),
     )
     return {
+      get heldBytes() {
+        return call?.heldBytes ?? 0
+      },
+      get isIncomplete() {
+        return call?.isIncomplete === true
+      },
+      get isAdmitted() {
+        return call?.isAdmitted === true
+      },
       data: (chunk) => call?.data(chunk),
       drained: () => call?.drained(),
       end() {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { connect as connectTcp, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -10,7 +11,7 @@ import type { PlasmaClient } from 'plasma/client'
 import { requestApi } from '../../../apps/k8shost/api-client.ts'
 import { loadServerConfig } from '../../../apps/k8shost/server/config.ts'
 import { createPki, needsRenewal, renewPki } from '../../../apps/k8shost/server/pki.ts'
-import { serveWebhooks } from '../../../apps/k8shost/server/webhooks.ts'
+import { MAX_UNAUTHENTICATED, serveWebhooks } from '../../../apps/k8shost/server/webhooks.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 
 const pki = await createPki('id', ['a.example'])
@@ -67,6 +68,18 @@ test('the webhooks need their token, bound the body, and fail closed', async (t)
     })
     return status === 200 ? JSON.parse(text).status : status
   }
+  const dial = () =>
+    connectTcp(Number(new URL(webhooks.url).port), '127.0.0.1').on('error', () => {})
+  const oldest = dial().resume()
+  const displaced = new Promise((resolve) => oldest.on('close', resolve))
+  const silent: Socket[] = []
+  while (silent.length < MAX_UNAUTHENTICATED) {
+    const socket = dial()
+    silent.push(socket)
+    await new Promise((resolve) => socket.on('connect', resolve))
+  }
+  await displaced
+  for (const socket of silent) socket.destroy()
   assert.equal(await post('TokenReview', { token: 'plasma_t' }, 'f'.repeat(64)), 401)
   assert.equal(await post('TokenReview', { token: 't'.repeat(70_000) }), 400)
   assert.deepEqual(await post('TokenReview', { token: 'plasma_t' }), {

@@ -53,8 +53,6 @@ function codeOf({ reason, field }: Problem): OAuthErrorCode {
   return reason === 'denied' ? 'invalid_grant' : 'temporarily_unavailable'
 }
 
-const MAX_FORM_BYTES = 64 * 1024
-
 export type Form = ReadonlyMap<string, string>
 
 /** Throws `OAuthError` if the body is not a form, is too large, or repeats a parameter. */
@@ -63,7 +61,7 @@ export async function readForm(request: IncomingMessage): Promise<Form> {
   if (!/^application\/x-www-form-urlencoded\b/i.test(type)) {
     throw new OAuthError('invalid_request', 'send the fields as application/x-www-form-urlencoded')
   }
-  const body = await readBody(request, MAX_FORM_BYTES)
+  const body = await readBody(request)
   if (body instanceof Status) throw new OAuthError('invalid_request', 'the request is too large')
   const form = new Map<string, string>()
   for (const [name, value] of new URLSearchParams(body.toString('utf8'))) {

@@ -1,0 +1,241 @@
+/**
+ * Limits the memory that the connections of one thread hold: unfinished requests, unread responses, and the
+ * connections and streams themselves. At the limit, old holders are evicted and new ones are served, as in
+ * `ConnectionSlots`. A holder is also evicted if the rest of its message does not arrive.
+ */
+
+import type { Log, Meter } from '../base/ports.ts'
+
+/** A connection or a stream. */
+export interface Holder {
+  /** The last result of `measure`. Only `MemoryAccount` changes it. */
+  chargedBytes: number
+  /** The bytes that it has allocated. */
+  measure(): number
+  /** The bytes received so far while it waits for the rest of a message, and otherwise undefined. */
+  progress(): number | undefined
+  /** Ends it in a way that clients retry, and frees its buffers before returning. */
+  evict(): void
+  /** The streams of a connection that can be evicted singly, newest first. */
+  streams?(): Holder[]
+}
+
+export interface MemoryBudgetOptions {
+  readonly limitBytes: number
+  /** An unfinished message must grow by 1 KiB in this time. Default: 30 s. */
+  readonly timeoutMs?: number
+  readonly meter: Meter
+  readonly log: Log
+}
+
+const MIB = 1024 * 1024
+const NODE_BYTES = 192 * MIB
+const MIN_THREAD_BYTES = 32 * MIB
+
+/** A thread's share of the node's budget. With workers, shard 0 serves only the HTTP port. */
+export const threadMemoryBytes = (workers: number, shard: number): number =>
+  workers > 0 && shard === 0
+    ? MIN_THREAD_BYTES
+    : Math.max(MIN_THREAD_BYTES, NODE_BYTES / Math.max(1, workers))
+
+const MIN_PROGRESS_BYTES = 1024
+/** Time is counted in checks, so that a pause of this process expires nothing. */
+const CHECKS_PER_TIMEOUT = 30
+/** Eviction frees more than it must, because it sorts all connections. */
+const LOW_WATER = 7 / 8
+/** The age of an account starts again when it grows beyond this. */
+const IDLE_BYTES = 128 * 1024
+const WARN_INTERVAL_MS = 60_000
+
+/** The memory of one connection. */
+export class MemoryAccount {
+  bytes = 0
+  /** Since when it has held its memory without getting a request to a handler. */
+  sinceMs = performance.now()
+  /** Whether a call on it had valid credentials, or needed none. The gate sets it. */
+  isTrusted = false
+  #connection: Holder | undefined
+  readonly budget: MemoryBudget
+
+  constructor(budget: MemoryBudget) {
+    this.budget = budget
+  }
+
+  /** Undefined once closed. */
+  get connection(): Holder | undefined {
+    return this.#connection
+  }
+
+  /** Sets the connection's holder, which changes when its protocol is known. */
+  attach(connection: Holder): void {
+    this.#add(-this.bytes)
+    this.#connection = connection
+    this.budget.track(this)
+    this.update(connection)
+  }
+
+  /** Call after a holder has allocated or freed memory. Any eviction happens after the current callback. */
+  update(holder: Holder): void {
+    if (this.#connection === undefined) return
+    const bytes = holder.measure()
+    this.#add(bytes - holder.chargedBytes)
+    holder.chargedBytes = bytes
+  }
+
+  /** Measures the connection and its streams, and returns them. */
+  refresh(): Holder[] {
+    const connection = this.#connection
+    const holders = connection ? [connection, ...(connection.streams?.() ?? [])] : []
+    for (const holder of holders) this.update(holder)
+    return holders
+  }
+
+  /** Idempotent. */
+  close(): void {
+    this.#add(-this.bytes)
+    this.#connection = undefined
+    this.budget.untrack(this)
+  }
+
+  #add(bytes: number): void {
+    if (this.bytes <= IDLE_BYTES && this.bytes + bytes > IDLE_BYTES)
+      this.sinceMs = performance.now()
+    this.bytes += bytes
+    this.budget.charge(bytes)
+  }
+}
+
+export class MemoryBudget {
+  readonly #options: MemoryBudgetOptions
+  readonly #accounts = new Set<MemoryAccount>()
+  /** The holders with an unfinished message, and for how many checks it has not grown enough. */
+  #stalls = new Map<Holder, { readonly progress: number; checks: number }>()
+  #timer: NodeJS.Timeout | undefined
+  #usedBytes = 0
+  #runningBytes = 0
+  #isEvicting = false
+  #warnedMs = Number.NEGATIVE_INFINITY
+
+  constructor(options: MemoryBudgetOptions) {
+    this.#options = options
+  }
+
+  get usedBytes(): number {
+    return this.#usedBytes
+  }
+
+  /** Whether evictions are likely, so that it pays to check credentials before a request's body. */
+  get isScarce(): boolean {
+    return this.#usedBytes > this.#options.limitBytes / 2
+  }
+
+  /**
+   * Reserves memory for a request while its handler runs, or returns false. No eviction could free it, so these
+   * requests have the same limit once more. Callers without credentials get a quarter of it.
+   */
+  startRequest(bytes: number, isTrusted: boolean): boolean {
+    if (this.#runningBytes + bytes > this.#options.limitBytes / (isTrusted ? 1 : 4)) return false
+    this.#runningBytes += bytes
+    return true
+  }
+
+  endRequest(bytes: number): void {
+    this.#runningBytes -= bytes
+  }
+
+  /** For `MemoryAccount`, as are `untrack` and `charge`. */
+  track(account: MemoryAccount): void {
+    const { timeoutMs = 30_000 } = this.#options
+    this.#accounts.add(account)
+    this.#timer ??= setInterval(() => this.#check(), timeoutMs / CHECKS_PER_TIMEOUT).unref()
+  }
+
+  untrack(account: MemoryAccount): void {
+    this.#accounts.delete(account)
+    if (this.#accounts.size > 0) return
+    clearInterval(this.#timer)
+    this.#timer = undefined
+    this.#stalls.clear()
+  }
+
+  charge(bytes: number): void {
+    this.#usedBytes += bytes
+    if (this.#usedBytes <= this.#options.limitBytes || this.#isEvicting) return
+    this.#isEvicting = true
+    process.nextTick(() => {
+      this.#makeRoom()
+      this.#isEvicting = false
+    })
+  }
+
+  get #hasRoom(): boolean {
+    return this.#usedBytes <= this.#options.limitBytes * LOW_WATER
+  }
+
+  #makeRoom(): void {
+    const accounts = [...this.#accounts].filter(({ bytes }) => bytes > 0)
+    for (const account of accounts) account.refresh()
+    const nowMs = performance.now()
+    // By size alone, many small holders would displace a large honest request; by age alone, a few fast ones.
+    const cost = ({ bytes, sinceMs }: MemoryAccount): number => bytes * (nowMs - sinceMs)
+    accounts.sort((a, b) => Number(a.isTrusted) - Number(b.isTrusted) || cost(b) - cost(a))
+    const quarter = this.#options.limitBytes / 4
+    let untrustedBytes = accounts.reduce(
+      (sum, { isTrusted, bytes }) => sum + (isTrusted ? 0 : bytes),
+      0,
+    )
+    for (const account of accounts) {
+      if (!account.isTrusted) {
+        // New clients must be able to log in, whatever the trusted ones hold.
+        if (untrustedBytes <= quarter) continue
+        untrustedBytes -= account.bytes
+      }
+      // A client that sends too much at once should finish some of it. Any other is closed, which slows a flood.
+      if (account.isTrusted || account.bytes > 2 * quarter) this.#shed(account)
+      if (this.#hasRoom) return
+      const { connection } = account
+      if (connection && connection.chargedBytes > 0) this.#evict(account, connection, 'memory')
+    }
+  }
+
+  /** Evicts stalled streams first, and then the newest, so that retries do not displace older requests. */
+  #shed(account: MemoryAccount): void {
+    const stalled = (stream: Holder): number => this.#stalls.get(stream)?.checks ?? 0
+    const streams = account.connection?.streams?.() ?? []
+    for (const stream of streams.sort((a, b) => stalled(b) - stalled(a))) {
+      if (this.#hasRoom) return
+      if (stream.chargedBytes > 0) this.#evict(account, stream, 'memory')
+    }
+  }
+
+  #check(): void {
+    const previous = this.#stalls
+    this.#stalls = new Map()
+    for (const account of this.#accounts) {
+      for (const holder of account.refresh()) {
+        const progress = account.connection && holder.progress()
+        if (progress === undefined) continue
+        const stall = previous.get(holder)
+        if (stall === undefined || progress >= stall.progress + MIN_PROGRESS_BYTES) {
+          this.#stalls.set(holder, { progress, checks: 0 })
+        } else if (++stall.checks < CHECKS_PER_TIMEOUT) this.#stalls.set(holder, stall)
+        else this.#evict(account, holder, 'timeout')
+      }
+    }
+  }
+
+  #evict(account: MemoryAccount, holder: Holder, reason: 'memory' | 'timeout'): void {
+    if (holder === account.connection) account.close()
+    this.#stalls.delete(holder)
+    holder.evict()
+    const { limitBytes, meter, log } = this.#options
+    meter.count(`plasma_requests_evicted_total{reason="${reason}"}`)
+    const nowMs = performance.now()
+    if (nowMs - this.#warnedMs < WARN_INTERVAL_MS) return
+    this.#warnedMs = nowMs
+    log.warn(
+      { reason, limitBytes, usedBytes: this.#usedBytes, authenticated: account.isTrusted },
+      'ending requests that clients do not finish, or whose responses they do not read',
+    )
+  }
+}
