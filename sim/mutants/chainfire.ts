@@ -304,9 +304,14 @@ export const CHAINFIRE = [
     'a backup contains every write that was acknowledged before it started',
     edit(
       'actors/chainfire/group/backups.ts',
-      "'open-backup': (_, caller) => {",
-      "'open-backup': (_, caller) => {\nif (this.#replica.raftPeer.intact) return this.#open(caller)",
+      'if (stale) {',
+      'if (stale || this.#replica.raftPeer.intact) {',
     ),
+  ),
+  mutant(
+    'backup-hides-stale-group',
+    'a backup that was read without a quorum says so',
+    edit('api/backup/group-section.ts', 'if (isStale) yield', 'if (isStale && keys < 0) yield'),
   ),
   mutant(
     'backup-of-later-leases',

@@ -13,6 +13,15 @@ export const FLARE = [
     ),
   ),
   mutant(
+    'backup-hides-missing-range',
+    'a backup names the keys that it lacks',
+    edit(
+      'api/flaredb/router/backup-reader.ts',
+      "addDefect('missing', 'no replica could be read')",
+      '',
+    ),
+  ),
+  mutant(
     'stale-epoch-served',
     'a region rejects requests with a stale epoch',
     edit(

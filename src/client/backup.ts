@@ -1,6 +1,7 @@
 /** Downloads a backup of the cluster through `Maintenance.Snapshot`. */
 
-import { type ServiceError, status } from '@grpc/grpc-js'
+import { Metadata, type ServiceError, status } from '@grpc/grpc-js'
+import { BACKUP_FIELD, type BackupField } from '../formats/backup/fields.ts'
 import { MaintenanceDefinition } from '../rpc/proto/etcdserverpb/maintenance.ts'
 import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
 import { CallFailed } from './failure.ts'
@@ -17,32 +18,47 @@ export interface BackupOptions {
 }
 
 /**
- * Tries each endpoint until one starts to send, and the first one again, whose connection may have been
- * dead. After that, a failure ends the backup.
+ * Tries the endpoints until one starts to send: first for a node with a quorum, and then for any that
+ * responded. The first one gets a second try, because its connection may have been dead. After the first
+ * bytes, a failure ends the backup.
  */
 export async function* downloadBackup(
   endpoints: Endpoints,
   { idleMs = 60_000 }: BackupOptions,
 ): AsyncGenerator<BackupChunk, void, void> {
-  for (let untried = endpoints.names.length; ; untried--) {
+  const { names } = endpoints
+  const first = names.indexOf(endpoints.current().endpoint)
+  const attempts = [...names.slice(first), ...names.slice(0, first)].map(
+    (name): [string, BackupField] => [name, names.length > 1 ? 'quorum' : 'any'],
+  )
+  for (const [i, [name, needs]] of attempts.entries()) {
+    // A login also moves to other endpoints.
+    while (endpoints.current().endpoint !== name) endpoints.rotate()
     let hasStarted = false
     try {
-      for await (const chunk of download(endpoints, idleMs)) {
+      for await (const chunk of download(endpoints, idleMs, needs)) {
         hasStarted = true
         yield chunk
       }
       return
     } catch (error) {
-      const mayRetry = error instanceof CallFailed && error.outcome !== 'refused'
-      if (hasStarted || !mayRetry || untried === 0 || endpoints.isClosed) throw error
-      endpoints.rotate()
+      if (hasStarted || !(error instanceof CallFailed) || error.outcome === 'refused') throw error
+      if (needs === 'quorum' && error.code === status.ABORTED) attempts.push([name, 'any'])
+      else if (i === 0) attempts.push([name, needs])
+      if (i === attempts.length - 1 || endpoints.isClosed) throw error
     }
   }
 }
 
-async function* download(endpoints: Endpoints, idleMs: number): AsyncGenerator<BackupChunk> {
+async function* download(
+  endpoints: Endpoints,
+  idleMs: number,
+  needs: BackupField,
+): AsyncGenerator<BackupChunk> {
   const { fullName, methods } = MaintenanceDefinition
-  const { stream, endpoint, failure } = endpoints.stream(fullName, methods.snapshot, {})
+  const metadata = new Metadata()
+  metadata.set(BACKUP_FIELD, needs)
+  const { stream, endpoint, failure } = endpoints.stream(fullName, methods.snapshot, {}, metadata)
   try {
     for await (const { blob, remainingBytes } of responsesOf(stream, idleMs)) {
       yield { bytes: blob, remainingBytes: Number(remainingBytes) }

@@ -63,7 +63,10 @@ export class PlasmaClient {
     return watch(this.#endpoints, key, options)
   }
 
-  /** Streams a backup file of the whole cluster. Throws `CallFailed`. It does not verify the file. */
+  /**
+   * Streams a backup file of the whole cluster. Throws `CallFailed`. It does not verify the file, which
+   * may be incomplete if the cluster is damaged.
+   */
   backup(options: BackupOptions = {}): AsyncGenerator<BackupChunk, void, void> {
     return downloadBackup(this.#endpoints, options)
   }

@@ -57,6 +57,8 @@ export interface CallOptions {
   /** Sends the request to this endpoint only. */
   readonly endpoint?: string
   readonly route?: RouteHint | undefined
+  /** Additional metadata. */
+  readonly fields?: Readonly<Record<string, string>>
 }
 
 export interface WriteOptions extends CallOptions {
@@ -160,7 +162,9 @@ export class Endpoints {
     this.#options = options
     const { token, user } = options
     const { fullName, methods } = AuthDefinition
-    const login = user && new PasswordLogin(() => this.read(fullName, methods.authenticate, user))
+    const login =
+      user &&
+      new PasswordLogin((fields) => this.read(fullName, methods.authenticate, user, { fields }))
     this.#login = login
     const interceptor = login?.interceptor ?? (token && bearerInterceptor(token))
     this.#interceptors = interceptor ? [interceptor] : []
@@ -206,6 +210,7 @@ export class Endpoints {
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
+    metadata = new Metadata(),
   ): ResponseStream<Response> {
     const connection = this.current()
     const { client, interceptors } = this.#prepare(connection, true)
@@ -214,6 +219,7 @@ export class Endpoints {
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => method.responseType.decode(bytes),
       encodeRequest(connection, method, request),
+      metadata,
       { interceptors },
     )
     const failOver = (): void => {
@@ -342,7 +348,8 @@ export class Endpoints {
     const { route, credential } = options
     const metadata = new Metadata()
     if (credential !== undefined) metadata.set('authorization', bearerOf(connection, credential))
-    for (const [name, value] of Object.entries(route?.fields ?? {})) metadata.set(name, value)
+    for (const [name, value] of Object.entries({ ...route?.fields, ...options.fields }))
+      metadata.set(name, value)
     const encoded = encodeRequest(connection, method, request)
     const isSmall = encoded.length <= MAX_ABANDONED_BYTES
     const { client, interceptors } = this.#prepare(connection, mayAbandon && isSmall)

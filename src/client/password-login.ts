@@ -1,6 +1,7 @@
 /** Logs in with a user name and password through etcd's `Authenticate`, and renews the token. */
 
 import { InterceptingCall, type Interceptor, status } from '@grpc/grpc-js'
+import { BACKUP_FIELD } from '../formats/backup/fields.ts'
 import { AuthDefinition } from '../rpc/proto/etcdserverpb/auth.ts'
 import { CallFailed } from './failure.ts'
 
@@ -24,15 +25,20 @@ export const isTokenError = (message: string): boolean => TOKEN_ERROR.test(messa
 const needsLogin = (token: string, error: string): boolean =>
   isTokenError(error) || (token === '' && DENIED.test(error))
 
+/** `fields` are the metadata of the call. */
+type Authenticate = (
+  fields: Readonly<Record<string, string>>,
+) => Promise<{ readonly token: string }>
+
 export class PasswordLogin {
   /** Counts rejected tokens. A request that was refused while this grew may succeed if repeated. */
   rejections = 0
-  readonly #authenticate: () => Promise<{ readonly token: string }>
+  readonly #authenticate: Authenticate
   /** Resolves to an empty token while authentication is not enabled. */
   #token: Promise<string> | undefined
   #loginMs = 0
 
-  constructor(authenticate: () => Promise<{ readonly token: string }>) {
+  constructor(authenticate: Authenticate) {
     this.#authenticate = authenticate
   }
 
@@ -44,7 +50,8 @@ export class PasswordLogin {
       start: (metadata, listener, start) => {
         // The call has a credential of its own.
         if (metadata.get('authorization').length > 0) return start(metadata, listener)
-        const current = this.#currentToken()
+        const isBackup = metadata.get(BACKUP_FIELD).length > 0
+        const current = isBackup ? this.#logIn({ [BACKUP_FIELD]: 'any' }) : this.#currentToken()
         const send = (token: string): void => {
           if (token !== '') metadata.set('token', token)
           const check = (error: string): void => {
@@ -79,14 +86,18 @@ export class PasswordLogin {
     if (this.#token !== undefined && performance.now() - this.#loginMs < RENEW_AFTER_MS)
       return this.#token
     this.#loginMs = performance.now()
-    this.#token = this.#authenticate().then(
+    this.#token = this.#logIn({})
+    return this.#token
+  }
+
+  #logIn(fields: Readonly<Record<string, string>>): Promise<string> {
+    return this.#authenticate(fields).then(
       ({ token }) => token,
       (error: unknown) => {
         if (error instanceof CallFailed && error.message === NOT_ENABLED) return ''
         throw error
       },
     )
-    return this.#token
   }
 
   #discard(token: Promise<string>): void {

@@ -6,8 +6,10 @@
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { Gate } from '../api/access/gate.ts'
 import type { Check } from '../api/admin/health.ts'
 import type { AccessStats } from '../api/admin/metrics.ts'
+import { iamBackupGate, withBackupGate } from '../api/gate/backup-gate.ts'
 import { IamGate } from '../api/gate/iam-gate.ts'
 import { guardMonitoringPage } from '../api/gate/monitoring.ts'
 import { AuditClient } from '../api/iam/state/audit-client.ts'
@@ -34,7 +36,7 @@ export interface AccessControl {
   readonly tokens: TokenComponents
   /** Undefined with `access: open`, like `gate`. */
   readonly audit: AuditClient | undefined
-  readonly gate: IamGate | undefined
+  readonly gate: Gate | undefined
   /** Wraps a monitoring endpoint with authorization. */
   readonly protect: ReturnType<typeof guardMonitoringPage> | undefined
 }
@@ -59,8 +61,13 @@ export function createAccessControl(
   const tokens = createTokenComponents({ ...spec.tokens, ...common, policy, bootstrap, audit })
   const { authenticator } = tokens
   const { callsPerSecond } = spec
+  const deps = audit && { audit, meter, callsPerSecond, durableActors }
   const gate =
-    audit && new IamGate({ policy, authenticator, audit, meter, callsPerSecond, durableActors })
+    deps &&
+    withBackupGate(
+      new IamGate({ ...deps, policy, authenticator }),
+      iamBackupGate(policy, { ...deps, authenticator: tokens.lastKnownAuthenticator }),
+    )
   const protect = gate && guardMonitoringPage({ gate, clock, secrets: spec.tokens.secrets })
   return { policy, bootstrap, tokens, audit, gate, protect }
 }

@@ -145,6 +145,12 @@ describe('a backup under load', { timeout: 300_000 }, () => {
       const { first: timestamp } = await db.timestamps(1)
       const clusterId = (await cluster.status(0))?.clusterId
       old = { clusterId, accessToken, lease, revision, timestamp }
+      await client.kv.delete('after the backup')
+      await bank.check()
+      for (const i of [0, 1]) await cluster.kill(i)
+      writeFileSync(join(directory, 'damaged'), 'the last good backup')
+      const damaged = ['backup', 'damaged', '--force', '--user', `root:${apiKey}`]
+      assert.match(await plasma(damaged, cluster, 6), /incomplete: chainfire may be stale/)
     } finally {
       bank?.close()
       await Promise.all(cluster.nodes.map((_, i) => cluster.kill(i)))
@@ -165,6 +171,10 @@ describe('a backup under load', { timeout: 300_000 }, () => {
     const flags = ['-c', cluster.directory, '--set', 'access=iam', '--reason', 'a fire']
     // Beyond 32 bits, as with a backup that is a day old.
     flags.push('--bump-revision', String(2 ** 33))
+    if (file.endsWith('.incomplete')) {
+      assert.match(await plasma(['restore', file, ...flags], undefined, 1), /--allow-incomplete/)
+      flags.push('--allow-incomplete')
+    }
     const { clusterId } = JSON.parse(await plasma(['restore', file, ...flags]))
     assert.notEqual(clusterId, old.clusterId)
     for (let i = nodes - 1; i >= 0; i--) await cluster.startNode(i)
@@ -213,6 +223,10 @@ describe('a backup under load', { timeout: 300_000 }, () => {
       ...cluster.nodes.map(({ data }) => data),
     ])
     assert.equal(report.match(/changes: records 1 to \d+, .*intact/g)?.length, 2, report)
+  })
+
+  it('from a lone survivor is restored only on request', async (t) => {
+    await restore(t, 'damaged.incomplete', 1, 0)
   })
 
   it('from etcdctl is restored to one node', { skip: unlessEtcd() }, async (t) => {

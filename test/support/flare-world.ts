@@ -39,6 +39,8 @@ export const mutationOf = (name: string, value: string): NamedMutation => ({
 
 export class FlareWorld {
   readonly cluster: RegionCluster
+  /** For a backup that has no copy of the system group. */
+  readonly known = { nodes: () => this.cluster.names, namespaces: [], windowEndMs: 0 }
   readonly #routers = new Map<NodeName, AsyncFlareRouter>()
 
   constructor(options: Partial<RegionClusterOptions> = {}) {

@@ -1,4 +1,7 @@
-/** Checks that a backup equals the model at its revision, which includes all earlier writes. */
+/**
+ * Checks that a backup equals the model at its revision, and that it includes all earlier writes or
+ * says that it may not.
+ */
 
 import { keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
@@ -13,20 +16,23 @@ interface Models {
 }
 
 export function checkBackups(backups: readonly Backup[], models: Models): Violation[] {
-  return backups.flatMap((backup) =>
-    [...wrongPairs(backup, models), ...wrongLeases(backup, models.leases)].map((problem) => ({
-      invariant: 'backup',
-      message: `the backup on ${backup.node} at revision ${backup.revision} ${problem}`,
-      atUs: backup.returnUs,
-    })),
-  )
+  return backups
+    .filter(({ defects }) => !defects.includes('missing'))
+    .flatMap((backup) =>
+      [...wrongPairs(backup, models), ...wrongLeases(backup, models.leases)].map((problem) => ({
+        invariant: 'backup',
+        message: `the backup on ${backup.node} at revision ${backup.revision} ${problem}`,
+        atUs: backup.returnUs,
+      })),
+    )
 }
 
 function* wrongPairs(backup: Backup, { calls, timeline }: Models): Generator<string> {
   const { revision, pairs, invokeUs } = backup
   const earlier = calls.filter(({ returnUs = invokeUs }) => returnUs < invokeUs)
   const seen = earlier.reduce((max, call) => Math.max(max, headerOf(call)?.revision ?? 0), 0)
-  if (revision < seen) yield `started after a call had returned revision ${seen}`
+  if (revision < seen && !backup.defects.includes('stale'))
+    yield `started after a call had returned revision ${seen}, and does not say that it is stale`
   if (revision > timeline.last) yield `is ahead of the last revision, ${timeline.last}`
   if (pairs.some(({ modRevision }, i) => modRevision < (pairs[i - 1]?.modRevision ?? 0)))
     yield 'is not in order of mod revision'
@@ -40,7 +46,9 @@ function* wrongLeases(backup: Backup, model: LeaseModel): Generator<string> {
   const call: Call = { type: 'leases', client: '', node, invokeUs, returnUs, outcome: undefined }
   for (const id of new Set([...model.ids, ...leases.map((lease) => lease.id)])) {
     const found = leases.filter((lease) => lease.id === id)
-    const exists = pairs.some(({ lease }) => lease === id) || model.exists(id, call)
+    const exists =
+      pairs.some(({ lease }) => lease === id) ||
+      (backup.defects.includes('stale') ? 'possibly' : model.exists(id, call))
     if (found.length !== Number(exists === 'possibly' ? found.length > 0 : exists))
       yield `has lease ${id} ${found.length} times`
     if (found.some(({ ttl, owner }) => ttl !== model.ttlOf(id) || owner !== model.ownerOf(id)))

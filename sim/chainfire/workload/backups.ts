@@ -3,7 +3,7 @@
  * slow, and some stall or go away, so that writes, compactions and faults overtake them.
  */
 
-import { groupRecords } from '../../../src/api/backup/sections.ts'
+import { groupRecords } from '../../../src/api/backup/group-section.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
 import type { SimNode } from '../../engine/world/node.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
@@ -56,12 +56,20 @@ export class BackupReaders {
       timeoutMs: TIMEOUT_MS,
     }
     const times = { invokeUs: scheduler.nowUs, returnUs: 0 }
-    const backup: Backup = { node: node.name, ...times, revision: 0, leases: [], pairs: [] }
+    const backup: Backup = {
+      node: node.name,
+      ...times,
+      revision: 0,
+      defects: [],
+      leases: [],
+      pairs: [],
+    }
     const records = groupRecords(deps, 'chainfire')
     for (let next = await records.next(); !next.done; next = await records.next()) {
       const record = next.value
       if (record.type === 'leases') backup.leases.push(...record.leases)
       else if (record.type === 'pairs') backup.pairs.push(...record.pairs)
+      else if (record.type === 'defect') backup.defects.push(record.state)
       else Object.assign(backup, { revision: record.revision, returnUs: scheduler.nowUs })
       do await this.#sleep()
       while (node.paused)

@@ -91,6 +91,8 @@ export interface Backup {
   readonly invokeUs: number
   readonly returnUs: number
   readonly revision: number
+  /** The states of its defects. */
+  readonly defects: string[]
   readonly leases: { readonly id: bigint; readonly ttl: number; readonly owner: string }[]
   readonly pairs: KeyValue[]
 }

@@ -1,4 +1,7 @@
-/** Checks that a backup is the snapshot at its timestamp, and that its accounts have the right sum. */
+/**
+ * Checks that a backup is the snapshot at its timestamp, and that its accounts have the right sum. In the
+ * range of a defect, a row only has to be a committed version.
+ */
 
 import type { VersionObserver } from '../../engine/checkers/regions/version-observer.ts'
 import type { Violation } from '../../engine/report.ts'
@@ -19,7 +22,7 @@ export function checkBackups(
 }
 
 function checkBackup(
-  { timestamp, namespaces }: Backup,
+  { timestamp, namespaces, defects }: Backup,
   { accounts }: KeySpace,
   versions: VersionObserver,
 ): string | undefined {
@@ -28,10 +31,20 @@ function checkBackup(
     if (late !== undefined) return `${late.key} of ${name} is repeated or out of order`
   }
   const rows = namespaces.find(({ name }) => name === 'default')?.rows ?? []
+  const isExact = (key: string): boolean =>
+    !defects.some(
+      ({ namespace, from, to }) =>
+        ['', 'default'].includes(namespace) && key >= from && (to === '' || key < to),
+    )
+  const invented = rows.find(
+    ({ key, value, version }) => !isExact(key) && versions.at(key, version)?.value !== value,
+  )
+  if (invented !== undefined) return `${invented.key} never had the value ${invented.value}`
   const total = accounts.length * OPENING_BALANCE
   const sum = rows
     .filter(({ key }) => accounts.includes(key))
     .reduce((all, { value }) => all + balanceIn(value), 0)
-  if (sum !== total) return `the total balance is ${sum}, expected ${total}`
-  return checkSnapshot(timestamp, versions.keys(), rows, versions)
+  if (sum !== total && accounts.every(isExact))
+    return `the total balance is ${sum}, expected ${total}`
+  return checkSnapshot(timestamp, versions.keys().filter(isExact), rows, versions)
 }

@@ -10,7 +10,7 @@ import type { Backup } from './history.ts'
 
 const TIMEOUT_MS = 5000
 const HOLD_MS = 10_000
-/** Without a response for this long, the node has died. The first record takes three calls. */
+/** Without a response for this long, the node has died. A record can take several calls. */
 const ABANDON_US = 4 * TIMEOUT_MS * 1000
 const RETRY_US = 200_000
 const MAX_PAUSES_US = [1000, 50_000, 300_000]
@@ -33,12 +33,23 @@ export class BackupWorkload {
 
   start(): void {
     const pageRows = this.#random.between(2, 24)
-    const reader = this.#router()?.backup({ timeoutMs: TIMEOUT_MS, holdMs: HOLD_MS, pageRows })
+    const nodes = () => this.#world.nodes.map(({ name }) => name)
+    const known = { nodes, namespaces: [], windowEndMs: 0 }
+    const reader = this.#router()?.backup(known, {
+      timeoutMs: TIMEOUT_MS,
+      holdMs: HOLD_MS,
+      pageRows,
+    })
     if (reader === undefined) this.#after(RETRY_US, () => this.start())
-    else this.#read(reader, { timestamp: 0n, namespaces: [] }, this.#random.pick(MAX_PAUSES_US))
+    else
+      this.#read(
+        reader,
+        { timestamp: 0n, namespaces: [], defects: [] },
+        this.#random.pick(MAX_PAUSES_US),
+      )
   }
 
-  /** It ends when the next backup is complete. */
+  /** It ends with the next backup that has no defects. */
   stop(): void {
     this.#isStopping = true
   }
@@ -59,7 +70,7 @@ export class BackupWorkload {
       }
       reader.close()
       if (outcome.ok) this.completed.push(backup)
-      this.#isDone = outcome.ok && this.#isStopping
+      this.#isDone = outcome.ok && this.#isStopping && backup.defects.length === 0
       this.#after(RETRY_US, () => this.#isDone || this.start())
     })
   }
@@ -77,7 +88,10 @@ export class BackupWorkload {
 function add(backup: Backup, record: FlareRecord): void {
   if (record.type === 'flare') backup.timestamp = record.timestamp
   else if (record.type === 'namespace') backup.namespaces.push({ name: record.name, rows: [] })
-  else {
+  else if (record.type === 'defect') {
+    const { namespace, from, to } = record
+    backup.defects.push({ namespace, from: keyText(from), to: keyText(to) })
+  } else {
     for (const { key, value, version } of record.rows)
       backup.namespaces.at(-1)?.rows.push({ key: keyText(key), value: keyText(value), version })
   }

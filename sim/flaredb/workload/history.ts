@@ -82,6 +82,8 @@ export interface StaleCall extends BaseCall {
 export interface Backup {
   timestamp: bigint
   readonly namespaces: { readonly name: string; readonly rows: ObservedRow[] }[]
+  /** An empty `namespace` is all of them, and an empty `to` is unbounded. */
+  readonly defects: { readonly namespace: string; readonly from: string; readonly to: string }[]
 }
 
 export type FlareCall = WriteCall | ReadCall | TxnCall | TimestampsCall | StaleCall

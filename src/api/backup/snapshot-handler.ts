@@ -1,12 +1,15 @@
 /** `Maintenance.Snapshot`: streams a backup at the pace of the client. */
 
 import type { Log } from '../../base/ports.ts'
+import { describeDefects } from '../../formats/backup/defects.ts'
+import { BACKUP_FIELD } from '../../formats/backup/fields.ts'
+import type { Defect } from '../../formats/backup/records.ts'
 import type { StreamingCall, StreamingHandler } from '../../rpc/grpc/service.ts'
 import { Code, Status } from '../../rpc/grpc/status.ts'
 import type { SnapshotResponse } from '../../rpc/proto/etcdserverpb/maintenance.ts'
 import { auditInfoOf } from '../iam/handler-support.ts'
 import type { RecordStore } from '../iam/state/record-store.ts'
-import { unavailable } from './sections.ts'
+import { isMajorityLinked, SHORT_WAIT_MS } from './group-section.ts'
 import { type BackupDeps, takeBackup } from './source.ts'
 
 export interface SnapshotDeps extends BackupDeps {
@@ -23,9 +26,6 @@ const MAX_BLOB_BYTES = 256 * 1024
 const STALL_MS = 60_000
 
 const NO_REQUEST = new Status(Code.INVALID_ARGUMENT, 'backup: invalid: the call has no request')
-const NOT_AUDITED = unavailable(
-  'the request cannot be audited; the node must reach a majority of the voters',
-)
 const STALLED = new Status(
   Code.DEADLINE_EXCEEDED,
   `backup: stalled: the client has not read for ${STALL_MS / 1000} s`,
@@ -54,6 +54,7 @@ class SnapshotStream {
   readonly #deps: SnapshotDeps
   readonly #call: StreamingCall<SnapshotResponse>
   #isAborted = false
+  #defects: readonly Defect[] = []
 
   constructor(deps: SnapshotDeps, call: StreamingCall<SnapshotResponse>) {
     this.#deps = deps
@@ -70,7 +71,13 @@ class SnapshotStream {
     const client = this.#call.peer.address
     try {
       const bytes = await this.#send()
-      log.info({ client, bytes }, this.#isAborted ? 'backup cancelled' : 'backup sent')
+      if (this.#isAborted) log.info({ client, bytes }, 'backup cancelled')
+      else if (this.#defects.length === 0) log.info({ client, bytes }, 'backup sent')
+      else
+        log.warn(
+          { client, bytes, defects: describeDefects(this.#defects) },
+          'incomplete backup sent',
+        )
       this.#call.finish()
     } catch (error) {
       const isExpected = error instanceof Status
@@ -85,12 +92,11 @@ class SnapshotStream {
   /** Returns the number of bytes sent. */
   async #send(): Promise<number> {
     const call = this.#call
-    const record = await this.#deps.audit?.record(
-      auditInfoOf(BACKUP_ACTION, 'system/cluster', call),
-    )
-    if (record?.ok === false) throw NOT_AUDITED
+    await this.#audit()
+    const needsQuorum = call.fields[BACKUP_FIELD] === 'quorum'
     let sent = 0
-    for await (const { bytes, remainingBytes } of takeBackup(this.#deps)) {
+    for await (const { bytes, remainingBytes, defects } of takeBackup(this.#deps, needsQuorum)) {
+      this.#defects = defects
       for (let from = 0; from < bytes.length && !this.#isAborted; from += MAX_BLOB_BYTES) {
         const blob = bytes.subarray(from, from + MAX_BLOB_BYTES)
         const remaining = BigInt(remainingBytes + bytes.length - from - blob.length)
@@ -101,6 +107,22 @@ class SnapshotStream {
       if (this.#isAborted) break
     }
     return sent
+  }
+
+  /** The log of administrative changes needs a quorum. Without one, the gate's record has to do. */
+  async #audit(): Promise<void> {
+    const { audit, external, log, timeoutMs } = this.#deps
+    if (audit === undefined) return
+    const info = auditInfoOf(BACKUP_ACTION, 'system/cluster', this.#call)
+    const isRecorded = await new Promise<boolean>((resolve, reject) => {
+      audit.record(info).then(({ ok }) => resolve(ok), reject)
+      external.after(isMajorityLinked(this.#deps) ? timeoutMs : SHORT_WAIT_MS, () => resolve(false))
+    })
+    if (!isRecorded)
+      log.warn(
+        { client: info.source, actor: info.actor },
+        'backup not recorded as an administrative change',
+      )
   }
 
   #drained(): Promise<void> {

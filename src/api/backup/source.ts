@@ -1,24 +1,26 @@
 /**
  * Produces a backup of the whole cluster. The sections are read one after another, each at its own
- * point in time, so that each holds back compaction only while it is read.
+ * point in time, so that each holds back compaction only while it is read. A part
+ * that has no quorum is read from one replica or left out, and the backup gets a defect.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { Setting } from '../../core/membership/identity.ts'
-import { BACKUP_GROUPS, type BackupRecord } from '../../formats/backup/records.ts'
+import { Contents } from '../../formats/backup/contents.ts'
+import { BACKUP_GROUPS, type BackupRecord, type Defect } from '../../formats/backup/records.ts'
 import { writeBackup } from '../../formats/backup/writer.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
+import { BACKUP_LIMITS } from '../flaredb/router/backup-reader.ts'
 import type { NodeActivity } from './activity.ts'
+import { overloaded, unavailable } from './errors.ts'
+import { estimateFlareBytes, flareRecords, SystemRecords } from './flare-section.ts'
 import {
-  estimateFlareBytes,
-  flareRecords,
   type GroupProgress,
   type GroupSectionDeps,
   groupRecords,
-  overloaded,
-  unavailable,
-} from './sections.ts'
+  SHORT_WAIT_MS,
+} from './group-section.ts'
 
 export interface BackupDeps extends GroupSectionDeps {
   readonly clusterName: string
@@ -33,6 +35,8 @@ export interface BackupPiece {
   readonly bytes: Bytes
   /** An estimate of the bytes that follow. */
   readonly remainingBytes: number
+  /** All those so far. */
+  readonly defects: readonly Defect[]
 }
 
 /** On one node. */
@@ -44,21 +48,27 @@ const MAX_PAUSE_MS = 1000
 /**
  * Yields the file in pieces of a few megabytes at most, the hash being the last. It reads one page
  * ahead of its caller. Throws `Status`.
+ *
+ * @param needsQuorum Fail before the first piece if this node has no quorum, so that a client can fail over.
  */
-export async function* takeBackup(deps: BackupDeps): AsyncGenerator<BackupPiece, void> {
+export async function* takeBackup(
+  deps: BackupDeps,
+  needsQuorum = false,
+): AsyncGenerator<BackupPiece, void> {
   const { activity, external, node } = deps
   activity.countBackup(1)
   try {
     if (activity.backups > MAX_BACKUPS) {
       throw overloaded(`${node} is already taking ${MAX_BACKUPS} backups; try again later`)
     }
-    const progress = new Progress(await estimateFlareBytes(deps.flare))
+    const progress = new Progress()
+    const contents = new Contents()
     const writes = (): number => activity.batches + progress.appliedIndex
     let lastWrites = writes()
     let startMs = external.nowMs()
-    for await (const bytes of writeBackup(records(deps, progress))) {
+    for await (const bytes of writeBackup(records(deps, progress, needsQuorum), contents)) {
       const workMs = external.nowMs() - startMs
-      yield { bytes, remainingBytes: progress.remainingAfter(bytes) }
+      yield { bytes, remainingBytes: progress.remainingAfter(bytes), defects: contents.defects }
       const isBusy = writes() !== lastWrites
       lastWrites = writes()
       if (isBusy) await pause(deps, workMs * PAUSE_FACTOR * activity.backups)
@@ -74,23 +84,31 @@ const pause = ({ external }: BackupDeps, ms: number): Promise<void> =>
     if (!external.after(Math.min(ms, MAX_PAUSE_MS), resolve)) resolve()
   })
 
-async function* records(deps: BackupDeps, progress: Progress): AsyncGenerator<BackupRecord> {
+async function* records(
+  deps: BackupDeps,
+  progress: Progress,
+  needsQuorum: boolean,
+): AsyncGenerator<BackupRecord> {
   const { clusterName, node, plasmaVersion, settings } = deps
   const createdMs = Date.now()
+  const system = new SystemRecords(deps)
   for (const name of BACKUP_GROUPS) {
-    for await (const record of groupRecords(deps, name, progress)) {
-      // Nothing is sent before the node is known to have a quorum, so that a client can still fail over.
-      if (record.type === 'group' && name === BACKUP_GROUPS[0]) {
+    const isFirst = name === BACKUP_GROUPS[0]
+    for await (const record of groupRecords(deps, name, progress, needsQuorum && isFirst)) {
+      if (record.type === 'group' && isFirst) {
+        if (!progress.isStale) progress.flareBytes = await estimateFlareBytes(deps.flare)
         const clusterId = deps.roster()?.clusterId ?? ''
         yield { type: 'header', clusterId, clusterName, node, createdMs, plasmaVersion, settings }
       }
       if (record.type === 'pairs') progress.keys += record.pairs.length
+      if (record.type === 'pairs' && name === 'system') system.add(record.pairs)
       yield record
     }
   }
   progress.isInFlare = true
+  const timeoutMs = progress.isStale ? SHORT_WAIT_MS : BACKUP_LIMITS.timeoutMs
   try {
-    yield* flareRecords(deps.flare)
+    yield* flareRecords(deps.flare, system, { ...BACKUP_LIMITS, timeoutMs })
   } catch (error) {
     throw error instanceof Status ? unavailable(`cannot read FlareDB (${error.message})`) : error
   }
@@ -102,13 +120,10 @@ class Progress implements GroupProgress {
   remainingKeys = 0
   appliedIndex = 0
   keys = 0
-  flareBytes: number
+  flareBytes = 0
+  isStale = false
   isInFlare = false
   #bytes = 0
-
-  constructor(flareBytes: number) {
-    this.flareBytes = flareBytes
-  }
 
   remainingAfter(piece: Bytes): number {
     this.#bytes += piece.length

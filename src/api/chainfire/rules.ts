@@ -171,7 +171,9 @@ export const CHAINFIRE_RULES = [
     hash: onSystem('chainfire:server:read'),
     hashKV: onSystem('chainfire:server:read'),
     // A backup holds the data and the secrets of all services.
-    snapshot: onSystem('cluster:backup:create'),
+    snapshot: () => [
+      { action: 'cluster:backup:create', resource: SYSTEM_RESOURCE, unsampled: true },
+    ],
     moveLeader: operate,
     downgrade: operate,
   }),

@@ -10,11 +10,13 @@ import type { ExternalCaller } from '../../runtime/index.ts'
 import type { Gate } from '../access/gate.ts'
 import { AuthCache, type AuthCacheOptions } from '../chainfire/auth/cache.ts'
 import type { PasswordHasher } from '../chainfire/auth/hasher.ts'
+import { LastKnownUsers } from '../chainfire/auth/last-known.ts'
 import { Passwords } from '../chainfire/auth/passwords.ts'
 import type { AuthServiceDeps } from '../chainfire/auth/service.ts'
 import { AuthStore } from '../chainfire/auth/store.ts'
 import { AuthTokens } from '../chainfire/auth/tokens.ts'
 import { certificatePrincipal } from '../iam/tokens/authenticator.ts'
+import { withBackupGate } from './backup-gate.ts'
 import { EtcdAuthGate } from './etcd-auth-gate.ts'
 
 export interface EtcdAuthOptions extends AuthCacheOptions {
@@ -33,19 +35,25 @@ export interface EtcdAuthOptions extends AuthCacheOptions {
 }
 
 export interface EtcdAuth extends AuthServiceDeps {
-  readonly gate: EtcdAuthGate
+  readonly gate: Gate & AuthServiceDeps['gate']
 }
 
 export function createEtcdAuth(external: ExternalCaller, options: EtcdAuthOptions): EtcdAuth {
   const { clock, randomBytes, meter } = options
   const cache = new AuthCache(external, options)
   const tokens = new AuthTokens(options.secrets, clock, () => options.roster()?.clusterId ?? '')
+  const lastKnown = new LastKnownUsers(external, options, cache)
+  const gate = new EtcdAuthGate({ ...options, cache, tokens })
+  const backups = new EtcdAuthGate({ ...options, cache: lastKnown, tokens })
   return {
     store: new AuthStore(external, options),
     cache,
+    lastKnown,
     tokens,
     passwords: new Passwords(options.hasher, clock, randomBytes),
-    gate: new EtcdAuthGate({ ...options, cache, tokens }),
+    gate: Object.assign(withBackupGate(gate, backups), {
+      requireRootIn: gate.requireRootIn.bind(gate),
+    }),
     meter,
   }
 }

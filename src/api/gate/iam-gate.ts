@@ -51,7 +51,7 @@ export interface GatePolicy {
   readonly poller: Pick<ChangePoller, 'listen' | 'refresh'>
 }
 
-const STALE_POLICY = new Status(
+export const STALE_POLICY = new Status(
   Code.UNAVAILABLE,
   "iam: unavailable: this node's copy of the policy is stale; use another node",
 )

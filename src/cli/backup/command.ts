@@ -1,20 +1,24 @@
 /** `plasma backup` and `plasma backup verify`. */
 
+import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { createLogUpdate } from 'log-update'
 import type { BackupChunk } from '../../client/backup.ts'
 import { CallFailed } from '../../client/failure.ts'
+import { describeDefects } from '../../formats/backup/defects.ts'
 import {
   type BackupSummary,
   copyBackup,
   fileError,
+  INCOMPLETE_SUFFIX,
+  isIncomplete,
   readBackupFile,
   saveBackupFile,
 } from '../../node/backup/file.ts'
 import { NodeError } from '../../node/error.ts'
 import { secondsOption } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
-import { formatSize, printNotice } from '../output.ts'
+import { EXIT, formatSize, printNotice } from '../output.ts'
 import { barOf } from '../progress.ts'
 import { type ClusterFlags, type Session, withAdminSession, withClusterFlags } from '../session.ts'
 import { onShutdownSignal } from '../shutdown.ts'
@@ -49,7 +53,7 @@ export function defineCommand(backup: Command): void {
     .option('--json', 'print JSON, which is the default for a pipe')
     .action(async (file: string) => {
       const json = backup.opts().json === true || !process.stdout.isTTY
-      console.log(formatSummary(file, await readBackupFile(file), json))
+      report(console.log, file, await readBackupFile(file), json)
     })
 }
 
@@ -58,16 +62,33 @@ async function create({ client, out }: Session, flags: BackupFlags, file = ''): 
   // Exiting removes the partial file.
   onShutdownSignal(() => process.exit(130))
   const download = () => withProgress(client.backup({ idleMs: flags.timeout }))
-  if (file === '-') return console.error(formatSummary(file, await toStdout(download()), out.json))
+  if (file === '-') return report(console.error, file, await toStdout(download()), out.json)
+  // The file that --force would replace may be the last good backup.
+  const incompletePath = existsSync(file) ? file + INCOMPLETE_SUFFIX : file
+  const options = { overwrite: flags.force === true, incompletePath }
   for (let attempt = 1; ; attempt++) {
     try {
-      const summary = await saveBackupFile(file, download(), { overwrite: flags.force === true })
-      return console.log(formatSummary(file, summary, out.json))
+      const summary = await saveBackupFile(file, download(), options)
+      return report(console.log, isIncomplete(summary) ? incompletePath : file, summary, out.json)
     } catch (error) {
       if (!(error instanceof Interrupted) || attempt === MAX_ATTEMPTS) throw error
       printNotice(`${error.message}; starting again`)
     }
   }
+}
+
+function report(
+  print: (text: string) => void,
+  file: string,
+  summary: BackupSummary,
+  json: boolean,
+): void {
+  print(formatSummary(file, summary, json))
+  if (!isIncomplete(summary)) return
+  process.exitCode = EXIT.damaged
+  // A script may discard the standard output.
+  if (json && print !== console.error)
+    console.error(`plasma: ${file} is incomplete: ${describeDefects(summary.manifest.defects)}`)
 }
 
 function toStdout(source: AsyncIterable<Uint8Array>): Promise<BackupSummary> {

@@ -1,7 +1,9 @@
 /** Prints what a backup contains. */
 
+import { describeDefect } from '../../formats/backup/defects.ts'
+import type { Defect } from '../../formats/backup/records.ts'
 import type { BackupSummary } from '../../node/backup/file.ts'
-import { dateOf, formatSize, formatTable, jsonOf } from '../output.ts'
+import { dateOf, field, formatSize, formatTable, jsonOf } from '../output.ts'
 
 const COLUMNS = [
   'section',
@@ -29,13 +31,28 @@ function summaryObject(file: string, { header, manifest, bytes, sha256 }: Backup
     ...manifest,
     namespaces: manifest.namespaces.map((namespace) => ({
       ...namespace,
-      consistency: namespace.mode === 'strong' ? 'timestamp' : 'one-replica',
+      consistency:
+        namespace.mode === 'strong' && !hasDefect(manifest.defects, namespace.name)
+          ? 'timestamp'
+          : 'one-replica',
     })),
+    complete: manifest.defects.length === 0,
+    defects: manifest.defects.map(defectObject),
   }
 }
 
+export const defectObject = ({ part, namespace, from, to, state, reason }: Defect): object => ({
+  part,
+  ...(namespace !== '' && { namespace, ...field('from', from), ...field('to', to) }),
+  state,
+  reason,
+})
+
+const hasDefect = (defects: readonly Defect[], name: string): boolean =>
+  defects.some(({ part, namespace }) => part === 'flare' && ['', name].includes(namespace))
+
 function summaryText(file: string, { header, manifest, bytes, sha256 }: BackupSummary): string {
-  const { groups, namespaces, timestamp = 0n } = manifest
+  const { groups, namespaces, timestamp = 0n, defects } = manifest
   const rows = groups.map(({ name, revision, keys, leases, bytes }) => [
     name,
     `revision ${revision}`,
@@ -45,15 +62,25 @@ function summaryText(file: string, { header, manifest, bytes, sha256 }: BackupSu
   ])
   for (const { name, mode, keys, bytes } of namespaces) {
     const asOf = mode === 'strong' ? dateOf(timestamp) : ONE_REPLICA
-    rows.push([`flare/${name}`, asOf, keys, '', formatSize(bytes)])
+    rows.push([
+      `flare/${name}`,
+      hasDefect(defects, name) ? 'see below' : asOf,
+      keys,
+      '',
+      formatSize(bytes),
+    ])
   }
   const lines = [
-    `${file}: verified, ${formatSize(bytes)}, SHA-256 ${sha256}`,
+    `${file}: ${defects.length > 0 ? 'intact but INCOMPLETE' : 'verified'}, ${formatSize(bytes)}, SHA-256 ${sha256}`,
     `cluster ${header.clusterName} (${header.clusterId}), taken on ${header.node} at ${new Date(header.createdMs).toJSON()} by Plasma ${header.plasmaVersion}`,
     formatTable(COLUMNS, rows),
   ]
   if (namespaces.some(({ mode }) => mode === 'eventual')) {
     lines.push(`An eventual namespace is ${ONE_REPLICA}, which may lack recent writes.`)
+  }
+  if (defects.length > 0) {
+    lines.push('The backup is incomplete, so plasma restore needs --allow-incomplete:')
+    for (const defect of defects) lines.push(`  ${describeDefect(defect)}`)
   }
   return lines.join('\n')
 }

@@ -2,9 +2,11 @@
 
 import { existsSync, statSync } from 'node:fs'
 import type { Command } from 'commander'
+import { describeDefect } from '../../formats/backup/defects.ts'
 import type { NodeConfig } from '../../node/config/schema.ts'
 import { NodeError } from '../../node/error.ts'
 import type { BackupPass, Restored } from '../../node/restore/restore.ts'
+import { defectObject } from '../backup/summary.ts'
 import { outputOf } from '../output.ts'
 import {
   type NewClusterFlags,
@@ -14,6 +16,7 @@ import {
 
 interface Flags extends NewClusterFlags {
   readonly config: string
+  readonly allowIncomplete?: boolean
 }
 
 export function addRestoreCommand(program: Command): void {
@@ -25,6 +28,7 @@ export function addRestoreCommand(program: Command): void {
       '-c, --config <path>',
       "the new cluster's config directory, or the config file of its first node",
     )
+    .option('--allow-incomplete', 'accept a backup with parts that may be stale or are missing')
   withNewClusterFlags(command).action(restore)
 }
 
@@ -32,14 +36,20 @@ async function restore(file: string, flags: Flags): Promise<void> {
   const { loadNodeConfigs } = await import('../node-configs.ts')
   const { restoreBackup } = await import('../../node/restore/restore.ts')
   const configs = loadNodeConfigs(flags.config, flags.set ?? []).map(({ config }) => config)
-  const restored = await restoreBackup(
-    configs as [NodeConfig, ...NodeConfig[]],
-    passesOver(file),
-    newClusterOptions(flags),
-  )
+  const restored = await restoreBackup(configs as [NodeConfig, ...NodeConfig[]], passesOver(file), {
+    ...newClusterOptions(flags),
+    allowIncomplete: flags.allowIncomplete === true,
+  })
   const { clusterId, config, backup } = restored
   const out = outputOf(flags)
-  out.result({ clusterId, node: config.node, data: config.data, backup }, messageOf(restored))
+  const manifest = { ...backup.manifest, defects: backup.manifest.defects.map(defectObject) }
+  const result = {
+    clusterId,
+    node: config.node,
+    data: config.data,
+    backup: { ...backup, manifest },
+  }
+  out.result(result, messageOf(restored))
 }
 
 function passesOver(file: string): BackupPass {
@@ -66,15 +76,19 @@ function passesOver(file: string): BackupPass {
   }
 }
 
-function messageOf({ clusterId, config, backup: { header } }: Restored): string {
+function messageOf({ clusterId, config, backup: { header, manifest } }: Restored): string {
   const others = config.cluster.nodes.filter((name) => name !== config.node)
   const next =
     others.length === 0
       ? `Start ${config.node}.`
       : `Start ${config.node}, and ${others.join(', ')} with empty data directories, in any order. ` +
         'The cluster serves once all are up.'
+  const warnings = manifest.defects.map((defect) => {
+    const ended = defect.state === 'unfinished' ? '; it has ended, and cannot be resumed' : ''
+    return `Warning: ${describeDefect(defect)}${ended}.\n`
+  })
   return (
-    `${config.data} now holds cluster ${header.clusterId} as of ${new Date(header.createdMs).toISOString()}, ` +
+    `${warnings.join('')}${config.data} now holds cluster ${header.clusterId} as of ${new Date(header.createdMs).toISOString()}, ` +
     `with the new ID ${clusterId}.\nMake sure that no node of the old cluster runs. ${next}`
   )
 }

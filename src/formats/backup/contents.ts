@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts'
 import { type Bytes, compareBytes } from '../../base/bytes.ts'
 import { MalformedMessage } from '../../base/schema.ts'
+import { DefectList } from './defects.ts'
 import {
   BACKUP_GROUPS,
   type BackupHeader,
@@ -13,10 +14,11 @@ import {
 } from './records.ts'
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
-type Position = BackupRecord['type'] | 'start'
+type Ordered = Exclude<BackupRecord['type'], 'defect'>
+type Position = Ordered | 'start'
 
 /** The records that each one may follow. */
-const PREDECESSORS: Readonly<Record<BackupRecord['type'], readonly Position[]>> = {
+const PREDECESSORS: Readonly<Record<Ordered, readonly Position[]>> = {
   header: ['start'],
   group: ['header', 'group', 'leases', 'pairs'],
   leases: ['group', 'leases'],
@@ -39,14 +41,24 @@ export class Contents {
   readonly #namespaces: Mutable<Manifest['namespaces'][number]>[] = []
   readonly #namespaceIds = new Set<number>()
   readonly #namespaceNames = new Set<string>()
+  readonly #defects = new DefectList()
   #header: BackupHeader | undefined
   #timestamp: bigint | undefined
   #last: Position = 'start'
   #lastRevision = 0
   #lastKey: Bytes | undefined
 
+  get defects(): Manifest['defects'] {
+    return this.#defects.items
+  }
+
   /** Throws `MalformedMessage` if the record, or an item of it, is out of order or impossible. */
   add(record: BackupRecord): void {
+    if (record.type === 'defect') {
+      check(this.#last !== 'start', record.type, 'after header')
+      this.#defects.add(record)
+      return
+    }
     const allowed = PREDECESSORS[record.type]
     check(allowed.includes(this.#last), record.type, `after ${allowed.join(' or ')}`)
     this.#last = record.type
@@ -66,7 +78,12 @@ export class Contents {
     check(this.#groups.length === BACKUP_GROUPS.length, 'manifest', 'after all groups')
     return {
       header: must(this.#header, 'the header precedes the groups'),
-      manifest: { groups: this.#groups, timestamp: this.#timestamp, namespaces: this.#namespaces },
+      manifest: {
+        groups: this.#groups,
+        timestamp: this.#timestamp,
+        namespaces: this.#namespaces,
+        defects: this.defects,
+      },
     }
   }
 

@@ -1,12 +1,12 @@
 /** Decodes and verifies a backup file, holding one frame at a time. frames.ts has the layout. */
 
 import { createHash } from 'node:crypto'
-import { isDeepStrictEqual } from 'node:util'
 import { type Bytes, EMPTY, equalBytes, getUint32 } from '../../base/bytes.ts'
 import { MalformedMessage } from '../../base/schema.ts'
 import { Contents } from './contents.ts'
 import {
   decodeFrame,
+  encodeFrame,
   FORMAT_VERSION,
   FRAME_HEADER_BYTES,
   frameBytes,
@@ -55,7 +55,8 @@ export async function readBackup(
       const record = await readFrame(input)
       if (record.type === 'manifest') {
         const { header, manifest } = atOffset(offset, () => contents.finish())
-        if (!isDeepStrictEqual(record, { type: 'manifest', ...manifest })) {
+        const expected = atOffset(offset, () => encodeFrame({ type: 'manifest', ...manifest }))
+        if (!equalBytes(encodeFrame(record), expected)) {
           throw damaged(offset, 'the manifest does not match the records')
         }
         const sha256 = await readTrailer(input)

@@ -7,6 +7,8 @@
  *     flare
  *     namespace, rows...             for each namespace
  *     manifest
+ *
+ * A `defect` may follow any record. The manifest lists them all.
  */
 
 import {
@@ -70,6 +72,18 @@ const namespace = struct({
 /** `expiryMs` is in Unix milliseconds, or 0 for never. */
 const row = struct({ key: field, value: field, version: id, expiryMs: count })
 
+/** A part of the data that was not read with a quorum, or that an import is still copying. */
+const defect = struct({
+  part: oneOf(...BACKUP_GROUPS, 'flare'),
+  /** Empty for the whole part. */
+  namespace: name,
+  /** The namespace's keys in [from, to). An empty bound is unbounded. */
+  from: bytes(32 * 1024),
+  to: bytes(32 * 1024),
+  state: oneOf('stale', 'missing', 'unfinished'),
+  reason: text(1024),
+})
+
 /** What the file contains. `bytes` counts keys and values. */
 const manifest = struct({
   groups: list(
@@ -79,6 +93,8 @@ const manifest = struct({
   timestamp: optional(id),
   /** A strong namespace is as of `timestamp`. An eventual one is as one replica of each region had it. */
   namespaces: list(struct({ name, mode, keys: count, bytes: count }), MAX_ITEMS),
+  /** The exceptions to the above. */
+  defects: list(defect, MAX_ITEMS),
 })
 
 /** A frame's type is the position of its record here. */
@@ -94,6 +110,7 @@ export const RECORD_SCHEMAS = {
   /** In key order. */
   rows: struct({ rows: list(row, MAX_ITEMS) }),
   manifest,
+  defect,
 }
 
 type RecordType = keyof typeof RECORD_SCHEMAS
@@ -106,7 +123,8 @@ export type RecordOf<T extends RecordType> = {
 /** Any record but the manifest, which the writer adds and the reader checks. */
 export type BackupRecord = RecordOf<Exclude<RecordType, 'manifest'>>
 
-export type FlareRecord = RecordOf<'flare' | 'namespace' | 'rows'>
+export type FlareRecord = RecordOf<'flare' | 'namespace' | 'rows' | 'defect'>
 
 export type BackupHeader = Infer<typeof header>
+export type Defect = Infer<typeof defect>
 export type Manifest = Infer<typeof manifest>

@@ -13,8 +13,8 @@ import type { BackupRecord } from './records.ts'
  */
 export async function* writeBackup(
   records: AsyncIterable<BackupRecord> | Iterable<BackupRecord>,
+  contents = new Contents(),
 ): AsyncGenerator<Bytes, void> {
-  const contents = new Contents()
   const hash = createHash('sha256')
   let length = 0
   const hashed = (bytes: Bytes): Bytes => {

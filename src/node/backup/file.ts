@@ -13,6 +13,11 @@ export type { BackupSummary }
 /** Ends the name of a file that is still being written. */
 export const PARTIAL_SUFFIX = '.part'
 
+/** Ends the name of a backup with defects, where it must not be taken for a good one. */
+export const INCOMPLETE_SUFFIX = '.incomplete'
+
+export const isIncomplete = ({ manifest }: BackupSummary): boolean => manifest.defects.length > 0
+
 const READ_BYTES = 1024 * 1024
 /** One large sync at the end would delay the syncs of a node on the same disk. */
 const SYNC_BYTES = 32 * 1024 * 1024
@@ -66,13 +71,17 @@ export async function copyBackup(
 }
 
 /**
- * Saves a backup with mode 0600. `path` appears only once the backup is complete, verified and
- * durable; until then an existing file is kept. Throws `NodeError`, and the errors of `source`.
+ * Saves a backup with mode 0600. `path` appears only once the backup is whole, verified and durable;
+ * until then an existing file is kept. A backup with defects goes to `incompletePath` instead. Throws
+ * `NodeError`, and the errors of `source`.
  */
 export async function saveBackupFile(
   path: string,
   source: AsyncIterable<Bytes>,
-  { overwrite }: { readonly overwrite: boolean },
+  {
+    overwrite,
+    incompletePath = path,
+  }: { readonly overwrite: boolean; readonly incompletePath?: string },
 ): Promise<BackupSummary> {
   const writing = async <T>(run: () => Promise<T> | T): Promise<T> => {
     try {
@@ -99,7 +108,7 @@ export async function saveBackupFile(
     )
     await writing(async () => {
       await file.sync()
-      await publish(partial, path, overwrite)
+      await publish(partial, isIncomplete(summary) ? incompletePath : path, overwrite)
     })
     return summary
   } finally {

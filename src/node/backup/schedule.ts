@@ -7,9 +7,16 @@ import { readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
+import { describeDefects } from '../../formats/backup/defects.ts'
 import { NodeError } from '../error.ts'
 import { makeDirectoryAsync } from '../os/directories.ts'
-import { fileError, PARTIAL_SUFFIX, saveBackupFile } from './file.ts'
+import {
+  fileError,
+  INCOMPLETE_SUFFIX,
+  isIncomplete,
+  PARTIAL_SUFFIX,
+  saveBackupFile,
+} from './file.ts'
 
 export interface ScheduleOptions {
   readonly directory: string
@@ -33,6 +40,8 @@ const FAILURES = 'plasma_backup_failures_total'
 
 /** The wait after a failure, and after the start, when the cluster may not be ready. */
 const DELAY_MS = 30_000
+/** The wait after an incomplete backup, which costs as much as a good one. */
+const INCOMPLETE_DELAY_MS = 300_000
 
 /** Names cannot contain `_`. With the ID, a restored or new cluster never deletes the old one's files. */
 export const filePrefix = (cluster: string, clusterId: string, node: string): string =>
@@ -50,11 +59,17 @@ function timeOf(prefix: string, name: string): number {
   return Date.parse(rest.replace(NAME_AFTER_PREFIX, '$1-$2-$3T$4:$5:$6Z'))
 }
 
+const timeOfIncomplete = (prefix: string, name: string): number =>
+  name.endsWith(INCOMPLETE_SUFFIX)
+    ? timeOf(prefix, name.slice(0, -INCOMPLETE_SUFFIX.length))
+    : Number.NaN
+
 export class BackupSchedule {
   readonly #options: ScheduleOptions
   /** When the last good backup started. Undefined until the directory has been read. */
   #lastMs: number | undefined
   #waitingSinceMs: number
+  #delayMs = DELAY_MS
   #isRunning = false
   #isStopped = false
 
@@ -94,7 +109,7 @@ export class BackupSchedule {
     const hasPassed = (sinceMs: number, ms: number) => nowMs < sinceMs || nowMs >= sinceMs + ms
     return (
       hasPassed(lastMs, intervalMs) &&
-      hasPassed(this.#waitingSinceMs, Math.min(intervalMs, DELAY_MS))
+      hasPassed(this.#waitingSinceMs, Math.min(intervalMs, this.#delayMs))
     )
   }
 
@@ -107,24 +122,37 @@ export class BackupSchedule {
   }
 
   async #run(prefix: string): Promise<void> {
-    const { directory, log, meter, nowMs } = this.#options
+    const { directory, log, nowMs } = this.#options
     const startMs = nowMs()
     const name = fileName(prefix, startMs)
     const file = join(directory, name)
     try {
       await makeDirectoryAsync(directory, 0o700)
       await this.#removePartialFiles(prefix)
-      const { bytes } = await saveBackupFile(file, this.#pieces(), { overwrite: false })
+      const incompletePath = file + INCOMPLETE_SUFFIX
+      const saved = await saveBackupFile(file, this.#pieces(), { overwrite: false, incompletePath })
+      if (isIncomplete(saved)) {
+        this.#onFailure(INCOMPLETE_DELAY_MS)
+        const defects = describeDefects(saved.manifest.defects)
+        log.error({ file: incompletePath, defects }, 'scheduled backup is incomplete')
+        await this.#removeIncompleteFiles(prefix, name)
+        return
+      }
       this.#lastMs = startMs
-      log.info({ file, bytes, ms: nowMs() - startMs }, 'scheduled backup saved')
+      log.info({ file, bytes: saved.bytes, ms: nowMs() - startMs }, 'scheduled backup saved')
       await this.#removeOldFiles(prefix, name)
     } catch (error) {
       if (this.#isStopped) return
-      this.#waitingSinceMs = nowMs()
-      meter.count(FAILURES)
+      this.#onFailure(DELAY_MS)
       const { message } = fileError(`cannot use ${directory}`, error) as Error
       log.error({ file, error: message }, 'scheduled backup failed')
     }
+  }
+
+  #onFailure(delayMs: number): void {
+    this.#waitingSinceMs = this.#options.nowMs()
+    this.#delayMs = delayMs
+    this.#options.meter.count(FAILURES)
   }
 
   async *#pieces(): AsyncGenerator<Bytes> {
@@ -159,6 +187,23 @@ export class BackupSchedule {
       (name) => name !== newest && !Number.isNaN(timeOf(prefix, name)),
     )
     const old = others.sort().slice(0, Math.max(0, others.length - (keep - 1)))
-    for (const name of old) await rm(join(directory, name), { force: true })
+    const oldestKept = others[old.length] ?? newest
+    const outdated = (await this.#incompleteFiles(prefix)).filter((name) => name < oldestKept)
+    for (const name of [...old, ...outdated]) await rm(join(directory, name), { force: true })
+  }
+
+  /** Keeps the newest, and the first since the last good backup, when more nodes may have been up. */
+  async #removeIncompleteFiles(prefix: string, newest: string): Promise<void> {
+    const others = (await this.#incompleteFiles(prefix)).filter((name) => !name.startsWith(newest))
+    const lastMs = this.#lastMs ?? Number.NEGATIVE_INFINITY
+    const first = others.find((name) => timeOfIncomplete(prefix, name) > lastMs)
+    for (const name of others)
+      if (name !== first) await rm(join(this.#options.directory, name), { force: true })
+  }
+
+  /** Oldest first. */
+  async #incompleteFiles(prefix: string): Promise<string[]> {
+    const names = await readdir(this.#options.directory)
+    return names.filter((name) => !Number.isNaN(timeOfIncomplete(prefix, name))).sort()
   }
 }

@@ -54,6 +54,7 @@ export class RestoredContents {
   add(record: BackupRecord): StoreOp[] {
     switch (record.type) {
       case 'header':
+      case 'defect':
         return []
       case 'group':
         this.#current = groupId(record.name)

@@ -19,7 +19,13 @@ import { bootstrapState } from '../../core/flaredb/eventual/types.ts'
 import type { StateChange } from '../../core/flaredb/placement/records.ts'
 import { configurationOf } from '../../core/flaredb/region/descriptor.ts'
 import { INITIAL_LOG_INDEX } from '../../core/flaredb/region/split.ts'
-import { composeTs, NO_TS, physicalMs, previousTs } from '../../core/flaredb/region/timestamps.ts'
+import {
+  composeTs,
+  laterTs,
+  NO_TS,
+  physicalMs,
+  previousTs,
+} from '../../core/flaredb/region/timestamps.ts'
 import {
   type Namespace,
   type NamespaceMode,
@@ -70,7 +76,7 @@ export class FlareRestore {
     if (record.type === 'rows')
       return must(this.#namespaces.at(-1), 'a namespace precedes its rows').add(record.rows)
     if (record.type === 'flare') this.#timestamp = timestamp(record.timestamp)
-    else this.#addNamespace(record)
+    else if (record.type === 'namespace') this.#addNamespace(record)
     return []
   }
 
@@ -86,7 +92,13 @@ export class FlareRestore {
     const eventualMs = this.#namespaces
       .flatMap(({ namespace, regions }) => (namespace.mode === 'eventual' ? regions : []))
       .reduce((latest, { maxVersion }) => Math.max(latest, physicalMs(maxVersion)), 0)
-    const latestMs = Math.max(physicalMs(this.#timestamp), eventualMs)
+    // Without the oracle, a backup has the latest versions of its replicas.
+    const latestMs = this.#namespaces
+      .flatMap(({ regions }) => regions)
+      .reduce(
+        (latest, { maxVersion }) => Math.max(latest, physicalMs(maxVersion)),
+        physicalMs(this.#timestamp),
+      )
     const { endMs, timeMs } = windowAfter(options.window, latestMs, options)
     const window = windowRecord.encode({ endMs, timeMs: Math.max(timeMs, eventualMs) })
     // Just below the first new timestamp, so that every snapshot of the old cluster is too old.
@@ -149,7 +161,7 @@ export class FlareRestore {
       mode: { mode, epoch: modeEpoch, sealed: false },
       safePoint,
       // The backup may have the writes of these sessions, but not their results.
-      evictedSession: this.#timestamp,
+      evictedSession: laterTs(this.#timestamp, mode === 'strong' ? maxVersion : NO_TS),
     }
     const start = { state, sessions: [], configuration: configurationOf(descriptor.peers) }
     const ops = descriptor.peers.flatMap(({ peer }) => childOps(start, peer))

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { promisify } from 'node:util'
 import { nodeName } from '../../base/ids.ts'
 import { differingSettings, sortedMembers } from '../../core/membership/identity.ts'
+import { describeDefects } from '../../formats/backup/defects.ts'
 import type { BackupSummary } from '../../formats/backup/reader.ts'
 import type { BackupHeader, BackupRecord } from '../../formats/backup/records.ts'
 import { StoreOpenError } from '../../storage/level/level-store.ts'
@@ -43,7 +44,7 @@ export interface Restored {
 export async function restoreBackup(
   configs: readonly [NodeConfig, ...NodeConfig[]],
   read: BackupPass,
-  options: ForceOptions,
+  options: ForceOptions & { readonly allowIncomplete?: boolean },
 ): Promise<Restored> {
   checkReason(options.reason)
   const config = firstNodeOf(configs)
@@ -53,6 +54,12 @@ export async function restoreBackup(
   const verified = await read('verify', (record) => {
     if (record.type === 'header') checkSettings(config, record)
   })
+  const { defects } = verified.manifest
+  if (defects.length > 0 && !options.allowIncomplete) {
+    throw new NodeError(
+      `the backup is incomplete (${describeDefects(defects)}); use another, or pass --allow-incomplete`,
+    )
+  }
 
   const clusterId = randomBytes(8).toString('hex')
   const node = nodeName(config.node)

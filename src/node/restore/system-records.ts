@@ -53,7 +53,8 @@ export function auditRows(
   { clusterId, nowMs, reason }: RestoreAudit,
 ): readonly RowWrite[] {
   const revisions = manifest.groups.map(({ name, revision }) => `${name} at revision ${revision}`)
-  const summary = `restored from cluster ${header.clusterId}, backup ${sha256}: ${revisions.join('; ')}`
+  const kind = manifest.defects.length > 0 ? 'incomplete backup' : 'backup'
+  const summary = `restored from cluster ${header.clusterId}, ${kind} ${sha256}: ${revisions.join('; ')}`
   const rows = [
     { key: ORIGIN_KEY, value: new TextEncoder().encode(summary), summary },
     { key: KEYRING_KEY, value: undefined },

@@ -62,6 +62,21 @@ const rejects = (file: Uint8Array, message = /./) =>
     (error) => error instanceof InvalidBackup && message.test(error.message),
   )
 
+test('the manifest joins adjacent defects, and stays small however many there are', async () => {
+  const keyOf = (i: number) => keyBytes(String(i).padStart(4000, '0'))
+  const lost = (from: number, to: number): BackupRecord => ({
+    ...{ type: 'defect', part: 'flare', namespace: 'cache', state: 'missing', reason: '' },
+    ...{ from: keyOf(from), to: keyOf(to) },
+  })
+  const apart = Array.from({ length: 1500 }, (_, i) => lost(10 + 2 * i, 11 + 2 * i))
+  const { manifest } = await readBackup([
+    await encode([...RECORDS, lost(1, 2), lost(2, 3), ...apart]),
+  ])
+  assert.deepEqual(Buffer.from(manifest.defects[0]?.to ?? []), Buffer.from(keyOf(3)))
+  assert.ok(manifest.defects.length < 100)
+  assert.partialDeepStrictEqual(manifest.defects.at(-1), { namespace: '', state: 'missing' })
+})
+
 test('a backup has the size and the hash that etcdctl expects', () => {
   assert.equal(FILE.length % 512, 32)
   assert.deepEqual(FILE.subarray(-32), createHash('sha256').update(FILE.subarray(0, -32)).digest())
@@ -86,6 +101,7 @@ test('the reader returns the records and their counts, however the file is divid
           { name: 'bank', mode: 'strong', keys: 2, bytes: 4 },
           { name: 'cache', mode: 'eventual', keys: 1, bytes: 2 },
         ],
+        defects: [],
       })
     }),
   )
@@ -167,5 +183,5 @@ test('the error for a foreign file says what it is', async () => {
   await rejects(bolt, /snapshot of etcd.*plasma import/)
   await rejects(gzipSync(FILE), /gzip/)
   await rejects(Buffer.from('cluster:\n  name: test\n'), /not a Plasma backup/)
-  await rejects(Buffer.from(FILE).fill(2, 15, 16), /has backup format 2/)
+  await rejects(Buffer.from(FILE).fill(9, 15, 16), /has backup format 9/)
 })

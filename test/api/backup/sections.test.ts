@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
-import { flareRecords } from '../../../src/api/backup/sections.ts'
+import { flareRecords } from '../../../src/api/backup/flare-section.ts'
 import { BACKUP_LIMITS } from '../../../src/api/flaredb/router/backup-reader.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/outcome.ts'
 import { FlareRouter } from '../../../src/api/flaredb/router/router.ts'
@@ -28,7 +28,7 @@ test('a slow backup holds the safe point, and a stalled one loses it', async () 
   const keys = ['a', 'b', 'c', 'd', 'e', 'f']
   for (const key of keys) await world.put(key, 'old')
   const router = FlareRouter.create(cluster.node(N1).external(1), { node: N1, timeoutMs: 1000 })
-  const reader = router.backup({ ...BACKUP_LIMITS, holdMs: MINUTE, pageRows: 1 })
+  const reader = router.backup(world.known, { ...BACKUP_LIMITS, holdMs: MINUTE, pageRows: 1 })
   const next = () => new Promise<Outcome<FlareRecord | undefined>>((done) => reader.next(done))
   await world.value(next())
   await world.value(next())
@@ -50,7 +50,7 @@ test('a slow backup holds the safe point, and a stalled one loses it', async () 
 test('a backup that is abandoned releases the safe point', async () => {
   const world = shortLived()
   await world.put('a', 'v')
-  const records = flareRecords(world.flare())
+  const records = flareRecords(world.flare(), world.known)
   const { value } = await world.cluster.resolve(records.next())
   assert.ok(value?.type === 'flare')
   await world.cluster.world.advance(1.1 * MINUTE)
@@ -78,7 +78,7 @@ async function errorAfter(mode: NamespaceMode, disturb: (world: FlareWorld) => P
   await world.value(world.flare().createNamespace('n', mode))
   const ops = [putOf('a', 'v')]
   if (mode === 'strong') await world.value(world.flare().batch('n', ops, undefined))
-  const records = flareRecords(world.flare())
+  const records = flareRecords(world.flare(), world.known)
   await world.cluster.resolve(records.next())
   await disturb(world)
   await world.cluster.world.advance(10_000)
@@ -108,16 +108,4 @@ test('a backup fails if a namespace changes its mode', async () => {
     await change('strong')(world)
   }
   assert.match(await errorAfter('strong', thereAndBack), /no longer available, because .* the mode/)
-})
-
-test('a backup fails if a region has no quorum', async () => {
-  const error = await errorAfter('strong', async ({ cluster }) => {
-    await cluster.join(nodeName('n2'), 'store')
-    await cluster.world.advance(15_000)
-    cluster.crash(nodeName('n2'))
-  })
-  assert.match(
-    error,
-    /cannot back up namespace n: region \d+ is unavailable: .*a majority of its replicas/,
-  )
 })

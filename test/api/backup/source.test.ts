@@ -64,7 +64,8 @@ async function contentsOf(...parts: readonly (Bytes[] | Status)[]) {
     if (record.type === 'pairs')
       items.push(...record.pairs.map(({ key, value }) => `${keyText(key)}=${keyText(value)}`))
   })
-  return { items: items.sort(), groups: manifest.groups }
+  const defects = manifest.defects.map(({ part, state }) => `${part} ${state}`)
+  return { items: items.sort(), groups: manifest.groups, defects }
 }
 
 const EXPECTED = [...KEYS.map((key) => `${key}=new`), ...LEASES.map((id) => `lease ${id}`)].sort()
@@ -101,8 +102,11 @@ test('a store reads from a member that responds, and fails if that member is los
   await read(backup, 3)
   cluster.crash(nodeName('n2'))
   assert.match(messageOf(await read(backup)), /the chainfire group on n2 has restarted/)
-  const withoutQuorum = await read(takeBackup(depsOf(nodeName('n3'))), 1)
-  assert.match(messageOf(withoutQuorum), /n3 cannot read the chainfire group.*majority/)
+  const stale = await contentsOf(await read(takeBackup(depsOf(store))))
+  assert.deepEqual([stale.items, stale.defects], [EXPECTED, ['chainfire stale', 'system stale']])
+  cluster.crash(nodeName('n3'))
+  const { defects } = await contentsOf(await read(takeBackup(depsOf(store))))
+  assert.deepEqual(defects, ['chainfire missing', 'system missing'])
 })
 
 test('a backup that is not read releases its revision, and then fails', async () => {
@@ -125,7 +129,7 @@ test('a member with a CORRUPT alarm starts no backup and finishes none', async (
   assert.match(messageOf(await read(takeBackup(depsOf(N1)), 1)), /a CORRUPT alarm applies to n1/)
 })
 
-test('a backup during an import has whole revisions, and keeps its own', async () => {
+test('a backup during an import says so, has whole revisions, and keeps its own', async () => {
   const { write, depsOf, read } = await start(1)
   for (const id of LEASES) await write({ op: 'lease-revoke', id, term: 0, grantIndex: 0 })
   await write(remove('k', 'l'))
@@ -144,8 +148,9 @@ test('a backup during an import has whole revisions, and keeps its own', async (
   const backup = takeBackup(depsOf(N1))
   const first = await read(backup, 2)
   assert.equal(await copy(2, 300, ['c', 201], ['b', 300]), 300)
-  const { items } = await contentsOf(first, await read(backup))
+  const { items, defects } = await contentsOf(first, await read(backup))
   assert.deepEqual(items, ['a=100', 'b=200', 'lease 1'])
+  assert.deepEqual(defects, ['chainfire unfinished'])
 })
 
 test('a node takes two backups at a time', async () => {
@@ -167,6 +172,7 @@ test('a backup pauses for four times its work, but only after writes', async () 
   const external: BackupDeps['external'] = Object.assign(Object.create(null), {
     ask: real.external.ask.bind(real.external),
     send: real.external.send.bind(real.external),
+    isConnected: () => true,
     nowMs: () => 10 * nowMs++,
     after: (ms: number) => pauses.push(ms) < 0,
   })
@@ -188,19 +194,18 @@ function callSnapshot(deps: Parameters<typeof snapshotHandler>[0], isReading: bo
   const responses: SnapshotResponse[] = []
   const { promise: status, resolve: finish } = Promise.withResolvers<Status | undefined>()
   const send = (response: SnapshotResponse) => responses.push(response) > 0 && isReading
-  const call = { peer: { address: '10.0.0.1' }, send, finish }
+  const call = { peer: { address: '10.0.0.1' }, fields: {}, send, finish }
   const listener = snapshotHandler(deps)(call as unknown as StreamingCall<SnapshotResponse>)
   listener.message({})
   listener.halfClosed()
   return { responses, status, listener }
 }
 
-test('Snapshot is audited before it sends anything, and ends with the hash', async () => {
+test('Snapshot is audited if there is a quorum, and ends with the hash', async () => {
   const { cluster, depsOf } = await start(1)
   const down = { record: async () => failure('unavailable', 'no quorum') }
-  const refused = callSnapshot({ ...depsOf(N1), audit: down }, true)
-  assert.match((await refused.status)?.message ?? '', /cannot be audited/)
-  assert.equal(refused.responses.length, 0)
+  const unaudited = callSnapshot({ ...depsOf(N1), audit: down }, true)
+  assert.equal(await cluster.resolve(unaudited.status), undefined)
 
   const actions: string[] = []
   const audit = { record: async ({ action }: { action: string }) => success(actions.push(action)) }

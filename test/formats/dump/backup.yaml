@@ -14,16 +14,18 @@ formats:
       - "0x0500000011950ba96e616d657370616365010c920d0e5a5852ff"
       - "0x060000001a919194c4046b006579c40576616c7565d3000000000000000f10ed91f07a"
       - |-
-        0x0700000026939295000901010995010a000000d300000000000000149194a96e616d657370616365
-        010109713e7778
+        0x08000000219602a96e616d657370616365c4046b006579c40576616c756500a6726561736f6eaaf9
+        e56f
+      - |-
+        0x0700000048949295000901010995010a000000d300000000000000149194a96e616d657370616365
+        010109919602a96e616d657370616365c4046b006579c40576616c756500a6726561736f6e7f5d59
+        38
       - |-
         0x00000000000000000000000000000000000000000000000000000000000000000000000000000000
         00000000000000000000000000000000000000000000000000000000000000000000000000000000
         00000000000000000000000000000000000000000000000000000000000000000000000000000000
-        00000000000000000000000000000000000000000000000000000000000000000000000000000000
-        00000000000000000000000000000000000000000000000000000000000000000000000000000000
-        0000000000000000000000000000000000000000000000000000000000
-      - "0xd35d7cd9b7b495269f532ab9fd53a99ae2e2452813b76f756da5074e36c5d1cc"
+        000000000000000000000000000000000000000000000000000000000000000000
+      - "0xaf5add37df10f2bcee3b29337ea6a11a8430f8ac31654576d7ba5e2c4f36548d"
     (schemas):
       - clusterId: text 256
         clusterName: text 256
@@ -53,6 +55,12 @@ formats:
             value: bytes 2097152
             version: id
             expiryMs: count
+      - part: { (one of): { chainfire: 0, system: 1, flare: 2 } }
+        namespace: text 256
+        from: bytes 32768
+        to: bytes 32768
+        state: { (one of): { stale: 0, missing: 1, unfinished: 2 } }
+        reason: text 1024
       - groups:
           (list 2):
             name: { (one of): { chainfire: 0, system: 1 } }
@@ -67,5 +75,22 @@ formats:
             mode: { (one of): { strong: 0, eventual: 1 } }
             keys: count
             bytes: count
+        defects:
+          (list 65536):
+            part: { (one of): { chainfire: 0, system: 1, flare: 2 } }
+            namespace: text 256
+            from: bytes 32768
+            to: bytes 32768
+            state: { (one of): { stale: 0, missing: 1, unfinished: 2 } }
+            reason: text 1024
   frame types:
-    (sample): [ header, group, leases, pairs, flare, namespace, rows, manifest ]
+    (sample):
+      - header
+      - group
+      - leases
+      - pairs
+      - flare
+      - namespace
+      - rows
+      - manifest
+      - defect

@@ -1596,8 +1596,8 @@ formats:
                 no-space: 13
                 too-many-alarms: 14
     (request open-backup):
-      (body): {}
-      (reply): { cursor: text 64, revision: count, keys: count }
+      (body): { stale: bool }
+      (reply): { cursor: text 64, revision: count, keys: count, isImporting: bool }
       (error):
         (one of):
           no-leader: 0
@@ -4171,6 +4171,49 @@ formats:
     (message report): {}
     (message resubscribe): {}
     (message safe-point): { safePoint: id }
+    (request scan-replica):
+      (body):
+        from: bytes 16384
+        to: bytes 16384
+        limit: count
+        readTs: { (optional): id }
+      (reply):
+        rows: { count: count, parts: { (list 1): bytes 3145728 } }
+        next: { (optional): bytes 16384 }
+      (error):
+        (union):
+          not-leader: { (tag): 0, leader: { (optional): text 64 } }
+          epoch:
+            (tag): 1
+            regions:
+              (list 1024):
+                descriptor:
+                  id: count
+                  namespace: count
+                  from: bytes 16384
+                  to: bytes 16384
+                  epoch: { version: count, confVer: count }
+                  peers:
+                    (list 64):
+                      peer: count
+                      store: text 64
+                      incarnation: text 64
+                      role: { (one of): { voter: 0, learner: 1 } }
+                leader: { (optional): text 64 }
+          not-here: { (tag): 2 }
+          busy: { (tag): 3, retryMs: count }
+          not-ready: { (tag): 4 }
+          no-space: { (tag): 5 }
+          quota:
+            (tag): 6
+            namespace: text 64
+            limit: { (one of): { bytes: 0, keys: 1 } }
+            max: count
+          eventual-namespace: { (tag): 7 }
+          too-large: { (tag): 8 }
+          strong-namespace: { (tag): 9 }
+          mode-changes: { (tag): 10 }
+          future-version: { (tag): 11 }
     (request snapshot-chunk):
       (body):
         id: text 100

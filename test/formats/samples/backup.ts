@@ -33,6 +33,15 @@ const RECORDS: readonly BackupRecord[] = [
     quota: { bytes: 13, keys: 14 },
   },
   { type: 'rows', rows: [{ key, value, version: 15n, expiryMs: 16 }] },
+  {
+    type: 'defect',
+    part: 'flare',
+    namespace: 'namespace',
+    from: key,
+    to: value,
+    state: 'stale',
+    reason: 'reason',
+  },
 ]
 
 backup.output('frame types', () => Object.keys(RECORD_SCHEMAS))

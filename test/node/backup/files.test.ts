@@ -16,6 +16,8 @@ import { type TestContext, test } from 'node:test'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import { MetricsRegistry } from '../../../src/base/metrics-registry.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { defectOf } from '../../../src/formats/backup/defects.ts'
+import type { BackupRecord } from '../../../src/formats/backup/records.ts'
 import { writeBackup } from '../../../src/formats/backup/writer.ts'
 import { readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
 import { BackupSchedule, type ScheduleOptions } from '../../../src/node/backup/schedule.ts'
@@ -29,11 +31,12 @@ const HEADER = {
   settings: [],
 }
 
-const backup = () =>
+const backup = (...defects: readonly BackupRecord[]) =>
   writeBackup([
     { type: 'header', ...HEADER, createdMs: 0 },
     { type: 'group', name: 'chainfire', revision: 7 },
     { type: 'group', name: 'system', revision: 1 },
+    ...defects,
   ])
 
 /** Calls `change` for each piece. */
@@ -145,6 +148,23 @@ test('retention deletes only its own files, and only after a good backup', async
   assert.deepEqual(await tickAfter(29_000), [7226, 1])
   assert.deepEqual(await tickAfter(1000), [0, 1])
   assert.deepEqual(readdirSync(directory), [...others, named('000003'), named('020030')].sort())
+})
+
+test('an incomplete backup is a failure, replaces no good one, and two are kept', async (t) => {
+  const directory = tempDirectory(t)
+  const { state, tickAfter, restart } = scheduleIn(directory, { keep: 1 })
+  await tickAfter(HOUR_MS)
+  state.source = () => backup({ type: 'defect', ...defectOf('system', 'stale', '') })
+  assert.deepEqual(await tickAfter(HOUR_MS), [3600, 1])
+  assert.deepEqual(await tickAfter(60_000), [3660, 1])
+  assert.deepEqual(await tickAfter(240_000), [3900, 2])
+  restart()
+  assert.deepEqual(await tickAfter(300_000), [4200, 3])
+  const incomplete = ['020000', '021000'].map((time) => `${named(time)}.incomplete`)
+  assert.deepEqual(readdirSync(directory), [named('010000'), ...incomplete])
+  state.source = backup
+  await tickAfter(300_000)
+  assert.deepEqual(readdirSync(directory), [named('021500')])
 })
 
 test('after the clock is set back, backups continue and the new one is kept', async (t) => {

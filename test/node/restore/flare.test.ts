@@ -12,7 +12,7 @@ import {
 } from '../../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS, type FlareOptions } from '../../../src/actors/flaredb/options.ts'
 import { WINDOW_KEY, windowRecord } from '../../../src/actors/flaredb/system-records.ts'
-import { estimateFlareBytes, flareRecords } from '../../../src/api/backup/sections.ts'
+import { estimateFlareBytes, flareRecords } from '../../../src/api/backup/flare-section.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { composeTs, physicalMs } from '../../../src/core/flaredb/region/timestamps.ts'
@@ -50,7 +50,7 @@ const relay = defineDurableActor({
 })
 
 function backUp(world: FlareWorld): Promise<FlareRecord[]> {
-  return world.cluster.resolve(collect(flareRecords(world.flare())))
+  return world.cluster.resolve(collect(flareRecords(world.flare(), world.known)))
 }
 
 /** Returns a cluster of one node, whose clock is `aheadMs` after the backup. */
@@ -213,7 +213,10 @@ test('restored actors keep their timers, outboxes and results, in regions of who
 })
 
 test('without FlareDB there are no records, and a namespace cannot be restored', async () => {
-  assert.deepEqual(await collect(flareRecords(undefined)), [])
+  assert.deepEqual(
+    await collect(flareRecords(undefined, { nodes: () => [], namespaces: [], windowEndMs: 0 })),
+    [],
+  )
   assert.equal(await estimateFlareBytes(undefined), 0)
   const disabled = () => new FlareRestore({ ...TARGET, flare: undefined })
   const bump = { nowMs: 5, bumpMs: 1 }

@@ -37,7 +37,12 @@ export class Backups {
   }
 
   readonly handlers: GroupHandlers<'open-backup' | 'backup-page' | 'close-backup'> = {
-    'open-backup': (_, caller) => {
+    'open-backup': ({ stale }, caller) => {
+      if (stale) {
+        if (this.#replica.raftPeer.intact) this.#open(caller)
+        else caller.rejectNow('no-leader')
+        return
+      }
       const deadlineMs = this.#replica.deadlineMs()
       this.#replica.raftPeer.readIndex({
         deadlineMs,
@@ -96,7 +101,8 @@ export class Backups {
       deadlineMs: this.#idleDeadlineMs(),
     })
     raftPeer.keepTicking()
-    caller.replyNow({ cursor: id, revision: backup.revision, keys: kv.keyCount })
+    const { keyCount: keys, isImporting } = kv
+    caller.replyNow({ cursor: id, revision: backup.revision, keys, isImporting })
   }
 
   #close(id: string): void {

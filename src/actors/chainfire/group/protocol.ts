@@ -272,10 +272,13 @@ export const memberProtocol = {
     { node: optional(node) },
     { reply: raftOutcome, error: rejectionReason },
   ),
-  /** After a ReadIndex, opens a cursor over the current state. `keys` is approximate. */
+  /** Opens a cursor over the current state, after a ReadIndex unless `stale`. `keys` is approximate. */
   'open-backup': request(
-    {},
-    { reply: struct({ cursor, revision: count, keys: count }), error: rejectionReason },
+    { stale: bool },
+    {
+      reply: struct({ cursor, revision: count, keys: count, isImporting: bool }),
+      error: rejectionReason,
+    },
   ),
   /** Fails with `timeout` if the cursor has been idle for too long, or a snapshot was installed. */
   'backup-page': request(

@@ -39,6 +39,7 @@ import { executeStep } from './operators.ts'
 import type { RegionProtocol } from './protocol.ts'
 import { Reads } from './reads.ts'
 import { Replica, type ReplicaOptions } from './replica.ts'
+import { scanReplica } from './replica-scan.ts'
 import { RegionSnapshots, type SnapshotOwner } from './snapshots.ts'
 import { SplitChildren } from './split-children.ts'
 import { Splits } from './splits.ts'
@@ -168,6 +169,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       'get-mode': (_, caller) =>
         caller.reply({ mode: this.replica.state.mode, clean: this.modeChange.cleaner.clean }),
       'confirm-prepare-merge': (request, caller) => this.merges.onConfirmRequest(request, caller),
+      'scan-replica': (request, caller) => scanReplica(this.replica, request, caller),
       survey: (_, caller) => {
         const status = replicaStatus(this)
         if (status === undefined) caller.rejectNow({ reason: 'not-ready' })

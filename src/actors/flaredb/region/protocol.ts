@@ -28,9 +28,11 @@ import {
   descriptor,
   epoch,
   incarnation,
+  key,
   lockWait,
   MAX_PEERS,
   operatorStep,
+  pageRows,
   queryResult,
   regionCommand,
   regionError,
@@ -130,6 +132,11 @@ export const regionAdminProtocol = {
    * durably applied PrepareMerge under `epoch`.
    */
   'confirm-prepare-merge': request({ peer, epoch }, { reply: nothing, error: regionError }),
+  /** From a backup, to any peer that has all of [from, to). `next` is the next page's `from`. */
+  'scan-replica': request(
+    { from: key, to: key, limit: count, readTs: optional(timestamp) },
+    { reply: struct({ rows: pageRows, next: optional(key) }), error: regionError },
+  ),
   /** From the placement driver, if the region has no leader. */
   survey: request({}, { reply: replicaStatus, error: regionError }),
   /**

@@ -64,8 +64,8 @@ export class AsyncFlareRouter {
     return this.#router.watch(...args)
   }
 
-  backup() {
-    return this.#router.backup()
+  backup(...args: Parameters<FlareRouter['backup']>) {
+    return this.#router.backup(...args)
   }
 
   get(...args: Args<FlareRouter['get']>) {

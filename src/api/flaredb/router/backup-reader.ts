@@ -1,91 +1,179 @@
 /**
  * Reads all namespaces for a backup, one page at a time: strong ones at one timestamp, and eventual
  * ones from any replica. A region rejects a read below its safe point or in the wrong mode, so a backup
- * that completes is consistent. The service safe point only keeps it from failing.
+ * without defects is consistent. The service safe point only keeps it from failing.
+ *
+ * Once a read has failed, it continues one region at a time. The keys that cannot be read in this way
+ * come from their most advanced replica, or are left out, and get a defect.
  */
 
+import { regionActor } from '../../../actors/flaredb/region/protocol.ts'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
+import type { NodeName } from '../../../base/ids.ts'
+import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../../core/durable/keys.ts'
 import { BACKUP_SERVICE_PREFIX } from '../../../core/flaredb/placement/safe-point.ts'
 import type { NamespaceView } from '../../../core/flaredb/placement/types.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
-import type { Namespace, Timestamp } from '../../../core/flaredb/region/types.ts'
-import type { FlareRecord } from '../../../formats/backup/records.ts'
+import { composeTs } from '../../../core/flaredb/region/timestamps.ts'
+import type { Namespace, NamespaceId, Timestamp } from '../../../core/flaredb/region/types.ts'
+import { defectOf } from '../../../formats/backup/defects.ts'
+import type { Defect, FlareRecord } from '../../../formats/backup/records.ts'
 import { Backoff } from '../../backoff.ts'
+import { LinkAwareCaller } from '../../link-aware-caller.ts'
 import type { Clients } from './clients.ts'
-import { andThen, type Done, errorOutcome, type Failure, type Problem, success } from './outcome.ts'
-import { Reader, type ScanPage } from './reader.ts'
+import {
+  andThen,
+  type Done,
+  errorOutcome,
+  type Failure,
+  type OnFailure,
+  type Problem,
+  success,
+} from './outcome.ts'
+import { isEmptyRange, Reader, type ScanPage } from './reader.ts'
+import { mayServe, ReplicaSurvey, type Span } from './replica-survey.ts'
 import type { TracedBackoff } from './request-trace.ts'
 
 export interface BackupLimits {
-  /** The time for one page, including retries. */
+  /** The time for one page, including retries. It halves with each failure. */
   readonly timeoutMs: number
   /** The safe point is held for this long. Only reading renews it, so a stalled backup loses it. */
   readonly holdMs: number
   readonly pageRows: number
 }
 
-/** The timeout outlasts several elections, because a failed backup must start again. */
-export const BACKUP_LIMITS: BackupLimits = { timeoutMs: 30_000, holdMs: 600_000, pageRows: 2048 }
+/** The timeout outlasts several elections, which should not leave a defect. */
+export const BACKUP_LIMITS: BackupLimits = { timeoutMs: 10_000, holdMs: 600_000, pageRows: 2048 }
+
+type Listing = Pick<NamespaceView, 'namespace' | 'quota'>
+
+/** Takes the place of the placement driver and the oracle if they are unreachable. */
+export interface KnownCluster {
+  nodes(): readonly NodeName[]
+  readonly namespaces: readonly Listing[]
+  /** The end of the oracle's window in Unix milliseconds, or 0. */
+  readonly windowEndMs: number
+}
+
+interface Position {
+  readonly namespace: Namespace
+  from: Bytes
+  /** The span that `from` is in, once a read has failed. */
+  span?: Span | undefined
+  /** Set if the span is read from one replica: why. */
+  cause?: string | undefined
+}
 
 const RENEWALS_PER_HOLD = 10
+const MIN_TIMEOUT_MS = 500
+const REPLICA_TIMEOUT_MS = 5000
+
+const NO_ORACLE = 'the timestamp oracle or the placement driver was unreachable'
+const NO_QUORUM = 'no majority of its replicas was reachable'
+const NO_SNAPSHOT = 'its region, or that of a transaction that locks it, did not serve reads'
 
 /** Receives undefined after the last record. */
 type OnRecord = Done<FlareRecord | undefined>
 
 export class BackupReader {
   readonly #clients: Clients
+  readonly #caller: LinkAwareCaller
   readonly #limits: BackupLimits
+  readonly #known: KnownCluster
+  readonly #survey: ReplicaSurvey
+  #hasBegun = false
+  #isDamaged = false
+  /** Without it, all rows come from single replicas. */
+  #hasDriver = true
+  #timeoutMs: number
   #timestamp: Timestamp | undefined
   #renewedMs = 0
   /** The namespaces that have not begun, last first. */
-  #remaining: NamespaceView[] = []
-  #position: { readonly namespace: Namespace; readonly from: Bytes } | undefined
+  #remaining: Listing[] = []
+  #position: Position | undefined
+  /** The records of the last step that have not been returned. */
+  readonly #ready: FlareRecord[] = []
 
-  constructor(clients: Clients, limits: BackupLimits) {
+  constructor(clients: Clients, known: KnownCluster, limits: BackupLimits) {
     this.#clients = clients
+    this.#caller = new LinkAwareCaller(clients.external)
+    this.#known = known
     this.#limits = limits
+    this.#timeoutMs = limits.timeoutMs
+    this.#survey = new ReplicaSurvey(clients.external, known.nodes)
   }
 
   /** One call at a time, and none after a failure. The first one chooses the timestamp. */
   next(done: OnRecord): void {
-    const timestamp = this.#timestamp
     const { holdMs } = this.#limits
-    if (timestamp === undefined) this.#begin(done)
-    else if (this.#clients.external.nowMs() - this.#renewedMs < holdMs / RENEWALS_PER_HOLD)
-      this.#read(timestamp, done)
-    else this.#hold(timestamp, holdMs, () => this.#read(timestamp, done))
+    const isHeld = this.#clients.external.nowMs() - this.#renewedMs < holdMs / RENEWALS_PER_HOLD
+    const next = () => this.next(done)
+    if (this.#ready.length > 0) done(success(this.#ready.shift()))
+    else if (!this.#hasBegun) this.#begin(next)
+    else if (isHeld) this.#read(done)
+    else this.#hold(holdMs, () => this.#read(done))
   }
 
   /** Releases the safe point, which otherwise expires. Not while `next` is in progress. */
   close(): void {
-    if (this.#timestamp !== undefined) this.#hold(this.#timestamp, 0, () => {})
+    this.#hold(0, () => {})
   }
 
   /** The list follows the timestamp, so that it has every namespace that the snapshot has rows of. */
-  #begin(done: OnRecord): void {
+  #begin(next: () => void): void {
     const { timestamps, driver } = this.#clients
-    const fail = ({ problem }: Failure): void => done(failure('FlareDB', problem, problem.text))
+    this.#hasBegun = true
+    const fail = () => this.#beginWithoutDriver(next)
     const list = (timestamp: Timestamp): void =>
       driver.read(
         { kind: 'list-namespaces', name: undefined },
         this.#createBackoff(),
         andThen(fail, ({ namespaces }) => {
           this.#remaining = namespaces.toReversed()
-          done(success({ type: 'flare', timestamp }))
+          this.#ready.push({ type: 'flare', timestamp })
+          next()
         }),
       )
     timestamps.next(
       this.#createBackoff(),
       andThen(fail, (timestamp) => {
         this.#timestamp = timestamp
-        this.#hold(timestamp, this.#limits.holdMs, () => list(timestamp))
+        this.#hold(this.#limits.holdMs, () => list(timestamp))
       }),
     )
   }
 
+  #beginWithoutDriver(next: () => void): void {
+    const { namespaces, windowEndMs } = this.#known
+    this.#hasDriver = false
+    this.#isDamaged = true
+    const timestamp = this.#timestamp ?? composeTs(windowEndMs, 1)
+    const defect = defectOf('flare', 'stale', `${NO_ORACLE}, so namespaces may be missing`)
+    this.#ready.push({ type: 'flare', timestamp }, { type: 'defect', ...defect })
+    this.#survey.refresh(() => {
+      const ids = new Set(namespaces.map(({ namespace }) => namespace.id))
+      const unknown = this.#survey.namespaces.filter((id) => !ids.has(id))
+      this.#remaining = [...namespaces, ...unknown.map(this.#unknownNamespace)].reverse()
+      next()
+    })
+  }
+
+  /** Its record is not in the backup. The rows of either mode can be restored as strong ones. */
+  readonly #unknownNamespace = (id: NamespaceId): Listing => {
+    let name = id === ACTORS_NAMESPACE_ID ? ACTORS_NAMESPACE : `unknown-${id}`
+    while (this.#known.namespaces.some(({ namespace }) => namespace.name === name)) name += '-0'
+    const namespace = { id, name, mode: 'strong', modeEpoch: 0, to: undefined } as const
+    return { namespace, quota: { bytes: 0, keys: 0 } }
+  }
+
   /** A failure is ignored: a driver that is unavailable does not advance the safe point either. */
-  #hold(timestamp: Timestamp, ttlMs: number, next: () => void): void {
+  #hold(ttlMs: number, next: () => void): void {
     const { driver, external } = this.#clients
+    const timestamp = this.#timestamp
+    if (timestamp === undefined || !this.#hasDriver) {
+      next()
+      return
+    }
     const request = {
       kind: 'update-service-safe-point',
       service: `${BACKUP_SERVICE_PREFIX}${timestamp}`,
@@ -98,56 +186,111 @@ export class BackupReader {
     })
   }
 
-  #read(timestamp: Timestamp, done: OnRecord): void {
-    if (this.#position === undefined) {
+  #read(done: OnRecord): void {
+    const position = this.#position
+    const next = () => this.next(done)
+    if (position === undefined) {
       const view = this.#remaining.pop()
       this.#position = view && { namespace: view.namespace, from: EMPTY }
       done(success(view && namespaceRecord(view)))
-      return
-    }
-    const { namespace, from } = this.#position
+    } else if (this.#isDamaged && position.span === undefined) {
+      this.#survey.find(position.namespace.id, position.from, (span) => {
+        position.span = span
+        position.cause = this.#hasDriver ? (mayServe(span) ? undefined : NO_QUORUM) : NO_ORACLE
+        next()
+      })
+    } else if (position.span === undefined || position.cause === undefined)
+      this.#readSnapshot(position, next, done)
+    else this.#readReplica(position, position.span, next)
+  }
+
+  #readSnapshot(position: Position, next: () => void, fail: OnFailure): void {
+    const { namespace, from, span } = position
     const { id, name, mode } = namespace
+    const timestamp = this.#timestamp
     const readTs = mode === 'strong' ? timestamp : undefined
     const limit = this.#limits.pageRows
-    const fail = ({ problem }: Failure): void =>
-      done(failure(`namespace ${name}`, problem, explain(problem)))
-    const onPage = ({ rows, next }: ScanPage): void => {
-      this.#position = next && { namespace, from: next }
-      if (rows.count === 0) this.next(done)
-      else done(success({ type: 'rows', rows: unpackRows(rows) }))
+    const onFailure = ({ problem }: Failure): void => {
+      // A mode change cannot complete while one of its regions is down.
+      const isChanging = problem.reason === 'namespace-mode' && namespace.to !== undefined
+      const disturbance = isChanging ? undefined : DISTURBANCES[problem.reason]
+      if (disturbance !== undefined) {
+        fail(errorOutcome(problem.reason, `cannot back up namespace ${name}: ${disturbance}`))
+        return
+      }
+      position.cause = isChanging ? 'its mode was being changed' : NO_SNAPSHOT
+      this.#onDamage(next)
     }
     new Reader(this.#clients, id, mode, this.#createBackoff()).scan(
-      { from, to: EMPTY, limit, reverse: false, keysOnly: false, readTs },
-      andThen(fail, onPage),
+      { from, to: span?.to ?? EMPTY, limit, reverse: false, keysOnly: false, readTs },
+      andThen(onFailure, (page) => {
+        this.#advance(position, page)
+        next()
+      }),
     )
   }
 
+  /** Makes sure that the remaining regions do not each take a full timeout. */
+  #onDamage(next: () => void): void {
+    this.#isDamaged = true
+    this.#timeoutMs = Math.max(MIN_TIMEOUT_MS, this.#timeoutMs / 2)
+    this.#clients.timestamps.next(this.#createBackoff(), ({ ok }) => {
+      this.#hasDriver = ok
+      this.#survey.refresh(next)
+    })
+  }
+
+  #readReplica(position: Position, { to, replicas }: Span, next: () => void): void {
+    const { namespace, from, cause } = position
+    const [replica, ...others] = replicas
+    const addDefect = (state: Defect['state'], reason: string, end = to): void => {
+      const range = { namespace: namespace.name, from, to: end }
+      this.#ready.push({ type: 'defect', part: 'flare', ...range, state, reason })
+    }
+    if (replica === undefined) {
+      addDefect('missing', 'no replica could be read')
+      this.#advance(position, undefined)
+      next()
+      return
+    }
+    const peer = regionActor.ref(replica.node, String(replica.status.descriptor.id))
+    const page = { from, to, limit: this.#limits.pageRows, readTs: this.#timestamp }
+    this.#caller.ask(peer, { kind: 'scan-replica', ...page }, REPLICA_TIMEOUT_MS, (result) => {
+      if (result.ok) {
+        addDefect('stale', `${cause}; read from ${replica.node}`, result.value.next)
+        this.#advance(position, result.value)
+      } else position.span = { to, replicas: others }
+      next()
+    })
+  }
+
+  /** Moves past a page, or past the rest of the span. */
+  #advance(position: Position, page: ScanPage | undefined): void {
+    if (page !== undefined && page.rows.count > 0)
+      this.#ready.push({ type: 'rows', rows: unpackRows(page.rows) })
+    const to = position.span?.to ?? EMPTY
+    if (page?.next !== undefined && !isEmptyRange({ from: page.next, to }))
+      position.from = page.next
+    else this.#position = to.length > 0 ? { namespace: position.namespace, from: to } : undefined
+  }
+
   #createBackoff(): TracedBackoff {
-    return new Backoff(this.#clients.external, this.#limits.timeoutMs)
+    return new Backoff(this.#clients.external, this.#timeoutMs)
   }
 }
 
-/** During a mode change, the backup has the old mode, and fails if a region has left it. */
-function namespaceRecord({ namespace, quota }: NamespaceView): FlareRecord {
+/** During a mode change, the backup has the old mode. */
+function namespaceRecord({ namespace, quota }: Listing): FlareRecord {
   const { id, name, mode, modeEpoch } = namespace
   return { type: 'namespace', id, name, mode, modeEpoch, quota }
 }
 
-const failure = (subject: string, { reason }: Problem, cause: string): Failure =>
-  errorOutcome(reason, `cannot back up ${subject}: ${cause}`)
-
-function explain({ reason, text }: Problem): string {
-  switch (reason) {
-    case 'not-found':
-      return 'it was dropped during the backup; start the backup again'
-    case 'namespace-mode':
-      return 'its mode changed during the backup; start the backup again when the change is complete'
-    case 'too-old':
-      return (
-        'its snapshot is no longer available, because the backup stalled, the mode of the namespace ' +
-        'changed, or a region was recovered; start the backup again'
-      )
-    default:
-      return text
-  }
+/** After these problems, another backup succeeds. */
+const DISTURBANCES: Readonly<Partial<Record<Problem['reason'], string>>> = {
+  'not-found': 'it was dropped during the backup; start the backup again',
+  'namespace-mode':
+    'its mode changed during the backup; start the backup again when the change is complete',
+  'too-old':
+    'its snapshot is no longer available, because the backup stalled, the mode of the namespace ' +
+    'changed, or a region was recovered; start the backup again',
 }

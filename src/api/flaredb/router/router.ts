@@ -23,7 +23,7 @@ import type { TxnMutation, TxnOutcome } from '../../../core/flaredb/txn/types.ts
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { Backoff } from '../../backoff.ts'
 import { AdminClient, namespaceOrDefault } from './admin-client.ts'
-import { BACKUP_LIMITS, BackupReader } from './backup-reader.ts'
+import { BACKUP_LIMITS, BackupReader, type KnownCluster } from './backup-reader.ts'
 import {
   ChangeFeed,
   type WatchHandle,
@@ -235,8 +235,8 @@ export class FlareRouter {
   }
 
   /** Reads all namespaces, including that of durable actors. The router's timeout does not apply. */
-  backup(limits = BACKUP_LIMITS): BackupReader {
-    return new BackupReader(this.#clients, limits)
+  backup(known: KnownCluster, limits = BACKUP_LIMITS): BackupReader {
+    return new BackupReader(this.#clients, known, limits)
   }
 
   getTimestamps(count: number, done: Done<TimestampRange>): void {

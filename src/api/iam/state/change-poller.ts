@@ -14,6 +14,7 @@ import {
 } from '../../../actors/iam/rows.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { RangeRequest } from '../../../core/chainfire/kv/types.ts'
+import type { Done } from '../../../core/iam/outcome.ts'
 import type { ExternalCaller } from '../../../runtime/index.ts'
 import { Backoff } from '../../backoff.ts'
 import { type ReadSnapshot, SystemGroupClient, type SystemGroupOptions } from './system-group.ts'
@@ -38,6 +39,8 @@ interface Waiter {
   readonly sinceMs: number
   /** Starts a poll instead of waiting for the next regular one. */
   readonly urgent: boolean
+  /** If the poll fails, it is repeated without a quorum. */
+  readonly acceptsStale?: true
   readonly done: (isCurrent: boolean) => void
 }
 
@@ -48,6 +51,8 @@ export class ChangePoller {
   #lastChange: number | undefined
   #confirmedMs = Number.NEGATIVE_INFINITY
   #polling = false
+  /** The poll in progress reads without a quorum, so it confirms nothing. */
+  #isUnconfirmed = false
   #nextPollMs = Number.NEGATIVE_INFINITY
   #waiters: Waiter[] = []
 
@@ -88,9 +93,22 @@ export class ChangePoller {
     this.ensurePolling()
   }
 
+  /**
+   * Like `awaitNextPoll`. Without a quorum, it first reports the changes that the most advanced member
+   * has. `confirmedMs` does not advance then.
+   */
+  awaitLastKnown(done: (isCurrent: boolean) => void): void {
+    this.#waiters.push({ sinceMs: this.#external.nowMs(), urgent: false, acceptsStale: true, done })
+    this.ensurePolling()
+  }
+
   #poll(): void {
     if (this.#polling) return
     this.#polling = true
+    this.#readChanges()
+  }
+
+  #readChanges(): void {
     const startMs = this.#external.nowMs()
     if (this.#lastChange === undefined) this.#load(startMs)
     else this.#catchUp(startMs, this.#lastChange)
@@ -101,6 +119,10 @@ export class ChangePoller {
     this.#read([rangeOf(HEAD_KEY), rangeOf(nextKey, CHANGE_LOG.to, PAGE_CHANGES)], ({ ranges }) => {
       const [head, changes = []] = ranges
       const newest = decodeHead(head?.[0]?.value).changes
+      if (newest < known && this.#isUnconfirmed) {
+        this.#onFailed()
+        return
+      }
       if (newest < known || (newest > known && changes[0]?.key !== nextKey)) {
         // The log no longer has the next change, or the group has a different history.
         this.#lastChange = undefined
@@ -150,13 +172,19 @@ export class ChangePoller {
   }
 
   #read(ranges: readonly RangeRequest[], onSnapshot: (snapshot: ReadSnapshot) => void): void {
-    this.#group.read(ranges, new Backoff(this.#external, READ_TIMEOUT_MS), (snapshot) => {
+    const done: Done<ReadSnapshot> = (snapshot) => {
       if (snapshot.ok) onSnapshot(snapshot.value)
       else this.#onFailed()
-    })
+    }
+    if (this.#isUnconfirmed) void this.#group.readUnconfirmed(ranges).then(done)
+    else this.#group.read(ranges, new Backoff(this.#external, READ_TIMEOUT_MS), done)
   }
 
   #onConfirmed(startMs: number): void {
+    if (this.#isUnconfirmed) {
+      this.#onFailed()
+      return
+    }
     this.#confirmedMs = startMs
     const ready = this.#waiters.filter(({ sinceMs }) => sinceMs <= startMs)
     this.#waiters = this.#waiters.filter(({ sinceMs }) => sinceMs > startMs)
@@ -166,6 +194,11 @@ export class ChangePoller {
   }
 
   #onFailed(): void {
+    this.#isUnconfirmed = !this.#isUnconfirmed && this.#waiters.some((each) => each.acceptsStale)
+    if (this.#isUnconfirmed) {
+      this.#readChanges()
+      return
+    }
     const waiters = this.#waiters
     this.#waiters = []
     this.#scheduleNextPoll()

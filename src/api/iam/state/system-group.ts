@@ -20,6 +20,7 @@ import type { Roster } from '../../../core/membership/roster.ts'
 import type { ActorRef, ExternalCaller } from '../../../runtime/index.ts'
 import type { Backoff } from '../../backoff.ts'
 import { LinkAwareCaller } from '../../link-aware-caller.ts'
+import { rankMembers } from '../../most-advanced.ts'
 
 export interface SystemGroupOptions {
   readonly node: NodeName
@@ -35,6 +36,8 @@ export interface ReadSnapshot {
   /** Rows follow in the last range. It may end before its limit: see `readRanges`. */
   readonly more: boolean
 }
+
+const UNCONFIRMED_TIMEOUT_MS = 2000
 
 const UNREACHABLE = 'the IAM records are unavailable: a majority of the voters must be running'
 const UNDETERMINED = 'the change may or may not have been applied: check before retrying'
@@ -53,8 +56,10 @@ export function tryEncode<T>(encode: () => Outcome<T>): Outcome<T> {
 export class SystemGroupClient {
   readonly #caller: LinkAwareCaller
   readonly #members: MemberRotation
+  readonly #rankMembers: () => ReturnType<typeof rankMembers>
 
   constructor(external: ExternalCaller, { node, roster }: SystemGroupOptions) {
+    this.#rankMembers = () => rankMembers(external, { node, roster }, SYSTEM)
     this.#caller = new LinkAwareCaller(external)
     this.#members = new MemberRotation(node, roster)
   }
@@ -72,6 +77,22 @@ export class SystemGroupClient {
       backoff.recordTimeout()
       this.#retry(backoff, () => this.read(ranges, backoff, done), done)
     })
+  }
+
+  /** Reads from the most advanced member that responds. It needs no quorum, and may be stale. */
+  async readUnconfirmed(ranges: readonly RangeRequest[]): Promise<Outcome<ReadSnapshot>> {
+    const serializable = ranges.map((range) => ({ ...range, serializable: true }))
+    for (const { node } of await this.#rankMembers()) {
+      const ask: AskMember = (request, onResult) =>
+        this.#caller.ask(groupActor.ref(node, SYSTEM), request, UNCONFIRMED_TIMEOUT_MS, onResult)
+      const snapshot = await new Promise<ReadSnapshot | undefined>((done) =>
+        readRanges(ask, serializable, (rows, revision, more) =>
+          done(rows && { revision, ranges: rows, more }),
+        ),
+      )
+      if (snapshot !== undefined) return success(snapshot)
+    }
+    return failure('unavailable', UNREACHABLE)
   }
 
   /** Runs a transaction. The result is its revision, or `conflict` if a comparison failed. */

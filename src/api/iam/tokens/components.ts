@@ -33,6 +33,8 @@ export class TokenComponents {
   readonly keyring: Keyring
   readonly credentials: Credentials
   readonly authenticator: TokenAuthenticator
+  /** For backups only: it also decides by a stale policy. */
+  readonly lastKnownAuthenticator: TokenAuthenticator
   readonly clients: ClientAuthenticator
   readonly federation: Federation
   readonly issuers: Issuers
@@ -53,6 +55,14 @@ export class TokenComponents {
     this.credentials = credentials
     this.revoker = revoker
     this.authenticator = new TokenAuthenticator({ ...deps, verifier, keyring, credentials })
+    const { isActive, isAllowed } = deps.policy
+    const lastKnown = { ...deps, policy: { isActive, isAllowed, isFresh: true } }
+    this.lastKnownAuthenticator = new TokenAuthenticator({
+      ...lastKnown,
+      verifier: new TokenVerifier(lastKnown, keyring),
+      keyring,
+      credentials,
+    })
     this.clients = new ClientAuthenticator({
       ...deps,
       credentials,

@@ -139,7 +139,7 @@ export const foundRows = packedList<ResultRow>(MAX_ROWS, {
 
 /** Rows encoded by `packRows`. */
 export interface PackedRows extends Infer<typeof pageRows> {}
-const pageRows = struct({ count, parts: list(bytes(MAX_PAGE_BYTES), 1) })
+export const pageRows = struct({ count, parts: list(bytes(MAX_PAGE_BYTES), 1) })
 
 /**
  * Where a partial page of changes continues: with this key's versions above `commitTs`, then towards

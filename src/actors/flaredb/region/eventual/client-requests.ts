@@ -268,7 +268,7 @@ interface RowVisitor {
   onEnd(lastKey: Bytes | undefined): void
 }
 
-const foundRowOf = ({ key, value, timestamp, expiryMs }: EventualRow): ResultRow => ({
+export const foundRowOf = ({ key, value, timestamp, expiryMs }: EventualRow): ResultRow => ({
   key,
   value,
   version: versionOf(timestamp),

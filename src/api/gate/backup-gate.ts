@@ -1,0 +1,41 @@
+/**
+ * A backup is needed most when no quorum can confirm who may take one. So `Snapshot` has a gate of its own,
+ * which then decides by the latest state that the node can reach. That is also what the backup contains.
+ */
+
+import { MaintenanceDefinition } from '../../rpc/proto/etcdserverpb/maintenance.ts'
+import type { Gate } from '../access/gate.ts'
+import type { PolicyCache } from '../iam/state/policy-cache.ts'
+import { IamGate, type IamGateDeps, STALE_POLICY } from './iam-gate.ts'
+
+const { fullName, methods } = MaintenanceDefinition
+
+export const withBackupGate = (gate: Gate, backups: Gate): Gate => ({
+  admit(call, request) {
+    const isBackup = call.method.name === methods.snapshot.name && call.method.service === fullName
+    return (isBackup ? backups : gate).admit(call, request)
+  },
+  ...(gate.authorizer && { authorizer: gate.authorizer }),
+  get etcdAuthorizer() {
+    return gate.etcdAuthorizer
+  },
+})
+
+/** `deps.authenticator` must accept a stale policy too. */
+export function iamBackupGate(policy: PolicyCache, deps: Omit<IamGateDeps, 'policy'>): Gate {
+  const { poller } = policy
+  const lastKnown = {
+    poller,
+    locate: policy.locate.bind(policy),
+    get snapshot() {
+      return policy.snapshot ?? (poller.changes === undefined ? undefined : policy.records.snapshot)
+    },
+  }
+  const gate = new IamGate({ ...deps, policy: lastKnown })
+  return {
+    async admit(call, request) {
+      await new Promise((done) => poller.awaitLastKnown(done))
+      return lastKnown.snapshot === undefined ? STALE_POLICY : gate.admit(call, request)
+    },
+  }
+}
