@@ -64,6 +64,10 @@ const READS =
 const CHAINFIRE_SERVICES =
   /^(?:etcdserverpb\.(?:KV|Lease|Maintenance)|v3\w+\.\w+|plasma\.v1\.Import)\//
 
+/** Of the calls that wait for a quorum to confirm the table. */
+const MAX_WAITING_BYTES = 128 * 1024 * 1024
+const CALL_BYTES = 4096
+
 interface Policy {
   readonly rule: Rule<unknown> | typeof ANONYMOUS
   readonly witness: Witness
@@ -93,6 +97,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   readonly #streams = new OpenStreams(() => void this.#recheckStreams())
   /** The table with which the open streams were last checked. */
   #streamsTable: AccessTable | undefined
+  #waitingBytes = 0
   readonly #commonNames = new WeakMap<X509Certificate, string>()
   /** Avoids building a name for every request. */
   readonly #policies = new WeakMap<InterceptedCall['method'], Policy>()
@@ -140,8 +145,16 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
       witness === 'replica' || (call.method.name === 'Txn' && onlyReads(request as TxnRequest))
     // An outdated replica would turn a remote caller away for good.
     const table = this.#deps.cache.current(isRemote ? 'system' : isRead ? 'replica' : witness)
-    if (table instanceof Promise)
-      return table.then((confirmed) => this.#admitBy(confirmed, call, rule(request), isRead))
+    if (table instanceof Promise) {
+      // A stream has one message waiting, and its client would not retry.
+      const bytes = isStream(call) ? 0 : CALL_BYTES + (call.requestBytes ?? 0)
+      if (this.#waitingBytes + bytes > MAX_WAITING_BYTES) return ETCD_ERRORS.tooManyRequests
+      this.#waitingBytes += bytes
+      return table.then((confirmed) => {
+        this.#waitingBytes -= bytes
+        return this.#admitBy(confirmed, call, rule(request), isRead)
+      })
+    }
     if (table.isEnabled || isRemote || isStream(call))
       return this.#admitBy(table, call, rule(request), isRead)
     if (isRead) this.#guard(call, table)

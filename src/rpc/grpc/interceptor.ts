@@ -31,6 +31,8 @@ export interface InterceptedCall {
   /** Request metadata and pseudo-header fields. */
   readonly fields: HeaderFields
   readonly peer: Peer
+  /** The encoded size of a unary call's request. */
+  readonly requestBytes?: number
   /** The authenticated identity, set by the interceptor for the handler. */
   caller: unknown
   /** Set by the interceptor. Runs before each response message; a status ends the call instead. */

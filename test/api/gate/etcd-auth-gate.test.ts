@@ -71,14 +71,18 @@ describe("while etcd's authentication is disabled", () => {
     assert.equal(auth.gate.admit(callOf(RANGE), KEY), undefined, 'the next request does not wait')
   })
 
-  it("a write needs only Chainfire's quorum", async () => {
+  it("a write needs only Chainfire's quorum, and few wait for it", async () => {
     const { cluster, auth, admit } = await setUp()
     const reads = mock.method(RecordStore.prototype, 'read')
     assert.equal(await admit(auth, DELETE, KEY), undefined)
     assert.equal(reads.mock.callCount(), 0)
     reads.mock.restore()
     for (const node of [N2, N3]) cluster.crash(node)
-    assert.equal(await admit(etcdAuthOf(cluster, N1), DELETE, KEY), ETCD_ERRORS.noLeader)
+    const { gate } = etcdAuthOf(cluster, N1)
+    const admitLarge = async () => gate.admit({ ...callOf(DELETE), requestBytes: 1e8 }, KEY)
+    const [first, second] = await cluster.resolve(Promise.all([admitLarge(), admitLarge()]))
+    assert.deepEqual([first, second], [ETCD_ERRORS.noLeader, ETCD_ERRORS.tooManyRequests])
+    assert.equal(await cluster.resolve(admitLarge()), ETCD_ERRORS.noLeader)
   })
 })
 
