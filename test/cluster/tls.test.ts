@@ -113,7 +113,7 @@ describe('three nodes with TLS', () => {
     assert.equal(one.code, 0, one.stdout + one.stderr)
     const plain = await plasma('status', http)
     assert.equal(plain.code, 1)
-    assert.match(plain.stdout, /This port requires TLS: use https/)
+    assert.match(plain.stdout, /requires TLS.*--cacert/)
     const untrusting = await plasma('status', `https://${http}`)
     assert.match(untrusting.stdout, /server certificate is not trusted .*--cacert/)
     const nameless = await plasma('status', http, ...flags(ownCerts()).slice(0, 2))

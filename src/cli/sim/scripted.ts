@@ -121,7 +121,10 @@ export class ScriptedClients {
         await lease.grant(request.ttlUs / 1e6, { ...ONCE, id: this.#lastLeaseId })
         return { result: 'ok' }
       case 'keep-alive': {
-        const ttl = await lease.keepAlive(this.#idOf(request.lease), { timeoutMs: CALL_TIMEOUT_MS })
+        const ttl = await lease.keepAlive(this.#idOf(request.lease), {
+          ...ONCE,
+          timeoutMs: CALL_TIMEOUT_MS,
+        })
         return { result: ttl > 0 ? 'ok' : 'not-found' }
       }
       case 'revoke':
