@@ -321,25 +321,31 @@ export const CHAINFIRE = [
   mutant(
     'waiter-ignores-own-key',
     'a waiter whose lease has ended does not win',
-    edit(
-      QUEUES,
-      'if (!found.value.succeeded) return undefined',
-      'if (!found.value.succeeded) return found.header',
-    ),
+    edit(QUEUES, "isShared && predecessor ? 'withdrawn-by-other-call' : 'deleted'", 'found.header'),
   ),
   mutant(
     'waiter-wins-after-predecessor',
     'a waiter wins only after all older keys are gone',
     edit(
       QUEUES,
-      "only: 'delete' }, signal)",
-      "only: 'delete' }, signal)\nif (!signal.aborted) return found.header",
+      "isShared ||= change?.event.type === 'put'",
+      'if (!signal.aborted) return found.header',
     ),
   ),
   mutant(
     'canceled-waiter-stays',
     'a canceled call removes its key',
-    edit(QUEUES, 'if (result instanceof Status) await this.#withdraw(queue, candidate)', ''),
+    edit(QUEUES, 'await this.#withdraw(entry)', ''),
+  ),
+  mutant(
+    'abandoned-call-withdraws',
+    'a canceled call leaves the key to a later call with the same lease',
+    edit(QUEUES, '#withdraw({ key, header }: Entry)', '#withdraw({ key, createRevision }: Entry)'),
+    edit(
+      QUEUES,
+      'removalOf(key, header.revision)',
+      'ifCreatedAt({ key, createRevision }, removalOf(key, 0).success)',
+    ),
   ),
   mutant(
     'imported-lease-expires',

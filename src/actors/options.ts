@@ -86,8 +86,6 @@ export interface GroupLimits {
   /** Numbers of level-0 files at which background writes pause and client writes are rejected. */
   readonly bulkLevelZeroFiles: number
   readonly clientLevelZeroFiles: number
-  /** Disk space of obsolete versions is reclaimed each time this many bytes have been logged. */
-  readonly reclaimBytes: number
   readonly requestTimeoutMs: number
   /** The maximum number of pending client requests of each kind in one group. */
   readonly maxWaiting: number
@@ -133,7 +131,6 @@ export const GROUP_LIMITS: GroupLimits = {
   bulkLevelZeroFiles: 7,
   // LevelDB delays writes at 8 files and blocks them at 12.
   clientLevelZeroFiles: 11,
-  reclaimBytes: 8 * 1024 * 1024,
   requestTimeoutMs: 7000,
   maxWaiting: 20_000,
   valueCacheBytes: 16 * 1024 * 1024,

@@ -103,6 +103,7 @@ export const MARKS = [
   'region.unsealed',
   'segments.removed',
   'segments.rows-moved',
+  'store.reclaiming',
   'snapshot.chunk-lost',
   'snapshot.pipelined',
   'store.load-sliced',

@@ -196,7 +196,7 @@ export interface Context<Self extends Protocol = Record<never, never>> {
   fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void
   /** Reads one page of a range in the background. A page is empty only at the end of the range. */
   scan(range: KeyRange, limit: PageLimit, onPage: (page: Page) => void): void
-  /** Asks the store to reclaim the disk space of deleted rows, in the background, and then calls back. */
+  /** Rewrites a range without its deleted rows, and then calls back. Operations with `frees` do not need it. */
   compact(range: KeyRange, onDone?: () => void): void
 
   createTimer(callback: () => void): Timer

@@ -231,7 +231,8 @@ export class ActorContext implements Context<Protocol> {
 
   compact(range: KeyRange, onDone?: () => void): void {
     const resume = onDone && (() => this.#resume(onDone))
-    this.#defer(() => this.#shard.compactions.request(this.#cell, range, resume))
+    // The deletions must reach the store first.
+    this.whenAllDurable(() => this.#shard.compactions.request(this.#cell, range, resume))
   }
 
   // Timers and tasks take effect at once: if the input throws, `close` cancels them anyway.

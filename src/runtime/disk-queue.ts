@@ -127,6 +127,8 @@ export class DiskQueue {
   #batch = 0
   /** Lazy writes up to this sequence number are due. */
   #flushTo = 0
+  /** By the lazy writes after `#flushTo`. */
+  #freedBytes = 0
 
   constructor(options: DiskQueueOptions) {
     this.#options = options
@@ -181,6 +183,9 @@ export class DiskQueue {
     const lane = lazy ? this.#lazy : this.#synced
     lane.add(this.overlay.add(sequence, ops), this.#options.nowMs())
     if (!lazy) this.#lastSynced = sequence
+    else for (const op of ops) this.#freedBytes += op.frees ?? 0
+    // Deletions are small, so on a quiet shard they would wait forever and free nothing.
+    if (this.#freedBytes >= this.#options.lazyBytes) this.flush()
     return sequence
   }
 
@@ -192,6 +197,7 @@ export class DiskQueue {
   /** Makes the queued lazy writes due. */
   flush(): void {
     this.#flushTo = this.#sequence
+    this.#freedBytes = 0
   }
 
   /** Submits the next batch of each lane, if one is due and none is in flight. */

@@ -8,6 +8,7 @@
  *     g | group, 0 | i               marker of a snapshot installation in progress
  *     n | name                       rows of the node itself
  *     z | shard (2) | slot (2)       the batch ring of a shard
+ *     z | shard (2) | g              the ranges with deleted rows whose space is not free yet
  *     z | shard (2) | s              the range of records in the shard's segments
  *     z | shard (2) | x | segment (8) | n (4)   rows of a segment that are obsolete
  *
@@ -99,6 +100,10 @@ export function groupSection(key: Bytes): string | undefined {
   return String.fromCharCode(key[key.indexOf(0) + 1] as number)
 }
 
+/** Rows with the same prefix are alike: a section of a group, or a FlareDB namespace. See `keyToString`. */
+export const tablePrefixLength = (name: string): number =>
+  name.charCodeAt(0) === GROUP_PREFIX ? name.indexOf('\0') + 2 : 5
+
 /** Whether this is the key of a hard state or of log entries. */
 export function isLogKey(key: Bytes): boolean {
   const section = groupSection(key)
@@ -110,6 +115,10 @@ export const isLogPut = (op: StoreOp): op is PutOp => op.type === 'put' && isLog
 
 export function batchRingKey(shard: number, slot: number): Bytes {
   return Uint8Array.of(SHARD_PREFIX, shard >>> 8, shard, slot >>> 8, slot)
+}
+
+export function garbageKey(shard: number): Bytes {
+  return Uint8Array.of(SHARD_PREFIX, shard >>> 8, shard, 'g'.charCodeAt(0))
 }
 
 export function segmentRangeKey(shard: number): Bytes {

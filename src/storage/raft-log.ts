@@ -87,15 +87,20 @@ interface LogUpdate {
 /** Reads a value, including writes that are not durable yet. */
 type ReadValue = (key: Bytes) => Bytes | undefined
 
+interface LogRow {
+  /** The index of its first entry. */
+  readonly first: number
+  readonly bytes: number
+}
+
 export class LogRows {
   readonly #keys: GroupKeys
-  /** The index of each row's first entry, ascending. */
-  #firstIndexes: number[]
+  /** In ascending order. */
+  #rows: LogRow[]
 
-  /** `firstIndexes` describes the existing rows. */
-  constructor(keys: GroupKeys, firstIndexes: readonly number[] = []) {
+  constructor(keys: GroupKeys, existing: readonly LogRow[] = []) {
     this.#keys = keys
-    this.#firstIndexes = [...firstIndexes]
+    this.#rows = [...existing]
   }
 
   /** Returns the operations for a `persist` effect. They must be written atomically. */
@@ -114,27 +119,27 @@ export class LogRows {
   /** Records the new log base, and deletes the first `maxRows` of the obsolete rows. */
   compact(base: SnapshotMeta, maxRows = Number.POSITIVE_INFINITY): StoreOp[] {
     const obsolete = Math.min(maxRows, this.obsoleteRows(base))
-    const ops = this.#firstIndexes.splice(0, obsolete).map((first) => this.#delete(first))
+    const ops = this.#rows.splice(0, obsolete).map((row) => this.#delete(row))
     ops.push(baseOp(this.#keys, base))
     return ops
   }
 
   /** The key range of the rows that contain entries `from` to `to`, inclusive. */
   range(from: number, to: number): KeyRange {
-    const first = this.#firstIndexes[this.#rowAt(from)] ?? from
+    const first = this.#rows[this.#rowAt(from)]?.first ?? from
     return { from: this.#keys.entry(first), to: this.#keys.entry(to + 1) }
   }
 
   /** Forgets all rows, after a snapshot has replaced the log. */
   clear(): void {
-    this.#firstIndexes = []
+    this.#rows = []
   }
 
   #truncate(from: number, read: ReadValue): StoreOp[] {
     const row = this.#rowAt(from)
-    const first = this.#firstIndexes[row]
+    const first = this.#rows[row]?.first
     if (first === undefined) return []
-    const ops = this.#firstIndexes.splice(row).map((index) => this.#delete(index))
+    const ops = this.#rows.splice(row).map((each) => this.#delete(each))
     if (first < from) this.#append(this.#readPrefix(first, from, read), ops)
     return ops
   }
@@ -163,18 +168,18 @@ export class LogRows {
     const key = this.#keys.entry(index)
     const record = allocateRecord(bytes)
     encodeEntriesInto(record, RECORD_HEADER_BYTES, entries, from, to)
-    this.#firstIndexes.push(index)
+    this.#rows.push({ first: index, bytes })
     return { type: 'put', key, value: sealInPlace(key, record) }
   }
 
-  #delete(first: number): StoreOp {
-    return { type: 'delete', key: this.#keys.entry(first) }
+  #delete({ first, bytes }: LogRow): StoreOp {
+    return { type: 'delete', key: this.#keys.entry(first), frees: bytes }
   }
 
   /** The position of the last row that starts at or before `index`, or -1. */
   #rowAt(index: number): number {
-    const firsts = this.#firstIndexes
-    return binarySearch(firsts.length, (i) => (firsts[i] as number) > index) - 1
+    const rows = this.#rows
+    return binarySearch(rows.length, (i) => (rows[i] as LogRow).first > index) - 1
   }
 }
 
@@ -191,7 +196,7 @@ export class RaftLogReader {
   readonly #keys: GroupKeys
   readonly #base: SnapshotMeta
   readonly #entries: Entry[] = []
-  readonly #firstIndexes: number[] = []
+  readonly #rows: LogRow[] = []
 
   constructor(keys: GroupKeys, base: SnapshotMeta) {
     this.#keys = keys
@@ -201,7 +206,7 @@ export class RaftLogReader {
   /** Skips entries at or before the base, which the first rows may still contain. */
   add(rows: readonly Row[]): void {
     for (const row of rows) {
-      this.#firstIndexes.push(this.#keys.entryIndex(row[0]))
+      this.#rows.push({ first: this.#keys.entryIndex(row[0]), bytes: row[1].length })
       for (const entry of readEntries(this.#keys, row)) this.#addEntry(entry)
     }
   }
@@ -212,7 +217,7 @@ export class RaftLogReader {
     if (last < applied) {
       throw new CorruptRecord(`the log ends at ${last}, but ${applied} was already applied`)
     }
-    return { entries: this.#entries, rows: new LogRows(this.#keys, this.#firstIndexes) }
+    return { entries: this.#entries, rows: new LogRows(this.#keys, this.#rows) }
   }
 
   #addEntry(entry: Entry): void {

@@ -11,9 +11,18 @@
 import { type Bytes, concatBytes } from '../base/bytes.ts'
 
 export type PutOp = { readonly type: 'put'; readonly key: Bytes; readonly value: Bytes }
-export type StoreOp = PutOp | { readonly type: 'delete'; readonly key: Bytes }
+export type StoreOp = (PutOp | { readonly type: 'delete'; readonly key: Bytes }) & {
+  /** About how many bytes of data this removes. The store then frees their disk space by itself. */
+  readonly frees?: number
+}
 
 export type Row = readonly [key: Bytes, value: Bytes]
+
+export const deletionOf = ([key, value]: Row): StoreOp => ({
+  type: 'delete',
+  key,
+  frees: key.length + value.length,
+})
 
 /** The keys in [from, to), in byte order, or in descending order if `reverse` is set. */
 export interface KeyRange {
@@ -55,6 +64,11 @@ export interface Store {
   compact(range: KeyRange, done: Callback<void>): void
   /** For admission control and metrics. */
   stats(): StoreStats
+}
+
+export interface SizedStore extends Store {
+  /** The approximate bytes on disk of a range, with its deleted rows. */
+  sizeOf(range: KeyRange, done: Callback<number>): void
 }
 
 export interface StoreStats {

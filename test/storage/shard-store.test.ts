@@ -28,7 +28,12 @@ import { encodeRecord, parseSegment } from '../../src/storage/segments/format.ts
 import { RING_SLOTS, readRing, ShardStore } from '../../src/storage/segments/shard-store.ts'
 import type { Callback, KeyRange, Page, PutOp, Store, StoreOp } from '../../src/storage/store.ts'
 
-const LIMITS = { segment: { rows: 6, bytes: 300 }, segments: 2, move: { rows: 2, bytes: 100 } }
+const LIMITS = {
+  segment: { rows: 6, bytes: 300 },
+  segments: 2,
+  move: { rows: 2, bytes: 100 },
+  reclaimBytes: 1000,
+}
 const UNLIMITED = { rows: 1e6, bytes: 1e9 }
 const GROUP_ROWS: KeyRange = { from: keyBytes('g'), to: keyBytes('h') }
 const entry = (n: number): string => `gx\0l${String(n).padStart(3, '0')}`

@@ -10,11 +10,13 @@ export interface Attempt {
   readonly key: string
   returnUs?: number
   /** `token` is what a client would fence with: Lock's header revision, or Campaign's `rev`. */
-  result?: { readonly token: number } | 'key-gone' | 'canceled' | 'failed'
+  result?: { readonly token: number; readonly created: number } | 'key-gone' | 'canceled' | 'failed'
   /** Whether one of its writes had no definite result. */
   hasFailedWrite: boolean
   /** The latest revision that the cluster had shown to the call. */
   seenRevision: number
+  /** The revisions that were written by an abandoned call with the same lease. */
+  readonly abandonedWrites: number[]
 }
 
 /** What one Observe call reported. */
@@ -30,6 +32,7 @@ function oldestKey(timeline: Timeline, name: string, revision: number): KeyValue
 
 /** The revisions at which a key was created, became the oldest, and was deleted. */
 interface Life {
+  readonly key: string
   created: number
   first: number
   deleted: number
@@ -37,26 +40,37 @@ interface Life {
 
 const NEVER = Number.POSITIVE_INFINITY
 
-function livesOf(timeline: Timeline, name: string): Map<string, Life> {
-  const lives = new Map<string, Life>()
+/** In the order of creation. */
+function livesOf(timeline: Timeline, name: string): Life[] {
+  const lives: Life[] = []
+  const alive = new Map<string, Life>()
   for (let revision = 2; revision <= timeline.last; revision++) {
     for (const { type, kv } of timeline.eventsAt(revision)) {
       const key = keyText(kv.key)
       if (!key.startsWith(`${name}/`)) continue
-      const life = lives.get(key) ?? { created: revision, first: NEVER, deleted: NEVER }
-      if (type === 'delete') life.deleted = revision
-      lives.set(key, life)
+      const life = alive.get(key) ?? { key, created: revision, first: NEVER, deleted: NEVER }
+      if (!alive.has(key)) lives.push(life)
+      alive.set(key, life)
+      if (type !== 'delete') continue
+      life.deleted = revision
+      alive.delete(key)
     }
-    const oldest = [...lives.values()].find(({ deleted }) => deleted === NEVER)
+    const [oldest] = alive.values()
     if (oldest) oldest.first = Math.min(oldest.first, revision)
   }
   return lives
 }
 
+/** The life with which the call has won, or else its first. */
+const lifeOf = (lives: readonly Life[], { key, result }: Attempt): Life | undefined =>
+  lives.find(
+    (life) => life.key === key && (typeof result !== 'object' || life.created === result.created),
+  )
+
 export function checkLocks(attempts: readonly Attempt[], timeline: Timeline): Violation[] {
   return [...Map.groupBy(attempts, ({ name }) => name)].flatMap(([name, ofName]) => {
     const lives = livesOf(timeline, name)
-    const violations = ofName.flatMap((each) => checkAttempt(each, lives.get(each.key)))
+    const violations = ofName.flatMap((each) => checkAttempt(each, lifeOf(lives, each)))
     return violations.length > 0 ? violations : checkFencing(ofName, lives)
   })
 }
@@ -76,15 +90,19 @@ function checkAttempt(attempt: Attempt, life: Life | undefined): Violation[] {
   // The order of the keys is the order of arrival, so this is FIFO order too.
   if (typeof result === 'object' && !hasHappened(life?.first))
     return report('exclusive', 'won, but had never been the oldest key')
+  if (typeof result === 'object' && attempt.abandonedWrites.includes(life?.deleted ?? NEVER))
+    return report('kept', 'won, but was deleted by an abandoned call')
   return []
 }
 
 /** A resource that rejects tokens below the highest one so far must reject every former holder. */
-function checkFencing(attempts: readonly Attempt[], lives: ReadonlyMap<string, Life>): Violation[] {
+function checkFencing(attempts: readonly Attempt[], lives: readonly Life[]): Violation[] {
   const winners = attempts
-    .flatMap(({ key, result, returnUs = 0 }) =>
-      typeof result === 'object' ? { key, returnUs, ...result, ...(lives.get(key) as Life) } : [],
-    )
+    .flatMap((attempt) => {
+      const { result, returnUs = 0 } = attempt
+      if (typeof result !== 'object') return []
+      return { returnUs, ...result, ...(lifeOf(lives, attempt) as Life) }
+    })
     .sort((a, b) => a.first - b.first)
   return winners.flatMap(({ key, token, returnUs, deleted }, i) => {
     if (token > (winners[i - 1]?.token ?? 0) && token < deleted) return []

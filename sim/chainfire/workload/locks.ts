@@ -1,7 +1,7 @@
 /**
  * Clients compete for one lock and in one election, through the code of the Lock and Election services.
- * They cancel calls, revoke their leases while they wait, and let them expire. The key-value calls that
- * result enter the suite's history.
+ * They cancel calls, repeat them, revoke their leases while they wait, and let them expire. The key-value
+ * calls that result enter the suite's history.
  */
 
 import { QUEUE_ERRORS, Queues, type Winner } from '../../../src/api/chainfire/locks/queues.ts'
@@ -23,6 +23,8 @@ const CLIENTS = 8
 const ATTEMPTS = 160
 const FIRST_LEASE = 900_000_000n
 const RECONNECT_US = 150_000
+const SLOW_WRITE_US = 100_000
+const NEVER = new AbortController().signal
 
 /** A client's work on one connection. It never continues once the connection is lost. */
 interface Session {
@@ -123,13 +125,26 @@ export class LockWorkload {
       if (disturbance === 1) void this.#write(session, revoke(lease))
     })
     const key = `${name}/${lease.toString(16)}`
-    const attempt: Attempt = { name, key, seenRevision: 0, hasFailedWrite: false }
+    const attempt: Attempt = {
+      name,
+      key,
+      seenRevision: 0,
+      hasFailedWrite: false,
+      abandonedWrites: [],
+    }
     this.#attempts.push(attempt)
-    const queues = this.#queues(session, attempt)
-    const winner =
+    const enter = (queues: Queues, signal: AbortSignal) =>
       name === LOCK
-        ? await queues.lock(bytesOf(name), lease, controller.signal)
-        : await queues.campaign(bytesOf(name), lease, bytesOf(key), controller.signal)
+        ? queues.lock(bytesOf(name), lease, signal)
+        : queues.campaign(bytesOf(name), lease, bytesOf(key), signal)
+    if (disturbance === 2) {
+      // The same call, abandoned on a slow node.
+      const abandoned = new AbortController()
+      void enter(this.#slowQueues(session, random, attempt), abandoned.signal)
+      await this.#sleep(random.below(SLOW_WRITE_US), session)
+      void this.#sleep(random.below(SLOW_WRITE_US), session).then(() => abandoned.abort())
+    }
+    const winner = await enter(this.#queues(session, attempt), controller.signal)
     attempt.returnUs = this.#nowUs
     attempt.result = resultOf(name, winner)
     if (!(winner instanceof Status)) await this.#hold(session, random, name, lease, winner)
@@ -149,14 +164,14 @@ export class LockWorkload {
     }
     const release = random.below(30)
     // With 0, the lease expires.
-    if (release > 10) await (name === LOCK ? queues.unlock(winner.key) : queues.resign(winner))
+    if (release > 10)
+      await (name === LOCK ? queues.unlock(winner.key, NEVER) : queues.resign(winner, NEVER))
     else if (release > 0) await this.#write(session, revoke(lease))
   }
 
   async #observe(session: Session, random: RandomStream): Promise<void> {
     const observation: Observation = { name: ELECTION, leaders: [] }
     this.#observations.push(observation)
-    const never = new AbortController().signal
     await this.#queues(session).observe(
       bytesOf(ELECTION),
       ({ header, kv }) => {
@@ -164,7 +179,7 @@ export class LockWorkload {
         // A slow reader falls behind compactions.
         return this.#sleep(random.longTailed(0, 2_000_000), session)
       },
-      never,
+      NEVER,
     )
   }
 
@@ -181,6 +196,20 @@ export class LockWorkload {
         const outcome = await this.#write(session, { op: 'txn', request })
         if (attempt && !outcome.ok) attempt.hasFailedWrite = true
         return note(outcome)
+      },
+      sleep: (ms) => this.#sleep(ms * 1000, session),
+    })
+  }
+
+  #slowQueues(session: Session, random: RandomStream, { abandonedWrites }: Attempt): Queues {
+    return new Queues({
+      chainfire: session.connection.chainfire,
+      write: async (request) => {
+        await this.#sleep(random.below(SLOW_WRITE_US), session)
+        const outcome = await this.#write(session, { op: 'txn', request })
+        if (outcome.ok && outcome.value.op === 'txn' && outcome.value.response.succeeded)
+          abandonedWrites.push(outcome.header.revision)
+        return outcome
       },
       sleep: (ms) => this.#sleep(ms * 1000, session),
     })
@@ -223,8 +252,10 @@ export class LockWorkload {
 const revoke = (id: bigint): Command => ({ op: 'lease-revoke', id, term: 0, grantIndex: 0 })
 
 function resultOf(name: string, winner: Winner | Status): NonNullable<Attempt['result']> {
-  if (!(winner instanceof Status))
-    return { token: name === LOCK ? winner.header.revision : winner.createRevision }
+  if (!(winner instanceof Status)) {
+    const created = winner.createRevision
+    return { created, token: name === LOCK ? winner.header.revision : created }
+  }
   if (winner === QUEUE_ERRORS.canceled) return 'canceled'
   const isGone = winner === QUEUE_ERRORS.sessionExpired || winner === QUEUE_ERRORS.notLeader
   return isGone ? 'key-gone' : 'failed'

@@ -22,6 +22,7 @@ import type {
   KeyRange,
   Page,
   PageLimit,
+  SizedStore,
   Store,
   StoreOp,
   StoreStats,
@@ -149,6 +150,7 @@ export class SimDisk {
       files: this.#openFiles(session, setup.shard, () => lastOps),
       log: NOOP_LOG,
     })
+    store.startReclaiming()
     const close = (): void => {
       session.open = false
     }
@@ -326,7 +328,7 @@ export class SimDisk {
   }
 }
 
-class OpenStore implements Store {
+class OpenStore implements SizedStore {
   readonly #disk: SimDisk
   readonly #session: Session
 
@@ -361,6 +363,12 @@ class OpenStore implements Store {
 
   compact(_range: KeyRange, done: Callback<void>): void {
     this.#disk.completeLater(this.#session, 'disk.compact', 50_000, () => done(undefined))
+  }
+
+  sizeOf(range: KeyRange, done: Callback<number>): void {
+    this.#disk.completeLater(this.#session, 'disk.size', 400, () =>
+      done(undefined, this.#disk.rows.sizeOf(range)),
+    )
   }
 
   stats(): StoreStats {

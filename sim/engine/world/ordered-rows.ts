@@ -34,6 +34,11 @@ export class OrderedRows {
     this.#rows.delete(keyToString(key))
   }
 
+  sizeOf(range: KeyRange): number {
+    const { rows } = this.page(range, { rows: Infinity, bytes: Infinity })
+    return rows.reduce((sum, [key, value]) => sum + key.length + value.length, 0)
+  }
+
   /** Returns one page of a range. It has at least one row, however large, unless the range is empty. */
   page(range: KeyRange, limit: PageLimit): Page {
     assert(limit.rows > 0 && limit.bytes > 0, 'a page holds at least one row')

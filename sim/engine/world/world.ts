@@ -54,6 +54,7 @@ const SMALL_SEGMENTS: SegmentLimits = {
   segment: { rows: 24, bytes: 4096 },
   segments: 3,
   move: { rows: 4, bytes: 1024 },
+  reclaimBytes: 16_384,
 }
 
 /** Small limits, so that short runs reach states that take real clusters days. */

@@ -468,12 +468,13 @@ export class RevisionRows {
       this.#dead[row] = 0
       // `compactable` returns the first such rows, in order.
       this.#firstDirty = row + 1
-      this.#totalBytes -= this.bytesOf(row)
-      if (live.length === 0) return { type: 'delete', key }
+      const bytes = this.bytesOf(row)
+      this.#totalBytes -= bytes
+      if (live.length === 0) return { type: 'delete', key, frees: bytes }
       const op = revisionsOp(this.#keys, first, live.map(toWrite))
       this.#bytes[row] = op.value.length
       this.#totalBytes += op.value.length
-      return op
+      return { ...op, frees: bytes - op.value.length }
     })
   }
 

@@ -3,6 +3,7 @@
 import type { Context } from '../../runtime/index.ts'
 import {
   DEFAULT_PAGE_LIMIT,
+  deletionOf,
   type KeyRange,
   type Row,
   rangeAfter,
@@ -96,16 +97,11 @@ export function rewriteRanges(
   scan(0)
 }
 
-/** Deletes all rows of the ranges, in order. Calls `onDone` with their bytes once that is durable. */
+/** Deletes all rows of the ranges, in order. Calls `onDone` once that is durable. */
 export function deleteRanges(
   disk: RewriteDisk,
   ranges: readonly KeyRange[],
-  onDone: (bytes: number) => void,
+  onDone: () => void,
 ): void {
-  let bytes = 0
-  const deleteOp = ([key, value]: Row): StoreOp => {
-    bytes += key.length + value.length
-    return { type: 'delete', key }
-  }
-  rewriteRanges(disk, ranges, deleteOp, () => onDone(bytes))
+  rewriteRanges(disk, ranges, deletionOf, onDone)
 }

@@ -21,9 +21,6 @@ import type { SnapshotLoader, Snapshots } from './state-machine.ts'
 
 type Sender = Caller<number, 'unwanted'>
 
-/** After deleting this much, the store is asked to free the space. */
-const RECLAIM_BYTES = 16 * 1024 * 1024
-
 interface Deps<Header> {
   readonly context: Context
   readonly raft: RaftMachine
@@ -179,9 +176,8 @@ export class SnapshotReceiver<Header> {
     this.#clearing = true
     const { context, snapshots } = this.#deps
     const { ranges } = snapshots.staging()
-    deleteRanges(context, ranges, (bytes) => {
+    deleteRanges(context, ranges, () => {
       this.#clearing = false
-      if (bytes >= RECLAIM_BYTES) for (const range of ranges) context.compact(range)
       if (this.#transfer === undefined) return
       this.#transfer.offerCaller?.reply(0)
       this.#transfer.offerCaller = undefined

@@ -251,8 +251,11 @@ export class LocalContext implements Context<Protocol> {
       const key = this.#key(op.key)
       bytes += key.length + (op.type === 'put' ? checkBytes(op.value).length : 0)
       if (bytes > MAX_BYTES) throw new TypeError(`a write is larger than ${MAX_BYTES} bytes`)
-      if (op.type === 'delete') return { type: 'delete', key }
-      return { type: 'put', key, value: new Uint8Array(op.value) }
+      const { frees = 0 } = op
+      if (!Number.isFinite(frees) || frees < 0)
+        throw new TypeError('frees must be a number of bytes')
+      if (op.type === 'delete') return { type: 'delete', key, frees }
+      return { type: 'put', key, value: new Uint8Array(op.value), frees }
     })
   }
 }

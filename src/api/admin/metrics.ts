@@ -147,7 +147,7 @@ function alarmGauges({ chainfire, memberId }: NodeStats): Sample[] {
 
 function storeGauges({ chainfire }: NodeStats): Sample[] {
   return [
-    ['etcd_mvcc_db_total_size_in_bytes', chainfire.usedBytes + chainfire.unreclaimedBytes],
+    ['etcd_mvcc_db_total_size_in_bytes', chainfire.usedBytes],
     ['etcd_mvcc_db_total_size_in_use_in_bytes', chainfire.usedBytes],
     ['etcd_server_quota_backend_bytes', chainfire.quotaBytes],
     ['etcd_debugging_mvcc_keys_total', chainfire.keys],
@@ -232,7 +232,7 @@ export const HELP: Readonly<Record<string, string>> = {
   etcd_server_health_failures: 'Health checks that failed.',
   etcd_server_client_requests_total: 'Requests to the etcd API, by type and client API version.',
   etcd_mvcc_db_total_size_in_bytes:
-    "The size of Chainfire's data before compression, including deleted versions whose space is not reclaimed yet.",
+    "The size of Chainfire's data before compression. It equals the size in use.",
   etcd_mvcc_db_total_size_in_use_in_bytes:
     "The size of Chainfire's data before compression. The quota applies to it.",
   etcd_debugging_server_alarms: '1 while an alarm is active, by type and member ID.',

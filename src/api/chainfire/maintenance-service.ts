@@ -54,7 +54,7 @@ export function maintenanceService(deps: EtcdServiceDeps): readonly Method[] {
       return {
         header: headerOf(membership, status),
         version: ETCD_VERSION,
-        dbSize: BigInt(status.usedBytes + status.unreclaimedBytes),
+        dbSize: BigInt(status.usedBytes),
         leader: memberIdOf(membership.roster(), status.leader),
         raftIndex: BigInt(status.commitIndex),
         raftTerm: BigInt(status.term),

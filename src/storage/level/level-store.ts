@@ -7,9 +7,18 @@
 
 import { readdirSync, type Stats, statfsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
+import { locks } from 'node:worker_threads'
 import { ClassicLevel } from 'classic-level'
 import type { Bytes } from '../../base/bytes.ts'
-import type { Callback, KeyRange, Page, PageLimit, Store, StoreOp, StoreStats } from '../store.ts'
+import type {
+  Callback,
+  KeyRange,
+  Page,
+  PageLimit,
+  SizedStore,
+  StoreOp,
+  StoreStats,
+} from '../store.ts'
 
 /** Tuned on the put benchmark. */
 const TUNING = {
@@ -62,7 +71,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<LevelS
   return new LevelStore(database, options)
 }
 
-export class LevelStore implements Store {
+export class LevelStore implements SizedStore {
   readonly #database: Database
   readonly #directory: string
   readonly #sync: boolean
@@ -93,8 +102,15 @@ export class LevelStore implements Store {
     this.#readPage(range, limit).then((readPage) => done(undefined, readPage), done)
   }
 
-  compact(range: KeyRange, done: Callback<void>): void {
-    this.#database.compactRange(range.from, range.to).then(() => done(undefined), done)
+  /** The threads take turns, or their compactions could occupy the whole pool that also syncs writes. */
+  compact({ from, to }: KeyRange, done: Callback<void>): void {
+    locks
+      .request(`compact ${this.#directory}`, () => this.#database.compactRange(from, to))
+      .then(() => done(undefined), done)
+  }
+
+  sizeOf({ from, to }: KeyRange, done: Callback<number>): void {
+    this.#database.approximateSize(from, to).then((bytes) => done(undefined, bytes), done)
   }
 
   stats(): StoreStats {

@@ -56,6 +56,7 @@ export async function openShardStore(
   return closeOnError(level, options, async () => {
     const files = new DiskSegmentFiles(options, shard)
     const store = recoverShard(level, files, shard, log)
+    store.startReclaiming()
     const close = async (): Promise<void> => {
       await new Promise<void>((resolve) => store.close(resolve))
       files.close()
@@ -65,8 +66,12 @@ export async function openShardStore(
   })
 }
 
-const recoverShard = (store: Store, files: DiskSegmentFiles, shard: number, log: Log): ShardStore =>
-  new ShardStore({ store, files, shard, log, limits: SEGMENT_LIMITS })
+const recoverShard = (
+  store: LevelStore,
+  files: DiskSegmentFiles,
+  shard: number,
+  log: Log,
+): ShardStore => new ShardStore({ store, files, shard, log, limits: SEGMENT_LIMITS })
 
 async function closeOnError<T>(
   level: LevelStore,

@@ -15,6 +15,7 @@ import type { Mark } from '../../base/marks.ts'
 import type { Log } from '../../base/ports.ts'
 import { batchRingKey, isLogKey, isLogPut } from '../keyspace.ts'
 import { fetchMerged, scanMerged } from '../merge.ts'
+import { Reclaimer } from '../reclaimer.ts'
 import { DamagedStore, openRecord, sealRecord } from '../record.ts'
 import {
   type Callback,
@@ -23,6 +24,7 @@ import {
   type Page,
   type PageLimit,
   type PutOp,
+  type SizedStore,
   type Store,
   type StoreOp,
   type StoreStats,
@@ -36,6 +38,8 @@ export interface SegmentLimits {
   readonly segments: number
   /** The live rows that one batch moves to LevelDB. */
   readonly move: PageLimit
+  /** The space of deleted rows is reclaimed once they have this many bytes. */
+  readonly reclaimBytes: number
 }
 
 const MIB = 1024 * 1024
@@ -47,11 +51,12 @@ export const SEGMENT_LIMITS: SegmentLimits = {
   segment: { rows: 8192, bytes: 8 * MIB },
   segments: 6,
   move: { rows: 512, bytes: MIB },
+  reclaimBytes: 8 * MIB,
 }
 
 interface ShardStoreOptions {
   /** The node's LevelDB. */
-  readonly store: Store
+  readonly store: SizedStore
   readonly files: SegmentFiles
   readonly shard: number
   readonly limits: SegmentLimits
@@ -67,11 +72,13 @@ export class ShardStore implements Store {
   readonly #options: ShardStoreOptions
   readonly #store: Store
   readonly #log: SegmentLog
+  readonly #reclaimer: Reclaimer
   /** The first step is running. There is one for each batch in flight, and one of retirement. */
   readonly #steps = new Fifo<{ readonly step: Step; readonly done: Callback<void> }>()
   /** The number of the last durable LevelDB batch. */
   #batch: number
   #retiring = false
+  #reclaims = false
   /** Fails all later commits, which is how an error in the background stops the node. */
   #failure: Error | undefined
 
@@ -84,6 +91,7 @@ export class ShardStore implements Store {
     this.#store = store
     this.#batch = ring.last
     this.#log = new SegmentLog(files, shard)
+    this.#reclaimer = new Reclaimer(store, shard, options.limits.reclaimBytes)
     for (const id of this.#log.recover(store, ring.last, log)) {
       this.#enqueue((done) => files.remove(id, done))
     }
@@ -125,6 +133,12 @@ export class ShardStore implements Store {
     return this.#store.stats()
   }
 
+  /** From now on, frees the space of deleted rows in the background. Call it before the first commit. */
+  startReclaiming(): void {
+    this.#reclaims = true
+    this.#reclaimIfDue()
+  }
+
   /** Moves all rows to LevelDB and removes all segments. Commit nothing meanwhile. */
   retireAll(done: Callback<void>): void {
     this.#retiring = true
@@ -140,6 +154,7 @@ export class ShardStore implements Store {
 
   /** Stops retiring segments, and calls back once no write is in flight. Commit nothing afterwards. */
   close(done: () => void): void {
+    this.#reclaims = false
     // Otherwise the loss of the records since the last batch would look like a torn write.
     if (this.#log.segments.length > 0) this.#recordRange()
     this.#enqueue((next) => {
@@ -180,13 +195,26 @@ export class ShardStore implements Store {
   #write(ops: readonly StoreOp[], replaced: readonly LiveRow[], done: Callback<void>): void {
     const rows = replaced.filter((row) => row.segment.live.has(row))
     const ring = ringRecord(this.#options.shard, this.#batch + 1)
-    const batch = [...ops, ...this.#log.obsoleteOps(rows), this.#log.rangeOp(), ring]
+    for (const op of ops) if (op.frees && !this.#find(op.key)) this.#reclaimer.count(op)
+    const own = [...this.#log.obsoleteOps(rows), this.#log.rangeOp(), ...this.#reclaimer.saveOps()]
+    const batch = [...ops, ...own, ring]
     this.#store.commit(batch, (error) => {
       if (error === undefined) {
         this.#batch++
         this.#log.forget(rows)
+        this.#reclaimIfDue()
       }
       done(error)
+    })
+  }
+
+  #reclaimIfDue(): void {
+    if (!this.#reclaims || !this.#reclaimer.isDue) return
+    this.#options.mark?.('store.reclaiming')
+    this.#reclaimer.reclaim((error) => {
+      this.#failure ??= error
+      // The batch records the result, and may start the next pass.
+      this.#recordRange()
     })
   }
 

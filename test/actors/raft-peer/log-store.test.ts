@@ -26,7 +26,8 @@ function startCompaction(installing?: SnapshotMeta, sliceRows = 100) {
     whenAllDurable: (callback) => callbacks.push(callback),
   }
   const raft = { core: { installing } } as unknown as RaftMachine
-  const log = new LogStore(disk as Disk, raft, keys, new LogRows(keys, [1, 5, 9]), sliceRows)
+  const rows = [1, 5, 9].map((first) => ({ first, bytes: 100 }))
+  const log = new LogStore(disk as Disk, raft, keys, new LogRows(keys, rows), sliceRows)
   log.compact({ type: 'compact-log', from: 1, to: 8, base })
   assert.equal(written.length, 0, 'nothing is deleted yet')
   const deleted = () => written.filter(({ type }) => type === 'delete').map(({ key }) => key)

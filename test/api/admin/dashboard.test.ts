@@ -266,7 +266,6 @@ function reportAt(revision: number, alarms: GroupStatus['alarms'] = []): Cluster
     voters: ['n1'],
     learners: [],
     usedBytes: 0,
-    unreclaimedBytes: 0,
     quotaBytes: 0,
     alarms,
     isFenced: false,

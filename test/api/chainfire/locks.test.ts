@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { after, before, describe, it, type TestContext } from 'node:test'
 import { type QueueDeps, Queues } from '../../../src/api/chainfire/locks/queues.ts'
+import { revisionsOf } from '../../../src/api/chainfire/locks/requests.ts'
 import { ETCD_LIMITS } from '../../../src/api/limits.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
 import { ElectionDefinition } from '../../../src/rpc/proto/v3electionpb/v3election.ts'
@@ -97,7 +98,7 @@ describe('a waiter', { timeout: 60_000 }, () => {
       if (++reads <= 2) return NO_LEADER
       const outcome = await chainfire.readTxn(request)
       if (reads > 3) return outcome
-      await queues.unlock(bytes('m/1'))
+      await queues.unlock(bytes('m/1'), never)
       await queues.lock(bytes('other'), 1n, never)
       assert.ok((await chainfire.write({ op: 'compact', revision: 5 })).ok)
       return outcome
@@ -107,18 +108,87 @@ describe('a waiter', { timeout: 60_000 }, () => {
     assert.equal(await holder(), 2n)
   })
 
-  for (const hasWon of [false, true]) {
-    it(`that fails to withdraw ${hasWon ? 'keeps a key that has won since' : 'tries again'}`, async (t) => {
-      const { deps, queues, holder } = await heldLock(t)
-      let writes = 0
-      const write: QueueDeps['write'] = async (request) => {
-        if (++writes !== 2) return deps.write(request)
-        if (hasWon) await queues.unlock(bytes('m/1'))
-        return NO_LEADER
+  it('that fails to withdraw tries again', async (t) => {
+    const { deps, queues, holder } = await heldLock(t)
+    const controller = new AbortController()
+    let writes = 0
+    const write: QueueDeps['write'] = async (request) => {
+      controller.abort()
+      return ++writes === 2 ? NO_LEADER : deps.write(request)
+    }
+    await new Queues({ ...deps, write }).lock(NAME, 2n, controller.signal)
+    await queues.unlock(bytes('m/1'), never)
+    assert.equal(await holder(), undefined)
+  })
+
+  /** Queues on a node that freezes before its write number `count`, and whose client then gives up. */
+  function freezing(deps: QueueDeps, count: number) {
+    const [frozen, thawed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    const controller = new AbortController()
+    let writes = 0
+    const write: QueueDeps['write'] = async (request) => {
+      if (++writes === count) {
+        frozen.resolve()
+        await thawed.promise
       }
-      await new Queues({ ...deps, write }).lock(NAME, 2n, AbortSignal.abort())
-      await queues.unlock(bytes('m/1'))
-      assert.equal(await holder(), hasWon ? 2n : undefined)
+      return deps.write(request).finally(() => controller.abort())
+    }
+    const queues = new Queues({ ...deps, write })
+    return { queues, signal: controller.signal, frozen: frozen.promise, thaw: thawed.resolve }
+  }
+
+  for (const [index, step] of ['enters', 'withdraws'].entries()) {
+    for (const late of ['waits', 'has won']) {
+      it(`that ${step} when its repetition ${late} leaves it the lock`, async (t) => {
+        const { chainfire, deps, queues, holder } = await heldLock(t)
+        const node = freezing(deps, index + 1)
+        const abandoned = node.queues.lock(NAME, 2n, node.signal)
+        await node.frozen
+        const waiting = Promise.withResolvers<void>()
+        const watch: typeof chainfire.watch = (...args) => {
+          waiting.resolve()
+          return chainfire.watch(...args)
+        }
+        const other = new Queues({ ...deps, chainfire: { ...chainfire, watch } })
+        const repeated = other.lock(NAME, 2n, never)
+        await waiting.promise
+        if (late === 'has won') await Promise.all([queues.unlock(bytes('m/1'), never), repeated])
+        node.thaw()
+        await abandoned
+        // The repetition may have to enter again.
+        const isQueued = async () => {
+          const found = await chainfire.range(revisionsOf(bytes('m/2')))
+          return found.ok && found.value.kvs.length === 1
+        }
+        await until(20_000, () => 'the key is gone', isQueued)
+        await queues.unlock(bytes('m/1'), never)
+        assert.ok(!((await repeated) instanceof Status))
+        assert.equal(await holder(), 2n)
+      })
+    }
+  }
+
+  it('that is canceled while it gets a free lock releases it', async (t) => {
+    const { deps, queues, holder } = await heldLock(t)
+    await queues.unlock(bytes('m/1'), never)
+    const node = freezing(deps, 0)
+    assert.ok((await node.queues.lock(NAME, 2n, node.signal)) instanceof Status)
+    assert.equal(await holder(), undefined)
+  })
+
+  for (const when of ['read', 'write']) {
+    it(`keeps the lock through an earlier Unlock that froze before its ${when}`, async (t) => {
+      const { deps, queues, holder } = await heldLock(t)
+      const node = freezing(deps, 1)
+      const signal = when === 'read' ? AbortSignal.abort() : node.signal
+      const abandoned = node.queues.unlock(bytes('m/1'), signal)
+      if (when === 'write') {
+        await node.frozen
+        await queues.lock(NAME, 1n, never)
+      }
+      node.thaw()
+      await abandoned
+      assert.equal(await holder(), 1n)
     })
   }
 })

@@ -63,7 +63,6 @@ const revokeDefaultLease = (name: string): Step =>
 export const LOCK: readonly Step[] = [
   ...[0xa1, 0xa2, 0xa3, -5].map(grant),
   call('Lock/Lock', named('m', 0xa1)),
-  call('Lock/Lock', named('m', 0xa1)),
   call('KV/Range', queue('m')),
   canceled('Lock/Lock', named('m', 0xa2)),
   whileWaiting('Lock/Lock', named('m', 0xa2), unlock('m/a1')),
@@ -78,6 +77,17 @@ export const LOCK: readonly Step[] = [
   call('Lock/Lock', named('m', 0xa3)),
   masked(call('Lock/Lock', named('default')), /default\/\w+/),
   revokeDefaultLease('default'),
+  differs(
+    custom('a repeated Lock', async ({ raw }) => {
+      await raw.call('Lock/Lock', named('m', 0xa3), {})
+      const { kvs } = (await raw.call('KV/Range', queue('m'), {})) as { kvs: { version: string }[] }
+      // Both servers must end at the same revision.
+      if (kvs[0]?.version === '1') await raw.call('KV/Put', { key: 'm/a3', ignore_lease: true }, {})
+      return `version ${kvs[0]?.version}`
+    }),
+    /version 2/,
+    'the key is written again, so that an abandoned call cannot remove it',
+  ),
   ...[0xa3, -5].map(revoke),
 ]
 
@@ -114,8 +124,7 @@ export function electionScript(start: number): readonly Step[] {
     ...[0xb1, 0xb2, 0xb3].map(grant),
     current,
     campaign(0xb1, 'one'),
-    campaign(0xb1, 'one'),
-    campaign(0xb1, 'changed'),
+    masked(campaign(0xb1, 'changed'), /"revision": ?"\d+"/),
     campaign(0xb9, 'no lease'),
     current,
     call('Election/Proclaim', { ...leader(0xb1, 1), value: 'proclaimed' }),

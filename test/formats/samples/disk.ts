@@ -34,11 +34,12 @@ import * as starts from '../../../src/node/disk/start-history.ts'
 import { PendingJoin } from '../../../src/node/join/pending-join.ts'
 import { DiskSegmentFiles } from '../../../src/storage/level/segment-files.ts'
 import * as log from '../../../src/storage/raft-log.ts'
+import { Reclaimer } from '../../../src/storage/reclaimer.ts'
 import { sealRecord } from '../../../src/storage/record.ts'
 import { batchOf, encodeRecord, rowsOf } from '../../../src/storage/segments/format.ts'
 import { SegmentLog } from '../../../src/storage/segments/segment-log.ts'
 import { ringRecord } from '../../../src/storage/segments/shard-store.ts'
-import type { StoreOp } from '../../../src/storage/store.ts'
+import type { SizedStore, StoreOp } from '../../../src/storage/store.ts'
 import { valueFor } from '../describe.ts'
 import { Section } from '../section.ts'
 import { configuration, entries, group, key, keys, rowOf, value } from './values.ts'
@@ -157,6 +158,11 @@ disk.sample(
   }),
 )
 disk.output('shard row: batch ring', () => ringRecord(0x0102, 11))
+disk.output('shard row: deleted ranges', () => {
+  const reclaimer = new Reclaimer({ get: () => undefined } as unknown as SizedStore, 0x0102, 1)
+  reclaimer.count({ type: 'delete', key, frees: 7 })
+  return reclaimer.saveOps()
+})
 disk.output('segment name, and shard rows about segments', () => {
   const files = new DiskSegmentFiles({ directory: 'store', sync: true }, 0x0102)
   const segments = new SegmentLog(files, 0x0102)

@@ -100,13 +100,12 @@ export class Applier {
 
   *#applyEntry(entry: Entry): Sliced<void> {
     const { kv } = this.#replica
-    const { compactor, membership, writes } = this.#components
+    const { membership, writes } = this.#components
     if (entry.kind !== 'data') {
       kv.finishEntry(entry)
       if (entry.kind === 'noop') writes.onTermStarted(entry.term)
       return
     }
-    compactor.countApplied(entry.data.length)
     const announcement = announcementOf(entry.data)
     if (announcement === undefined) {
       yield* this.#applyCommands(entry)

@@ -5,10 +5,7 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import type { RevisionId } from '../../../core/chainfire/mvcc/key-index.ts'
-import type { Context, Timer } from '../../../runtime/index.ts'
-import type { GroupKeys } from '../../../storage/keyspace.ts'
-import type { KeyRange } from '../../../storage/store.ts'
+import type { Timer } from '../../../runtime/index.ts'
 import { type CompactableRow, kvOp, revisionKey } from '../rows.ts'
 import { refused } from '../schemas.ts'
 import { statePrefixes } from '../state-keys.ts'
@@ -30,7 +27,6 @@ const ROWS_PER_VERSION = 50
 
 export class Compactor {
   readonly #replica: Replica
-  readonly #reclaimer: SpaceReclaimer
   readonly #timer: Timer
   #waiters: Waiter[] = []
   #defragmentations = 0
@@ -38,10 +34,8 @@ export class Compactor {
   #fetchingRows: readonly CompactableRow[] | undefined
 
   constructor(replica: Replica) {
-    const { context, options } = replica
     this.#replica = replica
-    this.#reclaimer = new SpaceReclaimer(context, () => replica.keys, options.limits.reclaimBytes)
-    this.#timer = context.createTimer(() => this.#step())
+    this.#timer = replica.context.createTimer(() => this.#step())
   }
 
   readonly handlers: GroupHandlers<'wait-for-compaction' | 'defragment'> = {
@@ -80,11 +74,6 @@ export class Compactor {
     },
   }
 
-  /** Bytes of deleted versions whose space the store was not yet asked to reclaim. */
-  get unreclaimedBytes(): number {
-    return this.#reclaimer.deletedBytes
-  }
-
   /**
    * An outgoing snapshot or a read can pin revisions and delay a physical compaction. The release
    * of a pin is only detected on a tick.
@@ -92,10 +81,6 @@ export class Compactor {
   get needsTicks(): boolean {
     const { kv } = this.#replica
     return this.#waiters.length > 0 || kv.finishedCompactRevision < kv.compactRevision
-  }
-
-  countApplied(bytes: number): void {
-    this.#reclaimer.countApplied(bytes)
   }
 
   /** Schedules the next step, if a physical compaction is due. */
@@ -130,9 +115,7 @@ export class Compactor {
   #defragment(onDone: () => void): void {
     const { context, group } = this.#replica
     const [first, second] = statePrefixes(group)
-    const range = { from: first.all().from, to: second.all().to }
-    // The deletions are lazy writes, and must reach the disk first.
-    context.whenAllDurable(() => this.#reclaimer.reclaim(range, onDone))
+    context.compact({ from: first.all().from, to: second.all().to }, onDone)
   }
 
   #step(): void {
@@ -146,9 +129,7 @@ export class Compactor {
 
   #compactIndex(): void {
     const { kv, revisions, options } = this.#replica
-    const dead = kv.compactIndex(options.limits.compactionBatchLimit)
-    revisions.markDead(dead)
-    this.#reclaimer.countDead(dead, kv.keyCount)
+    revisions.markDead(kv.compactIndex(options.limits.compactionBatchLimit))
   }
 
   #compactRows(): void {
@@ -178,15 +159,12 @@ export class Compactor {
   #rewrite(rows: readonly CompactableRow[], records: readonly (Bytes | undefined)[]): void {
     const { context, kv, keys, revisions, options } = this.#replica
     if (rows.length > 0) {
-      const bytesBefore = revisions.totalBytes
       context.writeLazily(revisions.compact(rows, records, (version) => kv.hasVersion(version)))
-      this.#reclaimer.deletedBytes += bytesBefore - revisions.totalBytes
       return
     }
     if (!revisions.removeEmptyRows(ROWS_PER_VERSION * options.limits.compactionBatchLimit)) return
     kv.finishCompaction()
     context.writeLazily([kvOp(keys, { row: 'meta', meta: kv.meta() })])
-    this.#reclaimer.onCompacted()
     this.#replyToWaiters()
   }
 
@@ -196,77 +174,6 @@ export class Compactor {
       waiter.onCompacted()
       return false
     })
-  }
-}
-
-/** The deletions are lazy writes, and must reach the disk before the store compacts. */
-const RECLAIM_DELAY_MS = 250
-/** With more live keys per dead version, rewriting them costs more than it frees. */
-const MAX_LIVE_PER_DEAD = 4
-
-/** Makes the store compact the range of the deleted versions, once that frees enough disk space. */
-export class SpaceReclaimer {
-  /** The size of the versions that were deleted since the last reclaim. */
-  deletedBytes = 0
-  readonly #context: Pick<Context, 'compact' | 'createTimer'>
-  readonly #keys: () => GroupKeys
-  readonly #minBytes: number
-  readonly #timer: Timer
-  #firstRevision = Number.POSITIVE_INFINITY
-  #lastRevision = 0
-  #deadVersions = 0
-  #appliedBytes = 0
-  #liveKeys = 0
-
-  /** @param minBytes The bytes of entries that must have been applied since the last reclaim. */
-  constructor(
-    context: Pick<Context, 'compact' | 'createTimer'>,
-    keys: () => GroupKeys,
-    minBytes: number,
-  ) {
-    this.#context = context
-    this.#keys = keys
-    this.#minBytes = minBytes
-    this.#timer = context.createTimer(() => this.#reclaimDead())
-  }
-
-  countApplied(bytes: number): void {
-    this.#appliedBytes += bytes
-  }
-
-  countDead(versions: readonly RevisionId[], liveKeys: number): void {
-    for (const { main } of versions) {
-      this.#firstRevision = Math.min(this.#firstRevision, main)
-      this.#lastRevision = Math.max(this.#lastRevision, main)
-    }
-    this.#deadVersions += versions.length
-    this.#liveKeys = liveKeys
-  }
-
-  /** Call it once all dead versions have been deleted from their rows. */
-  onCompacted(): void {
-    if (this.#isWorthwhile() && !this.#timer.pending) this.#timer.start(RECLAIM_DELAY_MS)
-  }
-
-  #isWorthwhile(): boolean {
-    if (this.#deadVersions === 0 || this.#appliedBytes < this.#minBytes) return false
-    return this.#deadVersions * MAX_LIVE_PER_DEAD >= this.#liveKeys
-  }
-
-  #reclaimDead(): void {
-    if (!this.#isWorthwhile()) return
-    const from = revisionKey(this.#keys(), this.#firstRevision, 0)
-    this.reclaim({ from, to: revisionKey(this.#keys(), this.#lastRevision + 1, 0) })
-  }
-
-  /** Compacts `range` now. It must contain all deleted versions. */
-  reclaim(range: KeyRange, onDone?: () => void): void {
-    this.#context.compact(range, onDone)
-    this.deletedBytes = 0
-    this.#firstRevision = Number.POSITIVE_INFINITY
-    this.#lastRevision = 0
-    this.#deadVersions = 0
-    this.#appliedBytes = 0
   }
 }
 

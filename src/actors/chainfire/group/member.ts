@@ -151,7 +151,6 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       voters: status.configuration.voters.map(nameOf),
       learners: status.configuration.learners.map(nameOf),
       usedBytes: this.#replica.usedBytes,
-      unreclaimedBytes: this.#compactor.unreclaimedBytes,
       quotaBytes: this.#quota.bytes,
       alarms: kv.alarms.map(({ type, member: id }) => {
         const member = id.toString(16)

@@ -101,8 +101,6 @@ const groupStatus = struct({
   learners: nodeNames,
   /** The size of the stored versions and leases before compression. The quota applies to it. */
   usedBytes: count,
-  /** Deleted since this member started, and possibly still on disk. */
-  unreclaimedBytes: count,
   /** 0 if there is no quota. */
   quotaBytes: count,
   /** `member` is an ID in hex, and `node` is its name if the roster has it. */
@@ -132,7 +130,6 @@ export const RECOVERING_STATUS: GroupStatus = {
   voters: [],
   learners: [],
   usedBytes: 0,
-  unreclaimedBytes: 0,
   quotaBytes: 0,
   alarms: [],
   isFenced: false,

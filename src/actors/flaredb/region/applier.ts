@@ -48,10 +48,16 @@ export class Applier {
     const ops: StoreOp[] = []
     let count = 0
     for (const entry of entries) {
+      const bytesBefore = state.size.bytes
       const applied = this.#applyEntry(entry)
       if (applied === undefined) break
       count += 1
-      for (const write of applied.writes) ops.push(regionOp(data, write))
+      // Only the writes of a garbage collection shrink the region.
+      const frees = (bytesBefore - state.size.bytes) / applied.writes.length
+      for (const write of applied.writes) {
+        const op = regionOp(data, write)
+        ops.push(frees > 0 ? { ...op, frees } : op)
+      }
       this.#observer.onWrites(applied.writes)
       if (applied.adminResult !== undefined) {
         for (const op of this.#observer.onStructureChange(applied.adminResult)) ops.push(op)

@@ -12,9 +12,8 @@ export interface Change {
 }
 
 export interface ChangeQuery {
-  readonly spans: readonly Span[]
+  readonly spans: readonly (Span & { readonly onlyDeletes?: boolean })[]
   readonly afterRevision: number
-  readonly only?: WatchEvent['type']
 }
 
 /**
@@ -23,7 +22,7 @@ export interface ChangeQuery {
  */
 export function nextChange(
   chainfire: Pick<Chainfire, 'watch'>,
-  { spans, afterRevision, only }: ChangeQuery,
+  { spans, afterRevision }: ChangeQuery,
   signal: AbortSignal,
 ): Promise<Change | undefined> {
   if (signal.aborted) return Promise.resolve(undefined)
@@ -40,12 +39,12 @@ export function nextChange(
       else stream.consumed(bytes)
     })
     signal.addEventListener('abort', onAbort)
-    for (const span of spans) {
+    for (const { onlyDeletes = false, ...span } of spans) {
       stream.create({
         ...span,
         startRevision: afterRevision + 1,
-        noPut: only === 'delete',
-        noDelete: only === 'put',
+        noPut: onlyDeletes,
+        noDelete: false,
         progressNotify: false,
         prevKv: false,
         watchId: 0,

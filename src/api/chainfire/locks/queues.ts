@@ -2,14 +2,17 @@
  * The queue behind a lock or an election, in the layout of etcd's `concurrency` package: each
  * candidate has the key `NAME/LEASE`, and the key with the lowest create revision wins. All state is
  * in the keys, so these calls and clients that use KV and Watch directly can share a queue.
+ *
+ * A client that repeats a call uses the same key, while the abandoned call may still run on another
+ * node. So the key belongs to the call that wrote it last. A call wins only with a key of its own, and
+ * deletes no other.
  */
 
 import { assert, must } from '../../../base/assert.ts'
-import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
+import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import type {
   CommandResult,
   KeyValue,
-  RequestOp,
   TxnRequest,
   TxnResponse,
 } from '../../../core/chainfire/kv/types.ts'
@@ -20,17 +23,17 @@ import { nextChange } from './next-change.ts'
 import {
   type Candidate,
   ifCreatedAt,
-  ifWaiting,
   keyOf,
   oldestIn,
   predecessorIn,
   put,
   queueOf,
-  rangeOf,
   read,
-  remove,
+  removalOf,
+  revisionsOf,
   type Span,
   single,
+  touch,
 } from './requests.ts'
 
 /** With etcd's texts and codes. */
@@ -65,10 +68,13 @@ interface Written extends TxnResponse {
   readonly header: Header
 }
 
+/** The call wrote its key at the revision of `header`. */
 interface Entry extends Winner {
-  readonly value: Bytes
   readonly isFirst: boolean
 }
+
+/** The header at which a key was the oldest, or how it disappeared. */
+type Turn = Header | 'deleted' | 'withdrawn-by-other-call'
 
 /**
  * A call that waits survives leader changes and compactions. If its signal aborts before it has won,
@@ -83,15 +89,13 @@ export class Queues {
 
   /** The key held the lock at the revision of the returned header. */
   async lock(name: Bytes, lease: bigint, signal: AbortSignal): Promise<Winner | Status> {
-    const entry = await this.#enter(name, lease, EMPTY)
-    if (entry instanceof Status || entry.isFirst) return entry
-    const header = await this.#waitOrWithdraw(queueOf(name), entry, signal)
-    if (header === undefined) return QUEUE_ERRORS.sessionExpired
-    return header instanceof Status ? header : { ...entry, header }
+    const won = await this.#acquire(name, lease, EMPTY, signal)
+    if (won === undefined) return QUEUE_ERRORS.sessionExpired
+    return won instanceof Status ? won : { ...won.entry, header: won.header }
   }
 
-  async unlock(key: Bytes): Promise<Header | Status> {
-    return headerIn(await this.#write({ compare: [], success: [remove(key)], failure: [] }))
+  unlock(key: Bytes, signal: AbortSignal): Promise<Header | Status> {
+    return this.#release(key, undefined, signal)
   }
 
   /** As in etcd, the returned header is from the start of the campaign. */
@@ -101,16 +105,9 @@ export class Queues {
     value: Bytes,
     signal: AbortSignal,
   ): Promise<Winner | Status> {
-    const entry = await this.#enter(name, lease, value)
-    if (entry instanceof Status) return entry
-    if (!equalBytes(entry.value, value)) {
-      const proclaimed = await this.proclaim(entry, lease, value)
-      if (proclaimed instanceof Status) return proclaimed
-    }
-    if (entry.isFirst) return entry
-    const header = await this.#waitOrWithdraw(queueOf(name), entry, signal)
-    if (header === undefined) return QUEUE_ERRORS.notLeader
-    return header instanceof Status ? header : entry
+    const won = await this.#acquire(name, lease, value, signal)
+    if (won === undefined) return QUEUE_ERRORS.notLeader
+    return won instanceof Status ? won : won.entry
   }
 
   async proclaim(leader: Candidate, lease: bigint, value: Bytes): Promise<Header | Status> {
@@ -119,8 +116,8 @@ export class Queues {
     return written.succeeded ? written.header : QUEUE_ERRORS.notLeader
   }
 
-  async resign(leader: Candidate): Promise<Header | Status> {
-    return headerIn(await this.#write(removalOf(leader)))
+  resign({ key, createRevision }: Candidate, signal: AbortSignal): Promise<Header | Status> {
+    return this.#release(key, createRevision, signal)
   }
 
   async leader(name: Bytes): Promise<Leader | Status> {
@@ -157,62 +154,99 @@ export class Queues {
     }
   }
 
-  /** Creates the lease's key unless it exists. */
+  /** Resolves to undefined if the key was deleted before it had won. */
+  async #acquire(
+    name: Bytes,
+    lease: bigint,
+    value: Bytes,
+    signal: AbortSignal,
+  ): Promise<{ readonly entry: Entry; readonly header: Header } | Status | undefined> {
+    while (!signal.aborted) {
+      const entry = await this.#enter(name, lease, value)
+      if (entry instanceof Status) return entry
+      // An older key that is first may have won for another call, so it must never be withdrawn.
+      const isNew = entry.createRevision === entry.header.revision
+      if (entry.isFirst && !(isNew && signal.aborted)) return { entry, header: entry.header }
+      const turn = await Promise.race([
+        cancellation(signal),
+        this.#wait(queueOf(name), entry, signal),
+      ])
+      if (turn instanceof Status) {
+        await this.#withdraw(entry)
+        return turn
+      }
+      if (turn === 'deleted') return undefined
+      if (turn !== 'withdrawn-by-other-call') return { entry, header: turn }
+    }
+    return QUEUE_ERRORS.canceled
+  }
+
+  /** Writes the lease's key. One that exists keeps its place. */
   async #enter(name: Bytes, lease: bigint, value: Bytes): Promise<Entry | Status> {
     const key = keyOf(name, lease)
     const first = read({ ...oldestIn(queueOf(name)), keysOnly: true })
-    const create: readonly RequestOp[] = [put(key, value, lease), first]
-    const written = await this.#write(
-      ifCreatedAt({ key, createRevision: 0 }, create, [read(rangeOf(single(key))), first]),
-    )
+    const success = [put(key, value, lease), read(revisionsOf(key)), first]
+    const written = await this.#write({ compare: [], success, failure: [] })
     if (written instanceof Status) return written
-    const { header, succeeded } = written
-    const existing = succeeded ? undefined : must(pairIn(written, 0), 'the key exists')
-    const createRevision = existing?.createRevision ?? header.revision
-    const isFirst = pairIn(written, 1)?.createRevision === createRevision
-    return { header, key, createRevision, value: existing?.value ?? value, isFirst }
+    const { createRevision } = must(pairIn(written, 1), 'the key exists')
+    const isFirst = pairIn(written, 2)?.createRevision === createRevision
+    return { header: written.header, key, createRevision, isFirst }
   }
 
-  async #waitOrWithdraw(
-    queue: Span,
-    candidate: Candidate,
-    signal: AbortSignal,
-  ): Promise<Header | Status | undefined> {
-    const result = await Promise.race([cancellation(signal), this.#wait(queue, candidate, signal)])
-    if (result instanceof Status) await this.#withdraw(queue, candidate)
-    return result
-  }
-
-  /** Resolves to a header at which the candidate is the oldest key, or to undefined if it is gone. */
-  async #wait(
-    queue: Span,
-    candidate: Candidate,
-    signal: AbortSignal,
-  ): Promise<Header | Status | undefined> {
+  async #wait(queue: Span, entry: Entry, signal: AbortSignal): Promise<Turn | Status> {
     const { chainfire } = this.#deps
     // One snapshot shows both that the candidate's lease still lives and that no key is older.
-    const request = ifCreatedAt(candidate, [read(predecessorIn(queue, candidate))])
+    const reads = [read(predecessorIn(queue, entry)), read(revisionsOf(entry.key))]
+    const request = ifCreatedAt(entry, reads, reads)
+    let isShared = false
     for (;;) {
       const found = await this.#read(() => chainfire.readTxn(request), signal)
       if (found instanceof Status) return found
-      if (!found.value.succeeded) return undefined
       const predecessor = pairIn(found.value, 0)
-      if (predecessor === undefined) return found.header
+      // With a predecessor the key has never won, so this was not its holder's release.
+      if (!found.value.succeeded)
+        return isShared && predecessor ? 'withdrawn-by-other-call' : 'deleted'
+      isShared = pairIn(found.value, 1)?.modRevision !== entry.header.revision
+      if (predecessor === undefined) return isShared ? this.#takeBack(entry) : found.header
       // Watching only the predecessor wakes one waiter per release.
-      const spans = [single(predecessor.key), single(candidate.key)]
+      const spans = [{ ...single(predecessor.key), onlyDeletes: true }, single(entry.key)]
       const afterRevision = found.header.revision
-      await nextChange(chainfire, { spans, afterRevision, only: 'delete' }, signal)
+      const change = await nextChange(chainfire, { spans, afterRevision }, signal)
+      isShared ||= change?.event.type === 'put'
     }
   }
 
-  async #withdraw(queue: Span, candidate: Candidate): Promise<void> {
-    let request = removalOf(candidate)
+  async #takeBack(candidate: Candidate): Promise<Turn | Status> {
+    const written = await this.#write(ifCreatedAt(candidate, [touch(candidate.key)]))
+    if (written instanceof Status) return written
+    return written.succeeded ? written.header : 'deleted'
+  }
+
+  async #withdraw({ key, header }: Entry): Promise<void> {
     for (let retry = 0; retry <= MAX_WITHDRAW_RETRIES; retry++) {
-      const outcome = await this.#deps.write(request)
+      const outcome = await this.#deps.write(removalOf(key, header.revision))
       if (outcome instanceof Status || !isTransient(outcome)) return
       await this.#deps.sleep(RETRY_MS)
-      // By now the client may have called again with the same lease, and won with this key.
-      request = ifWaiting(queue, candidate, removalOf(candidate))
+    }
+  }
+
+  /**
+   * Deletes only the version that the key had while the caller still waited. A release that this node
+   * runs late thus leaves the key of a later call alone.
+   */
+  async #release(
+    key: Bytes,
+    createRevision: number | undefined,
+    signal: AbortSignal,
+  ): Promise<Header | Status> {
+    for (;;) {
+      const found = await this.#deps.chainfire.range(revisionsOf(key))
+      if (signal.aborted) return QUEUE_ERRORS.canceled
+      if (!found.ok) return statusOf(found)
+      const [kv] = found.value.kvs
+      if (!kv || kv.createRevision !== (createRevision ?? kv.createRevision)) return found.header
+      const written = await this.#write(removalOf(key, kv.modRevision))
+      if (written instanceof Status || written.succeeded) return headerIn(written)
     }
   }
 
@@ -239,9 +273,6 @@ export class Queues {
     return { header: outcome.header, ...outcome.value.response }
   }
 }
-
-const removalOf = (candidate: Candidate): TxnRequest =>
-  ifCreatedAt(candidate, [remove(candidate.key)])
 
 const headerIn = (written: Written | Status): Header | Status =>
   written instanceof Status ? written : written.header

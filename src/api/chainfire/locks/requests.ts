@@ -33,9 +33,15 @@ export const queueOf = (name: Bytes): Span => ({
 export const keyOf = (name: Bytes, lease: bigint): Bytes =>
   concatBytes(name, ascii(`/${lease.toString(16)}`))
 
-export const rangeOf = ({ key, rangeEnd }: Span): RangeRequest => ({
+const rangeOf = ({ key, rangeEnd }: Span): RangeRequest => ({
   ...plainRange(key, rangeEnd),
   limit: 1,
+})
+
+/** The revisions of one key. */
+export const revisionsOf = (key: Bytes): RangeRequest => ({
+  ...rangeOf(single(key)),
+  keysOnly: true,
 })
 
 export const oldestIn = (queue: Span): RangeRequest => ({
@@ -59,27 +65,31 @@ export const put = (key: Bytes, value: Bytes, lease: bigint): RequestOp => ({
   request: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
 })
 
-export const remove = (key: Bytes): RequestOp => ({
+const remove = (key: Bytes): RequestOp => ({
   op: 'delete-range',
   request: { ...single(key), prevKv: false },
 })
 
-const created = (span: Span, result: Compare['result'], value: number): Compare => ({
-  ...span,
-  result,
-  operand: { target: 'create', value },
+/** Writes the key again, which changes only its modification revision and version. */
+export const touch = (key: Bytes): RequestOp => ({
+  op: 'put',
+  request: { key, value: EMPTY, lease: 0n, prevKv: false, ignoreValue: true, ignoreLease: true },
 })
 
-/** Runs `success` if the key has that create revision, which is 0 for an absent key. */
+const ifRevision = (
+  key: Bytes,
+  operand: Compare['operand'],
+  success: readonly RequestOp[],
+  failure: readonly RequestOp[] = [],
+): TxnRequest => ({ compare: [{ ...single(key), result: 'equal', operand }], success, failure })
+
+/** Runs `success` if the candidate's key still exists. */
 export const ifCreatedAt = (
   { key, createRevision }: Candidate,
   success: readonly RequestOp[],
-  failure: readonly RequestOp[] = [],
-): TxnRequest => ({ compare: [created(single(key), 'equal', createRevision)], success, failure })
+  failure?: readonly RequestOp[],
+): TxnRequest => ifRevision(key, { target: 'create', value: createRevision }, success, failure)
 
-/** Runs `request` if the queue has a key that is older than the candidate. */
-export const ifWaiting = (queue: Span, candidate: Candidate, request: TxnRequest): TxnRequest => ({
-  compare: [created(queue, 'greater', candidate.createRevision - 1)],
-  success: [],
-  failure: [{ op: 'txn', request }],
-})
+/** Deletes the key unless it was written after `modRevision`. */
+export const removalOf = (key: Bytes, modRevision: number): TxnRequest =>
+  ifRevision(key, { target: 'mod', value: modRevision }, [remove(key)])

@@ -12,11 +12,15 @@ import {
   ElectionDefinition,
   type LeaderKey,
   type LeaderResponse,
+  type ResignRequest,
+  type ResignResponse,
 } from '../../../rpc/proto/v3electionpb/v3election.ts'
 import {
   LockDefinition,
   type LockRequest,
   type LockResponse,
+  type UnlockRequest,
+  type UnlockResponse,
 } from '../../../rpc/proto/v3lockpb/v3lock.ts'
 import { toNumber } from '../../limits.ts'
 import type { EtcdServiceDeps } from '../deps.ts'
@@ -149,8 +153,12 @@ const lockService = ({ membership }: EtcdServiceDeps, calls: LockCalls): readonl
       }),
     },
 
-    unlock: async ({ key }, call) =>
-      calls.check(key) ?? calls.respond(await calls.queues(call).unlock(key)),
+    unlock: {
+      streaming: longCall<UnlockRequest, UnlockResponse>(
+        async ({ key }, { stream, signal }) =>
+          calls.check(key) ?? calls.respond(await calls.queues(stream).unlock(key, signal)),
+      ),
+    },
   })
 
 const electionService = ({ membership }: EtcdServiceDeps, calls: LockCalls): readonly Method[] =>
@@ -191,9 +199,11 @@ const electionService = ({ membership }: EtcdServiceDeps, calls: LockCalls): rea
       return calls.queues(stream).observe(name, report, signal)
     }),
 
-    async resign({ leader }, call) {
-      if (leader === undefined) return LEADER_MISSING
-      const invalid = calls.check(leader.key)
-      return invalid ?? calls.respond(await calls.queues(call).resign(candidateOf(leader)))
+    resign: {
+      streaming: longCall<ResignRequest, ResignResponse>(async ({ leader }, { stream, signal }) => {
+        if (leader === undefined) return LEADER_MISSING
+        const resign = () => calls.queues(stream).resign(candidateOf(leader), signal)
+        return calls.check(leader.key) ?? calls.respond(await resign())
+      }),
     },
   })

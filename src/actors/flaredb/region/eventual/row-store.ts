@@ -32,7 +32,7 @@ import type { RegionError, Timestamp } from '../../../../core/flaredb/region/typ
 import type { Context } from '../../../../runtime/index.ts'
 import type { GroupKeys } from '../../../../storage/keyspace.ts'
 import { CorruptRecord } from '../../../../storage/record.ts'
-import { keyToString, type Row, type StoreOp } from '../../../../storage/store.ts'
+import { deletionOf, keyToString, type Row, type StoreOp } from '../../../../storage/store.ts'
 import {
   checksumOf,
   EventualKeys,
@@ -71,6 +71,8 @@ export class RowStore {
   readonly #context: Context
   readonly #data: EventualData
   #state: Omit<EventualState, 'size'>
+  /** Deleting absent keys must not make the store compact again and again. */
+  #freeableBytes: number
 
   /** The size estimate is kept in `data`, which the region reads too. */
   constructor(replica: Replica, context: Context, state: EventualState, data: EventualData) {
@@ -79,6 +81,7 @@ export class RowStore {
     this.#context = context
     this.#state = state
     this.#data = data
+    this.#freeableBytes = state.size.bytes
     this.keys = new EventualKeys(replica.descriptor.namespace)
     this.clock = new HybridClock(writerOf(replica.options.incarnation), boundMs)
     this.recent = new RecentTimestamps({ ms: boundMs, counter: 0, writer: 0 })
@@ -180,7 +183,7 @@ export class RowStore {
     for (const [stored, timestamp] of rows) {
       const latest = this.recent.get(keyToString(stored[0]))
       if (latest !== undefined && compareTimestamps(latest, timestamp) !== 0) continue
-      ops.push({ type: 'delete', key: stored[0] })
+      ops.push(deletionOf(stored))
       bytes += diskBytesOf(stored)
     }
     if (ops.length === 0) return
@@ -275,7 +278,9 @@ export class RowStore {
   }
 
   #put({ stored, row, name }: DecodedRow, overwrites: boolean, ops: StoreOp[]): void {
-    ops.push({ type: 'put', key: stored[0], value: stored[1] })
+    const frees = row.kind === 'tombstone' ? this.#estimateFreed() : 0
+    if (row.kind === 'put') this.#freeableBytes += diskBytesOf(stored)
+    ops.push({ type: 'put', key: stored[0], value: stored[1], frees })
     this.recent.set(name, row.timestamp)
     this.writes += 1
     if (!overwrites) this.addSize(1, diskBytesOf(stored))
@@ -284,6 +289,13 @@ export class RowStore {
     if (deadMs !== undefined && (oldestDeletionMs === 0 || deadMs < oldestDeletionMs)) {
       this.#state = { ...this.#state, oldestDeletionMs: deadMs }
     }
+  }
+
+  /** The row that a tombstone replaces is not read, so it is taken to have the average size. */
+  #estimateFreed(): number {
+    const bytes = Math.min(this.#freeableBytes, this.size.bytes / Math.max(1, this.size.rows))
+    this.#freeableBytes -= bytes
+    return bytes
   }
 
   /** Writes rows in one batch with the clock bound that covers their timestamps. */
