@@ -13,6 +13,7 @@ const PROTOCOLS = [
   'src/actors/chainfire/command.ts',
   'src/actors/chainfire/group/answers.ts',
   'src/actors/chainfire/system',
+  'src/actors/flaredb/system-records.ts',
   'src/actors/iam/rows.ts',
 ]
 /** The limits that also give the config its defaults. */
@@ -67,6 +68,7 @@ const LAYERS = {
     'src/base',
     'src/local',
     'src/core/iam',
+    'src/formats/backup',
     'src/client',
     'src/node',
     'sim/main.ts',
@@ -131,6 +133,7 @@ const ORDERS = {
     'backoff.ts',
     'limits.ts',
     'link-aware-caller.ts',
+    'most-advanced.ts',
     'access',
     'iam',
     'flaredb',

@@ -117,10 +117,9 @@ export class Reclaimer {
   }
 }
 
-const merged = (a: Garbage, b: Garbage): Garbage => [
-  a[0] < b[0] ? a[0] : b[0],
-  a[1] > b[1] ? a[1] : b[1],
-  a[2] + b[2],
-]
+function merged(a: Garbage, b: Garbage): Garbage {
+  const [first = '', , , last = ''] = [a[0], a[1], b[0], b[1]].sort()
+  return [first, last, a[2] + b[2]]
+}
 
 const bytesOf = (name: string): Bytes => Buffer.from(name, 'latin1')

@@ -46,6 +46,7 @@ const EXEMPT = [
   'Math.imul(config.seed ^',
   'Math.imul(hash ^ SEPARATOR,',
   'Math.imul(mixed ^ name.charCodeAt(i),',
+  'Math.imul(hash ^ name.charCodeAt(i),',
 ]
 
 /** Call it once, before anything from `src` is imported. */

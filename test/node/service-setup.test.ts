@@ -75,6 +75,7 @@ describe('setUpService', { timeout: 120_000 }, () => {
     assert.equal((await runProgram(process.execPath, [PLASMA, 'init', directory, '--tls'])).code, 0)
     process.chdir(directory)
     t.after(() => process.chdir(previous))
+    const notice = t.mock.method(console, 'error', () => {})
     const sectionFor = async (...args: string[]) => {
       const command = withClusterFlags(new Command()).parse(args, { from: 'user' })
       await useLocalNode(command.setOptionValue('token', 'unused'))
@@ -89,6 +90,7 @@ describe('setUpService', { timeout: 120_000 }, () => {
     }
     const withoutKey = ['ca.crt', undefined, undefined]
     assert.deepEqual(await sectionFor(), withoutKey)
+    assert.match(notice.mock.calls[0]?.arguments[0], /own certificate is left out/)
     copyFileSync('certs/n2.key', 'copy.key')
     assert.deepEqual(await sectionFor('--cert=certs/n2.crt', '--key=copy.key'), withoutKey)
     assert.deepEqual(await sectionFor('--cert=certs/client.crt', '--key=certs/client.key'), [

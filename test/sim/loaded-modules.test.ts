@@ -19,6 +19,7 @@ const REPLACED = [
   'src/runtime/threads/',
   // Only IAM's request handlers call these.
   'src/core/iam/reverse.ts',
+  'src/core/iam/disclosure.ts',
   'src/core/iam/policy/credentials.ts',
 ]
 const NODE_ENTRIES = ['src/node/start.ts', 'src/node/worker.ts']

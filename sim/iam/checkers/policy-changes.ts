@@ -33,13 +33,16 @@ export function changeProblem(
         : `${operation.record.of}/${operation.record.record.id}`
     const found = rejection?.operation === index ? rejection.reason : undefined
     const expected = errorOf(operation, name, draft, policy)
+    const after = operation.type === 'delete' ? undefined : operation.record
+    const write = { before: draft.records.get(name), after, draft }
+    const isDenied = (): boolean => found === 'denied' && author?.mustBeAllowed(write) === false
+    // Only those who may assign a resource learn that another project owns it.
+    if (expected === 'invalid' && after?.of === 'project' && isDenied()) return undefined
     if (expected !== undefined)
       return found === expected
         ? undefined
         : `operation ${index} got ${found}, expected ${expected}`
-    const after = operation.type === 'delete' ? undefined : operation.record
-    const write = { before: draft.records.get(name), after, draft }
-    if (found === 'denied' && author?.mustBeAllowed(write) === false) return undefined
+    if (isDenied()) return undefined
     if (found !== undefined) return `operation ${index} was rejected as ${found} without a reason`
     if (author?.mustBeDenied(write)) return `operation ${index} grants more than its author holds`
     const result = resultOf(operation, write.before, author)

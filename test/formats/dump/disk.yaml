@@ -289,6 +289,11 @@ formats:
       65
   "shard row: batch ring":
     (sample): { (type): put, (key): "0x7a01020003", (value): "0x01e2494cc3000000000000000b" }
+  "shard row: deleted ranges":
+    (sample):
+      - (type): put
+        (key): "0x7a010267"
+        (value): "0x015db327db5b5b226b5c75303030306579222c226b5c75303030306579222c375d5d"
   staged rows of Chainfire:
     (sample):
       - (type): put

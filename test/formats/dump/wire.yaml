@@ -2449,7 +2449,6 @@ formats:
         voters: { (list 64): text 64 }
         learners: { (list 64): text 64 }
         usedBytes: count
-        unreclaimedBytes: count
         quotaBytes: count
         alarms:
           (list 512):

@@ -26,7 +26,7 @@ import {
 } from '../../../core/iam/audit/record.ts'
 import { Shares } from '../../../core/iam/audit/shares.ts'
 import type { Context } from '../../../runtime/index.ts'
-import type { Row, StoreOp } from '../../../storage/store.ts'
+import { deletionOf, type Row, type StoreOp } from '../../../storage/store.ts'
 import { MAX_PAGE_RECORDS } from './protocol.ts'
 import {
   AUDIT_STATE_KEY,
@@ -173,9 +173,8 @@ export class AuditChain {
     context.write([
       checkpointOp(signCheckpoint(start, this.#signer)),
       auditStateOp(this.#state),
-      ...rows.slice(0, count).map(([key]): StoreOp => ({ type: 'delete', key })),
+      ...rows.slice(0, count).map(deletionOf),
     ])
-    context.compact(linkRange(this.#firstSeq, start.seq))
     this.#firstSeq = start.seq + 1
     context.meter.count('plasma_audit_removed_total', count - moved)
     return true
