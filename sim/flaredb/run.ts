@@ -207,7 +207,7 @@ export class FlareSuite implements Suite {
     const leader = this.#world.leader()
     if (leader === undefined) return
     const oracle = oracleActor.ref(leader.name, SYSTEM)
-    const request = { kind: 'get-timestamps', count: 1 } as const
+    const request = { kind: 'get-timestamps', count: 1, use: 'once' } as const
     this.#world.groupShard(leader)?.external.ask(oracle, request, timeoutMs, (outcome) => {
       if (outcome.ok) onTimestamp(outcome.value.first)
     })

@@ -55,6 +55,6 @@ export const DURABLE = [
   mutant(
     'actor-rows-split',
     "an actor's rows stay in one region",
-    edit('core/durable/keys.ts', '!key.includes(0) && ', ''),
+    edit('core/flaredb/region/actors-namespace.ts', '!key.includes(0) && ', ''),
   ),
 ]

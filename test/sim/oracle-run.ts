@@ -22,7 +22,7 @@ const TIMEOUT_MS = 2000
 const CALL_TIMEOUT_US = 2_500_000
 const CLIENTS = 6
 /** A small window, so that short runs extend it often. */
-const ORACLE = { windowMs: 400 }
+const ORACLE = { windowMs: 400, leaseMs: 200 }
 
 interface OracleReport {
   readonly violations: readonly Violation[]
@@ -125,7 +125,7 @@ class OracleRun {
       count,
     }
     this.#calls.push(call)
-    const ask = { kind: 'get-timestamps', count } as const
+    const ask = { kind: 'get-timestamps', count, use: 'once' } as const
     const oracle = oracleActor.ref(node.name, SYSTEM)
     shard.external.ask(oracle, ask, TIMEOUT_MS, (outcome) => {
       const ok = outcome.ok

@@ -6,7 +6,6 @@ import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import type { NodeName } from '../../src/base/ids.ts'
-import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/keys.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import type {
   ActorCall,
@@ -15,6 +14,7 @@ import type {
   CallResult,
 } from '../../src/core/durable/types.ts'
 import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
+import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import type { RegionId, RoutedRegion } from '../../src/core/flaredb/region/types.ts'
 import { FlareWorld } from './flare-world.ts'
 import type { RegionClusterOptions } from './region-cluster.ts'

@@ -129,7 +129,11 @@ export class RegionCluster extends InlineCluster {
   async timestamp(): Promise<Timestamp> {
     const [name] = this.names as [NodeName]
     return replyOf(
-      await this.ask(name, oracleActor.ref(name, SYSTEM), { kind: 'get-timestamps', count: 1 }),
+      await this.ask(name, oracleActor.ref(name, SYSTEM), {
+        kind: 'get-timestamps',
+        count: 1,
+        use: 'once',
+      }),
     ).first
   }
 

@@ -207,7 +207,7 @@ export class ScriptedRegions implements ExternalCaller {
       case 'get-timestamps': {
         const first = this.#clock + 1n
         this.#clock += BigInt(message.count)
-        return reply({ first, count: message.count })
+        return reply({ first, count: message.count, leaseMs: 0 })
       }
       case 'list-namespaces': {
         const exists = message.name === undefined || message.name === 'default'

@@ -18,7 +18,7 @@ export function flareOptions(spec: FlareSpec, cluster: ClusterSpec): FlareOption
   return {
     ...FLARE_OPTIONS,
     clock: { stepAfterMs: 2000, sampleTtlMs: 2000 },
-    oracle: { windowMs },
+    oracle: { windowMs, leaseMs: 500 },
     placement: {
       ...FLARE_OPTIONS.placement,
       silentMs: Math.min(3000, deadMs / 2),

@@ -5,7 +5,7 @@
 
 import { type Bytes, type KeyText, keyBytes } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
-import { ACTORS_NAMESPACE_ID, actorOfRow } from '../../core/durable/keys.ts'
+import { actorOfRow } from '../../core/durable/keys.ts'
 import {
   type DurableLimits,
   MAX_DELIVERIES_PER_REQUEST,
@@ -13,6 +13,7 @@ import {
 } from '../../core/durable/limits.ts'
 import { acknowledge, type Delivery, nextMessages } from '../../core/durable/outbox.ts'
 import { type OutboxMessage, sumBytes } from '../../core/durable/record.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
 import { RouteCache } from '../../core/flaredb/region/route-cache.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import type { Context, Task } from '../../runtime/index.ts'

@@ -26,6 +26,8 @@ export interface ClockOptions {
 export interface OracleOptions {
   /** How far ahead timestamps are reserved on disk. */
   readonly windowMs: number
+  /** How long a region may use a block of timestamps. A backup waits for up to this long. */
+  readonly leaseMs: number
 }
 
 export interface RegionOptions {
@@ -34,6 +36,8 @@ export interface RegionOptions {
   readonly splitRows: number
   /** A region also splits after ten seconds at this many requests per second. */
   readonly splitOps: number
+  /** Or after five seconds at this many milliseconds of work per second. */
+  readonly splitBusyMs: number
   /** A region of this size rejects writes until it has split. */
   readonly maxBytes: number
   /** The most rows in one reply of a scan or change feed, or in one entry of a range delete or GC. */
@@ -56,13 +60,14 @@ const MIB = 1024 * 1024
 export const FLARE_OPTIONS: FlareOptions = {
   labels: [],
   clock: { stepAfterMs: STEP_AFTER_MS, sampleTtlMs: 24 * 60 * 60 * 1000 },
-  oracle: { windowMs: 3000 },
+  oracle: { windowMs: 3000, leaseMs: 2000 },
   placement: PLACEMENT_LIMITS,
   durable: DURABLE_LIMITS,
   region: {
     splitBytes: 64 * MIB,
     splitRows: 640_000,
     splitOps: 2500,
+    splitBusyMs: 250,
     maxBytes: 96 * MIB,
     pageRows: MAX_PAGE_ROWS,
     logEntries: 2000,

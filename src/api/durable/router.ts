@@ -13,8 +13,6 @@ import {
   permissionOf,
 } from '../../core/durable/iam.ts'
 import {
-  ACTORS_NAMESPACE,
-  ACTORS_NAMESPACE_ID,
   actorOfRow,
   actorRow,
   afterActor,
@@ -35,6 +33,10 @@ import type {
   CallResult,
   ListOptions,
 } from '../../core/durable/types.ts'
+import {
+  ACTORS_NAMESPACE,
+  ACTORS_NAMESPACE_ID,
+} from '../../core/flaredb/region/actors-namespace.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'

@@ -12,16 +12,9 @@
  */
 
 import { type Bytes, type KeyText, keyText } from '../../base/bytes.ts'
-import { namespaceId } from '../flaredb/region/types.ts'
 import { checkSize, MAX_ACTOR_KEY_BYTES, MAX_NAME_LENGTH, utf8Length } from './limits.ts'
 import type { ActorId } from './types.ts'
 
-/** Users cannot create a namespace with this name or ID. It is created on first use. */
-export const ACTORS_NAMESPACE = '_actors'
-export const ACTORS_NAMESPACE_ID = namespaceId(0)
-
-/** A region's start key is part of the keys of its index. */
-const MAX_SPLIT_KEY_BYTES = 1024
 const DUE_DIGITS = 14
 const KIND = /^[a-z][a-z0-9-]*$/
 
@@ -38,21 +31,6 @@ export function checkActorKey(key: unknown): string | undefined {
   if (key.includes('\0') || !key.isWellFormed())
     return "an actor's key must be valid Unicode without U+0000"
   return checkSize("the actor's key", key, MAX_ACTOR_KEY_BYTES)
-}
-
-/** Returns an error message if a region may not begin at `key`. */
-export function checkSplitKey(key: Bytes): string | undefined {
-  if (!key.includes(0) && key.length <= MAX_SPLIT_KEY_BYTES) return undefined
-  return (
-    `a split key in ${ACTORS_NAMESPACE} has at most ${MAX_SPLIT_KEY_BYTES} bytes ` +
-    'and no zero byte, such as account/m'
-  )
-}
-
-/** The highest key at or below a row's at which a region may begin. */
-export function splitKeyOf(row: Bytes): Bytes {
-  const end = row.indexOf(0)
-  return end < 0 ? row : row.subarray(0, end)
 }
 
 export const actorRow = ({ kind, key }: ActorId): KeyText => `${kind}/${toUtf8(key)}`

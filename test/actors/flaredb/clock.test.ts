@@ -86,7 +86,12 @@ class Scenario {
   async #timestamp(): Promise<Timestamp> {
     const [node] = this.cluster.names as [NodeName]
     const oracle = oracleActor.ref(node, SYSTEM)
-    const result = await this.cluster.ask(node, oracle, { kind: 'get-timestamps', count: 1 }, 8000)
+    const result = await this.cluster.ask(
+      node,
+      oracle,
+      { kind: 'get-timestamps', count: 1, use: 'once' },
+      8000,
+    )
     assert.ok(result.ok)
     const { first } = result.value
     assert.ok(first > this.#last)

@@ -25,7 +25,7 @@ it('a store follows the voter that succeeded the only initial member', async () 
   const cluster = new InlineCluster({ nodes: 1, flare: FLARE_OPTIONS, audit })
   await cluster.leader(20_000, SYSTEM)
   const timestamp = async () => {
-    const request = { kind: 'get-timestamps', count: 1 } as const
+    const request = { kind: 'get-timestamps', count: 1, use: 'once' } as const
     const result = await cluster.ask(STORE, oracleActor.ref(STORE, SYSTEM), request)
     assert.ok(result.ok, inspect(result))
     return physicalMs(result.value.first)

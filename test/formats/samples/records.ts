@@ -20,6 +20,10 @@ import type { RecordCodec } from '../../../src/base/record-codec.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
 import { actorRecord, numberRecord, overflowRecord } from '../../../src/core/durable/record.ts'
 import type { StateChange } from '../../../src/core/flaredb/placement/records.ts'
+import {
+  ACTORS_NAMESPACE,
+  ACTORS_NAMESPACE_ID,
+} from '../../../src/core/flaredb/region/actors-namespace.ts'
 import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
 import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'
@@ -139,7 +143,7 @@ row('durable actor: record', actor, actorRecord)
 row('durable actor: overflow', durableKeys.overflowRow(actor, 12), overflowRecord)
 records.sample('durable actor: number', 300, numberRecord.encode, numberRecord.decode)
 records.output('durable actor: other keys', () => ({
-  namespace: [durableKeys.ACTORS_NAMESPACE, durableKeys.ACTORS_NAMESPACE_ID],
+  namespace: [ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID],
   cursor: durableKeys.cursorRow(actor, { kind: 'sender', key: 'b' }),
   header: durableKeys.headerRow('start'),
   wake: durableKeys.wakeRow('start', 300, actor),

@@ -1,7 +1,6 @@
 /** Processes store heartbeats with their region heartbeats, and notifies peers that were removed. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE_ID } from '../../../core/durable/keys.ts'
 import {
   applyRegionHeartbeat,
   applyStepDowns,
@@ -9,6 +8,7 @@ import {
   recordLoad,
 } from '../../../core/flaredb/placement/heartbeats.ts'
 import { quotasOf } from '../../../core/flaredb/placement/namespaces.ts'
+import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
 import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { regionActor } from '../region/protocol.ts'

@@ -139,7 +139,7 @@ export class LeaderState {
   /** Yields undefined if the oracle is unavailable. */
   getTimestamp(onTimestamp: (timestamp: Timestamp | undefined) => void): void {
     const oracle = oracleActor.ref(this.context.self.node, SYSTEM)
-    this.ask(oracle, { kind: 'get-timestamps', count: 1 }, (result) =>
+    this.ask(oracle, { kind: 'get-timestamps', count: 1, use: 'once' }, (result) =>
       onTimestamp(result.ok ? result.value.first : undefined),
     )
   }

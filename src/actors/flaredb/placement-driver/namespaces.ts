@@ -1,7 +1,6 @@
 /** Creates, configures and drops namespaces, bootstraps their first region, and reports their usage. */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE } from '../../../core/durable/keys.ts'
 import { modeOf } from '../../../core/flaredb/eventual/types.ts'
 import { pickStores } from '../../../core/flaredb/placement/cluster-view.ts'
 import { requestMode } from '../../../core/flaredb/placement/mode-change.ts'
@@ -14,6 +13,7 @@ import {
   usageOf,
 } from '../../../core/flaredb/placement/namespaces.ts'
 import type { NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
+import { ACTORS_NAMESPACE } from '../../../core/flaredb/region/actors-namespace.ts'
 import type {
   Namespace,
   NamespaceMode,

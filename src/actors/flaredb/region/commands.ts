@@ -30,6 +30,7 @@ import { encodeRegionEntry } from './log-entry.ts'
 import type { RegionMessage } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import { TimestampBatcher } from './timestamp-batcher.ts'
+import { TimestampLease } from './timestamp-lease.ts'
 
 /** Receives the outcome of a command. */
 export type CommandCaller = Pick<Caller<CommandResult, RegionWriteError>, 'replyNow' | 'rejectNow'>
@@ -83,6 +84,9 @@ export class Commands {
   /** Unapplied proposals by log index. */
   readonly #proposals = new NumberMap<Proposal>()
   readonly #timestamps: TimestampBatcher<TimestampRequest>
+  readonly #lease: TimestampLease
+  /** Commands whose timestamps come with a new lease. */
+  readonly #awaitingLease: TimestampBatcher<TimestampRequest>
   readonly #expiryTimer: Timer
   #lastTaskId = 0
 
@@ -90,9 +94,11 @@ export class Commands {
     this.#replica = replica
     this.#leadership = leadership
     this.#admission = admission
-    this.#timestamps = new TimestampBatcher(replica, (request, timestamp) =>
-      this.#onTimestamp(request, timestamp),
-    )
+    const lease = new TimestampLease(replica)
+    const onTimestamp = this.#onTimestamp.bind(this)
+    this.#timestamps = new TimestampBatcher(replica, onTimestamp)
+    this.#lease = lease
+    this.#awaitingLease = new TimestampBatcher(replica, onTimestamp, lease.renew.bind(lease))
     this.#expiryTimer = replica.context.createTimer(() => this.#expireWaits())
   }
 
@@ -101,11 +107,35 @@ export class Commands {
   }
 
   onWrite(request: Request, caller: CommandCaller): void {
+    const admitted = this.#admit(request, caller)
+    if (admitted !== undefined) this.#submit(admitted, caller)
+  }
+
+  /**
+   * Like `onWrite`, but with a leased timestamp, which may be below those of earlier writes in other
+   * regions. With `needsNewTimestamp` it is not. A command that waits for the oracle can be overtaken.
+   */
+  onLeasedWrite(
+    { epoch, command }: Pick<Request, 'epoch' | 'command'>,
+    needsNewTimestamp: boolean,
+    caller: CommandCaller,
+  ): void {
+    const submit = this.#admit({ epoch, command, timestamp: undefined, wait: undefined }, caller)
+    if (submit === undefined) return
+    const taskId = this.#addPending(caller)
+    const leased = needsNewTimestamp ? undefined : this.#lease.take(this.#leadership.maxTs)
+    if (leased === undefined) this.#awaitingLease.add({ taskId, submit })
+    else this.#leadership.evaluator?.submit(taskId, submit.command, leased)
+    this.#replica.raftPeer.scheduleFlush()
+  }
+
+  /** Returns the request to run, or undefined if it has answered the caller. */
+  #admit(request: Request, caller: CommandCaller): Request | undefined {
     const { command, epoch } = request
     const replica = this.#replica
     if (replica.isEventual && command.op === 'check-txn' && this.#check(epoch) === undefined) {
       caller.replyNow(ROLLED_BACK)
-      return
+      return undefined
     }
     // During a mode change, transactions that already hold locks may still finish.
     const error =
@@ -115,14 +145,11 @@ export class Commands {
       this.#admission.checkCommand(command, replica.state.size)
     if (error !== undefined) {
       caller.rejectNow(error)
-      return
+      return undefined
     }
     replica.load.writes += 1
     replica.load.sampleKey(firstKey(command))
-    this.#submit(
-      { ...request, command: limitRange(command, replica.flare.region.pageRows) },
-      caller,
-    )
+    return { ...request, command: limitRange(command, replica.flare.region.pageRows) }
   }
 
   /** Runs a command on the region's own behalf, bypassing admission control. */
@@ -147,6 +174,7 @@ export class Commands {
   flush(): void {
     this.evaluate()
     this.#timestamps.flush()
+    this.#awaitingLease.flush()
   }
 
   onApplied({ index, term }: Entry, outcome: AppliedEntry['outcome']): void {
@@ -163,7 +191,8 @@ export class Commands {
   stop(closed: Evaluator | undefined): void {
     if (closed !== undefined) this.#drain(closed)
     const error = this.#leadership.checkServing() ?? { reason: 'not-ready' }
-    for (const { taskId } of this.#timestamps.clear()) this.#reject(taskId, error)
+    const unstamped = [...this.#timestamps.clear(), ...this.#awaitingLease.clear()]
+    for (const { taskId } of unstamped) this.#reject(taskId, error)
     this.#proposals.clear()
     this.#expiryTimer.cancel()
   }
@@ -203,8 +232,16 @@ export class Commands {
     return oversized && addsVersions(command) ? AWAITING_SPLIT : undefined
   }
 
-  #submit(request: Request, caller: CommandCaller): void {
+  #addPending(caller: CommandCaller): number {
     const { context, options } = this.#replica
+    const taskId = ++this.#lastTaskId
+    const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
+    this.#pending.set(taskId, { caller, deadlineMs, waitStartUs: undefined })
+    return taskId
+  }
+
+  #submit(request: Request, caller: CommandCaller): void {
+    const { options } = this.#replica
     const { command, timestamp } = request
     // A wait must end before the command's deadline, which would make it undetermined.
     const maxWaitMs = options.limits.requestTimeoutMs / 2
@@ -212,9 +249,7 @@ export class Commands {
       ...request.wait,
       waitMs: Math.min(request.wait.waitMs, maxWaitMs),
     }
-    const taskId = ++this.#lastTaskId
-    const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
-    this.#pending.set(taskId, { caller, deadlineMs, waitStartUs: undefined })
+    const taskId = this.#addPending(caller)
     if (timestamp === undefined && needsTimestamp(command)) {
       this.#timestamps.add({ taskId, submit: { ...request, wait } })
     } else {

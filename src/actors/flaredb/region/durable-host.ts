@@ -3,7 +3,7 @@
  * User code thus runs in another actor than Raft does.
  */
 
-import { ACTORS_NAMESPACE_ID } from '../../../core/durable/keys.ts'
+import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
 import type { Evaluator } from '../../../core/flaredb/region/evaluator.ts'
 import { type Handlers, handleRequests } from '../../../runtime/index.ts'
 import { type DurableRequests, durableRequests, hostActor } from '../../durable/protocol.ts'

@@ -282,6 +282,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       case 'split': {
         const ops = this.#children.onSplit(change.children)
         context.mark('region.split')
+        this.replica.load.forgetWork()
         this.#feed.onSplit()
         this.modeChange.cleaner.onSplit()
         return [...ops, ...(this.eventual?.onSplit(change.children) ?? [])]

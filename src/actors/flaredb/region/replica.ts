@@ -33,7 +33,7 @@ import { regionGroup, regionKeys } from '../peer-bootstrap.ts'
 import { type DriverProtocol, driverActor } from '../placement-driver/protocol.ts'
 import { NamespaceKeys } from '../rows/keyspace.ts'
 import { type StoreProtocol, storeActor } from '../store/protocol.ts'
-import { oracleActor } from '../timestamp-oracle/protocol.ts'
+import { oracleActor, type TimestampUse } from '../timestamp-oracle/protocol.ts'
 import { RegionLoad } from './load.ts'
 import { encodeRegionEntry } from './log-entry.ts'
 import { type RegionMessage, type RegionProtocol, regionActor } from './protocol.ts'
@@ -106,7 +106,7 @@ export class Replica implements Peers<RegionDescriptor> {
     this.store = storeActor.ref(node, node)
     this.driver = driverActor.ref(node, SYSTEM)
     const { region } = this.flare
-    this.load = new RegionLoad(this.context, region.splitOps)
+    this.load = new RegionLoad(this.context, region)
     this.raftPeer = new RaftPeer({
       ...raftOptions,
       group: regionGroup(id),
@@ -176,13 +176,18 @@ export class Replica implements Peers<RegionDescriptor> {
   }
 
   /** Gets consecutive timestamps from the oracle. `first` is undefined if that failed. */
-  requestTimestamps(count: number, onResult: (first: Timestamp | undefined) => void): void {
+  requestTimestamps(
+    count: number,
+    onResult: (first: Timestamp | undefined, leaseMs: number) => void,
+    use: TimestampUse = 'once',
+  ): void {
     this.context.ask(
       oracleActor.ref(this.options.node, SYSTEM),
-      { kind: 'get-timestamps', count },
+      { kind: 'get-timestamps', count, use },
       // The request reveals nothing that must be durable first.
       { timeoutMs: ORACLE_TIMEOUT_MS, now: true },
-      (result) => onResult(result.ok ? result.value.first : undefined),
+      (result) =>
+        result.ok ? onResult(result.value.first, result.value.leaseMs) : onResult(undefined, 0),
     )
   }
 

@@ -5,7 +5,11 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
-import { ACTORS_NAMESPACE_ID, checkSplitKey, splitKeyOf } from '../../../core/durable/keys.ts'
+import {
+  ACTORS_NAMESPACE_ID,
+  checkSplitKey,
+  splitKeyOf,
+} from '../../../core/flaredb/region/actors-namespace.ts'
 import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
 import type { Size, SplitEntry } from '../../../core/flaredb/region/entry.ts'
 import {
@@ -48,18 +52,17 @@ export class Splits {
     this.#leadership = leadership
   }
 
-  /** The region is due to split. If it rejects writes for its size, nothing else keeps it ticking. */
+  /** The region is due to split. If it gets no writes, or rejects them, nothing else keeps it ticking. */
   get waiting(): boolean {
-    const { state, splittable, size } = this.#replica
-    if (this.#fillRatio(size) < 1 || !splittable || state.mode.sealed) return false
-    return this.#leadership.evaluator !== undefined
+    const { state, splittable, size, load } = this.#replica
+    const due = load.isBusy || (splittable && this.#fillRatio(size) >= 1)
+    return due && !state.mode.sealed && this.#leadership.evaluator !== undefined
   }
 
   /** Checks size and load. */
   tick(): void {
     const { context, load, state, size, adminPending, splittable } = this.#replica
-    const hotRow = load.pollSplitKey()
-    const hotKey = hotRow && this.#splitKeyOf(hotRow)
+    const hotKey = load.pollSplitKey((row) => this.#splitKeyOf(row))
     if (this.#attempt !== undefined || adminPending || state.mode.sealed) return
     // A merge or split can make the region count as splittable again, and then it may reject writes.
     const retryMs = splittable ? RETRY_MS : UNSPLITTABLE_RETRY_MS
@@ -91,6 +94,7 @@ export class Splits {
 
   /** Abandons a split that is not proposed yet. */
   stop(): void {
+    this.#replica.load.forgetWork()
     this.#attempt = undefined
   }
 

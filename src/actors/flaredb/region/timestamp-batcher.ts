@@ -6,18 +6,26 @@ import type { Replica } from './replica.ts'
 /** While a request is in flight, the next batch keeps growing for up to this long. */
 const MAX_BATCH_DELAY_MS = 100
 
+type Source = (count: number, onResult: (first: Timestamp | undefined) => void) => void
+
 export class TimestampBatcher<Item> {
   readonly #replica: Replica
   readonly #onResult: (item: Item, timestamp: Timestamp | undefined) => void
+  readonly #request: Source
   readonly #inFlight = new Set<readonly Item[]>()
   #queued: Item[] = []
   #deferred: Item[] = []
   #lastRequestMs = 0
 
   /** `onResult` receives undefined if the oracle did not provide a timestamp. */
-  constructor(replica: Replica, onResult: (item: Item, timestamp: Timestamp | undefined) => void) {
+  constructor(
+    replica: Replica,
+    onResult: (item: Item, timestamp: Timestamp | undefined) => void,
+    request: Source = (count, done) => replica.requestTimestamps(count, done),
+  ) {
     this.#replica = replica
     this.#onResult = onResult
+    this.#request = request
   }
 
   add(item: Item): void {
@@ -44,7 +52,7 @@ export class TimestampBatcher<Item> {
     this.#queued = []
     this.#inFlight.add(batch)
     const startUs = context.stopwatchUs()
-    this.#replica.requestTimestamps(batch.length, (first) => {
+    this.#request(batch.length, (first) => {
       if (!this.#inFlight.delete(batch)) return
       context.meter.observe('plasma_region_stamp_seconds', (context.stopwatchUs() - startUs) / 1e6)
       for (const [offset, item] of batch.entries()) {

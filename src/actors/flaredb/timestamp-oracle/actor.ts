@@ -7,11 +7,13 @@
  * Unused timestamps are harmless, so failed attempts are retried until a request's deadline.
  */
 
+import { must } from '../../../base/assert.ts'
 import {
   MAX_TIMESTAMPS_PER_REQUEST,
   TimestampAllocator,
   TimestampRateLimit,
 } from '../../../core/flaredb/oracle/allocator.ts'
+import { TimestampLeases } from '../../../core/flaredb/oracle/leases.ts'
 import { timestamp } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
@@ -31,7 +33,7 @@ import {
 } from '../../chainfire/system/group.ts'
 import type { GroupLimits, NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import type { OracleOptions } from '../options.ts'
-import { type OracleProtocol, oracleActor } from './protocol.ts'
+import { type OracleProtocol, oracleActor, type TimestampUse } from './protocol.ts'
 import { TimestampWindow } from './window.ts'
 
 const RETRY_DELAY_MS = 50
@@ -42,6 +44,7 @@ const ASK_TIMEOUT_MS = 1000
 interface Request {
   readonly caller: SenderOf<OracleProtocol, 'get-timestamps'>
   readonly count: number
+  readonly use: TimestampUse
   readonly deadlineMs: number
 }
 
@@ -62,6 +65,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
   readonly #context: Context<OracleProtocol>
   readonly #limits: GroupLimits
   readonly #allocator: TimestampAllocator
+  readonly #leases: TimestampLeases
   readonly #window: TimestampWindow
   readonly #locator: LeaderLocator
   readonly #leadershipCheck: LeadershipCheck<Request>
@@ -82,7 +86,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
       this.#setTerm(isReadyLeader ? term : undefined)
       this.#flush()
     },
-    'get-timestamps': ({ count }, caller) => this.#enqueue(count, caller),
+    'get-timestamps': ({ count, use }, caller) => this.#enqueue(count, use, caller),
   }
 
   constructor(
@@ -94,6 +98,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
     this.#context = context
     this.#limits = options.limits
     this.#allocator = new TimestampAllocator(oracle.windowMs)
+    this.#leases = new TimestampLeases(oracle.leaseMs)
     this.#window = new TimestampWindow(context, this.#allocator, {
       workers: options.workers,
       timeoutMs: options.limits.requestTimeoutMs,
@@ -125,11 +130,12 @@ class TimestampOracle implements Actor<OracleProtocol> {
     if (term === this.#term) return
     this.#term = term
     this.#queued = [...this.#confirmed.splice(0), ...this.#queued]
+    this.#leases.startTerm(this.#context.nowMs)
     if (term === undefined) this.#window.release()
     else this.#window.acquire(term)
   }
 
-  #enqueue(count: number, caller: Request['caller']): void {
+  #enqueue(count: number, use: TimestampUse, caller: Request['caller']): void {
     const { maxWaiting, requestTimeoutMs } = this.#limits
     const local = this.#queued.length + this.#leadershipCheck.size + this.#confirmed.length
     // A request is forwarded at most once.
@@ -142,6 +148,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
       this.#queued.push({
         caller,
         count: Math.min(Math.max(1, count), MAX_TIMESTAMPS_PER_REQUEST),
+        use,
         deadlineMs,
       })
       this.#flushTask.schedule()
@@ -153,7 +160,10 @@ class TimestampOracle implements Actor<OracleProtocol> {
     this.#scheduleRetry()
     const requests = this.#queued.splice(0)
     if (this.#term !== undefined) this.#leadershipCheck.add(requests)
-    else for (const batch of toBatches(requests)) this.#forward(batch, 0)
+    else {
+      const byUse = Map.groupBy(requests, ({ use }) => use)
+      for (const batch of [...byUse.values()].flatMap(toBatches)) this.#forward(batch, 0)
+    }
   }
 
   #onChecked(requests: readonly Request[], term: number | undefined): void {
@@ -168,7 +178,7 @@ class TimestampOracle implements Actor<OracleProtocol> {
     while (this.#term !== undefined && this.#allocator.term === this.#term) {
       const request = this.#confirmed[0]
       if (request === undefined) break
-      const { caller, count } = request
+      const { caller, count, use } = request
       if (!this.#rateLimit.allows(count, nowMs)) {
         this.#rateLimitTimer.start(RATE_LIMIT_DELAY_MS)
         break
@@ -179,9 +189,15 @@ class TimestampOracle implements Actor<OracleProtocol> {
       this.#rateLimit.record(count, nowMs)
       meter.count('plasma_tso_timestamps_total', count)
       // The window is already durable on a majority, so the reply need not wait for the disk.
-      caller.replyNow({ first, count })
+      caller.replyNow({ first, count, leaseMs: this.#leaseMsFor(use) })
     }
     this.#window.extend()
+  }
+
+  #leaseMsFor(use: TimestampUse): number {
+    const { nowMs } = this.#context
+    if (use === 'once') return 0
+    return use === 'lease' ? this.#leases.grant(nowMs) : this.#leases.drain(nowMs)
   }
 
   #forward(batch: readonly Request[], attempt: number): void {
@@ -191,9 +207,10 @@ class TimestampOracle implements Actor<OracleProtocol> {
       return
     }
     this.#forwardedCount += batch.length
+    const { use } = must(batch[0], 'a batch has requests, all with one use')
     this.#context.ask(
       oracleActor.ref(node, SYSTEM),
-      { kind: 'get-timestamps', count: batch.reduce((sum, { count }) => sum + count, 0) },
+      { kind: 'get-timestamps', use, count: batch.reduce((sum, { count }) => sum + count, 0) },
       { timeoutMs: ASK_TIMEOUT_MS, now: true },
       (result) => {
         this.#forwardedCount -= batch.length
@@ -202,9 +219,9 @@ class TimestampOracle implements Actor<OracleProtocol> {
           return
         }
         this.#locator.prefer(node)
-        let { first } = result.value
+        let { first, leaseMs } = result.value
         for (const { caller, count } of batch) {
-          caller.replyNow({ first, count })
+          caller.replyNow({ first, count, leaseMs })
           first = timestamp(first + BigInt(count))
         }
       },

@@ -10,9 +10,12 @@
 import { regionActor } from '../../../actors/flaredb/region/protocol.ts'
 import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../../core/durable/keys.ts'
 import { BACKUP_SERVICE_PREFIX } from '../../../core/flaredb/placement/safe-point.ts'
 import type { NamespaceView } from '../../../core/flaredb/placement/types.ts'
+import {
+  ACTORS_NAMESPACE,
+  ACTORS_NAMESPACE_ID,
+} from '../../../core/flaredb/region/actors-namespace.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
 import { composeTs } from '../../../core/flaredb/region/timestamps.ts'
 import type { Namespace, NamespaceId, Timestamp } from '../../../core/flaredb/region/types.ts'
@@ -119,26 +122,34 @@ export class BackupReader {
     this.#hold(0, () => {})
   }
 
-  /** The list follows the timestamp, so that it has every namespace that the snapshot has rows of. */
+  /**
+   * The list follows the timestamp, so that it has every namespace that the snapshot has rows of. While
+   * regions of actors can use leased timestamps, a later write could be below it, so it begins again.
+   */
   #begin(next: () => void): void {
-    const { timestamps, driver } = this.#clients
+    const { timestamps, driver, external } = this.#clients
     this.#hasBegun = true
     const fail = () => this.#beginWithoutDriver(next)
-    const list = (timestamp: Timestamp): void =>
+    const list = (timestamp: Timestamp, leaseMs: number): void =>
       driver.read(
         { kind: 'list-namespaces', name: undefined },
         this.#createBackoff(),
         andThen(fail, ({ namespaces }) => {
+          const hasActors = namespaces.some(({ namespace }) => namespace.id === ACTORS_NAMESPACE_ID)
+          if (hasActors && leaseMs > 0) {
+            if (!external.after(leaseMs, () => this.#begin(next))) fail()
+            return
+          }
           this.#remaining = namespaces.toReversed()
           this.#ready.push({ type: 'flare', timestamp })
-          next()
+          this.#hold(this.#limits.holdMs, next)
         }),
       )
-    timestamps.next(
+    timestamps.snapshot(
       this.#createBackoff(),
-      andThen(fail, (timestamp) => {
-        this.#timestamp = timestamp
-        this.#hold(this.#limits.holdMs, () => list(timestamp))
+      andThen(fail, ({ first, leaseMs }) => {
+        this.#timestamp = first
+        list(first, leaseMs)
       }),
     )
   }

@@ -9,7 +9,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE } from '../../../core/durable/keys.ts'
+import { ACTORS_NAMESPACE } from '../../../core/flaredb/region/actors-namespace.ts'
 import type {
   IdempotencyKey,
   Namespace,

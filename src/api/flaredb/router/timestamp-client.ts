@@ -62,6 +62,16 @@ export class TimestampClient {
     this.#sendBatch()
   }
 
+  /** A timestamp for a backup, and for how long regions may still use lower ones. */
+  snapshot(backoff: TracedBackoff, done: Done<{ first: Timestamp; leaseMs: number }>): void {
+    const request = { kind: 'get-timestamps', count: 1, use: 'snapshot' } as const
+    const timeoutMs = Math.min(ATTEMPT_TIMEOUT_MS, backoff.remainingMs)
+    this.#external.ask(this.#oracle, request, timeoutMs, (result) => {
+      if (result.ok) done(success(result.value))
+      else backoff.retry(1, UNAVAILABLE, () => this.snapshot(backoff, done), done)
+    })
+  }
+
   /**
    * Calls `next` unless a client's timestamp is in the future. Such a timestamp would block a
    * region's commits until the oracle caught up with it.
@@ -95,16 +105,21 @@ export class TimestampClient {
     const { waiters, count } = this.#takeBatch()
     const longestMs = Math.max(...waiters.map(({ backoff }) => backoff.remainingMs))
     const timeoutMs = Math.min(ATTEMPT_TIMEOUT_MS, longestMs)
-    this.#external.ask(this.#oracle, { kind: 'get-timestamps', count }, timeoutMs, (result) => {
-      this.#inFlight = false
-      if (result.ok) this.#distribute(result.value, waiters)
-      else {
-        for (const { count, backoff, done } of waiters) {
-          backoff.retry(1, UNAVAILABLE, () => this.allocate(count, backoff, done), done)
+    this.#external.ask(
+      this.#oracle,
+      { kind: 'get-timestamps', count, use: 'once' },
+      timeoutMs,
+      (result) => {
+        this.#inFlight = false
+        if (result.ok) this.#distribute(result.value, waiters)
+        else {
+          for (const { count, backoff, done } of waiters) {
+            backoff.retry(1, UNAVAILABLE, () => this.allocate(count, backoff, done), done)
+          }
         }
-      }
-      this.#sendBatch()
-    })
+        this.#sendBatch()
+      },
+    )
   }
 
   #takeBatch(): { readonly waiters: readonly Waiter[]; readonly count: number } {

@@ -2,7 +2,7 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { peerId } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../durable/keys.ts'
+import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../region/actors-namespace.ts'
 import type { Quota } from '../region/limits.ts'
 import {
   type Namespace,

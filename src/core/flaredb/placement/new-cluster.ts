@@ -4,7 +4,7 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../durable/keys.ts'
+import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../region/actors-namespace.ts'
 import type { ReplicaMeta } from '../region/replica-state.ts'
 import type { NamespaceId } from '../region/types.ts'
 import type { ClusterState } from './cluster-state.ts'

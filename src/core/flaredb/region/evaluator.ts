@@ -153,7 +153,7 @@ export class Evaluator {
 
   /**
    * Accepts a command whose epoch has been checked. Task ids must be unique. If
-   * `needsTimestamp(command)`, the timestamp must have been allocated after the command arrived.
+   * `needsTimestamp(command)`, the timestamp must be leased, or allocated after the command arrived.
    */
   submit(taskId: number, command: RegionCommand, ts: Timestamp = NO_TS, wait?: LockWait): void {
     this.#clock.observeIssued(ts)

@@ -71,6 +71,30 @@ function child(parent: RegionDescriptor, ids: SplitIds): Pick<RegionDescriptor, 
   return { id: ids.region, peers }
 }
 
+/** Each part must get this share of the load, so that one hot key does not cause repeated splits. */
+const MIN_LOAD_SHARE = 1 / 5
+
+/** Returns the sampled key that divides the sample's weight most evenly, if a split would help. */
+export function balancedSplitKey(
+  sample: readonly { readonly key: Bytes; readonly weight: number }[],
+): Bytes | undefined {
+  const total = sample.reduce((sum, { weight }) => sum + weight, 0)
+  let best: Bytes | undefined
+  let bestShare = MIN_LOAD_SHARE
+  let previous: Bytes | undefined
+  let before = 0
+  for (const { key, weight } of sample.toSorted((a, b) => compareBytes(a.key, b.key))) {
+    const share = Math.min(before, total - before) / total
+    if (share >= bestShare && previous !== undefined && !equalBytes(previous, key)) {
+      best = key
+      bestShare = share
+    }
+    previous = key
+    before += weight
+  }
+  return best?.slice()
+}
+
 export interface SplitPoints {
   readonly keys: readonly Bytes[]
   /** The size of each part except the last. */

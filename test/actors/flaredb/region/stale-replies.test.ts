@@ -51,7 +51,7 @@ function fakeLeader() {
     descriptor,
     data: fixture.disk.keys,
     flare: { region: { splitBytes: 1, splitRows: 1 } },
-    load: { pollSplitKey() {} },
+    load: { forgetWork() {}, pollSplitKey() {} },
     raftPeer: { process() {} },
     requestTimestamps: (count: number, reply: () => void) =>
       requests.push({ message: { count }, reply }),

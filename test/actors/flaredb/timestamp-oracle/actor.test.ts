@@ -18,7 +18,12 @@ const NON_MEMBER = nodeName('n4')
 const startCluster = () => new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS })
 
 const request = (cluster: InlineCluster, node: NodeName, count: number, timeoutMs = 8000) =>
-  cluster.ask(node, oracleActor.ref(node, SYSTEM), { kind: 'get-timestamps', count }, timeoutMs)
+  cluster.ask(
+    node,
+    oracleActor.ref(node, SYSTEM),
+    { kind: 'get-timestamps', count, use: 'once' },
+    timeoutMs,
+  )
 
 async function getTimestamps(cluster: InlineCluster, node: NodeName, count: number) {
   const result = await request(cluster, node, count)
@@ -97,9 +102,11 @@ test('forwarded requests count towards the limit of pending requests', async () 
   const oracle = oracleActor.ref(follower, SYSTEM)
   const errors: string[] = []
   for (let i = 0; i < maxWaiting + 2; i++) {
-    void askAsync(external, oracle, { kind: 'get-timestamps', count: 1 }, 8000).then((result) => {
-      if (!result.ok && result.reason === 'rejected') errors.push(result.error)
-    })
+    void askAsync(external, oracle, { kind: 'get-timestamps', count: 1, use: 'once' }, 8000).then(
+      (result) => {
+        if (!result.ok && result.reason === 'rejected') errors.push(result.error)
+      },
+    )
     // Each request is forwarded in a batch of its own.
     await cluster.world.advance(20)
   }

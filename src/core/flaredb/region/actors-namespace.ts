@@ -1,0 +1,29 @@
+/**
+ * The namespace that is reserved for durable actors. Its region bounds contain no zero byte, so keys that
+ * are equal up to their first zero byte are always in one region.
+ */
+
+import type { Bytes } from '../../../base/bytes.ts'
+import { namespaceId } from './types.ts'
+
+/** Users cannot create a namespace with this name or ID. It is created on first use. */
+export const ACTORS_NAMESPACE = '_actors'
+export const ACTORS_NAMESPACE_ID = namespaceId(0)
+
+/** A region's start key is part of the keys of its index. */
+const MAX_SPLIT_KEY_BYTES = 1024
+
+/** Returns an error message if a region may not begin at `key`. */
+export function checkSplitKey(key: Bytes): string | undefined {
+  if (!key.includes(0) && key.length <= MAX_SPLIT_KEY_BYTES) return undefined
+  return (
+    `a split key in ${ACTORS_NAMESPACE} has at most ${MAX_SPLIT_KEY_BYTES} bytes ` +
+    'and no zero byte, such as account/m'
+  )
+}
+
+/** The highest key at or below a row's at which a region may begin. */
+export function splitKeyOf(row: Bytes): Bytes {
+  const end = row.indexOf(0)
+  return end < 0 ? row : row.subarray(0, end)
+}
