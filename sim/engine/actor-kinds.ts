@@ -15,6 +15,6 @@ export function actorKinds(): string[] {
     throw new Error('these actors never start')
   }
   const deps = { disk: unused, roster: unused, confirmedRoster: unused, saveRoster: unused }
-  const options = { ...identity, ...services, workers: 0, limits: GROUP_LIMITS }
+  const options = { ...identity, ...services, workers: 0, userThreads: 0, limits: GROUP_LIMITS }
   return defineActors(options, deps).map(({ kind }) => kind)
 }

@@ -84,6 +84,7 @@ const clusterOf = (nodes: number, seed: number): ClusterSpec => ({
   nodes,
   joiningNodes: 0,
   shards: seed % 3 === 0 ? 2 : 0,
+  userThreads: seed % 4 < 2 ? 1 : 2,
   fidelity: 'faithful',
   compactEntries: 1000,
   keepEntries: 250,

@@ -18,6 +18,8 @@ export interface NodeActorOptions {
   readonly groups: readonly GroupId[]
   /** The number of worker shards on this node. */
   readonly workers: number
+  /** The number of user threads on this node. See `userShards`. */
+  readonly userThreads: number
   /** 128 random bits in hex, generated when the data directory was created. */
   readonly incarnation: string
   /** The node's public key in hex. */

@@ -139,14 +139,14 @@ function decompress(body: Bytes): Bytes {
   }
 }
 
-/** Reads the destination shard from the header. `workers` is this node's number of workers. */
-export function peekShard(frame: Bytes, workers: number): number {
-  return readHeader(frame, workers).shard
+/** Reads the destination shard from the header. `lastShard` is the highest on this node. */
+export function peekShard(frame: Bytes, lastShard: number): number {
+  return readHeader(frame, lastShard).shard
 }
 
 /** Decodes a frame. Byte fields of the tuples are views into it. */
-export function decodeFrame(frame: Bytes, workers: number): Frame {
-  const { shard, lane, count, isCompressed } = readHeader(frame, workers)
+export function decodeFrame(frame: Bytes, lastShard: number): Frame {
+  const { shard, lane, count, isCompressed } = readHeader(frame, lastShard)
   const rest = frame.subarray(HEADER_BYTES)
   const body = isCompressed ? decompress(rest) : rest
   if (arrayLength(body, 0) !== count) {
@@ -167,7 +167,7 @@ interface Header {
   readonly isCompressed: boolean
 }
 
-function readHeader(frame: Bytes, workers: number): Header {
+function readHeader(frame: Bytes, lastShard: number): Header {
   if (frame.length <= HEADER_BYTES || frame.length > MAX_FRAME_BYTES) {
     throw new MalformedMessage('frame', `over ${HEADER_BYTES} and at most ${MAX_FRAME_BYTES} bytes`)
   }
@@ -184,7 +184,7 @@ function readHeader(frame: Bytes, workers: number): Header {
   if (lane === undefined) throw new MalformedMessage('frame.lane', '0 or 1')
   const header = new DataView(frame.buffer, frame.byteOffset, HEADER_BYTES)
   const shard = header.getUint16(4)
-  if (shard > workers) throw new MalformedMessage('frame.shard', `at most ${workers}`)
+  if (shard > lastShard) throw new MalformedMessage('frame.shard', `at most ${lastShard}`)
   const count = header.getUint16(6)
   if (count === 0) throw new MalformedMessage('frame.count', 'at least 1')
   return { shard, lane, count, isCompressed }

@@ -22,8 +22,10 @@ export interface PeerIdentity {
    * Identifies the peer's data directory: 128 random bits in hex. A known name with a new incarnation must not vote.
    */
   readonly incarnation: string
-  /** Number of shards on the peer. Senders select one by hashing the actor's key. */
+  /** Number of worker shards on the peer. Senders select one by hashing the actor's key. */
   readonly shards: number
+  /** Number of user threads on the peer. Their shards follow the workers'. */
+  readonly userThreads: number
   /** The advertised client URL, `http://host:port`. */
   readonly clientUrl: string
   /** Node-level handshake payload, opaque to the links. */

@@ -22,12 +22,13 @@ import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import { confirmedOf } from '../core/membership/roster-cache.ts'
+import { lastShard } from '../runtime/index.ts'
 import type { Incident } from './actors/guard.ts'
 import type { CurrentTls } from './certificates.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
 import { clusterSettings } from './cluster/membership.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
-import type { NodeConfig } from './config/schema.ts'
+import { layoutOf, type NodeConfig } from './config/schema.ts'
 import type { Identity } from './disk/data-directory.ts'
 import type { InvitingNode } from './join/contacts.ts'
 import type { ConnectionLimits } from './os/file-limit.ts'
@@ -115,12 +116,12 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     roster: { current: identity.cluster?.roster, confirmed },
     version,
     settings: clusterSettings(config),
-    activity: NodeActivity.counters(config.shards),
+    activity: NodeActivity.counters(lastShard(layoutOf(config))),
     tree: {
       node: nodeName(config.node),
       initialMembers: config.cluster.nodes.map(nodeName),
       groups: replicatedGroups(config, confirmed),
-      workers: config.shards,
+      ...layoutOf(config),
       incarnation: identity.incarnation,
       publicKey: identity.publicKey,
       rejoin: identity.rejoined,

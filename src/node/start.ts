@@ -26,7 +26,7 @@ import { type JoinOptions, NodeMembership } from './cluster/membership.ts'
 import { shareRoster } from './cluster/roster-channel.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { packageFile } from './config/own-files.ts'
-import type { NodeConfig } from './config/schema.ts'
+import { layoutOf, type NodeConfig } from './config/schema.ts'
 import { checkNotRecovering, releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
 import { createPrivateFiles, restrictDataDirectory } from './disk/permissions.ts'
 import { EXIT_FATAL, logAndExit, NodeError } from './error.ts'
@@ -55,15 +55,9 @@ export interface RunningNode {
 /** Throws `NodeError` for problems that the operator can fix. */
 export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
   createPrivateFiles()
-  const maxConnections = connectionLimits(openFileLimit(), file.shards)
+  const maxConnections = connectionLimits(openFileLimit(), layoutOf(file))
   const telemetry = openTelemetry(file.log.level, file.node, 0)
   const { log } = telemetry
-  if (file.actors.length > 0 && file.shards === 0) {
-    log.warn(
-      {},
-      'shards is 0, so a handler that does not return blocks the node and cannot be stopped',
-    )
-  }
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership
   if (!options.rejoin) checkNotRecovering(config.data)
@@ -193,6 +187,7 @@ async function startShards(
     return await NodeShards.start({
       node: spec.tree.node,
       workers: spec.tree.workers,
+      userThreads: spec.tree.userThreads,
       module: { filename: packageFile('src/node/worker.ts'), name: 'runShard' },
       config: spec,
       deps: thread,

@@ -109,7 +109,7 @@ export function setUpThread(
     onReady: async (ready) => {
       if (faulty !== undefined) serveDiskFaults(ready, faulty)
       // Workers serve the clients. The main thread does so only if there are no workers.
-      const servesClients = shard > 0 || tree.workers === 0
+      const servesClients = shard === 0 ? tree.workers === 0 : shard <= tree.workers
       const server = servesClients
         ? await startClientServer(
             spec,

@@ -67,6 +67,11 @@ export interface ActorOptions<P extends Protocol> {
   readonly protocol: P
   /** Default: `key`. */
   readonly placement?: Placement
+  /**
+   * The shards among which `placement` selects. `all` is for `each-shard`. Default: `system`. Only
+   * for built-in actors: users' actors always run on user threads.
+   */
+  readonly threads?: 'system' | 'user' | 'all'
   /** Instances that start with the node. `Context.start` starts others. */
   readonly keys?: readonly string[]
   /** Starts an instance for any key that gets a message. After a throw, it restarts without delay. */
@@ -156,7 +161,10 @@ export interface Context<Self extends Protocol = Record<never, never>> {
   readonly log: Log
   readonly meter: Meter
 
-  /** A microsecond clock that advances within a turn. Use it for metrics, never for decisions. */
+  /**
+   * A microsecond clock that advances within a turn, for metrics and for sharing out time. No result
+   * may depend on it. In the simulator it is virtual time, which stands still within a turn.
+   */
   stopwatchUs(): number
   /** Returns an integer in [0, bound). */
   random(bound: number): number

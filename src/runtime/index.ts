@@ -15,7 +15,7 @@ export {
   type Timer,
 } from './actor.ts'
 export { askAsync, type ExternalCaller, type Port } from './external.ts'
-export { EXTERNAL, shardOfKey } from './placement.ts'
+export { EXTERNAL, lastShard, type ShardLayout, shardOfKey, userShards } from './placement.ts'
 export {
   type ActorKind,
   type ActorRef,

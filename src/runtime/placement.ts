@@ -1,11 +1,30 @@
 /** Maps an address to a shard. The mapping is the same on every node; nothing on disk depends on it. */
 
 import { must } from '../base/assert.ts'
-import type { ActorDefinition, OnDemand, Placement } from './actor.ts'
+import type { ActorDefinition, OnDemand } from './actor.ts'
 import type { ActorKind, Address } from './protocol.ts'
 
 /** The address kind of a shard's external caller. */
 export const EXTERNAL = 'external'
+
+/** A node's shards: the main thread is 0, the workers follow, and then the user threads. */
+export interface ShardLayout {
+  /** With 0, shard 0 runs all of the system's actors. */
+  readonly workers: number
+  /** With 0, shard 0 runs users' actors. */
+  readonly userThreads: number
+}
+
+export const lastShard = ({ workers, userThreads }: ShardLayout): number => workers + userThreads
+
+export const isUserThread = (thread: {
+  readonly shard: number
+  readonly workers: number
+}): boolean => thread.shard > thread.workers
+
+/** The shards that run users' actors, in ascending order. */
+export const userShards = ({ workers, userThreads }: ShardLayout): readonly number[] =>
+  userThreads === 0 ? [0] : Array.from({ length: userThreads }, (_, i) => workers + 1 + i)
 
 /** FNV-1a over UTF-16 code units. It must not change: peers use it to find each other's shards. */
 export function hashKey(key: string): number {
@@ -54,26 +73,37 @@ export class Registry {
     return this.#externalKinds.has(address.kind)
   }
 
-  /** Returns the shard of an address on a node with `workers` workers; undefined for an unknown kind. */
-  shardOf(address: Address, workers: number): number | undefined {
+  /** Returns the shard of an address on a node with this layout; undefined if it has none. */
+  shardOf(address: Address, layout: ShardLayout): number | undefined {
     const definition = this.#byKind.get(address.kind)
-    if (definition !== undefined) return shardFor(definition.placement, address.key, workers)
+    if (definition !== undefined) return shardFor(definition, address.key, layout)
     return this.isExternal(address) ? shardInKey(address.key) : undefined
   }
 
   /** Lists the actors that start with a shard, in start order. */
-  initialActors(shard: number, workers: number): { kind: string; key: string }[] {
-    return this.actors.flatMap(({ kind, placement, keys }) =>
-      (placement === 'each-shard' ? [String(shard)] : keys)
-        .filter((key) => shardFor(placement, key, workers) === shard)
-        .map((key) => ({ kind, key })),
+  initialActors(shard: number, layout: ShardLayout): { kind: string; key: string }[] {
+    return this.actors.flatMap((definition) =>
+      (definition.placement === 'each-shard' ? [String(shard)] : definition.keys)
+        .filter((key) => shardFor(definition, key, layout) === shard)
+        .map((key) => ({ kind: definition.kind, key })),
     )
   }
 }
 
-function shardFor(placement: Placement, key: string, workers: number): number {
+function shardFor(
+  { placement, threads = 'system' }: ActorDefinition,
+  key: string,
+  { workers, userThreads }: ShardLayout,
+): number | undefined {
   if (placement === 'main') return 0
-  return placement === 'key' ? shardOfKey(key, workers) : shardInKey(key)
+  if (placement === 'key') {
+    if (threads !== 'user') return shardOfKey(key, workers)
+    return userThreads === 0 ? 0 : workers + shardOfKey(key, userThreads)
+  }
+  const shard = shardInKey(key)
+  if (threads === 'system') return shard <= workers ? shard : undefined
+  const isUserShard = userThreads === 0 ? shard === 0 : shard > workers
+  return threads === 'all' || isUserShard ? shard : undefined
 }
 
 /** Keys of per-shard actors and of external addresses begin with their shard number. */

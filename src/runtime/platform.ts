@@ -8,6 +8,7 @@ import type { Mark } from '../base/marks.ts'
 import type { Clock, Log, Meter, Random } from '../base/ports.ts'
 import type { LinkLane } from '../net/link.ts'
 import type { Store } from '../storage/store.ts'
+import type { ShardLayout } from './placement.ts'
 import type { Address } from './protocol.ts'
 
 /** Encoded envelopes for one shard of another node. */
@@ -18,19 +19,17 @@ export interface LinkMessages {
   readonly envelopes: readonly unknown[]
 }
 
-export interface Platform {
+export interface Platform extends ShardLayout {
   readonly node: NodeName
   /** This shard's number: 0 is the main thread. */
   readonly shard: number
-  /** The number of worker shards on this node. With 0, shard 0 runs all actors. */
-  readonly workers: number
   readonly clock: Clock
   readonly random: Random
   readonly store: Store
   readonly log: Log
   readonly meter: Meter
 
-  /** Microseconds since an arbitrary point. Use it for metrics, never for decisions. */
+  /** Microseconds since an arbitrary point. See `Context.stopwatchUs`. */
   stopwatchUs(): number
   /** Schedules `Shard.turn` after the work already queued. Repeated calls are coalesced. */
   wake(): void
@@ -42,8 +41,8 @@ export interface Platform {
   post(shard: number, envelopes: readonly unknown[]): void
   /** Sends a turn's messages to other nodes. Each may be lost, or be returned to `Shard.onUnsent`. */
   transmit(batches: readonly LinkMessages[]): void
-  /** The number of worker shards on a peer, or undefined while it is not connected. */
-  shardsOf(node: NodeName): number | undefined
+  /** The layout of a peer, or undefined while it is not connected. */
+  shardsOf(node: NodeName): ShardLayout | undefined
   /** Reports an actor's lifecycle event to the main thread. */
   report(event: ActorEvent): void
   /** Records a coverage mark. */

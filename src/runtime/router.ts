@@ -19,7 +19,7 @@ import {
 import { type DeadLetterReason, DeadLetters } from './dead-letters.ts'
 import { type Deadline, Deadlines } from './deadlines.ts'
 import { estimateSize } from './mailbox.ts'
-import type { Registry } from './placement.ts'
+import { lastShard, type Registry } from './placement.ts'
 import type { LinkMessages, Platform } from './platform.ts'
 import {
   type Address,
@@ -208,8 +208,9 @@ export class Router {
   }
 
   #isLocal(address: Address): boolean {
-    const { node, shard, workers } = this.#platform
-    return address.node === node && this.#options.registry.shardOf(address, workers) === shard
+    const { node, shard } = this.#platform
+    if (address.node !== node) return false
+    return this.#options.registry.shardOf(address, this.#platform) === shard
   }
 
   #deliver(envelope: Envelope): void {
@@ -284,13 +285,13 @@ export class Router {
   #enqueue(envelope: Envelope): void {
     const { to } = envelope
     const sameNode = to.node === this.#platform.node
-    const workers = sameNode ? this.#platform.workers : this.#platform.shardsOf(to.node)
-    if (workers === undefined) {
+    const layout = sameNode ? this.#platform : this.#platform.shardsOf(to.node)
+    if (layout === undefined) {
       this.drop(envelope, 'unreachable')
       return
     }
-    const shard = this.#options.registry.shardOf(to, workers)
-    if (shard === undefined || shard > workers) {
+    const shard = this.#options.registry.shardOf(to, layout)
+    if (shard === undefined || shard > lastShard(layout)) {
       this.drop(envelope, 'no-actor')
       return
     }

@@ -17,7 +17,7 @@ import { DurabilityQueue } from './durability-queue.ts'
 import { type ExternalCaller, ShardCaller } from './external.ts'
 import { inspectCell, type ShardInfo } from './inspect.ts'
 import { SHARD_LIMITS, type ShardLimits } from './limits.ts'
-import { Registry } from './placement.ts'
+import { isUserThread, Registry } from './placement.ts'
 import type { Platform } from './platform.ts'
 import type { ActorKind } from './protocol.ts'
 import { type LocalMode, Router } from './router.ts'
@@ -38,7 +38,7 @@ export interface ShardProgram {
 const RUNS = 2 ** 32
 const GENERATIONS_PER_RUN = 2 ** 20
 
-/** The turn's time budget is checked after this many inputs of one actor. */
+/** The turn's time budget is checked after this many inputs of one actor, except on a user thread. */
 const INPUTS_PER_CLOCK_CHECK = 4
 
 export class Shard {
@@ -136,10 +136,10 @@ export class Shard {
 
   /** Starts the actors placed on this shard. */
   start(): void {
-    const { shard, workers } = this.#platform
+    const platform = this.#platform
     this.#state = 'running'
     this.#clock.update()
-    for (const { kind, key } of this.#registry.initialActors(shard, workers)) {
+    for (const { kind, key } of this.#registry.initialActors(platform.shard, platform)) {
       this.#supervisor.start(kind, key)
     }
     this.#platform.wake()
@@ -247,13 +247,14 @@ export class Shard {
 
   #runActor(cell: Cell): number {
     const { inputsPerActor } = this.#limits
+    const inputsPerCheck = isUserThread(this.#platform) ? 1 : INPUTS_PER_CLOCK_CHECK
     let inputs = 0
     while (cell.handlesInputs && inputs < inputsPerActor) {
       const input = cell.mailbox.take()
       if (input === undefined) break
       inputs++
       this.#supervisor.run(cell, input)
-      if (inputs % INPUTS_PER_CLOCK_CHECK === 0 && this.#isOutOfTime()) break
+      if (inputs % inputsPerCheck === 0 && this.#isOutOfTime()) break
     }
     if (cell.state === 'stopping' && cell.mailbox.size === 0) this.#supervisor.terminate(cell)
     if (cell.handlesInputs && cell.mailbox.size > 0) this.#runQueue.add(cell)

@@ -72,7 +72,7 @@ export class Supervisor {
     }
     const address = { node: platform.node, kind, key }
     const definition = registry.definition(kind)
-    const shard = registry.shardOf(address, platform.workers)
+    const shard = registry.shardOf(address, platform)
     assert(shard === platform.shard, `${formatAddress(address)} is placed on shard ${shard}`)
     const cell = new Cell(address, definition, limits.lanes)
     this.#cells.set(kind, (this.#cells.get(kind) ?? new Map<string, Cell>()).set(key, cell))
@@ -83,9 +83,10 @@ export class Supervisor {
   startOnDemand(address: Address): boolean {
     const { kind, key } = address
     const { registry } = this.#options
-    const { shard, workers } = this.#services.platform
+    const { platform } = this.#services
     const onDemand = registry.onDemand(kind)
-    if (onDemand === undefined || registry.shardOf(address, workers) !== shard) return true
+    if (onDemand === undefined || registry.shardOf(address, platform) !== platform.shard)
+      return true
     const cells = this.#cells.get(kind)
     if (cells !== undefined && cells.size >= onDemand.maxInstances && !cells.has(key)) return false
     // An actor that is about to stop has not lost its memory yet, so it just continues.

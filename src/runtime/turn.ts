@@ -2,6 +2,7 @@
 
 import type { Clock } from '../base/ports.ts'
 import type { Cell } from './cell.ts'
+import { isUserThread } from './placement.ts'
 import type { Platform } from './platform.ts'
 import { formatAddress } from './protocol.ts'
 
@@ -31,6 +32,9 @@ export class TurnClock {
   }
 }
 
+/** Slow handlers make slow turns common on a user thread, where they delay only users' actors. */
+const USER_WARNING_INTERVAL_US = 60_000_000
+
 /** Counts turns and inputs, and logs a slow turn with its slowest actor. */
 export class TurnMetrics {
   turns = 0
@@ -40,6 +44,7 @@ export class TurnMetrics {
   #startUs = 0
   #slowest: Cell | undefined
   #slowestUs = 0
+  #quietUntilUs = 0
 
   constructor(platform: Platform, slowTurnMs: number) {
     this.#platform = platform
@@ -71,6 +76,8 @@ export class TurnMetrics {
     if (inputs > 0) meter.count('plasma_inputs_total', inputs)
     meter.observe('plasma_turn_seconds', us / 1e6)
     if (us <= this.#slowUs || this.#slowest === undefined) return
+    if (this.#startUs < this.#quietUntilUs) return
+    if (isUserThread(this.#platform)) this.#quietUntilUs = this.#startUs + USER_WARNING_INTERVAL_US
     const actor = formatAddress(this.#slowest.address)
     const turnMs = Math.round(us / 1000)
     const inputMs = Math.round(this.#slowestUs / 1000)

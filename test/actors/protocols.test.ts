@@ -22,6 +22,7 @@ const actors = defineActors(
     initialMembers: [node],
     groups: [],
     workers: 1,
+    userThreads: 0,
     incarnation: 'n1',
     publicKey: '',
     rejoin: false,

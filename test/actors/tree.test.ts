@@ -31,6 +31,7 @@ const tree = defineActors(
     initialMembers: [nodeName('n1')],
     groups: [CHAINFIRE],
     workers: 1,
+    userThreads: 0,
     incarnation: 'n1',
     publicKey: '',
     rejoin: false,

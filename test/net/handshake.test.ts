@@ -33,6 +33,7 @@ const introduction: Introduction = {
   incarnation: 'b'.repeat(32),
   bootId: 'c'.repeat(32),
   shards: 2,
+  userThreads: 0,
   clientUrl: 'http://127.0.0.1:2379',
   greeting: new Uint8Array(),
   host: '127.0.0.1',

@@ -17,6 +17,7 @@ linksContract('loopback', async (): Promise<LinksUnderTest> => {
       publicKey: name.padEnd(64, '0').replace('n', 'a'),
       incarnation: name.padEnd(32, '0').replace('n', 'a'),
       shards: 2,
+      userThreads: 0,
       clientUrl: 'http://127.0.0.1:2379',
       greeting: new Uint8Array(),
       wireVersion: WIRE_VERSIONS.max,

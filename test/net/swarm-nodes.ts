@@ -34,6 +34,7 @@ export async function openNode(
     node: name as NodeName,
     identity: createIdentity(),
     shards: 2,
+    userThreads: 0,
     clientUrl: 'http://127.0.0.1:2379',
     host: HOST,
     port,

@@ -246,6 +246,44 @@ test("messages reach their actor's shard on another node, in order", async () =>
   assert.deepEqual(seen, ['n1/1 forward', 'n2/1 now', 'n2/2 1', 'n2/2 2', 'n2/2 3'])
 })
 
+test('actors run on the threads that they name, in the layout of their own node', async () => {
+  const script: Script = (_, { caller }) => caller?.reply('')
+  const program = programOf([
+    scripted('system', script, { placement: 'each-shard' }),
+    scripted('user', script, { placement: 'each-shard', threads: 'user' }),
+    scripted('all', script, { placement: 'each-shard', threads: 'all' }),
+    scripted('keyed', script, { threads: 'user', keys: ['a', 'b'] }),
+  ])
+  const world = new InlineWorld()
+  const n1 = world.add(N1, 1, new MemoryStore(), program)
+  const n2 = world.add(N2, 1, new MemoryStore(), program, { userThreads: 2 })
+  await world.settled()
+  const names = (node: typeof n1, shard: number) =>
+    node
+      .shard(shard)
+      .inspect()
+      .actors.map(({ kind, key }) => `${kind}/${key}`)
+      .join(' ')
+  assert.deepEqual(
+    [names(n1, 0), names(n1, 1)],
+    ['system/0 user/0 all/0 keyed/a keyed/b', 'system/1 all/1'],
+  )
+  assert.deepEqual(
+    [0, 1, 2, 3].map((shard) => names(n2, shard)),
+    ['system/0 all/0', 'system/1 all/1', 'user/2 all/2 keyed/a', 'user/3 all/3 keyed/b'],
+  )
+  const results = Promise.all([
+    askAsync(n1.external(1), refOf('keyed', 'b', N2), query('?'), 1000),
+    askAsync(n2.external(3), refOf('keyed', 'b', N1), query('?'), 1000),
+    askAsync(n1.external(1), refOf('system', '2', N2), query('?'), 1000),
+  ])
+  await world.settled()
+  assert.deepEqual(
+    (await results).map((result) => result.ok || result.reason),
+    [true, true, 'unreachable'],
+  )
+})
+
 test('replies and failures travel between nodes', async () => {
   const { world, ask } = await twoNodes()
   const results = Promise.all([ask('2'), ask('9')])

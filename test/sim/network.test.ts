@@ -38,6 +38,7 @@ function attach(network: Network, name: NodeName): LinkEnd {
     publicKey: hex.padEnd(64, '0'),
     incarnation: hex.padEnd(32, '0'),
     shards: 2,
+    userThreads: 0,
     clientUrl: 'http://127.0.0.1:2379',
     wireVersion: WIRE_VERSIONS.max,
   }

@@ -53,6 +53,8 @@ const keyOf = (name: string, incarnation: string): string => `key of ${name} ${i
 export interface ClusterOptions {
   readonly nodes: number
   readonly workers?: number
+  /** Default: 1 with `userActors`, and otherwise 0. */
+  readonly userThreads?: number
   readonly limits?: Partial<GroupLimits>
   /** Enables FlareDB: the timestamp oracle, placement driver and stores. */
   readonly flare?: FlareOptions
@@ -120,6 +122,7 @@ export class InlineCluster {
       initialMembers: this.names,
       groups: role === 'store' ? [] : this.groups,
       workers: this.workers,
+      userThreads: this.#options.userThreads ?? (this.#options.userActors ? 1 : 0),
       incarnation,
       publicKey: keyOf(name, incarnation),
       rejoin: false,
@@ -148,6 +151,7 @@ export class InlineCluster {
       { ...program, local: this.#options.local ?? 'encode', limits: { lazyMs: 0 } },
       {
         ...(this.#options.log === undefined ? {} : { log: this.#options.log }),
+        userThreads: options.userThreads,
         skewMs: () => this.skews.get(name) ?? 0,
         onMark: (mark) => {
           this.marks.set(mark, (this.marks.get(mark) ?? 0) + 1)

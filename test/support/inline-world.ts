@@ -15,7 +15,7 @@ import {
   type Random,
 } from '../../src/base/ports.ts'
 import type { ExternalCaller } from '../../src/runtime/external.ts'
-import { hashKey } from '../../src/runtime/placement.ts'
+import { hashKey, lastShard } from '../../src/runtime/placement.ts'
 import type { ActorEvent, Platform } from '../../src/runtime/platform.ts'
 import { Shard, type ShardProgram } from '../../src/runtime/shard.ts'
 import type { Store } from '../../src/storage/store.ts'
@@ -39,6 +39,8 @@ export class SeededRandom implements Random {
 }
 
 export interface InlineNodeOptions {
+  /** Default: 0. */
+  readonly userThreads?: number
   readonly random?: Random
   readonly log?: Log
   readonly meter?: Meter
@@ -57,6 +59,7 @@ class NodeExited extends Error {
 export class InlineNode {
   readonly name: NodeName
   readonly workers: number
+  readonly userThreads: number
   readonly store: Store
   readonly events: ActorEvent[] = []
   /** Empty unless the node has had a fatal error. */
@@ -80,11 +83,13 @@ export class InlineNode {
     this.#world = world
     this.name = name
     this.workers = workers
+    this.userThreads = options.userThreads ?? 0
     this.store = store
     this.#program = program
     this.#options = options
     this.#random = options.random ?? new SeededRandom(hashKey(name))
-    for (let shard = 0; shard <= workers; shard++) this.#shards.push(this.#createShard(shard))
+    for (let shard = 0; shard <= lastShard(this); shard++)
+      this.#shards.push(this.#createShard(shard))
   }
 
   start(): void {
@@ -176,11 +181,12 @@ export class InlineNode {
 
   #createPlatform(number: number, wake: () => void, wakeAt: (ms: number) => void): Platform {
     const world = this.#world
-    const { name, workers, store } = this
+    const { name, workers, userThreads, store } = this
     return {
       node: name,
       shard: number,
       workers,
+      userThreads,
       clock: {
         monotonicMs: () => world.clock.monotonicMs(),
         wallMs: () => world.clock.wallMs() + (this.#options.skewMs?.() ?? 0),
@@ -198,7 +204,7 @@ export class InlineNode {
           world.defer(() => world.reachableNode(name, to)?.deliver(shard, envelopes, name))
         }
       },
-      shardsOf: (node) => world.reachableNode(name, node)?.workers,
+      shardsOf: (node) => world.reachableNode(name, node),
       report: (event) => {
         this.events.push(event)
         this.#options.onEvent?.(event)

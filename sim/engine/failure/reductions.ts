@@ -89,7 +89,13 @@ export const OTHER_REDUCTIONS: readonly ((failing: Failing) => Schedule[])[] = [
     return fewer(timed.workload.clients, 1).map((clients) => withWorkload(timed, { clients }))
   },
   ({ schedule }) => [1, 3].flatMap((nodes) => withNodes(schedule, nodes) ?? []),
-  ({ schedule }) => [{ ...schedule, clocks: {}, cluster: { ...schedule.cluster, shards: 0 } }],
+  ({ schedule }) => [
+    {
+      ...schedule,
+      clocks: {},
+      cluster: { ...schedule.cluster, shards: 0, userThreads: undefined },
+    },
+  ],
   (failing) => {
     const { schedule, report } = failing
     const earlier = withSteps(failing, schedule.timeline, true)

@@ -182,7 +182,7 @@ export const FAULT_GENERATORS: Readonly<Record<string, FaultGenerator>> = {
     fault: {
       kind: 'crash-shard',
       node: pickTarget(random, cluster),
-      shard: random.between(0, cluster.shards),
+      shard: random.between(0, cluster.shards + (cluster.userThreads ?? 0)),
       point: random.pick(PERSIST_POINTS),
     },
     forUs: 0,

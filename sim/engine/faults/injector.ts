@@ -6,6 +6,7 @@
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
 import { must } from '../../../src/base/assert.ts'
 import { nodeName } from '../../../src/base/ids.ts'
+import { lastShard } from '../../../src/runtime/index.ts'
 import type { Shard } from '../../../src/runtime/shard.ts'
 import type { Violation } from '../report.ts'
 import { DEFAULT_FREE_BYTES, DEFAULT_SYNC_US, type SimDisk } from '../world/disk.ts'
@@ -279,7 +280,7 @@ export class Injector {
   }
 
   #crashShard(node: SimNode, fault: FaultOf<'crash-shard'>): void {
-    const shard = Math.min(fault.shard, this.#schedule.cluster.shards)
+    const shard = Math.min(fault.shard, lastShard(node.setup))
     // Shard 0 is the main thread, which cannot crash without its process.
     if (shard === 0) {
       this.#skip('it needs a worker shard; set cluster.shards')

@@ -5,6 +5,7 @@
  */
 
 import type { Role } from '../../../src/core/membership/roster.ts'
+import type { ShardLayout } from '../../../src/runtime/index.ts'
 
 export interface Schedule {
   readonly name: string
@@ -59,13 +60,20 @@ export interface Expectations extends ServiceLimits {
 
 export const NO_EXPECTATIONS: Expectations = { marks: [], allSteps: false, windows: [] }
 
+export const layoutOf = ({ cluster, workload }: Schedule): ShardLayout => ({
+  workers: cluster.shards,
+  userThreads: cluster.userThreads ?? (workload.actors ? 1 : 0),
+})
+
 export interface ClusterSpec {
   /** Number of initial members, named n1, n2 and so on. */
   readonly nodes: number
   /** Number of nodes that `join` steps can add. Their names continue the sequence. */
   readonly joiningNodes: number
-  /** Worker shards per node. With 0, everything runs on the main shard. */
+  /** Worker shards per node. With 0, the main shard does their work. */
   readonly shards: number
+  /** User threads per node. Default: 1 if the workload has actors, and otherwise none. */
+  readonly userThreads?: number | undefined
   /** In `adversarial` mode, frames on the Raft lane can be dropped and reordered. */
   readonly fidelity: 'faithful' | 'adversarial'
   /** Entries between log compactions. Small values force followers to catch up by snapshot. */

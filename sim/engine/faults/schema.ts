@@ -124,6 +124,11 @@ const cluster = convert<ClusterKeys, ClusterSpec>(
       0,
     ),
     shards: optional('shards', integer(0, 4), 'Worker shards per node', 0),
+    userThreads: optional(
+      'user-threads',
+      integer(1, 4),
+      'User threads per node; by default 1 with actors',
+    ),
     fidelity: optional(
       'fidelity',
       choice(['faithful', 'adversarial']),

@@ -18,8 +18,9 @@ import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { ClusterConfig } from '../../../src/core/membership/identity.ts'
 import { memberNamed, type Roster } from '../../../src/core/membership/roster.ts'
 import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../../src/net/frame.ts'
-import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../../src/net/link.ts'
+import type { LinkEvents, LinkLane, Links } from '../../../src/net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
+import { lastShard, type ShardLayout } from '../../../src/runtime/index.ts'
 import type { ActorEvent } from '../../../src/runtime/platform.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import { CorruptRecord, DamagedStore } from '../../../src/storage/record.ts'
@@ -34,10 +35,9 @@ import { type ProcessServices, SimulatedPlatform } from './platform.ts'
 import type { Randomness, RandomStream } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
 
-interface NodeSetup {
+interface NodeSetup extends ShardLayout {
   readonly name: NodeName
   readonly config: ClusterConfig
-  readonly workers: number
   readonly scheduler: Scheduler
   readonly randomness: Randomness
   readonly network: Network
@@ -83,7 +83,7 @@ interface Process {
   readonly links: Links
   readonly admission: PeerAdmission
   readonly shards: (Shard | undefined)[]
-  readonly peers: Map<NodeName, PeerIdentity>
+  readonly peers: Map<NodeName, ShardLayout>
   /** Virtual time of the last delivery per pair of shards, used to keep deliveries in order. */
   readonly lastDeliveryUs: Map<number, number>
   /** Number of starts per shard. */
@@ -155,7 +155,7 @@ export class SimNode {
   /** `rejoin` has an effect only on an empty data directory. */
   start(rejoin = false): void {
     if (this.#running !== undefined) return
-    const { disk, network, name, workers, config } = this.setup
+    const { disk, network, name, workers, userThreads, config } = this.setup
     const number = ++this.#starts
     this.setup.recorder?.spans.setDown(name, false)
     const { roster } = this.files
@@ -167,6 +167,7 @@ export class SimNode {
       publicKey: this.key,
       incarnation: this.#incarnation(),
       shards: workers,
+      userThreads,
       clientUrl: '',
       wireVersion: WIRE_VERSIONS.max,
     }
@@ -205,7 +206,8 @@ export class SimNode {
     }
     this.#run(number, 'start', () => {
       const program = this.#program(number)
-      for (let shard = 0; shard <= workers; shard++) this.#startShard(number, shard, program)
+      for (let shard = 0; shard <= lastShard(this.setup); shard++)
+        this.#startShard(number, shard, program)
     })
   }
 
@@ -275,7 +277,7 @@ export class SimNode {
     for (const task of running.deferred.splice(0)) this.#run(running.number, 'resumed', task)
   }
 
-  /** Kills a worker shard and restarts it once the disk has no pending writes. */
+  /** Kills a worker or a user thread, and restarts it once the disk has no pending writes. */
   crashShard(shard: number): void {
     const running = this.#running
     const dead = running?.shards[shard]
@@ -382,13 +384,14 @@ export class SimNode {
   }
 
   #services(number: number): ProcessServices {
-    const { scheduler, clock, log, workers, events } = this.setup
+    const { scheduler, clock, log, workers, userThreads, events } = this.setup
     const running = (): Process | undefined =>
       this.#running?.number === number ? this.#running : undefined
     return {
       scheduler,
       node: this.name,
       workers,
+      userThreads,
       clock,
       log,
       run: (kind, task) => this.#run(number, kind, task),
@@ -409,7 +412,7 @@ export class SimNode {
           )
         }
       },
-      shardsOf: (node) => running()?.peers.get(node)?.shards,
+      shardsOf: (node) => running()?.peers.get(node),
       report: (event) => events.actor(event),
       mark: (name) => events.mark(name),
       fatal: (reason) => {
@@ -425,7 +428,7 @@ export class SimNode {
     return {
       up: (peer) => {
         this.setup.events.onPeerInput(peer.publicKey)
-        running()?.peers.set(peer.name, peer)
+        running()?.peers.set(peer.name, { workers: peer.shards, userThreads: peer.userThreads })
         running()?.admission.linkUp(
           decodeGreeting(peer.greeting).profile,
           this.setup.clock.monotonicMs(),
@@ -445,7 +448,7 @@ export class SimNode {
   /** Delivers a frame from a peer. A malformed frame closes the connection. */
   #onFrame(running: Process | undefined, peer: NodeName, bytes: Bytes): void {
     try {
-      const { shard, tuples } = decodeFrame(bytes, this.setup.workers)
+      const { shard, tuples } = decodeFrame(bytes, lastShard(this.setup))
       running?.shards[shard]?.receive(tuples, peer)
     } catch (error) {
       if (!(error instanceof MalformedMessage)) throw error

@@ -13,6 +13,7 @@ import {
   type Random,
 } from '../../../src/base/ports.ts'
 import type { LinkLane } from '../../../src/net/link.ts'
+import type { ShardLayout } from '../../../src/runtime/index.ts'
 import type { ActorEvent, LinkMessages, Platform } from '../../../src/runtime/platform.ts'
 import type { Store } from '../../../src/storage/store.ts'
 import type { NodeClock } from './clock.ts'
@@ -20,10 +21,9 @@ import type { RandomStream } from './random.ts'
 import type { ScheduledEvent, Scheduler } from './scheduler.ts'
 
 /** The services that a simulated process provides to its shards. */
-export interface ProcessServices {
+export interface ProcessServices extends ShardLayout {
   readonly scheduler: Scheduler
   readonly node: NodeName
-  readonly workers: number
   readonly clock: NodeClock
   readonly log: Log
   /** Runs `task` now, or on resume if the process is paused. Drops it if the process has exited. */
@@ -37,7 +37,7 @@ export interface ProcessServices {
     lane: LinkLane,
     envelopes: readonly unknown[],
   ): void
-  shardsOf(node: NodeName): number | undefined
+  shardsOf(node: NodeName): ShardLayout | undefined
   report(event: ActorEvent): void
   mark(name: Mark): void
   fatal(reason: string): never
@@ -73,6 +73,10 @@ export class SimulatedPlatform implements Platform {
 
   get workers(): number {
     return this.#process.workers
+  }
+
+  get userThreads(): number {
+    return this.#process.userThreads
   }
 
   get clock(): Clock {
@@ -118,7 +122,7 @@ export class SimulatedPlatform implements Platform {
     }
   }
 
-  shardsOf(node: NodeName): number | undefined {
+  shardsOf(node: NodeName): ShardLayout | undefined {
     return this.#process.shardsOf(node)
   }
 

@@ -24,7 +24,7 @@ import { PinObserver, RaftChecker } from '../checkers/raft-groups.ts'
 import { FlareInvariants } from '../checkers/regions/invariants.ts'
 import { isRemoved, RosterChecker } from '../checkers/rosters.ts'
 import { keyText } from '../checkers/timeline.ts'
-import { nodeNames, type Schedule } from '../faults/schedule.ts'
+import { layoutOf, nodeNames, type Schedule } from '../faults/schedule.ts'
 import type { SimMark } from '../marks.ts'
 import type { Violation } from '../report.ts'
 import { Recorder } from '../trace/recorder.ts'
@@ -299,7 +299,7 @@ export class World {
         members: this.initialMembers,
         settings: [['access', cluster.iam ? 'iam' : 'open']],
       },
-      workers: cluster.shards,
+      ...layoutOf(this.#schedule),
       scheduler,
       randomness,
       network,
@@ -367,7 +367,7 @@ export class World {
       node: name,
       initialMembers: this.initialMembers,
       groups: isStore ? [] : GROUPS,
-      workers: cluster.shards,
+      ...layoutOf(this.#schedule),
       publicKey: files.key,
       incarnation: files.incarnation,
       rejoin: files.rejoined,

@@ -62,7 +62,9 @@ function kindProblem(
 function localProblem(actor: LocalActor): string | undefined {
   const { placement, keys, onDemand, protocol } = actor
   if (placement !== 'key') return `placement ${placement} is only for built-in actors; remove it`
-  const option = (['escalate', 'restartWith'] as const).find((name) => actor[name] !== undefined)
+  const option = (['threads', 'escalate', 'restartWith'] as const).find(
+    (name) => actor[name] !== undefined,
+  )
   if (option !== undefined) return `${option} is only for built-in actors; remove it`
   if (keys.some((key) => typeof key !== 'string' || key.length > MAX_KEY_LENGTH)) {
     return `keys must be strings of at most ${MAX_KEY_LENGTH} characters`

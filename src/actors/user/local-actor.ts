@@ -23,6 +23,7 @@ export function defineLocalActors(
   return definitions.map((definition) => ({
     ...(definition.keys.length === 0 && { onDemand: ON_DEMAND }),
     ...definition,
+    threads: 'user',
     userDefined: true,
     create(parent) {
       const { kind, key } = parent.self

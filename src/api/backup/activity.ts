@@ -15,8 +15,8 @@ export class NodeActivity {
   }
 
   /** The memory that the threads share. */
-  static counters(workers: number): Int32Array {
-    return new Int32Array(new SharedArrayBuffer((2 + workers) * Int32Array.BYTES_PER_ELEMENT))
+  static counters(lastShard: number): Int32Array {
+    return new Int32Array(new SharedArrayBuffer((2 + lastShard) * Int32Array.BYTES_PER_ELEMENT))
   }
 
   /** Changes whenever a thread writes to the disk. */

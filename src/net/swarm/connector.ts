@@ -232,8 +232,17 @@ export class Connector {
 }
 
 function identify({ introduction, wireVersion }: AuthenticatedPeer): PeerIdentity {
-  const { name, publicKey, incarnation, shards, clientUrl, greeting } = introduction
-  return { name: nodeName(name), publicKey, incarnation, shards, clientUrl, greeting, wireVersion }
+  const { name, publicKey, incarnation, shards, userThreads, clientUrl, greeting } = introduction
+  return {
+    name: nodeName(name),
+    publicKey,
+    incarnation,
+    shards,
+    userThreads,
+    clientUrl,
+    greeting,
+    wireVersion,
+  }
 }
 
 /**

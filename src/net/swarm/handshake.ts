@@ -51,6 +51,7 @@ const introduction = struct({
   /** Random per process. Distinguishes a restarted peer from a reconnecting one. */
   bootId: hexText(16),
   shards: count,
+  userThreads: count,
   clientUrl: text(256),
   host: text(256),
   port: count,

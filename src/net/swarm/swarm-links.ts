@@ -377,7 +377,7 @@ class HyperswarmLinks implements SwarmLinks {
   }
 
   #buildIntroduction(): Introduction {
-    const { cluster, node, identity, shards, clientUrl } = this.#options
+    const { cluster, node, identity, shards, userThreads, clientUrl } = this.#options
     return {
       cluster,
       name: node,
@@ -385,6 +385,7 @@ class HyperswarmLinks implements SwarmLinks {
       incarnation: identity.incarnation,
       bootId: this.#bootId,
       shards,
+      userThreads,
       clientUrl,
       ...this.address,
       bulkKey: this.#bulkKeys.publicKey.toString('hex'),

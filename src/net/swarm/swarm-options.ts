@@ -15,8 +15,9 @@ export interface SwarmOptions {
   readonly secrets: readonly string[]
   readonly node: NodeName
   readonly identity: NodeIdentity
-  /** Number of worker shards, advertised to peers. */
+  /** Numbers of worker shards and of user threads, advertised to peers. */
   readonly shards: number
+  readonly userThreads: number
   /** The client URL advertised to peers, `http://host:port`. */
   readonly clientUrl: string
   /** The IPv4 address or host name and the UDP port to listen on. Port 0 picks a free one. */

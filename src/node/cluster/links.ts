@@ -16,6 +16,7 @@ import { openPeerCache } from '../../net/swarm/peers-file.ts'
 import { openSwarmLinks, type SwarmLinks } from '../../net/swarm/swarm-links.ts'
 import type { Admission, Rejection } from '../../net/swarm/swarm-options.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from '../../runtime/threads/system.ts'
+import { layoutOf } from '../config/schema.ts'
 import { markSuperseded } from '../disk/start-history.ts'
 import { NodeError } from '../error.ts'
 import { type NodeMembership, tuningSettings } from './membership.ts'
@@ -57,6 +58,7 @@ export class NodeLinks {
         node: nodeName(node),
         identity: { ...directory.identity, seed: directory.keySeed },
         shards: config.shards,
+        userThreads: layoutOf(config).userThreads,
         clientUrl,
         host: links.host,
         port: links.port,

@@ -9,7 +9,7 @@ import { appActorsFile } from './apps.ts'
 import { readTextFile } from './document.ts'
 import { ConfigError, type Violation } from './problem.ts'
 import { findViolations } from './rules.ts'
-import { type ConfigInput, configSchema, type NodeConfig } from './schema.ts'
+import { configSchema, type NodeConfig } from './schema.ts'
 import { type ConfigSources, type Environment, type MergedConfig, mergeSources } from './sources.ts'
 import { readTlsFiles } from './tls-files.ts'
 import { validate } from './validate.ts'
@@ -47,10 +47,7 @@ function parseConfig(sources: ConfigSources): ParsedConfig {
   const merged = mergeSources(sources)
   const parsed = validate(configSchema, merged)
   throwIfInvalid(findViolations(parsed), merged)
-  const config = withAbsolutePaths(parsed, dirname(sources.file))
-  // Only a worker thread can be stopped if a handler does not return.
-  const needsWorker = config.actors.length > 0 && (merged.values as ConfigInput).shards !== 0
-  return { config: needsWorker ? { ...config, shards: config.shards || 1 } : config, merged }
+  return { config: withAbsolutePaths(parsed, dirname(sources.file)), merged }
 }
 
 function throwIfInvalid(violations: readonly Violation[], merged: MergedConfig): void {

@@ -10,6 +10,7 @@ import { FLARE_OPTIONS } from '../../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, GROUP_LIMITS } from '../../actors/options.ts'
 import { ETCD_LIMITS } from '../../api/limits.ts'
 import { NAME_PATTERN } from '../../base/ids.ts'
+import type { ShardLayout } from '../../runtime/index.ts'
 import { canonicalHost, parseAdvertised } from './addresses.ts'
 
 const name = z.string().regex(NAME_PATTERN, {
@@ -305,7 +306,7 @@ const shards = z
   .default('auto')
   .transform((given) => (given === 'auto' ? shardsFor(availableParallelism()) : given))
   .describe(
-    'Number of worker threads that run actors. auto uses half of the cores, at most 4, and none with up to two cores, but at least 1 with actor files. 0 runs everything on the main thread',
+    'Number of worker threads that run Raft and serve clients. auto uses half of the cores, at most 4, and none with up to two cores. With 0, the main thread does so',
   )
 
 /**
@@ -314,6 +315,18 @@ const shards = z
  */
 export const shardsFor = (cores: number): number =>
   cores <= 2 ? 0 : Math.min(4, Math.floor(cores / 2))
+
+const userThreads = z
+  .union([z.literal('auto'), integer(1, 64)], {
+    error: 'must be auto, or an integer from 1 to 64',
+  })
+  .default('auto')
+  .transform((given) => (given === 'auto' ? userThreadsFor(availableParallelism()) : given))
+  .describe(
+    "Number of threads that run users' actors. auto uses half of the cores, at least 1 and at most 8. A node without actor files starts none",
+  )
+
+const userThreadsFor = (cores: number): number => Math.max(1, Math.min(8, Math.floor(cores / 2)))
 
 export const configSchema = z.strictObject({
   cluster,
@@ -345,6 +358,7 @@ export const configSchema = z.strictObject({
       'TypeScript or JavaScript files that export actor definitions, relative to this file, or plasma/apps/vmc and plasma/apps/k8shost',
     ),
   shards,
+  userThreads,
   log: log.prefault({}),
   raft: raft.prefault({}),
   limits: limits.prefault({}),
@@ -357,6 +371,11 @@ export const configSchema = z.strictObject({
 export type ConfigInput = z.input<typeof configSchema>
 export type NodeConfig = z.output<typeof configSchema>
 export type TlsConfig = z.output<typeof tls>
+
+export const layoutOf = ({ shards, userThreads, actors }: NodeConfig): ShardLayout => ({
+  workers: shards,
+  userThreads: actors.length > 0 ? userThreads : 0,
+})
 
 /** JSON Schema of the file, for editors. */
 export function configJsonSchema(): object {

@@ -1,5 +1,6 @@
 /** Divides the process's open file limit, so that client connections cannot take the descriptors that storage needs. */
 
+import { lastShard, type ShardLayout } from '../../runtime/index.ts'
 import { NodeError } from '../error.ts'
 
 export interface ConnectionLimits {
@@ -39,9 +40,9 @@ export function openFileLimit(): number {
 }
 
 /** Throws `NodeError` if `limit` leaves too few descriptors for clients. */
-export function connectionLimits(limit: number, workers: number): ConnectionLimits {
-  const threads = Math.max(1, workers)
-  const reserved = RESERVED + RESERVED_PER_WORKER * workers
+export function connectionLimits(limit: number, layout: ShardLayout): ConnectionLimits {
+  const threads = Math.max(1, layout.workers)
+  const reserved = RESERVED + RESERVED_PER_WORKER * lastShard(layout)
   const clients = (MIN_CONNECTIONS_PER_THREAD * threads) / (1 - HTTP_SHARE)
   const needed = Math.ceil((reserved + clients) / (1 - TABLE_SHARE))
   if (limit < needed) {

@@ -10,15 +10,16 @@ import type { Log, Meter } from '../../base/ports.ts'
 import type { LinkLane } from '../../net/link.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ExternalCaller } from '../external.ts'
+import type { ShardLayout } from '../placement.ts'
 import type { Platform } from '../platform.ts'
 import type { Shard, ShardProgram } from '../shard.ts'
 
 /** See net/frame.ts. Decoding throws on malformed input. */
 export interface FrameCodec {
   encodeFrames(shard: number, lane: LinkLane, tuples: readonly unknown[]): Bytes[]
-  /** Returns the frame's target shard. `workers` is the number of worker shards on this node. */
-  peekShard(frame: Bytes, workers: number): number
-  decodeFrame(frame: Bytes, workers: number): { readonly tuples: readonly unknown[] }
+  /** Returns the frame's target shard. `lastShard` is the highest on this node. */
+  peekShard(frame: Bytes, lastShard: number): number
+  decodeFrame(frame: Bytes, lastShard: number): { readonly tuples: readonly unknown[] }
   /**
    * Encodes messages for another shard of this process into a new buffer. There is no size limit or
    * validation.
@@ -67,10 +68,9 @@ export interface ReadyShard {
 }
 
 /** The argument of a worker's single, long-running task. */
-export interface WorkerTask {
+export interface WorkerTask extends ShardLayout {
   readonly node: NodeName
   readonly shard: number
-  readonly workers: number
   /** Enables the `crash` and `throw` requests. */
   readonly faults: boolean
   /** The memory of the thread's `ActivitySlot`. */
@@ -79,8 +79,8 @@ export interface WorkerTask {
   readonly main: MessagePort
   /** Channels to the shards that are running. Others connect later. */
   readonly mesh: readonly MeshChannel[]
-  /** The connected peers, each with its number of worker shards. */
-  readonly peers: readonly (readonly [NodeName, number])[]
+  /** The connected peers, each with its layout. */
+  readonly peers: readonly (readonly [NodeName, ShardLayout])[]
   /** Plain data from which the worker builds its dependencies. */
   readonly config: unknown
 }

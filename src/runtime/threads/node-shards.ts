@@ -12,6 +12,7 @@ import type { NodeName } from '../../base/ids.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../net/link.ts'
 import type { RestartPolicy } from '../actor.ts'
 import type { ExternalCaller } from '../external.ts'
+import { lastShard, type ShardLayout } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
 import type { MeshChannel, ShardDeps, StoreHandle, WorkerTask } from './deps.ts'
@@ -31,10 +32,9 @@ import {
 } from './shard-supervisor.ts'
 import { Mesh, ShardRunner } from './thread-platform.ts'
 
-export interface NodeShardsOptions {
+export interface NodeShardsOptions extends ShardLayout {
   readonly node: NodeName
-  readonly workers: number
-  /** Required if `workers` is above 0. */
+  /** Required if there is more than one shard. */
   readonly module?: WorkerModule
   /** Plain data, passed to each worker as `WorkerTask.config`. */
   readonly config: unknown
@@ -61,7 +61,7 @@ const RESTART: RestartPolicy = { delayMs: 100, maxDelayMs: 5000, intensity: 5, p
 export class NodeShards implements LinkEvents {
   readonly #options: NodeShardsOptions
   readonly #control = new ControlServer()
-  readonly #peers = new Map<NodeName, number>()
+  readonly #peers = new Map<NodeName, ShardLayout>()
   readonly #supervisors = new Map<number, ShardSupervisor>()
   readonly #mesh: Mesh
   readonly #main: ShardRunner
@@ -80,7 +80,7 @@ export class NodeShards implements LinkEvents {
     this.#mesh = new Mesh(options.deps.frames, (tuples) => this.#main.shard.receive(tuples))
     this.#main = new ShardRunner(options.deps, this.#platformOptions(), store, this.#mesh)
     serveShard(this.#control, this.#main.shard, options.faults)
-    for (let shard = 1; shard <= options.workers; shard++) {
+    for (let shard = 1; shard <= lastShard(options); shard++) {
       this.#supervisors.set(shard, this.#supervise(shard))
     }
   }
@@ -107,7 +107,7 @@ export class NodeShards implements LinkEvents {
   }
 
   up(peer: PeerIdentity): void {
-    this.#updatePeer(peer.name, peer.shards)
+    this.#updatePeer(peer.name, { workers: peer.shards, userThreads: peer.userThreads })
   }
 
   down(peer: PeerIdentity): void {
@@ -117,11 +117,11 @@ export class NodeShards implements LinkEvents {
   frame(peer: PeerIdentity, _lane: LinkLane, frame: Bytes): void {
     const { frames } = this.#options.deps
     try {
-      const shard = frames.peekShard(frame, this.#options.workers)
+      const shard = frames.peekShard(frame, lastShard(this.#options))
       if (shard > 0) this.#forward(shard, peer.name, frame)
       else {
         // Decoded values alias the frame, which may be a slice of the link's read buffer.
-        const { tuples } = frames.decodeFrame(ownBytes(frame), this.#options.workers)
+        const { tuples } = frames.decodeFrame(ownBytes(frame), lastShard(this.#options))
         this.#main.shard.receive(tuples, peer.name)
       }
     } catch (error) {
@@ -184,7 +184,7 @@ export class NodeShards implements LinkEvents {
 
   /** Creates a worker's task, with new channels to all other shards. */
   #createTask(shard: number): Omit<WorkerTask, 'main' | 'activity'> {
-    const { node, workers, faults, config } = this.#options
+    const { node, workers, userThreads, faults, config } = this.#options
     const main = new MessageChannel()
     this.#mesh.connect(shard, main.port1)
     const mesh: MeshChannel[] = [{ shard: 0, port: main.port2 }]
@@ -195,7 +195,7 @@ export class NodeShards implements LinkEvents {
       supervisor.connect({ type: 'channel', shard, port: port1 })
       mesh.push({ shard: other, port: port2 })
     }
-    return { node, shard, workers, faults, config, mesh, peers: [...this.#peers] }
+    return { node, shard, workers, userThreads, faults, config, mesh, peers: [...this.#peers] }
   }
 
   #onMessage(shard: number, message: ToMain): void {
@@ -218,11 +218,12 @@ export class NodeShards implements LinkEvents {
   }
 
   #platformOptions() {
-    const { node, workers } = this.#options
+    const { node, workers, userThreads } = this.#options
     return {
       node,
       shard: 0,
       workers,
+      userThreads,
       peers: this.#peers,
       sendFrames: (frames: readonly LinkFrame[]) => this.#sendFrames(0, frames),
       report: (event: ActorEvent) => this.#options.onEvent?.(0, event),
@@ -251,11 +252,11 @@ export class NodeShards implements LinkEvents {
     this.#links?.reject(peer, reason)
   }
 
-  #updatePeer(name: NodeName, workers: number | undefined): void {
-    if (workers === undefined) this.#peers.delete(name)
-    else this.#peers.set(name, workers)
+  #updatePeer(name: NodeName, layout: ShardLayout | undefined): void {
+    if (layout === undefined) this.#peers.delete(name)
+    else this.#peers.set(name, layout)
     for (const supervisor of this.#supervisors.values()) {
-      supervisor.send({ type: 'peer', name, workers })
+      supervisor.send({ type: 'peer', name, layout })
     }
   }
 }

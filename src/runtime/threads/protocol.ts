@@ -6,6 +6,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { LinkLane } from '../../net/link.ts'
+import type { ShardLayout } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
 import type { ControlHandler } from './deps.ts'
@@ -13,8 +14,8 @@ import type { ControlHandler } from './deps.ts'
 export type ToWorker =
   /** A channel to a shard that has started or restarted. */
   | { readonly type: 'channel'; readonly shard: number; readonly port: MessagePort }
-  /** `workers` is undefined if the peer has disconnected. */
-  | { readonly type: 'peer'; readonly name: NodeName; readonly workers: number | undefined }
+  /** `layout` is undefined if the peer has disconnected. */
+  | { readonly type: 'peer'; readonly name: NodeName; readonly layout: ShardLayout | undefined }
   | { readonly type: 'frame'; readonly from: NodeName; readonly frame: Bytes }
   /** One of the worker's frames, which its link has refused. */
   | { readonly type: 'unsent'; readonly frame: Bytes }

@@ -9,23 +9,23 @@ import type { NodeName } from '../../base/ids.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import { MalformedMessage } from '../../base/schema.ts'
 import type { Store } from '../../storage/store.ts'
+import type { ShardLayout } from '../placement.ts'
 import type { ActorEvent, LinkMessages, Platform } from '../platform.ts'
 import { Shard } from '../shard.ts'
 import type { CloseServers, FrameCodec, ShardDeps, StoreHandle } from './deps.ts'
 import type { ControlServer, LinkFrame } from './protocol.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './system.ts'
 
-interface ThreadPlatformOptions {
+interface ThreadPlatformOptions extends ShardLayout {
   readonly node: NodeName
   readonly shard: number
-  readonly workers: number
   readonly store: Store
   readonly log: Log
   readonly meter: Meter
   readonly frames: FrameCodec
   readonly mesh: Mesh
-  /** The connected peers and their numbers of worker shards. The owner keeps it up to date. */
-  readonly peers: ReadonlyMap<NodeName, number>
+  /** The connected peers and their layouts. The owner keeps it up to date. */
+  readonly peers: ReadonlyMap<NodeName, ShardLayout>
   /** Sends frames over their links, in order. */
   sendFrames(frames: readonly LinkFrame[]): void
   report(event: ActorEvent): void
@@ -42,6 +42,7 @@ class ThreadPlatform implements Platform {
   readonly node: NodeName
   readonly shard: number
   readonly workers: number
+  readonly userThreads: number
   readonly clock = SYSTEM_CLOCK
   readonly random = SYSTEM_RANDOM
   readonly store: Store
@@ -59,6 +60,7 @@ class ThreadPlatform implements Platform {
     this.node = options.node
     this.shard = options.shard
     this.workers = options.workers
+    this.userThreads = options.userThreads
     this.store = options.store
     this.log = options.log
     this.meter = options.meter
@@ -89,11 +91,15 @@ class ThreadPlatform implements Platform {
   }
 
   wakeAt(monotonicMs: number): void {
+    const waitMs = monotonicMs - this.clock.monotonicMs()
+    if (waitMs <= 0) {
+      this.wake()
+      return
+    }
     // Keep an earlier timer: one empty turn is cheaper than replacing it.
     if (monotonicMs >= this.#timerAtMs) return
     clearTimeout(this.#timer)
     this.#timerAtMs = monotonicMs
-    const waitMs = Math.max(0, monotonicMs - this.clock.monotonicMs())
     this.#timer = setTimeout(() => {
       this.#timerAtMs = Number.POSITIVE_INFINITY
       this.wake()
@@ -122,7 +128,7 @@ class ThreadPlatform implements Platform {
     if (frames.length > 0) this.#options.sendFrames(frames)
   }
 
-  shardsOf(node: NodeName): number | undefined {
+  shardsOf(node: NodeName): ShardLayout | undefined {
     return this.#options.peers.get(node)
   }
 
@@ -188,7 +194,7 @@ export class Mesh {
 
 type RunnerOptions = Pick<
   ThreadPlatformOptions,
-  'node' | 'shard' | 'workers' | 'peers' | 'sendFrames' | 'report' | 'fatal'
+  'node' | 'shard' | keyof ShardLayout | 'peers' | 'sendFrames' | 'report' | 'fatal'
 >
 
 /**
@@ -228,7 +234,7 @@ export class ShardRunner {
   /** Takes back a frame of this shard that its link has refused. */
   onUnsent(frame: Bytes): void {
     try {
-      // The frame is for a shard of the peer, which may have more workers than this node.
+      // The frame is for a shard of the peer, which may have more shards than this node.
       this.shard.onUnsent(this.#deps.frames.decodeFrame(frame, Number.POSITIVE_INFINITY).tuples)
     } catch (error) {
       // Encoding trusts its input, so a frame can exceed the decoder's limits.

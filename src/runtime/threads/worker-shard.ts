@@ -8,6 +8,7 @@
 import type { MessagePort } from 'node:worker_threads'
 import { type Bytes, exactBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
+import { lastShard, type ShardLayout } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
 import type { ShardDeps, WorkerTask } from './deps.ts'
 import {
@@ -37,7 +38,7 @@ export async function runWorkerShard(task: WorkerTask, createDeps: CreateDeps): 
 class WorkerShard {
   readonly #task: WorkerTask
   readonly #main: MessagePort
-  readonly #peers: Map<NodeName, number>
+  readonly #peers: Map<NodeName, ShardLayout>
   readonly #control = new ControlServer()
   #mesh: Mesh | undefined
   #runner: ShardRunner | undefined
@@ -79,11 +80,12 @@ class WorkerShard {
   }
 
   #platformOptions() {
-    const { node, shard, workers } = this.#task
+    const { node, shard, workers, userThreads } = this.#task
     return {
       node,
       shard,
       workers,
+      userThreads,
       peers: this.#peers,
       sendFrames: (frames: readonly LinkFrame[]) => this.#sendFrames(frames),
       report: (event: ActorEvent) => this.#send({ type: 'event', event }),
@@ -97,8 +99,8 @@ class WorkerShard {
         this.#mesh?.connect(message.shard, message.port)
         break
       case 'peer':
-        if (message.workers === undefined) this.#peers.delete(message.name)
-        else this.#peers.set(message.name, message.workers)
+        if (message.layout === undefined) this.#peers.delete(message.name)
+        else this.#peers.set(message.name, message.layout)
         break
       case 'frame':
         this.#receiveFrame(message.from, message.frame)
@@ -117,7 +119,7 @@ class WorkerShard {
 
   #receiveFrame(from: NodeName, frame: Bytes): void {
     try {
-      const tuples = this.#frames?.decodeFrame(frame, this.#task.workers).tuples ?? []
+      const tuples = this.#frames?.decodeFrame(frame, lastShard(this.#task)).tuples ?? []
       this.#runner?.shard.receive(tuples, from)
     } catch (error) {
       this.#send({ type: 'malformed', from, reason: (error as Error).message })

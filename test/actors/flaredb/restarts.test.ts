@@ -28,6 +28,7 @@ const base = {
   initialMembers: [nodeName('n1')],
   groups: [CHAINFIRE],
   workers: 1,
+  userThreads: 0,
   incarnation: 'n1',
   publicKey: '',
   rejoin: false,

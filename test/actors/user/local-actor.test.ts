@@ -49,8 +49,10 @@ const counter = (
 /** Starts n1 and n2, and returns a function that calls an actor through n1. */
 function start(actors: readonly ActorDefinition[], onN2 = actors) {
   const world = new InlineWorld()
-  const node = world.add(N1, 2, new MemoryStore(), programOf(defineLocalActors(actors)))
-  world.add(N2, 1, new MemoryStore(), programOf(defineLocalActors(onN2)))
+  const node = world.add(N1, 2, new MemoryStore(), programOf(defineLocalActors(actors)), {
+    userThreads: 2,
+  })
+  world.add(N2, 1, new MemoryStore(), programOf(defineLocalActors(onN2)), { userThreads: 1 })
   const router = new LocalActorRouter(node.external(0), { node: N1, timeoutMs: 100, actors })
   const send = (key: string, handler: string, input = '', at = N1): string[] => {
     const results: string[] = []

@@ -4984,9 +4984,9 @@ formats:
         proofs: { (list 8): bytes 32 }
   link introduction:
     (sample): |-
-      0x929ea27431a27432a27433a27434a2743506a27437a2743809a3743130c402b00ba3743132c402b0
-      0d9193a3743134a374313510c4208cd001ec397790413149deaf1233560e60caa463eab66359a97a
-      d9a4bc7ae990
+      0x929fa27431a27432a27433a27434a274350607a27438a274390aa3743131c402b00ca3743133c402
+      b00e9193a3743135a374313611c420edf95b71a70d7d75628ee549eda65200b41529ec763cce7714
+      44105cf940268f
     (schemas):
       - cluster: text 256
         name: text 256
@@ -4994,6 +4994,7 @@ formats:
         incarnation: text 32
         bootId: text 32
         shards: count
+        userThreads: count
         clientUrl: text 256
         host: text 256
         port: count
@@ -5009,6 +5010,7 @@ formats:
           incarnation: text 32
           bootId: text 32
           shards: count
+          userThreads: count
           clientUrl: text 256
           host: text 256
           port: count
@@ -5042,21 +5044,21 @@ formats:
     (sample): { (count): "1", (parts): [ "0x0a130a046b006579120576616c756518ac02209003" ] }
   placement of actors:
     (sample):
-      - audit key
-      - clock each-shard
-      - durable-host key
-      - failure-detector each-shard
-      - lease-expirer key
-      - membership key
-      - placement-driver key
-      - raft-group key
-      - region key
-      - region-supervisor each-shard
-      - snapshot-limiter main
-      - store main
-      - timestamp-oracle key
-      - watch-hub key
-      - watch-server each-shard
+      - audit key system
+      - clock each-shard all
+      - durable-host key system
+      - failure-detector each-shard system
+      - lease-expirer key system
+      - membership key system
+      - placement-driver key system
+      - raft-group key system
+      - region key system
+      - region-supervisor each-shard system
+      - snapshot-limiter main system
+      - store main system
+      - timestamp-oracle key system
+      - watch-hub key system
+      - watch-server each-shard system
   probe proof:
     (sample):
       - [ "0x0286df07aee07821713c3c2282ed337e02163c9680fff0d930b8a49ea0cd957b" ]

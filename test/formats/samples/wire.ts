@@ -29,6 +29,7 @@ import * as identity from '../../../src/net/swarm/identity.ts'
 import { datagramSchema } from '../../../src/net/swarm/neighbors.ts'
 import * as probe from '../../../src/net/swarm/probe.ts'
 import { joinStatement } from '../../../src/net/swarm/redemption.ts'
+import type { ActorDefinition } from '../../../src/runtime/actor.ts'
 import { Codec, type Envelope } from '../../../src/runtime/codec.ts'
 import { shardOfKey } from '../../../src/runtime/placement.ts'
 import { declareActor, message, request } from '../../../src/runtime/protocol.ts'
@@ -63,7 +64,8 @@ for (const { kind, protocol } of builtInActors()) {
 // The sender of a frame computes the receiver's shard.
 wire.output('placement of actors', () =>
   builtInActors()
-    .flatMap((actor) => ('placement' in actor ? `${actor.kind} ${actor.placement}` : []))
+    .filter((actor): actor is ActorDefinition => 'placement' in actor)
+    .map(({ kind, placement, threads = 'system' }) => `${kind} ${placement} ${threads}`)
     .sort(),
 )
 wire.output('shard of a key', () => ['chainfire', 'ké', '7'].map((name) => shardOfKey(name, 1000)))

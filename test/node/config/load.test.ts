@@ -236,5 +236,5 @@ describe('an invalid config is reported with line and fix', () => {
 it('the JSON Schema describes the keys for editors', () => {
   const schema = JSON.stringify(configJsonSchema())
   assert.match(schema, /"additionalProperties":false/)
-  assert.match(schema, /worker threads that run actors/)
+  assert.match(schema, /worker threads that run Raft/)
 })

@@ -6,17 +6,18 @@ import { connectionLimits } from '../../../src/node/os/file-limit.ts'
 
 it('the limit that the error names is the least that works, and leaves a reserve', () => {
   for (const workers of [0, 1, 2, 4, 64]) {
+    const layout = { workers, userThreads: workers % 3 }
     let needed = 0
     assert.throws(
-      () => connectionLimits(64, workers),
+      () => connectionLimits(64, layout),
       ({ message }: Error) => {
         needed = Number(/limit is 64, .* at least (\d+); raise it with "ulimit/.exec(message)?.[1])
         return needed > 64
       },
     )
-    assert.throws(() => connectionLimits(needed - 1, workers))
+    assert.throws(() => connectionLimits(needed - 1, layout))
     for (const limit of [needed, 4096, 1_048_576]) {
-      const { client, http } = connectionLimits(limit, workers)
+      const { client, http } = connectionLimits(limit, layout)
       assert.ok(client >= 16 && http >= 2, `${client} and ${http} of ${limit}`)
       assert.ok(client * Math.max(1, workers) + http <= limit * 0.8 - 80)
     }
@@ -24,5 +25,8 @@ it('the limit that the error names is the least that works, and leaves a reserve
 })
 
 it('without an open file limit there is no connection limit', () => {
-  assert.deepEqual(connectionLimits(Infinity, 2), { client: Infinity, http: Infinity })
+  assert.deepEqual(connectionLimits(Infinity, { workers: 2, userThreads: 0 }), {
+    client: Infinity,
+    http: Infinity,
+  })
 })

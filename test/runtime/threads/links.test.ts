@@ -26,6 +26,7 @@ async function joinNode(network: LoopbackNetwork, name: NodeName): Promise<NodeS
   const node = await NodeShards.start({
     node: name,
     workers: 1,
+    userThreads: 0,
     module: {
       filename: fileURLToPath(new URL('../support/worker.ts', import.meta.url)),
       name: 'runShard',
@@ -45,6 +46,7 @@ const identityOf = (name: NodeName): PeerIdentity => ({
   publicKey: name,
   incarnation: name,
   shards: 1,
+  userThreads: 0,
   clientUrl: 'http://127.0.0.1:2379',
   greeting: new Uint8Array(),
   wireVersion: 1,

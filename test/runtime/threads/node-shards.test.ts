@@ -34,6 +34,7 @@ const PEER: PeerIdentity = {
   publicKey: '',
   incarnation: '',
   shards: 0,
+  userThreads: 0,
   clientUrl: '',
   greeting: new Uint8Array(),
   wireVersion: 1,
@@ -49,6 +50,7 @@ async function start(options: Partial<NodeShardsOptions> = {}): Promise<NodeShar
   running = await NodeShards.start({
     node: N1,
     workers: WORKERS,
+    userThreads: 0,
     module: {
       filename: fileURLToPath(new URL('../support/worker.ts', import.meta.url)),
       name: 'runShard',

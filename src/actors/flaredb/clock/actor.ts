@@ -35,6 +35,7 @@ export function defineClock(options: NodeActorOptions, deps: NodeActorDeps, cloc
   return defineActor({
     ...clockActor,
     placement: 'each-shard',
+    threads: 'all',
     create: (context) => new Clock(context, options, deps, clock),
   })
 }
