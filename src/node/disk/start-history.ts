@@ -75,7 +75,7 @@ export function recordStart(data: string, start: string): void {
 export function readPeerStarts(data: string): NodeStart[] {
   const file = peerStartsOf(data)
   return (existsSync(file) ? readLines(file) : []).slice(-MAX_MEMBERS).flatMap((line) => {
-    const [, name, key, start] = /^(\S{1,256}) ([0-9a-f]{64}) ([0-9a-f]{16})$/.exec(line) ?? []
+    const [, name, key, start] = /^(\S{1,256}) ([0-9a-f]{64}) ([0-9a-f]{32})$/.exec(line) ?? []
     return name && key && start ? [{ name, key, start }] : []
   })
 }

@@ -250,6 +250,13 @@ it('a sole voter stops for a start that it has missed, but not for an invented o
   assert.deepEqual(['0'.repeat(32), '', missed.start].map(decide), ['accept', 'accept', 'exit'])
 })
 
+it("a node remembers its peers' starts across a restart", () => {
+  const data = initializedDirectory()
+  const { key, start } = open(initializedDirectory()).admission.profile(0)
+  open(data).admission.linkUp({ name: 'n2', key, start, address: '' }, 0)
+  assert.deepEqual(open(data).admission.profile(0).lastStarts, [{ name: 'n2', key, start }])
+})
+
 describe('a node without cluster.nodes', () => {
   const config = { node: 'n2', cluster: { ...cluster, nodes: [] } }
 
