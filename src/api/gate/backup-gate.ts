@@ -15,6 +15,7 @@ export const withBackupGate = (gate: Gate, backups: Gate): Gate => ({
     const isBackup = call.method.name === methods.snapshot.name && call.method.service === fullName
     return (isBackup ? backups : gate).admit(call, request)
   },
+  identify: (call) => gate.identify?.(call),
   ...(gate.authorizer && { authorizer: gate.authorizer }),
   get etcdAuthorizer() {
     return gate.etcdAuthorizer

@@ -17,6 +17,7 @@ import { nodeName } from '../../../src/base/ids.ts'
 import type { AuthChange } from '../../../src/core/chainfire/auth/changes.ts'
 import { INITIAL_STATE } from '../../../src/core/chainfire/auth/state.ts'
 import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
+import type { MemoryAccount } from '../../../src/rpc/memory-budget.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import { encode, METHODS } from '../../fuzz/messages.ts'
 import { etcdAuthOf } from '../../support/client-server.ts'
@@ -187,6 +188,21 @@ describe("while etcd's authentication is enabled", () => {
       assert.deepEqual(results, [expected[0], expected[1], undefined], path)
     }
   })
+})
+
+it("a user's connection is trusted before its first request has arrived", async () => {
+  const { cluster, auth, admit } = await setUp()
+  await cluster.resolve(auth.store.change(ENABLE, anyone))
+  await admit(auth, RANGE, KEY)
+  const table = auth.cache.latest
+  const isTrusted = (token: string): boolean => {
+    const account = { isTrusted: false } as MemoryAccount
+    const { fields, peer } = callOf(RANGE, token)
+    auth.gate.identify?.({ fields, peer: { ...peer, account } })
+    return account.isTrusted
+  }
+  assert.equal(isTrusted('forged'), false)
+  assert.equal(isTrusted(auth.tokens.issue(table, table.user('ada')!)), true)
 })
 
 it("another machine gets only what etcd's users protect, and only while they do", async () => {
