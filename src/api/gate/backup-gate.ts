@@ -7,6 +7,7 @@ import { MaintenanceDefinition } from '../../rpc/proto/etcdserverpb/maintenance.
 import type { Gate } from '../access/gate.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { IamGate, type IamGateDeps, STALE_POLICY } from './iam-gate.ts'
+import { WaitingCalls } from './waiting-calls.ts'
 
 const { fullName, methods } = MaintenanceDefinition
 
@@ -22,6 +23,9 @@ export const withBackupGate = (gate: Gate, backups: Gate): Gate => ({
   },
 })
 
+const awaitLastKnown = (poller: PolicyCache['poller']): Promise<boolean> =>
+  new Promise((done) => poller.awaitLastKnown(done))
+
 /** `deps.authenticator` must accept a stale policy too. */
 export function iamBackupGate(policy: PolicyCache, deps: Omit<IamGateDeps, 'policy'>): Gate {
   const { poller } = policy
@@ -33,10 +37,11 @@ export function iamBackupGate(policy: PolicyCache, deps: Omit<IamGateDeps, 'poli
     },
   }
   const gate = new IamGate({ ...deps, policy: lastKnown })
+  const waiting = new WaitingCalls()
   return {
-    async admit(call, request) {
-      await new Promise((done) => poller.awaitLastKnown(done))
-      return lastKnown.snapshot === undefined ? STALE_POLICY : gate.admit(call, request)
-    },
+    admit: (call, request) =>
+      waiting.decideAfter(call, awaitLastKnown(poller), () =>
+        lastKnown.snapshot === undefined ? STALE_POLICY : gate.admit(call, request),
+      ),
   }
 }

@@ -24,6 +24,7 @@ import { MANAGE_AUTH } from '../chainfire/rules.ts'
 import { bearerCredentialOf } from '../iam/tokens/authenticator.ts'
 import { type Decide, isStream, OpenStreams } from './open-streams.ts'
 import { RULES } from './rules.ts'
+import { WaitingCalls } from './waiting-calls.ts'
 
 /** The services to which etcd's users do not apply. Every other one is protected. */
 const OTHER_SERVICES = /^(?:flaredb\.|iam\.|plasma\.v1\.Actors(?:\/|$))/
@@ -64,10 +65,6 @@ const READS =
 const CHAINFIRE_SERVICES =
   /^(?:etcdserverpb\.(?:KV|Lease|Maintenance)|v3\w+\.\w+|plasma\.v1\.Import)\//
 
-/** Of the calls that wait for a quorum to confirm the table. */
-const MAX_WAITING_BYTES = 128 * 1024 * 1024
-const CALL_BYTES = 4096
-
 interface Policy {
   readonly rule: Rule<unknown> | typeof ANONYMOUS
   readonly witness: Witness
@@ -97,7 +94,7 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
   readonly #streams = new OpenStreams(() => void this.#recheckStreams())
   /** The table with which the open streams were last checked. */
   #streamsTable: AccessTable | undefined
-  #waitingBytes = 0
+  readonly #waiting = new WaitingCalls()
   readonly #commonNames = new WeakMap<X509Certificate, string>()
   /** Avoids building a name for every request. */
   readonly #policies = new WeakMap<InterceptedCall['method'], Policy>()
@@ -146,14 +143,10 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
     // An outdated replica would turn a remote caller away for good.
     const table = this.#deps.cache.current(isRemote ? 'system' : isRead ? 'replica' : witness)
     if (table instanceof Promise) {
-      // A stream has one message waiting, and its client would not retry.
-      const bytes = isStream(call) ? 0 : CALL_BYTES + (call.requestBytes ?? 0)
-      if (this.#waitingBytes + bytes > MAX_WAITING_BYTES) return ETCD_ERRORS.tooManyRequests
-      this.#waitingBytes += bytes
-      return table.then((confirmed) => {
-        this.#waitingBytes -= bytes
-        return this.#admitBy(confirmed, call, rule(request), isRead)
-      })
+      if (call.peer.account?.isTrusted === false) this.identify(call)
+      return this.#waiting.decideAfter(call, table, (confirmed) =>
+        this.#admitBy(confirmed, call, rule(request), isRead),
+      )
     }
     if (table.isEnabled || isRemote || isStream(call))
       return this.#admitBy(table, call, rule(request), isRead)

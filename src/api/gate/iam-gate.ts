@@ -39,6 +39,7 @@ import { actorRules } from '../durable/rules.ts'
 import type { ChangePoller } from '../iam/state/change-poller.ts'
 import { type Decide, isStream, OpenStreams } from './open-streams.ts'
 import { RULES } from './rules.ts'
+import { WaitingCalls } from './waiting-calls.ts'
 
 export interface GatePolicy {
   /** Undefined if the policy is not loaded yet or is stale. */
@@ -97,6 +98,7 @@ export class IamGate implements Gate, Authorizer {
   readonly #authenticator: Authenticator
   readonly #meter: Meter
   readonly #streams = new OpenStreams(() => this.#recheckStreams())
+  readonly #waiting = new WaitingCalls()
   readonly #audit: GateAudit
   readonly #calls = new RateLimiter()
   readonly #rateLimit: RateLimit
@@ -130,19 +132,24 @@ export class IamGate implements Gate, Authorizer {
       const status = decide instanceof Status ? decide : decide(required)
       if (status === UNCONFIRMED) {
         const refreshed = new Promise((done) => this.#policy.poller.refresh(done))
-        return refreshed.then(() => this.admit(call, request, true))
+        return this.#waiting.decideAfter(call, refreshed, () => this.admit(call, request, true))
       }
       const rejection = this.#recordMetrics(status, startMs) ?? this.#checkRateLimit(call)
       // A rejection would end a watch or all renewals, so a stream is slowed down instead.
-      if (rejection === RATE_LIMITED && isStream(call)) return this.#admitLater(call, request)
+      if (rejection === RATE_LIMITED && isStream(call)) {
+        const retry = () => (call.isClosed ? RATE_LIMITED : this.admit(call, request))
+        return this.#waiting.decideAfter(call, this.#awaitRate(call), retry)
+      }
       return this.#streams.onDecision(call, required, rejection)
     }
     const result = this.#authenticate(call, false, isRefreshed)
-    return result instanceof Promise ? result.then(complete) : complete(result)
+    if (result instanceof Promise) return this.#waiting.decideAfter(call, result, complete)
+    return complete(result)
   }
 
   identify(call: CallCredentials): void {
-    const trust = (caller: Caller | Status) => caller instanceof Status || trustPeer(call.peer)
+    const { peer } = call
+    const trust = (caller: Caller | Status) => caller instanceof Status || trustPeer(peer)
     const caller = this.#authenticator.authenticate(call)
     // `admit` reports a failure.
     if (caller instanceof Promise) caller.then(trust, () => {})
@@ -209,11 +216,10 @@ export class IamGate implements Gate, Authorizer {
     return RATE_LIMITED
   }
 
-  async #admitLater(call: InterceptedStream, request: unknown): Promise<Rejection> {
+  async #awaitRate(call: InterceptedStream): Promise<void> {
     const name = subjectOf(admittedCaller(call).principal)
     do await sleep(RATE_RETRY_MS, undefined, { ref: false })
     while (!call.isClosed && this.#calls.isExhausted(name, this.#rateLimit, performance.now()))
-    return call.isClosed ? RATE_LIMITED : this.admit(call, request)
   }
 
   #recordMetrics(result: Rejection, startMs: number): Rejection {

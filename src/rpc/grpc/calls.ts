@@ -208,10 +208,8 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     this.#halfClosed = true
     if (this.#deframer?.partial) this.#fail(UNEXPECTED_EOF)
     else if (this.#message === undefined) this.#fail(NO_MESSAGE)
-    else this.#intercept(this.#message)
-    // The response may take long. Dropping these now keeps them from being promoted to the old
-    // generation.
-    this.#message = undefined
+    else this.#intercept()
+    // The response may take long. Dropping it now keeps it from being promoted to the old generation.
     this.#deframer = undefined
   }
 
@@ -246,20 +244,23 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     }
   }
 
-  #intercept(message: Bytes): void {
+  /** The wait does not refer to the message, so that ending the call frees it. */
+  #intercept(): void {
     const rejection = this.#context.callInterceptor(this.fields, this.method)
-    if (rejection === undefined) this.#admit(message)
+    if (rejection === undefined) this.#admit()
     else if (rejection instanceof Status) this.#fail(rejection)
     else {
       rejection.then(
-        (status) => (status ? this.#fail(status) : this.#admit(message)),
+        (status) => (status ? this.#fail(status) : this.#admit()),
         (error: unknown) => this.#fail(unexpectedErrorStatus(this.#context, this.method, error)),
       )
     }
   }
 
-  #admit(message: Bytes): void {
-    if (this.#done) return
+  #admit(): void {
+    const message = this.#message
+    if (message === undefined) return
+    this.#message = undefined
     let request: unknown
     try {
       request = this.method.decode(message)
@@ -382,6 +383,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   readonly method: Method
   caller: unknown
   checkResponse: InterceptedCall['checkResponse']
+  requestBytes = 0
   granted = NOTHING
   readonly retained = new Set<Retained>()
   isAdmitted = false
@@ -400,7 +402,6 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   #heldByHandler = false
   /** A message is waiting for the interceptor, and later ones wait behind it. */
   #heldByInterceptor = false
-  #messageBytes = 0
   #done = false
 
   constructor(
@@ -424,7 +425,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   get heldBytes(): number {
-    return this.#deframer.heldBytes + (this.#heldByInterceptor ? this.#messageBytes : 0)
+    return this.#deframer.heldBytes + (this.#heldByInterceptor ? this.requestBytes : 0)
   }
 
   get isIncomplete(): boolean {
@@ -602,7 +603,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
       return
     }
     this.#context.meter.count(`grpc_server_msg_received_total{${this.method.labels}}`)
-    this.#messageBytes = bytes.length
+    this.requestBytes = bytes.length
     const result = this.#context.messageInterceptor.admit(this, request)
     if (result instanceof Promise) this.#awaitAdmission(result, request)
     else this.#deliver(request, result)

@@ -31,7 +31,7 @@ export interface InterceptedCall {
   /** Request metadata and pseudo-header fields. */
   readonly fields: HeaderFields
   readonly peer: Peer
-  /** The encoded size of a unary call's request. */
+  /** The size of the message that is being admitted. */
   readonly requestBytes?: number
   /** The authenticated identity, set by the interceptor for the handler. */
   caller: unknown

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
+import { ETCD_ERRORS } from '../../../src/api/chainfire/errors.ts'
 import { ALL_KEYS, onKeys } from '../../../src/api/chainfire/rules.ts'
 import { IamGate } from '../../../src/api/gate/iam-gate.ts'
 import type { RecordListener } from '../../../src/api/iam/state/change-poller.ts'
@@ -11,7 +12,9 @@ import { BUILT_IN_ROLES } from '../../../src/core/iam/policy/built-in-roles.ts'
 import { Snapshot } from '../../../src/core/iam/snapshot.ts'
 import type { ResourceRef } from '../../../src/core/iam/types.ts'
 import type { InterceptedCall } from '../../../src/rpc/grpc/interceptor.ts'
+import type { Status } from '../../../src/rpc/grpc/status.ts'
 import { RangeRequest } from '../../../src/rpc/proto/etcdserverpb/kv.ts'
+import type { Peer } from '../../../src/rpc/transport.ts'
 import { trustingAuthenticator } from '../../support/iam-server.ts'
 
 const bindings = ['ada', 'bob'].map((id) => ({
@@ -91,6 +94,29 @@ it('a call is denied only by a policy that has every acknowledged grant', async 
   assert.equal(await gate.admit(callAs('ada'), RANGE), undefined)
   assert.match(JSON.stringify(await gate.admit(callAs('eve'), RANGE)), /permission denied/)
   assert.equal(denials.length, 1)
+})
+
+it('requests that wait for authentication are limited, and leave room for trusted connections', async () => {
+  const poll = Promise.withResolvers<Status>()
+  const gate = new IamGate({
+    policy: { snapshot, locate, poller: { listen() {}, refresh() {} } },
+    authenticator: { authenticate: () => poll.promise },
+    audit: { recordAllowed: () => true, recordDenied() {} },
+    meter: NOOP_METER,
+    durableActors: [],
+    callsPerSecond: 0,
+  })
+  const admit = (isTrusted: boolean, more = {}) => {
+    const peer = { address: '', account: { isTrusted } } as Peer
+    return gate.admit({ ...callAs('eve'), peer, requestBytes: 20e6, ...more }, RANGE)
+  }
+  const waiting = [admit(false)]
+  assert.equal(admit(false), ETCD_ERRORS.tooManyRequests)
+  assert.equal(admit(false, { abort() {} }), ETCD_ERRORS.timeout, 'a stream can be resumed')
+  waiting.push(admit(true))
+  poll.resolve(ETCD_ERRORS.authFailed)
+  assert.deepEqual(await Promise.all(waiting), [ETCD_ERRORS.authFailed, ETCD_ERRORS.authFailed])
+  assert.equal(await admit(false), ETCD_ERRORS.authFailed)
 })
 
 it('an open stream is audited once when admitted and once when it loses its permission', async () => {
