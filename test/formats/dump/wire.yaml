@@ -885,6 +885,7 @@ formats:
             keys: count
             writes: count
             reads: count
+            busyMs: count
             oldestLock: { (optional): id }
         steppedDown: { (list 1024): count }
         orphans:
@@ -4621,6 +4622,7 @@ formats:
       keys: count
       writes: count
       reads: count
+      busyMs: count
       oldestLock: { (optional): id }
       orphan: bool
       lagMs: count

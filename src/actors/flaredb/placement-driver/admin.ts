@@ -209,7 +209,7 @@ export class Admin {
   }
 
   #regionView(region: RegionInfo): RegionView {
-    const { heartbeatAtMs, rangeChangedAtMs: _, hotAtMs: __, ...reported } = region
+    const { heartbeatAtMs, rangeChangedAtMs: _, hotAtMs: __, work: ___, ...reported } = region
     const doing = this.#describeOperator(region.descriptor.id)
     return { ...reported, heartbeatAgeMs: this.#ageMs(heartbeatAtMs), operation: doing }
   }

@@ -186,7 +186,7 @@ export class LeaderState {
       knownRegion.term === term &&
       knownRegion.descriptor.epoch.version === descriptor.epoch.version
     const oldestLock = isCurrent ? knownRegion.oldestLock : NO_TS
-    const report = { descriptor, term, bytes, keys, writes, reads, oldestLock }
+    const report = { descriptor, term, bytes, keys, writes, reads, busyMs: 0, oldestLock }
     applyRegionHeartbeat(this.cluster, leader, report, this.context.nowMs)
   }
 }

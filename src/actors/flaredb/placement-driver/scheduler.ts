@@ -14,9 +14,6 @@ import type { OperatorStep, RegionId } from '../../../core/flaredb/region/types.
 import { type LeaderState, type LeaderStatus, StepRunner } from './leader-state.ts'
 import type { Merges } from './merges.ts'
 
-/** Heartbeats lag behind a transfer, so the region's leader is not moved again for this long. */
-const TRANSFER_COOLDOWN_MS = 5000
-const MAX_TRANSFERS = 8
 /** A follower within this many entries of the leader counts as caught up. */
 const MAX_CAUGHT_UP_LAG = 100
 
@@ -26,7 +23,6 @@ export class Scheduler {
   readonly #steps: StepRunner
   /** The regions that the current patrol has yet to check, in reverse order. */
   #unchecked: RegionId[] = []
-  readonly #transferCooldownUntilMs = new Map<RegionId, number>()
 
   constructor(state: LeaderState, merges: Merges) {
     this.#state = state
@@ -36,10 +32,7 @@ export class Scheduler {
 
   /** Checks the next `patrolRegions` regions; the limit keeps the turn short. */
   patrol(view: ClusterView): void {
-    const { cluster, limits, context } = this.#state
-    for (const [id, untilMs] of this.#transferCooldownUntilMs) {
-      if (untilMs <= context.nowMs) this.#transferCooldownUntilMs.delete(id)
-    }
+    const { cluster, limits } = this.#state
     if (this.#unchecked.length === 0) {
       this.#unchecked = [...cluster.regions.all()].map(({ descriptor }) => descriptor.id).reverse()
     }
@@ -83,11 +76,8 @@ export class Scheduler {
       context.log.info({ source: id, target: into, rule, reason }, 'region merge started')
     } else {
       const target = descriptor.peers.find(({ peer }) => peer === operator.to)
-      const cooldowns = this.#transferCooldownUntilMs
       if (leader === undefined || target === undefined) return
-      if (cooldowns.has(id) || cooldowns.size >= MAX_TRANSFERS) return
-      cooldowns.set(id, context.nowMs + TRANSFER_COOLDOWN_MS)
-      view.addTransfer(leader, target.store)
+      if (!view.beginTransfer(region, target.store)) return
       this.#state.sendStep(leader, descriptor, { type: 'transfer', to: target.peer }, () => {})
     }
   }

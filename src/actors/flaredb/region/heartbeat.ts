@@ -69,8 +69,8 @@ export class Heartbeat {
   }
 
   get #hasLoad(): boolean {
-    const { reads, writes } = this.#replica.load
-    return reads + writes > 0 && this.#intervalElapsed
+    const { reads, writes, busyMs } = this.#replica.load
+    return reads + writes + busyMs > 0 && this.#intervalElapsed
   }
 
   /**
@@ -124,6 +124,7 @@ export class Heartbeat {
       keys: size.rows,
       writes: load.writes,
       reads: load.reads,
+      busyMs: Math.round(load.busyMs),
       oldestLock: this.#sentOldestLock,
       orphan: this.#orphan,
       lagMs: this.#sentLagMs,

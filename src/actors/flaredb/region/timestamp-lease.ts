@@ -9,7 +9,7 @@ import type { Replica } from './replica.ts'
 
 const BLOCK_SIZE = 2048
 /** The rest of a lease is a margin for a clock that is slower than the oracle's. */
-const USABLE_FRACTION = 0.9
+const USABLE_FRACTION = 0.8
 const RENEW_AFTER_FRACTION = 0.25
 
 interface Block {

@@ -159,8 +159,8 @@ export class StoreHeartbeat {
   #leaderReport(region: RegionId): Heartbeat['reports'] {
     const report = this.#inventory.get(region)?.report
     if (!report?.leads) return []
-    const { descriptor, term, bytes, keys, writes, reads, oldestLock } = report
-    return [{ descriptor, term, bytes, keys, writes, reads, oldestLock }]
+    const { descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock } = report
+    return [{ descriptor, term, bytes, keys, writes, reads, busyMs, oldestLock }]
   }
 
   #measureLoad(): Heartbeat['load'] {

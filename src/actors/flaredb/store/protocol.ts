@@ -86,7 +86,8 @@ export const storeProtocol = {
       /** Requests since the last report. */
       writes: count,
       reads: count,
-      /** See `RegionReport`. */
+      /** See `RegionReport` for these two. */
+      busyMs: count,
       oldestLock: optional(timestamp),
       /** The peer has had no leader for a long time, so it may have been removed. */
       orphan: bool,

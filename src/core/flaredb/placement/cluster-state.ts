@@ -27,6 +27,13 @@ interface LastHeartbeat {
   readonly load: StoreLoad
 }
 
+interface Transfer {
+  readonly to: NodeName
+  /** The region's term when the transfer was sent. */
+  readonly term: number
+  readonly untilMs: number
+}
+
 const FIRST_IDS: IdsRecord = { next: 1, nextNamespace: 1 }
 const NO_SAFE_POINT: SafePointRecord = { safePoint: NO_TS, services: [] }
 
@@ -34,6 +41,8 @@ export class ClusterState {
   readonly regions = new RegionIndex()
   /** Draining stores whose nodes are leaving the cluster. The membership actor tells each new leader. */
   readonly leaving = new Set<NodeName>()
+  /** Recent leader transfers. They are not persisted. */
+  readonly transfers = new Map<RegionId, Transfer>()
   readonly #stores = new Map<NodeName, StoreRecord>()
   readonly #heartbeats = new Map<NodeName, LastHeartbeat>()
   readonly #namespaces = new Map<string, NamespaceRecord>()
@@ -181,6 +190,7 @@ const NO_HEARTBEAT = {
   heartbeatAtMs: undefined,
   rangeChangedAtMs: undefined,
   hotAtMs: undefined,
+  work: undefined,
 }
 
 function setOrDelete<K, V>(

@@ -12,10 +12,12 @@ import type { MoveRecord, StoreRecord } from './records.ts'
 import type { RegionInfo } from './region-index.ts'
 import type { StoreLiveness } from './types.ts'
 
-/** A store's load, as it will be once the moves in progress have completed. */
+/** A store's load, as it will be once the moves and transfers in progress have completed. */
 interface ProjectedLoad {
   peers: number
   leaders: number
+  /** The work of the regions that it leads, in milliseconds per second. */
+  busyMs: number
   bytes: number
   /** The sum of its regions' scores. Replica balancing evens this out. */
   score: number
@@ -31,6 +33,12 @@ interface ViewTime {
 
 /** This many bytes weigh as much as a peer, so that both full and empty regions are spread. */
 const SCORE_BYTES = 64 * 1024 * 1024
+
+/** A report of work counts for this long, which covers a change of leader. */
+const WORK_TTL_MS = 5000
+/** Heartbeats lag behind a transfer, so the region's leader is not moved again for this long. */
+const TRANSFER_COOLDOWN_MS = 5000
+const MAX_TRANSFERS = 8
 
 export const scoreOf = ({ bytes }: RegionInfo): number => 1 + bytes / SCORE_BYTES
 
@@ -48,10 +56,11 @@ export class ClusterView {
     this.#time = time
     for (const name of cluster.stores.keys()) this.load(name)
     for (const region of cluster.regions.all()) {
+      const leader = this.#projectedLeader(region)
       for (const peer of region.descriptor.peers) {
         if (storeOf(cluster, peer) === undefined) continue
         this.#countPeer(peer.store, region, 1)
-        if (region.leader === peer.store) this.load(peer.store).leaders += 1
+        if (leader === peer.store) this.#countLeader(leader, region, 1)
       }
     }
     for (const move of cluster.moves.values()) this.addMove(move)
@@ -60,14 +69,28 @@ export class ClusterView {
   load(name: NodeName): ProjectedLoad {
     const known = this.#loads.get(name)
     if (known !== undefined) return known
-    const load = { peers: 0, leaders: 0, bytes: 0, score: 0, moves: 0 }
+    const load = { peers: 0, leaders: 0, busyMs: 0, bytes: 0, score: 0, moves: 0 }
     this.#loads.set(name, load)
     return load
   }
 
-  addTransfer(from: NodeName, to: NodeName): void {
-    this.load(from).leaders -= 1
-    this.load(to).leaders += 1
+  /** Records a leader transfer. Returns false if it must wait for earlier ones. */
+  beginTransfer(region: RegionInfo, to: NodeName): boolean {
+    const { transfers } = this.cluster
+    const { descriptor, leader, term } = region
+    const { nowMs } = this.#time
+    for (const [id, { untilMs }] of transfers) if (untilMs <= nowMs) transfers.delete(id)
+    if (leader === undefined || transfers.has(descriptor.id) || transfers.size >= MAX_TRANSFERS)
+      return false
+    transfers.set(descriptor.id, { to, term, untilMs: nowMs + TRANSFER_COOLDOWN_MS })
+    this.#countLeader(leader, region, -1)
+    this.#countLeader(to, region, 1)
+    return true
+  }
+
+  /** The region's noticeable work in milliseconds per second, if it reported any within `ageMs`. */
+  busyMs({ work }: RegionInfo, ageMs = WORK_TTL_MS): number {
+    return work !== undefined && this.#time.nowMs - work.atMs < ageMs ? work.busyMs : 0
   }
 
   liveness(name: NodeName): StoreLiveness {
@@ -124,6 +147,17 @@ export class ClusterView {
     this.load(add.store).moves += 1
     const alreadyAdded = info.descriptor.peers.some(({ peer }) => peer === add.peer)
     if (!alreadyAdded) this.#countPeer(add.store, info, 1)
+  }
+
+  #projectedLeader({ descriptor, leader, term }: RegionInfo): NodeName | undefined {
+    const transfer = this.cluster.transfers.get(descriptor.id)
+    return transfer?.term === term && transfer.untilMs > this.#time.nowMs ? transfer.to : leader
+  }
+
+  #countLeader(name: NodeName, region: RegionInfo, sign: 1 | -1): void {
+    const load = this.load(name)
+    load.leaders += sign
+    load.busyMs += sign * this.busyMs(region)
   }
 
   #countPeer(name: NodeName, region: RegionInfo, sign: 1 | -1): void {

@@ -90,7 +90,7 @@ export function applyRegionHeartbeat(
   report: RegionReport,
   nowMs: number,
 ): ReportOutcome {
-  const { descriptor, ...stats } = report
+  const { descriptor, busyMs: _, ...stats } = report
   const { id, epoch, namespace } = descriptor
   if (cluster.namespaceOf(namespace) === undefined) return 'dropped'
   const known = cluster.regions.get(id)
@@ -136,14 +136,19 @@ function isStale({ descriptor, term }: RegionReport, known: RegionInfo): boolean
   )
 }
 
-/** Marks a region as hot if its request rate is too high for a merge. */
+/** Less work than this, in milliseconds per second, has no effect on scheduling. */
+const MIN_BUSY_MS = 20
+
+/** Records a region's work, and marks it as hot if it has too much load for a merge. */
 export function recordLoad(
   { regions }: ClusterState,
-  { descriptor, writes, reads }: RegionReport,
+  { descriptor, writes, reads, busyMs }: RegionReport,
   { hotRequestRate }: MergeLimits,
   nowMs: number,
 ): void {
   const region = regions.get(descriptor.id)
-  if (region !== undefined && writes + reads >= hotRequestRate)
-    regions.put({ ...region, hotAtMs: nowMs })
+  if (region === undefined) return
+  if (busyMs >= MIN_BUSY_MS)
+    regions.put({ ...region, hotAtMs: nowMs, work: { busyMs, atMs: nowMs } })
+  else if (writes + reads >= hotRequestRate) regions.put({ ...region, hotAtMs: nowMs })
 }

@@ -29,6 +29,8 @@ export interface RegionInfo {
   readonly rangeChangedAtMs: number | undefined
   /** When this leader last saw it hot. */
   readonly hotAtMs: number | undefined
+  /** Its last report of noticeable work. It outlasts a change of leader, as the work does. */
+  readonly work: { readonly busyMs: number; readonly atMs: number } | undefined
 }
 
 export class RegionIndex {

@@ -227,20 +227,44 @@ const balanceReplicas: Rule = {
   },
 }
 
+/**
+ * A transfer must narrow a gap that exceeds the region's work by this factor and margin. The gap
+ * then has to change by more than twice that work before the transfer is reversed.
+ */
+const WORK_GAP_FACTOR = 1.5
+const WORK_GAP_MS = 100
+/** Work tends to return, so a region stays where `balance-work` has left it for this long. */
+const WORK_MEMORY_MS = 60_000
+
+/** Evens out the work per store, which is done where a region's leader is. */
+const balanceWork: Rule = {
+  name: 'balance-work',
+  check(region, view) {
+    const { leader } = region
+    const work = view.busyMs(region)
+    if (leader === undefined || work === 0) return noOperator('it has no noticeable work')
+    const to = bestSuccessor(region, view, 'busyMs')
+    if (to === undefined) return noOperator(NO_SUCCESSOR)
+    const [from, target] = [view.load(leader).busyMs, view.load(to.store).busyMs]
+    const reason = `it works ${work} ms/s; ${leader} works ${from}, ${to.store} ${target}`
+    if (from - target <= WORK_GAP_FACTOR * work + WORK_GAP_MS) return noOperator(reason)
+    return { type: 'transfer', to: to.peer, reason }
+  },
+}
+
 /** Evens out the number of leaders per store, and evicts leaders from draining stores. */
 const balanceLeaders: Rule = {
   name: 'balance-leaders',
   check(region, view) {
-    const { descriptor, leader } = region
+    const { leader } = region
     if (leader === undefined) return noOperator('its leader is unknown')
-    const [to] = descriptor.peers
-      .filter((peer) => peer.role === 'voter' && peer.store !== leader && canLead(peer, view))
-      .sort((a, b) => leaderCount(a, view) - leaderCount(b, view) || a.peer - b.peer)
-    if (to === undefined) return noOperator('no other replica is eligible to lead')
-    const [from, target] = [view.load(leader).leaders, leaderCount(to, view)]
+    const to = bestSuccessor(region, view, 'leaders')
+    if (to === undefined) return noOperator(NO_SUCCESSOR)
+    const [from, target] = [view.load(leader).leaders, view.load(to.store).leaders]
     if (view.cluster.stores.get(leader)?.state === 'draining') {
       return { type: 'transfer', to: to.peer, reason: `store ${leader} is draining` }
     }
+    if (view.busyMs(region, WORK_MEMORY_MS) > 0) return noOperator('it is placed by its work')
     const reason = `${leader} leads ${from} regions, ${to.store} ${target}`
     return from - target < 2 ? noOperator(reason) : { type: 'transfer', to: to.peer, reason }
   },
@@ -249,7 +273,13 @@ const balanceLeaders: Rule = {
 const canLead = (peer: RegionPeer, view: ClusterView): boolean =>
   view.isLive(peer) && storeOf(view.cluster, peer)?.state === 'up'
 
-const leaderCount = (peer: RegionPeer, view: ClusterView): number => view.load(peer.store).leaders
+const NO_SUCCESSOR = 'no other replica is eligible to lead'
+
+/** The eligible follower whose store has the least of a measure. */
+const bestSuccessor = (region: RegionInfo, view: ClusterView, measure: 'leaders' | 'busyMs') =>
+  votersOf(region)
+    .filter((peer) => peer.store !== region.leader && canLead(peer, view))
+    .sort((a, b) => view.load(a.store)[measure] - view.load(b.store)[measure] || a.peer - b.peer)[0]
 
 const storeScore = (peer: RegionPeer, view: ClusterView): number => view.load(peer.store).score
 
@@ -305,6 +335,7 @@ const RULES: readonly Rule[] = [
   enoughReplicas,
   spread,
   balanceReplicas,
+  balanceWork,
   balanceLeaders,
   merge,
 ]

@@ -65,6 +65,8 @@ export const regionReport = struct({
   /** Requests per second since the last heartbeat. */
   writes: count,
   reads: count,
+  /** Milliseconds per second that its coprocessor works. */
+  busyMs: count,
   /** The start of its oldest lock; undefined if it has none, `NO_TS` if not known yet. */
   oldestLock: optional(timestamp),
 })

@@ -6,7 +6,10 @@ import { inspect } from 'node:util'
 import { SYSTEM } from '../../../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../../../src/actors/flaredb/options.ts'
 import { driverActor } from '../../../../src/actors/flaredb/placement-driver/protocol.ts'
-import { oracleActor } from '../../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
+import {
+  oracleActor,
+  type TimestampUse,
+} from '../../../../src/actors/flaredb/timestamp-oracle/protocol.ts'
 import type { GroupLimits } from '../../../../src/actors/options.ts'
 import { type NodeName, nodeName } from '../../../../src/base/ids.ts'
 import { type ActorDefinition, askAsync, type Caller } from '../../../../src/runtime/index.ts'
@@ -30,6 +33,38 @@ async function getTimestamps(cluster: InlineCluster, node: NodeName, count: numb
   assert.ok(result.ok, inspect(result))
   return result.value
 }
+
+test('a snapshot waits out the leases, also those of an earlier leader', async () => {
+  const cluster = startCluster()
+  const { leaseMs } = FLARE_OPTIONS.oracle
+  await getTimestamps(cluster, cluster.names[0] as NodeName, 1)
+  const leader = await cluster.leader(20_000, SYSTEM)
+  const node = nodeOtherThan(cluster, leader)
+  /** The requests are sent together, so the node could forward them in one batch. */
+  const ask = (...uses: TimestampUse[]) => {
+    const external = cluster.node(node).external(1)
+    const replies = uses.map(async (use) => {
+      const message = { kind: 'get-timestamps', count: 1, use } as const
+      const result = await askAsync(external, oracleActor.ref(node, SYSTEM), message, 8000)
+      return result.ok ? result.value.leaseMs : -1
+    })
+    return cluster.resolve(Promise.all(replies))
+  }
+  await cluster.world.advance(leaseMs)
+  assert.deepEqual(await ask('snapshot', 'once'), [0, 0])
+  assert.deepEqual(await ask('once', 'lease'), [0, leaseMs])
+  await cluster.world.advance(500)
+  const [waitMs = 0] = await ask('snapshot')
+  assert.ok(waitMs > leaseMs - 600 && waitMs <= leaseMs - 500, `${waitMs}`)
+  assert.deepEqual(await ask('lease'), [0])
+  await cluster.world.advance(waitMs)
+  assert.deepEqual(await ask('lease', 'snapshot'), [0, 0])
+  await cluster.world.advance(leaseMs)
+  assert.deepEqual(await ask('lease'), [leaseMs])
+  cluster.crash(leader)
+  const [afterElection = 0] = await ask('snapshot')
+  assert.ok(afterElection > leaseMs / 2, `${afterElection}`)
+})
 
 const nodeOtherThan = (cluster: InlineCluster, node: NodeName): NodeName =>
   cluster.names.find((name) => name !== node) as NodeName

@@ -15,7 +15,7 @@ import {
 } from '../../../../src/core/flaredb/region/types.ts'
 import { ModelCluster, NAMESPACE } from './model-cluster.ts'
 
-const STATS = { bytes: 0, keys: 0, writes: 0, reads: 0, oldestLock: undefined }
+const STATS = { bytes: 0, keys: 0, writes: 0, reads: 0, busyMs: 0, oldestLock: undefined }
 const first: RegionDescriptor = {
   id: regionId(1),
   namespace: NAMESPACE,

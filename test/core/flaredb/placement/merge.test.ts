@@ -70,7 +70,15 @@ test('a region that split recently or has a replica down is not merged', () => {
 test('a hot region is not merged until the cooldown has passed', () => {
   const cluster = clusterOf([1, 1])
   const { descriptor } = cluster.info(regionId(2))
-  const report = { descriptor, term: 1, bytes: MIB, keys: 0, reads: 300, oldestLock: undefined }
+  const report = {
+    descriptor,
+    term: 1,
+    bytes: MIB,
+    keys: 0,
+    reads: 300,
+    busyMs: 0,
+    oldestLock: undefined,
+  }
   for (let i = 0; i < 10; i++) {
     recordLoad(cluster.state, { ...report, writes: 300 }, merge, cluster.nowMs)
     cluster.round()

@@ -7,6 +7,7 @@ import { ClusterView } from '../../../../src/core/flaredb/placement/cluster-view
 import {
   applyRegionHeartbeat,
   applyStoreHeartbeat,
+  recordLoad,
 } from '../../../../src/core/flaredb/placement/heartbeats.ts'
 import { IdAllocator } from '../../../../src/core/flaredb/placement/id-allocator.ts'
 import {
@@ -50,6 +51,7 @@ export interface ModelRegion {
   term: number
   readonly bytes: number
   oldestLock?: Timestamp
+  busyMs?: number
 }
 
 export class ModelCluster {
@@ -59,6 +61,10 @@ export class ModelCluster {
   readonly regions = new Map<RegionId, ModelRegion>()
   readonly limits: PlacementLimits
   nowMs = 1_000_000
+  /** The number of leader transfers that rules have started, and how long the next one takes. */
+  transfers = 0
+  electionMs = (): number => 0
+  #elections: { region: ModelRegion; to: NodeName; atMs: number }[] = []
 
   constructor(limits: Partial<PlacementLimits> = {}) {
     this.limits = { ...LIMITS, ...limits }
@@ -105,10 +111,18 @@ export class ModelCluster {
       if (alive)
         applyStoreHeartbeat(this.state, { name, incarnation, labels, load: LOAD }, this.nowMs)
     }
-    for (const { descriptor, leader, term, bytes, oldestLock } of this.regions.values()) {
+    for (const {
+      descriptor,
+      leader,
+      term,
+      bytes,
+      oldestLock,
+      busyMs = 0,
+    } of this.regions.values()) {
       if (!this.stores.get(leader)?.alive) continue
-      const report = { descriptor, term, bytes, keys: 0, writes: 0, reads: 0, oldestLock }
+      const report = { descriptor, term, bytes, keys: 0, writes: 0, reads: 0, busyMs, oldestLock }
       applyRegionHeartbeat(this.state, leader, report, this.nowMs)
+      recordLoad(this.state, report, this.limits.merge, this.nowMs)
     }
   }
 
@@ -140,10 +154,14 @@ export class ModelCluster {
         const target = region.descriptor.peers.find(
           ({ peer }) => peer === operator.to,
         ) as RegionPeer
-        view.addTransfer(region.leader, target.store)
-        this.elect(region, target.store)
+        if (!view.beginTransfer(info, target.store)) continue
+        this.transfers += 1
+        this.#elections.push({ region, to: target.store, atMs: this.nowMs + this.electionMs() })
       }
     }
+    for (const { region, to, atMs } of this.#elections)
+      if (atMs <= this.nowMs) this.elect(region, to)
+    this.#elections = this.#elections.filter(({ atMs }) => atMs > this.nowMs)
     for (const move of [...this.state.moves.values()]) this.step(move)
     return decisions
   }

@@ -1,0 +1,48 @@
+/** When a region may use its leased timestamps, and when it asks for more. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
+import { TimestampLease } from '../../../../src/actors/flaredb/region/timestamp-lease.ts'
+import { NO_TS } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { timestamp } from '../../../../src/core/flaredb/region/types.ts'
+
+/** Its first request, for two waiting commands, was sent at time 0 and answered at 100. */
+function createLease(leaseMs: number) {
+  const context = { nowMs: 0 }
+  const requests: ((first: bigint | undefined, leaseMs: number) => void)[] = []
+  const requestTimestamps = (_: number, reply: (typeof requests)[0]) => requests.push(reply)
+  const lease = new TimestampLease({ context, requestTimestamps } as unknown as Replica)
+  lease.renew(2, () => {})
+  context.nowMs = 100
+  requests.shift()?.(10n, leaseMs)
+  const takeAt = (nowMs: number, maxTs = NO_TS) => {
+    context.nowMs = nowMs
+    return lease.take(maxTs)
+  }
+  return { takeAt, requests }
+}
+
+test('a lease counts from its request, and ends early in case the clock is slow', () => {
+  const { takeAt } = createLease(1000)
+  assert.deepEqual([takeAt(100), takeAt(799), takeAt(800)], [12n, 13n, undefined])
+  assert.equal(createLease(0).takeAt(100), undefined)
+})
+
+test("a block is not used below the region's max ts, or beyond its end", () => {
+  const { takeAt } = createLease(1000)
+  assert.equal(takeAt(100, timestamp(12n)), undefined)
+  const taken = Array.from({ length: 5000 }, () => takeAt(100)).filter(Boolean)
+  assert.equal(taken.length, 2048)
+})
+
+test('a lease that is in use is renewed in the background, one request at a time', () => {
+  const { takeAt, requests } = createLease(1000)
+  takeAt(200)
+  assert.equal(requests.length, 0)
+  assert.deepEqual([takeAt(300), takeAt(310), requests.length], [13n, 14n, 1])
+  requests.shift()?.(undefined, 0)
+  assert.deepEqual([takeAt(400), requests.length], [15n, 1])
+  requests.shift()?.(9000n, 1000)
+  assert.equal(takeAt(1100), 9000n)
+})
