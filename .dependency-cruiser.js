@@ -241,6 +241,7 @@ const layers = Object.keys(LAYERS)
 export default {
   forbidden: [
     forbid('no-cycles', { pathNot: pattern([GENERATED]) }, { circular: true }),
+    forbid('flaredb-imports-durable', select(['src/*/flaredb']), select(['src/*/durable'])),
     forbid('unresolvable-import', {}, { couldNotResolve: true }),
     forbid('directory-missing-from-LAYERS', select(PRODUCT, layers), {}),
     ...Object.entries(LAYERS).map(([layer, allowed]) => {

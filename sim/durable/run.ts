@@ -32,10 +32,11 @@ function generateLimits(random: RandomStream): DurableLimits {
   const small: Omit<DurableLimits, 'overflowBytes' | 'deletedResultsMs'> = {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,
-    queueBytes: 2048,
+    rowCacheBytes: 1,
+    queueBytes: 4096,
+    actorQueueBytes: 1024,
     deliveryBytes: 1024,
-    batchJobs: random.between(1, 3),
-    sliceHandlers: 1,
+    sliceHandlers: random.between(1, 3),
     pageRows: 2,
     sessions: random.between(2, 3),
     sessionBytes: 16,
@@ -83,8 +84,9 @@ export class DurableSuite extends UserSuite<undefined> {
     const { world } = this.sim
     const isOld = world.scheduler.nowUs < this.#upgradeUs
     if (isOld) this.#oldProcesses.set(options.node, world.node(options.node).process)
-    const flare = options.flare && { ...options.flare, durable: this.#limits }
-    return super.defineActors({ ...options, flare }, deps, [isOld ? ledgerV1 : ledgerV2])
+    return super.defineActors({ ...options, durable: this.#limits }, deps, [
+      isOld ? ledgerV1 : ledgerV2,
+    ])
   }
 
   /** Completes the upgrade. Healing starts the nodes again. */

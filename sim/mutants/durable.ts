@@ -40,7 +40,7 @@ export const DURABLE = [
   mutant(
     'actor-invalid-state-kept',
     'a handler that leaves an invalid state changes nothing',
-    edit('actors/durable/invoke.ts', 'checkState(actor.state, state, `', 'String(`'),
+    edit('actors/durable/invoke.ts', 'state.check(actor.state, `', 'String(`'),
   ),
   mutant(
     'actor-newer-state-used',
@@ -50,7 +50,7 @@ export const DURABLE = [
   mutant(
     'actor-rejected-commit-cached',
     'the cache holds only committed records',
-    edit('actors/durable/executor.ts', 'if (error === undefined) {', 'if (true) {'),
+    edit('actors/durable/executor.ts', 'if (error !== undefined) this.#unload(used)', ''),
   ),
   mutant(
     'actor-rows-split',

@@ -7,6 +7,7 @@
 
 export { z } from 'zod'
 export type { Infer, Schema } from '../base/schema.ts'
+export type { RowKey } from '../core/durable/collection-keys.ts'
 export type { ActorIam, ActorId } from '../core/durable/types.ts'
 // Not from the runtime's index, which would load a native addon.
 export {
@@ -38,6 +39,16 @@ export {
 } from '../runtime/protocol.ts'
 export type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
 export {
+  type Collection,
+  type CollectionDefinition,
+  type CollectionOptions,
+  type Collections,
+  collection,
+  type Immutable,
+  type RangeOptions,
+  type ReadonlyCollection,
+} from './durable/collection.ts'
+export {
   type Calls,
   type DurableActor,
   type DurableActorOptions,
@@ -48,6 +59,9 @@ export {
   type Handler,
   handler,
   type Messages,
+  type Query,
+  type QueryContext,
+  query,
   type StateOf,
 } from './durable/definition.ts'
 export * as field from './fields.ts'

@@ -3,6 +3,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
+import type { DurableLimits } from '../core/durable/limits.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
@@ -29,6 +30,8 @@ export interface NodeActorOptions {
   readonly limits: GroupLimits
   /** Undefined if FlareDB is disabled. */
   readonly flare: FlareOptions | undefined
+  /** Default: `DURABLE_LIMITS`. */
+  readonly durable?: DurableLimits
   /** Absent if access control is off, in which case there is no audit log. */
   readonly audit?: AuditOptions
 }

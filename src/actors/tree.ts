@@ -14,6 +14,7 @@ import { defineWatchHub } from './chainfire/watch-hub/actor.ts'
 import { defineWatchServer } from './chainfire/watch-server/actor.ts'
 import { watchClientPort } from './chainfire/watch-server/protocol.ts'
 import { defineDurableHost } from './durable/actor.ts'
+import { durableCoprocessor } from './durable/region-link.ts'
 import { defineFailureDetector } from './failure-detector/actor.ts'
 import type { ResubscribeProtocol } from './failure-detector/protocol.ts'
 import { defineClock } from './flaredb/clock/actor.ts'
@@ -54,9 +55,9 @@ export function defineActors(
     defineMembership(options, nodeDeps),
     defineGroup(options, nodeDeps),
     flare && defineStore(options, flare, nodeDeps),
-    flare && defineRegion(options, nodeDeps),
+    flare && defineRegion(options, nodeDeps, durableCoprocessor(options)),
     flare && defineRegionSupervisor(),
-    flare && defineDurableHost(options, nodeDeps, flare),
+    flare && defineDurableHost(options, nodeDeps),
     audit && defineAudit(options, nodeDeps, audit),
     ...defineLocalActors(nodeDeps.localActors ?? [], nodeDeps.runUserCode),
   ].filter((definition) => definition !== undefined)

@@ -9,10 +9,11 @@ const MAX_DEPTH = 100
 /**
  * Encodes `value`, or returns the empty string for `undefined`. A property that is `undefined` is
  * omitted. Throws a `TypeError` that names the first value without a JSON form, starting at `name`.
+ * `depth` is that of the value within a larger one.
  */
-export function strictJson(value: unknown, name: string): string {
+export function strictJson(value: unknown, name: string, depth = 0): string {
   if (value === undefined) return ''
-  const problem = findProblem(value, 0)
+  const problem = findProblem(value, depth)
   if (problem === undefined) return JSON.stringify(value)
   if (problem.found === undefined) {
     throw new TypeError(`${name} is circular, or nested more than ${MAX_DEPTH} levels deep`)
@@ -35,7 +36,7 @@ function findProblem(value: unknown, depth: number): Problem | undefined {
     return Number.isFinite(value) ? undefined : { path: '', found: String(value) }
   }
   if (typeof value !== 'object') return { path: '', found: `a ${typeof value}` }
-  if (depth === MAX_DEPTH) return { path: '', found: undefined }
+  if (depth >= MAX_DEPTH) return { path: '', found: undefined }
   return Array.isArray(value) ? findInArray(value, depth) : findInObject(value, depth)
 }
 

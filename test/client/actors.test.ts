@@ -43,7 +43,14 @@ function scripted(...script: (Step | Promise<Step>)[]) {
     },
     callLocal: () => assert.fail('not used'),
     inspect: async () =>
-      ok({ state: '{"count":7}', stateVersion: 1, timers: [], outbox: [], failures: [] }),
+      ok({
+        state: '{"count":7}',
+        stateVersion: 1,
+        timers: [],
+        outbox: [],
+        failures: [],
+        collections: [],
+      }),
     list: async (_, { after }) =>
       ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
     nowMs: () => nowMs,

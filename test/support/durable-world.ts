@@ -6,7 +6,6 @@ import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import type { NodeName } from '../../src/base/ids.ts'
-import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import type {
   ActorCall,
   ActorOutcome,
@@ -21,19 +20,17 @@ import type { RegionClusterOptions } from './region-cluster.ts'
 
 export interface DurableWorldOptions extends Partial<RegionClusterOptions> {
   readonly actors: readonly DurableActor[] | (() => readonly DurableActor[])
-  readonly durable?: Partial<DurableLimits>
 }
 
 export class DurableWorld extends FlareWorld {
   /** The definitions on the node that receives requests. */
   routerKinds: readonly DurableActor[] = []
 
-  constructor({ actors, durable, region, ...options }: DurableWorldOptions) {
+  constructor({ actors, region, ...options }: DurableWorldOptions) {
     super({
       flare: {
         ...FLARE_OPTIONS,
         region: { ...FLARE_OPTIONS.region, ...region },
-        durable: { ...DURABLE_LIMITS, ...durable },
       },
       userActors: () => ({ durableActors: typeof actors === 'function' ? actors() : actors }),
       ...options,
@@ -68,13 +65,15 @@ export class DurableWorld extends FlareWorld {
     return this.request((router, done) => router.call(call, done), node)
   }
 
-  /** Sends the calls together. */
+  /** Sends the calls together, and returns their outcomes in the same order. */
   async sendAll(calls: readonly ActorCall[]): Promise<ActorOutcome<CallResult>[]> {
     const outcomes: ActorOutcome<CallResult>[] = []
     const all = await this.request<typeof outcomes>((router, done) => {
-      for (const call of calls) {
+      let pending = calls.length
+      for (const [index, call] of calls.entries()) {
         router.call(call, (outcome) => {
-          if (outcomes.push(outcome) === calls.length) done({ ok: true, value: outcomes })
+          outcomes[index] = outcome
+          if (--pending === 0) done({ ok: true, value: outcomes })
         })
       }
     })

@@ -22,6 +22,7 @@ import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
 import type { KvMachine } from '../../src/core/chainfire/kv/machine.ts'
+import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import type { Change } from '../../src/core/membership/changes.ts'
 import {
   initialRoster,
@@ -58,6 +59,7 @@ export interface ClusterOptions {
   readonly limits?: Partial<GroupLimits>
   /** Enables FlareDB: the timestamp oracle, placement driver and stores. */
   readonly flare?: FlareOptions
+  readonly durable?: Partial<DurableLimits>
   readonly audit?: AuditOptions
   readonly log?: Log
   /** Called at each start of a node. */
@@ -128,6 +130,7 @@ export class InlineCluster {
       rejoin: false,
       limits: { ...GROUP_LIMITS, ...this.#options.limits },
       flare: this.#options.flare,
+      durable: { ...DURABLE_LIMITS, ...this.#options.durable },
       ...(this.#options.audit && { audit: this.#options.audit }),
       ...overrides,
     }

@@ -1,114 +1,141 @@
 /**
- * The actor of a durable host. Its region starts it when it begins to serve, and stops it when its
- * leadership or range changes. It rejects requests until it has read the region's header.
+ * The actor that runs durable actors on a user thread. It has a host for each region that has opened one,
+ * and they share its time and memory. A host rejects requests until it has read its region's header.
  */
 
 import { headerRow } from '../../core/durable/keys.ts'
+import { DURABLE_LIMITS } from '../../core/durable/limits.ts'
+import type { RegionDescriptor, RegionId } from '../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type ActorDefinition,
   type Context,
   defineActor,
   type Handlers,
-  handleRequests,
   ScopedContext,
-  shardOfKey,
-  type Timer,
+  userShards,
 } from '../../runtime/index.ts'
 import { DateVerification } from '../flaredb/clock/verification.ts'
-import type { FlareOptions } from '../flaredb/options.ts'
-import { regionActor } from '../flaredb/region/protocol.ts'
+import { regionSupervisorActor } from '../flaredb/region-supervisor/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
-import { Host, type HostOptions, ShardUsage } from './host.ts'
-import type { UserCode } from './invoke.ts'
-import { durableRequests, type HostProtocol, hostActor } from './protocol.ts'
+import { ActorCache } from './cache.ts'
+import { Host, type HostServices } from './host.ts'
+import { type HostProtocol, hostActor } from './protocol.ts'
 import { NOT_READY, RegionClient } from './region-client.ts'
+import { Scheduler } from './scheduler.ts'
+import { WorkMeter } from './work-meter.ts'
 
 const RETRY_MS = 50
-/** Added to the region's request timeout, so that its more specific error arrives first. */
+/** Between the timeouts of a region and a host, so that the more specific error arrives first. */
 const TIMEOUT_MARGIN_MS = 500
+/** After these errors, the region opens a new host if it needs one. */
+const GONE = ['not-leader', 'not-here', 'epoch']
 
-const OPENING = handleRequests(durableRequests, (_, caller) => caller.reject(NOT_READY))
-
-type Dependencies = Pick<HostOptions, 'code' | 'limits' | 'usage'> & { readonly timeoutMs: number }
+/** One attempt to open a host, and the host that results from it. */
+interface Opening {
+  readonly token: number
+  readonly scope: ScopedContext
+  host?: Host
+}
 
 export function defineDurableHost(
   options: NodeActorOptions,
-  { durableActors = [], runUserCode = (_, run) => run() }: NodeActorDeps,
-  { durable: limits }: FlareOptions,
+  deps: NodeActorDeps,
 ): ActorDefinition<HostProtocol> {
-  const kinds = new Map(durableActors.map((actor) => [actor.kind, actor]))
-  const code: UserCode = { kinds, run: runUserCode }
-  const timeoutMs = options.limits.requestTimeoutMs + TIMEOUT_MARGIN_MS
-  const usages = new Map<number, ShardUsage>()
   return defineActor({
     ...hostActor,
-    create(context) {
-      const shard = shardOfKey(context.self.key, options.workers)
-      const usage = usages.get(shard) ?? new ShardUsage(shard, [...kinds.keys()])
-      usages.set(shard, usage)
-      return new HostActor(context, { code, limits, usage, timeoutMs })
-    },
+    placement: 'each-shard',
+    threads: 'user',
+    create: (context) => new HostActor(context, options, deps),
   })
 }
 
 class HostActor implements Actor<HostProtocol> {
-  handlers: Handlers<HostProtocol>
   readonly #context: Context
-  readonly #deps: Dependencies
+  readonly #services: HostServices
+  readonly #timeoutMs: number
+  readonly #meter: WorkMeter
   readonly #date = new DateVerification()
-  readonly #openTimer: Timer
-  /** Of the current attempt to open, and of the host that results from it. */
-  #scope: ScopedContext
-  #host: Host | undefined
+  readonly #regions = new Map<RegionId, Opening>()
 
-  constructor(context: Context, deps: Dependencies) {
+  readonly handlers: Handlers<HostProtocol> = {
+    open: ({ descriptor, token }, caller) => {
+      const isNew = this.#regions.get(descriptor.id)?.token !== token
+      if (isNew) this.#open(descriptor, token, 0)
+      caller.replyNow(isNew)
+    },
+    close: ({ region }) => this.#close(region),
+    'call-actors': ({ region, calls }, caller) => {
+      const host = this.#regions.get(region)?.host
+      if (host === undefined) caller.rejectNow(NOT_READY)
+      else host.call(calls, caller)
+    },
+    'deliver-messages': ({ region, deliveries }, caller) => {
+      const host = this.#regions.get(region)?.host
+      if (host === undefined) caller.rejectNow(NOT_READY)
+      else host.deliver(deliveries, caller)
+    },
+    'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
+  }
+
+  constructor(context: Context, options: NodeActorOptions, deps: NodeActorDeps) {
+    const { durableActors = [], runUserCode = (_, run) => run() } = deps
+    const { node, workers, durable: limits = DURABLE_LIMITS } = options
+    const { requestTimeoutMs } = options.limits
+    const kinds = new Map(durableActors.map((actor) => [actor.kind, actor]))
     this.#context = context
-    this.#deps = deps
-    this.#scope = new ScopedContext(context)
-    this.#openTimer = context.createTimer(() => this.#open())
-    this.handlers = { ...OPENING, close: () => this.#close() }
-    this.#open()
+    this.#timeoutMs = requestTimeoutMs + TIMEOUT_MARGIN_MS
+    this.#meter = new WorkMeter(context, userShards(options))
+    this.#services = {
+      code: { kinds, run: runUserCode },
+      limits,
+      scheduler: new Scheduler(context, limits),
+      cache: new ActorCache(context, limits, kinds.keys()),
+      waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),
+    }
+    // The hosts of an earlier generation or thread are gone. This makes their regions open them again.
+    for (let shard = 0; shard <= workers; shard++) {
+      context.sendNow(regionSupervisorActor.ref(node, `${shard}`), { kind: 'report' })
+    }
   }
 
   inspect(): object {
-    return this.#host?.inspect() ?? {}
+    const regions = [...this.#regions].map(([id, { host }]) => [id, host?.inspect() ?? {}])
+    return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
   }
 
-  #open(): void {
+  #open(descriptor: RegionDescriptor, token: number, afterMs: number): void {
+    const { id } = descriptor
+    this.#close(id)
     const context = new ScopedContext(this.#context)
-    const { timeoutMs, ...deps } = this.#deps
-    const { node, key } = context.self
-    const reopen = (): void => {
-      this.#close()
-      this.#openTimer.start(RETRY_MS)
-    }
-    this.#scope = context
-    context.ask(regionActor.ref(node, key), { kind: 'status' }, { timeoutMs }, (status) => {
-      if (!status.ok || !status.value.serving || this.#date.isPending(context)) {
-        reopen()
-        return
-      }
-      const region = new RegionClient(context, status.value.descriptor, timeoutMs)
-      const row = headerRow(region.from)
+    const opening: Opening = { token, scope: context }
+    const region = new RegionClient(context, descriptor, this.#timeoutMs)
+    const reopen = (): void => this.#open(descriptor, token, RETRY_MS)
+    const row = headerRow(region.from)
+    const readHeader = (): void =>
       region.get([row], (rows) => {
-        if (!rows.ok) {
-          reopen()
-          return
+        if (!rows.ok && GONE.includes(rows.error.reason)) this.#close(id)
+        else if (!rows.ok || this.#date.isPending(context)) reopen()
+        else {
+          opening.host = new Host({
+            ...this.#services,
+            context,
+            region,
+            header: rows.value.get(row),
+            onWork: (actor, us) => this.#meter.add(id, actor, us),
+            onStale: reopen,
+          })
         }
-        const header = rows.value.get(row)
-        this.#host = new Host({ ...deps, context, region, header, onStale: reopen })
-        this.handlers = { ...this.handlers, ...this.#host.handlers }
       })
-    })
+    this.#regions.set(id, opening)
+    if (afterMs === 0) readHeader()
+    else context.createTimer(readHeader).start(afterMs)
   }
 
-  #close(): void {
-    this.#openTimer.cancel()
-    this.#scope.close()
-    this.#host?.close()
-    this.#host = undefined
-    this.#deps.usage.remove(this.#context)
-    this.handlers = { ...this.handlers, ...OPENING }
+  #close(region: RegionId): void {
+    const opening = this.#regions.get(region)
+    this.#regions.delete(region)
+    opening?.scope.close()
+    opening?.host?.close()
   }
 }

@@ -1,5 +1,6 @@
 /** Connects the pure logic of durable actors to user code, the clock, logs and metrics. */
 
+import { must } from '../../base/assert.ts'
 import type { Mark } from '../../base/marks.ts'
 import type {
   CallOutcome,
@@ -7,30 +8,38 @@ import type {
   Invocation,
   InvocationResult,
 } from '../../core/durable/apply.ts'
-import type { DurableLimits } from '../../core/durable/limits.ts'
+import type { Batch } from '../../core/durable/batch.ts'
+import { type DurableLimits, MAX_RUNS } from '../../core/durable/limits.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import type { Context } from '../../runtime/index.ts'
-import type { HandlerServices } from './handler-context.ts'
+import type { QueuedJob } from './active-actor.ts'
 import { invoke, type UserCode } from './invoke.ts'
+import type { Scheduler } from './scheduler.ts'
 
-/** Parsing and checking this much state counts as one more handler. */
-const STATE_CHARACTERS_PER_HANDLER = 4096
 const LOG_INTERVAL_MS = 1000
 const OUTCOME_LABELS = { returned: 'returned', threw: 'threw', rejected: 'postponed' } as const
 
-export class HostEnvironment implements Environment, HandlerServices {
+const TOO_MANY_RUNS: InvocationResult = {
+  type: 'threw',
+  name: 'RangeError',
+  message: `the handler still needed more rows after ${MAX_RUNS} loads; read fewer rows whose keys depend on other rows, and take time and chance from the context`,
+}
+
+export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
   readonly #context: Context
   readonly #code: UserCode
+  readonly #scheduler: Scheduler
   /** The messages and timers of the current batch. They count only if it commits. */
   #observed: (readonly [Invocation, CallOutcome])[] = []
-  #work = 0
+  #current: { readonly queued: QueuedJob; readonly batch: Batch } | undefined
   readonly #nextLogMs = { threw: 0, rejected: 0 }
 
-  constructor(context: Context, code: UserCode, limits: DurableLimits) {
+  constructor(context: Context, code: UserCode, limits: DurableLimits, scheduler: Scheduler) {
     this.limits = limits
     this.#context = context
     this.#code = code
+    this.#scheduler = scheduler
   }
 
   get nowMs(): number {
@@ -38,34 +47,68 @@ export class HostEnvironment implements Environment, HandlerServices {
   }
 
   get hasBudget(): boolean {
-    return this.#work < this.limits.sliceHandlers
+    const { queued, batch } = this.#running
+    return this.#scheduler.fits(0) && batch.hasSpaceFor(queued.actor)
   }
 
-  random(bound: number): number {
-    return this.#context.random(bound)
+  get hasAppliedMessages(): boolean {
+    return this.#observed.some(([{ source }]) => source === 'message')
+  }
+
+  get #running() {
+    return must(this.#current, 'handlers run within a job')
   }
 
   mark(name: Mark): void {
     this.#context.mark(name)
   }
 
-  beginSlice(): void {
-    this.#work = 0
+  run(queued: QueuedJob, batch: Batch): void {
+    this.#current = { queued, batch }
+    queued.job.run(batch, queued.actor)
+    this.#current = undefined
   }
 
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult {
     const context = this.#context
+    const { queued } = this.#running
+    const replay = queued.replay ?? { nowMs: context.wallMs, random: [], runs: 0 }
+    queued.replay = undefined
+    if (++replay.runs > MAX_RUNS) return TOO_MANY_RUNS
+    let drawn = 0
+    const random = (bound: number): number => (replay.random[drawn++] ??= context.random(bound))
+    const nowMs = Math.max(replay.nowMs, invocation.dueMs ?? 0)
     const startUs = context.stopwatchUs()
-    const result = invoke(this.#code, invocation, record, this)
+    const result = invoke(this.#code, invocation, record, queued.actor, { nowMs, random })
     const seconds = (context.stopwatchUs() - startUs) / 1e6
     context.meter.observe(
       `plasma_actor_handler_seconds{kind="${this.#label(invocation)}"}`,
       seconds,
     )
-    const { state, stateVersion } = result.type === 'returned' ? result : record
-    this.#work += 1 + Math.floor(state.length / STATE_CHARACTERS_PER_HANDLER)
-    if (record.stateVersion > 0 && stateVersion > record.stateVersion) this.mark('durable.migrated')
+    this.#scheduler.countHandler()
+    if (result.type === 'missed') {
+      this.mark('durable.rows-missed')
+      queued.replay = replay
+    } else if (
+      result.type === 'returned' &&
+      result.stateVersion > (record.stateVersion || Infinity)
+    ) {
+      this.mark('durable.migrated')
+    }
     return result
+  }
+
+  settle(outcome: 'kept' | 'deleted' | 'undone'): void {
+    const { queued, batch } = this.#running
+    const { actor } = queued
+    if (outcome === 'undone') {
+      actor.state?.rollback()
+      actor.usedRows?.rollback()
+      return
+    }
+    actor.state?.commit()
+    actor.usedRows?.commit(batch.write)
+    if (outcome === 'deleted') actor.state = undefined
   }
 
   iamVersion(kind: string): number | undefined {

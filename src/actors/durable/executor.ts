@@ -2,196 +2,306 @@
  * The loop of a host: load the rows that the queued jobs need, run the jobs, commit their changes in one
  * write, and report their outcome. Jobs that arrive meanwhile form the next batch.
  *
- * Every commit rewrites the region's header row, and expects the version that this executor last saw.
- * If that holds, nothing else has written to the region in between, so the cache was up to date.
+ * Every commit rewrites the region's header row, and expects the version that this executor last saw. If
+ * that holds, nothing else has written to the region in between, so everything in memory was up to date. A
+ * batch of queries proves the same by a linearizable read of the header. Loads therefore need no quorum.
  */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { Fifo } from '../../base/fifo.ts'
+import { Heap } from '../../base/heap.ts'
 import { Batch } from '../../core/durable/batch.ts'
-import { RowCache } from '../../core/durable/cache.ts'
 import { headerRow } from '../../core/durable/keys.ts'
-import type { DurableLimits } from '../../core/durable/limits.ts'
-import { actorRecord, NEW_RECORD, numberRecord } from '../../core/durable/record.ts'
+import { NEW_RECORD, numberRecord } from '../../core/durable/record.ts'
+import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, Timestamp } from '../../core/flaredb/region/types.ts'
-import type { Context, Task } from '../../runtime/index.ts'
+import type { Context } from '../../runtime/index.ts'
+import { ActiveActor, type Job, type QueuedJob } from './active-actor.ts'
+import type { ActorCache, ActorTable } from './cache.ts'
 import type { HostEnvironment } from './environment.ts'
+import { loadRows } from './loader.ts'
 import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
+import type { Runnable, Scheduler } from './scheduler.ts'
 
-export interface Job {
-  /** The rows that `run` needs: an actor's record, and possibly one of its cursors. */
-  readonly actor?: KeyText
-  readonly cursor?: KeyText
-  /** Its share of the queue's limit. */
-  readonly bytes: number
-  run(batch: Batch): void
-  /** Called once. After any error but `undetermined`, the job has had no effect. */
-  done(error: RegionWriteError | undefined): void
-}
+/** The jobs of the region take turns like those of an actor with this row. */
+const REGION_ROW = ''
+/** Several times what one handler may touch. */
+const MAX_KEPT_BYTES = 32 * 1024 * 1024
+const MAX_READY_WHEN_FULL = 16
 
 export interface ExecutorOptions {
   readonly context: Context
   readonly region: RegionClient
   readonly environment: HostEnvironment
+  readonly scheduler: Scheduler
+  readonly cache: ActorCache
   /** The version of the header row, or 0 if there is none. */
   readonly headerVersion: Timestamp
   /** The header's value, unless a job writes another. */
   headerValue(): number
-  /** Called after the jobs of a batch are done, with what was committed: nothing, after an error. */
-  onBatchEnd(batch: Batch): void
-  /** The cache may be stale, so the executor must be closed. */
+  /** An actor's job has taken this long. */
+  onWork(actor: KeyText, us: number): void
+  /** Called after the jobs of a committed batch are done. */
+  onCommitted(batch: Batch): void
+  /** What is in memory may be stale, so the executor must be closed. */
   onStale(): void
 }
 
-export class Executor {
-  readonly cache = new RowCache()
+export class Executor implements Runnable {
+  readonly actors: ActorTable = new Map()
   readonly #options: ExecutorOptions
-  readonly #limits: DurableLimits
-  readonly #queue = new Fifo<Job>()
-  readonly #task: Task
-  #queuedBytes = 0
+  /** The loaded actors with queued jobs. */
+  readonly #ready = new Heap<ActiveActor>((a, b) => a.virtualUs < b.virtualUs)
+  /** The other actors with queued jobs. */
+  readonly #unloaded = new Set<ActiveActor>()
+  /** The jobs that have missed rows and not finished, oldest first. Those with `misses` are in no queue. */
+  readonly #repeating = new Set<QueuedJob>()
+  /** All jobs that are not done. */
+  readonly #jobs = new Set<QueuedJob>()
   #headerVersion: Timestamp
-  #phase: 'idle' | 'loading' | 'running' | 'committing' = 'idle'
-  #batch: Batch
-  /** The jobs that have run in `#batch`. */
-  #jobs: Job[] = []
+  /** `loaded`: the jobs get a turn before the next load. */
+  #phase: 'idle' | 'loading' | 'loaded' | 'committing' = 'idle'
 
   constructor(options: ExecutorOptions) {
     this.#options = options
-    this.#limits = options.environment.limits
     this.#headerVersion = options.headerVersion
-    this.#batch = new Batch(this.cache, options.region.from)
-    this.#task = options.context.createTask('normal', () => {
-      if (this.#phase === 'idle') this.#load()
-      else if (this.#phase === 'running') this.#run()
-    })
   }
 
   get queuedJobs(): number {
-    return this.#queue.size
+    return this.#jobs.size
   }
 
-  get isFull(): boolean {
-    return this.#queuedBytes >= this.#limits.queueBytes
+  get next(): ActiveActor | undefined {
+    return this.#phase === 'idle' || this.#phase === 'loaded' ? this.#ready.first : undefined
   }
 
-  submit(job: Job): void {
-    this.#queue.push(job)
-    this.#queuedBytes += job.bytes
-    if (this.#phase === 'idle') this.#task.schedule()
+  submit(job: Job): QueuedJob {
+    const { scheduler, cache } = this.#options
+    const row = job.actor ?? REGION_ROW
+    let actor = this.actors.get(row)
+    if (actor === undefined) {
+      actor = new ActiveActor(row)
+      if (row === REGION_ROW) actor.record = NEW_RECORD
+      this.actors.set(row, actor)
+      cache.touch(actor, this.actors)
+    }
+    const queued: QueuedJob = {
+      job,
+      actor,
+      status: 'waiting',
+      misses: undefined,
+      replay: undefined,
+    }
+    this.#jobs.add(queued)
+    actor.jobs++
+    actor.jobBytes += job.bytes
+    scheduler.jobBytes += job.bytes
+    actor.queue.push(queued)
+    this.#schedule(actor)
+    if (this.#phase === 'idle') scheduler.wake(this)
+    return queued
+  }
+
+  /** Returns false if the job has run. Otherwise it never will, and `done` is not called. */
+  withdraw(queued: QueuedJob): boolean {
+    if (queued.status !== 'waiting') return false
+    this.#release(queued)
+    return true
   }
 
   /** Fails all jobs. The context must be closed too. */
   close(): void {
-    const error = this.#phase === 'committing' ? UNDETERMINED : NOT_READY
-    for (const job of this.#jobs.splice(0)) job.done(error)
-    while (this.#queue.size > 0) this.#take().done(NOT_READY)
+    const { scheduler, cache } = this.#options
+    for (const queued of this.#jobs) {
+      this.#end(queued, queued.status === 'finished' ? UNDETERMINED : NOT_READY)
+    }
+    for (const actor of this.actors.values()) cache.remove(actor)
+    scheduler.remove(this)
   }
 
-  #take(): Job {
-    const job = this.#queue.shift() as Job
-    this.#queuedBytes -= job.bytes
-    return job
-  }
-
-  #load(): void {
-    const { context, region } = this.#options
-    const missing = new Set<KeyText>()
-    let jobs = 0
-    for (const { actor, cursor } of this.#queue) {
-      // The small cursor goes first, so that both rows of the first job are in the page.
-      if (cursor !== undefined && !this.#batch.has(cursor)) missing.add(cursor)
-      if (actor !== undefined && !this.#batch.has(actor)) missing.add(actor)
-      if (++jobs === this.#limits.batchJobs) break
-    }
-    if (missing.size === 0) {
-      if (jobs > 0) this.#run()
-      return
-    }
+  load(): void {
+    if (this.#phase !== 'idle') return
+    const { context, region, environment, scheduler, cache } = this.#options
+    const jobs = [...this.#repeating].filter(({ misses }) => misses !== undefined)
+    // Actors with jobs cannot be evicted, so they must not be loaded faster than they run.
+    const mustWait = cache.isFull && this.#ready.items.length >= MAX_READY_WHEN_FULL
+    const actors = mustWait ? new Set<ActiveActor>() : this.#unloaded
+    if (jobs.length + actors.size === 0) return
     this.#phase = 'loading'
-    region.get([...missing], (result) => {
-      if (!result.ok) {
-        context.mark('durable.load-failed')
-        for (; jobs > 0; jobs--) this.#jobs.push(this.#take())
-        this.#finish(result.error)
-        return
+    loadRows(region, environment.limits, { actors, jobs }, (load, error) => {
+      if (error !== undefined) context.mark('durable.load-failed')
+      const waiting = error === undefined ? [] : load.actors.flatMap(({ queue }) => [...queue])
+      for (const queued of [...waiting, ...load.jobs].reverse()) {
+        if (queued.status === 'finished') continue
+        queued.misses = undefined
+        if (error === undefined) queued.actor.queue.unshift(queued)
+        else this.#end(queued, error)
       }
-      for (const [row, found] of result.value) {
-        const [codec, absent] = row.includes('\0') ? [numberRecord, 0] : [actorRecord, NEW_RECORD]
-        this.cache.set(row, found === undefined ? absent : codec.decode(found.value), context.nowMs)
+      for (const actor of [...load.actors, ...load.jobs.map(({ actor }) => actor)]) {
+        this.#unloaded.delete(actor)
+        if (this.actors.get(actor.row) !== actor) continue
+        this.#schedule(actor)
+        cache.touch(actor, this.actors)
       }
-      this.#run()
+      this.#phase = this.#ready.first === undefined ? 'idle' : 'loaded'
+      scheduler.wake(this)
     })
   }
 
-  /** Runs one slice of the batch. */
-  #run(): void {
-    const { environment } = this.#options
-    this.#phase = 'running'
-    environment.beginSlice()
-    while (this.#canRun(this.#queue.peek())) {
-      if (!environment.hasBudget) {
-        this.#task.schedule()
-        return
+  runBatch(): void {
+    const { environment, scheduler, region, onWork } = this.#options
+    const batch = new Batch(region.from)
+    const finished: QueuedJob[] = []
+    const postponed: QueuedJob[] = []
+    const used = new Set<ActiveActor>()
+    for (let actor = this.#ready.first; actor !== undefined; actor = this.#ready.first) {
+      if (!scheduler.fits(actor.costUs) || !batch.hasSpaceFor(actor)) break
+      this.#ready.pop()
+      actor.isScheduled = false
+      const queued = actor.queue.shift() as QueuedJob
+      if (queued.status === 'waiting') {
+        // A query sees only what is committed, so that it does not depend on this commit.
+        if (queued.job.isQuery && batch.changed.has(actor)) postponed.push(queued)
+        else {
+          used.add(actor)
+          onWork(
+            actor.row,
+            scheduler.charge(actor, () => environment.run(queued, batch)),
+          )
+          queued.misses = actor.usedRows?.takeMisses()
+          if (queued.misses !== undefined) this.#repeating.add(queued)
+          else {
+            queued.status = 'finished'
+            finished.push(queued)
+          }
+        }
       }
-      const job = this.#take()
-      this.#jobs.push(job)
-      job.run(this.#batch)
+      this.#schedule(actor)
     }
-    this.#commit()
+    for (const queued of postponed.reverse()) {
+      queued.actor.queue.unshift(queued)
+      this.#schedule(queued.actor)
+    }
+    this.#commit(batch, finished, used)
   }
 
-  #canRun(job: Job | undefined): boolean {
-    if (job === undefined || this.#jobs.length === this.#limits.batchJobs) return false
-    const { actor, cursor } = job
-    const batch = this.#batch
-    const isLoaded =
-      (actor === undefined || batch.has(actor)) && (cursor === undefined || batch.has(cursor))
-    return isLoaded && batch.hasSpaceFor(actor)
+  #schedule(actor: ActiveActor): void {
+    while (actor.queue.peek()?.status === 'finished') actor.queue.shift()
+    if (actor.isScheduled || actor.queue.size === 0) return
+    if (!actor.isLoaded) {
+      this.#unloaded.add(actor)
+      return
+    }
+    actor.isScheduled = true
+    this.#options.scheduler.admit(actor)
+    this.#ready.push(actor)
   }
 
-  #commit(): void {
-    const { context, region, headerValue, onStale } = this.#options
-    const writes = this.#batch.finish(context.wallMs, this.#limits.retryMs)
+  #commit(batch: Batch, jobs: readonly QueuedJob[], used: Set<ActiveActor>): void {
+    const { context, region, environment, headerValue, onStale, onCommitted } = this.#options
+    const writes = batch.finish(context.wallMs, environment.limits.retryMs)
+    const queries = jobs.filter(({ job }) => job.isQuery)
+    const end = (error: RegionWriteError | undefined): void => {
+      environment.endBatch(error === undefined)
+      if (error !== undefined) this.#unload(used)
+      for (const queued of jobs) if (!queued.job.isQuery) this.#end(queued, error)
+      if (error === undefined) onCommitted(batch)
+    }
+    this.#phase = 'committing'
     // Duplicates and rejections repeat what is committed, or promise nothing.
     if (writes.size === 0) {
-      this.#finish(undefined)
+      end(undefined)
+      this.#confirm(queries, used)
       return
     }
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
-    this.#phase = 'committing'
-    region.write(writes, { row, version: this.#headerVersion }, (result) => {
-      if (!result.ok) {
-        context.mark(
-          `durable.commit-${result.error.reason === 'undetermined' ? 'undetermined' : 'rejected'}`,
-        )
-        if (result.error.reason === 'undetermined') onStale()
-        else this.#finish(result.error)
+    const fence = { row, version: this.#headerVersion }
+    region.write(writes, fence, environment.hasAppliedMessages, (result) => {
+      if (!result.ok && result.error.reason === 'undetermined') {
+        context.mark('durable.commit-undetermined')
+        onStale()
+      } else if (!result.ok) {
+        context.mark('durable.commit-rejected')
+        end(result.error)
+        this.#confirm(queries, used)
       } else if (result.value === undefined) {
         context.mark('durable.commit-fenced')
-        this.#finish(NOT_READY)
+        end(NOT_READY)
         onStale()
       } else {
         this.#headerVersion = result.value
-        this.#finish(undefined)
+        end(undefined)
+        this.#finish(queries, used, undefined)
       }
     })
   }
 
-  #finish(error: RegionWriteError | undefined): void {
-    const { context, region, environment, onBatchEnd } = this.#options
-    const batch = this.#batch
-    const jobs = this.#jobs
-    this.#batch = new Batch(this.cache, region.from)
-    this.#jobs = []
-    this.#phase = 'idle'
-    environment.endBatch(error === undefined)
-    if (error === undefined) {
-      for (const [row, value] of batch.changed) this.cache.set(row, value, context.nowMs)
+  #confirm(queries: readonly QueuedJob[], used: Set<ActiveActor>): void {
+    const { context, region, onStale } = this.#options
+    if (queries.length === 0) {
+      this.#finish(queries, used, undefined)
+      return
     }
-    for (const job of jobs) job.done(error)
-    onBatchEnd(error === undefined ? batch : this.#batch)
-    if (this.#queue.size > 0) this.#task.schedule()
+    region.confirm(headerRow(region.from), (result) => {
+      if (!result.ok) this.#finish(queries, used, result.error)
+      else if ((result.value ?? NO_TS) === this.#headerVersion)
+        this.#finish(queries, used, undefined)
+      else {
+        context.mark('durable.query-fenced')
+        onStale()
+      }
+    })
+  }
+
+  #finish(
+    queries: readonly QueuedJob[],
+    used: Set<ActiveActor>,
+    error: RegionWriteError | undefined,
+  ): void {
+    const { scheduler, cache, environment } = this.#options
+    for (const queued of queries) this.#end(queued, error)
+    const present = [...used].filter((actor) => this.actors.get(actor.row) === actor)
+    for (const actor of present) cache.touch(actor, this.actors)
+    cache.evict()
+    // The oldest job keeps its rows, so that it finishes even if there is no space for those of all.
+    const [oldest] = this.#repeating
+    for (const actor of present) {
+      const bytes = actor.usedRows?.bytes ?? 0
+      const isOver = bytes > environment.limits.rowCacheBytes || cache.isFull
+      if (!isOver || bytes === 0 || this.actors.get(actor.row) !== actor) continue
+      if (actor === oldest?.actor && bytes <= MAX_KEPT_BYTES) continue
+      actor.dropRows()
+      cache.touch(actor, this.actors)
+    }
+    this.#phase = 'idle'
+    if (this.#jobs.size === 0) return
+    scheduler.yieldTurn()
+    scheduler.wake(this)
+  }
+
+  /** The actors have changes that were not committed. */
+  #unload(actors: Set<ActiveActor>): void {
+    for (const actor of actors) if (actor.row !== REGION_ROW) actor.unload()
+    const scheduled = this.#ready.items
+    this.#ready.reset()
+    for (const actor of scheduled) {
+      actor.isScheduled = false
+      this.#schedule(actor)
+    }
+  }
+
+  #end(queued: QueuedJob, error: RegionWriteError | undefined): void {
+    this.#release(queued)
+    queued.job.done(error)
+  }
+
+  #release(queued: QueuedJob): void {
+    const { actor, job } = queued
+    queued.status = 'finished'
+    this.#jobs.delete(queued)
+    this.#repeating.delete(queued)
+    actor.jobs--
+    actor.jobBytes -= job.bytes
+    this.#options.scheduler.jobBytes -= job.bytes
   }
 }

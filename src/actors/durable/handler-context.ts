@@ -13,9 +13,11 @@ import {
   MAX_TIMERS,
 } from '../../core/durable/limits.ts'
 import { newSend } from '../../core/durable/outbox.ts'
-import type { PendingTimer, Send } from '../../core/durable/record.ts'
+import type { ActorRecord, PendingTimer, Send } from '../../core/durable/record.ts'
 import type { ActorId } from '../../core/durable/types.ts'
+import type { ActiveActor } from './active-actor.ts'
 import type { DurableActor, DurableContext, DurableDeclaration } from './definition.ts'
+import { RowAccess } from './row-access.ts'
 import { boundedJson, parseInput } from './values.ts'
 
 export interface HandlerServices {
@@ -30,6 +32,9 @@ export class HandlerContext implements DurableContext {
   readonly self: ActorId
   readonly sender: ActorId | undefined
   readonly nowMs: number
+  readonly collections: RowAccess['collections']
+  readonly #rows: RowAccess
+  readonly #isQuery: boolean
   readonly #actor: DurableActor
   readonly #kinds: ReadonlyMap<string, DurableActor>
   readonly #services: HandlerServices
@@ -42,10 +47,19 @@ export class HandlerContext implements DurableContext {
   constructor(
     actor: DurableActor,
     { kind, key, sender }: Invocation,
-    timers: readonly PendingTimer[],
+    { record, active, isQuery }: { record: ActorRecord; active: ActiveActor; isQuery: boolean },
     services: HandlerServices,
     kinds: ReadonlyMap<string, DurableActor>,
   ) {
+    const { timers, collections, lastCollectionId, sweepFrom } = record
+    this.#rows = new RowAccess({
+      definition: actor,
+      actor: active,
+      table: { collections, lastCollectionId, sweepFrom },
+      check: (isWrite) => (isWrite ? this.#checkWritable() : this.#checkOpen()),
+    })
+    this.collections = this.#rows.collections
+    this.#isQuery = isQuery
     this.self = { kind, key }
     this.sender = sender && { ...sender }
     this.nowMs = services.nowMs
@@ -60,9 +74,10 @@ export class HandlerContext implements DurableContext {
   }
 
   /** Returns the handler's effects. From now on, the other methods throw. */
-  close(): { readonly sends: readonly Send[]; readonly timers: readonly PendingTimer[] } {
+  close() {
+    const { table: collections, incompatibility } = this.#rows
     this.#closed = true
-    return { sends: this.#sends, timers: this.#timers }
+    return { sends: this.#sends, timers: this.#timers, collections, incompatibility }
   }
 
   readonly random = (): number => {
@@ -114,12 +129,12 @@ export class HandlerContext implements DurableContext {
   }
 
   readonly deleteSelf = (): void => {
-    this.#checkOpen()
+    this.#checkWritable()
     this.#isDeleted = true
   }
 
   #timersExcept(name: string, id: string): readonly PendingTimer[] {
-    this.#checkOpen()
+    this.#checkWritable()
     if (typeof name !== 'string' || typeof id !== 'string' || !id.isWellFormed()) {
       throw new TypeError("a timer's name and ID must be strings of valid Unicode")
     }
@@ -129,13 +144,19 @@ export class HandlerContext implements DurableContext {
   }
 
   #add(send: Send): void {
-    this.#checkOpen()
+    this.#checkWritable()
     if (this.#sends.length === MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
       const limit = `${MAX_SENDS} messages and ${MAX_SEND_BYTES} bytes`
       throw new RangeError(`a handler may send at most ${limit}; send the rest from a timer`)
     }
     this.#sends.push(send)
     this.#sendBytes += send.bytes
+  }
+
+  #checkWritable(): void {
+    this.#checkOpen()
+    if (this.#isQuery)
+      throw new TypeError('a query can only read; use handler() instead of query()')
   }
 
   #checkOpen(): void {
@@ -147,7 +168,8 @@ export class HandlerContext implements DurableContext {
 function inputsOf(actor: Partial<DurableActor & DurableDeclaration> | undefined) {
   if (actor?.declared === true && actor.inputs !== undefined) return Object.entries(actor.inputs)
   if (actor?.durable === true && actor.handlers !== undefined) {
-    return Object.entries(actor.handlers).map(([name, { input }]) => [name, input] as const)
+    const handlers = Object.entries(actor.handlers).filter(([, each]) => !('isQuery' in each))
+    return handlers.map(([name, { input }]) => [name, input] as const)
   }
   throw new TypeError(
     'send needs the result of defineDurableActor or declareDurableActor, as in send(account, "bob")',

@@ -1,37 +1,54 @@
-/** A running host: turns requests into jobs, and connects the executor, the index and the sender. */
+/** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { applyCall, applyMessages } from '../../core/durable/apply.ts'
+import { applyCall, applyMessages, type CallOutcome } from '../../core/durable/apply.ts'
 import type { Batch } from '../../core/durable/batch.ts'
-import type { RowCache } from '../../core/durable/cache.ts'
+import type { RoutedCall } from '../../core/durable/iam.ts'
 import { actorOfRow, actorRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
+import type { Delivery } from '../../core/durable/outbox.ts'
 import { numberRecord, overflowRecord, snapshotOf } from '../../core/durable/record.ts'
 import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, ResultRow } from '../../core/flaredb/region/types.ts'
-import type { Caller, Context, Handlers, Timer } from '../../runtime/index.ts'
+import type { Caller, Context } from '../../runtime/index.ts'
+import type { ActiveActor, QueuedJob } from './active-actor.ts'
+import type { ActorCache } from './cache.ts'
+import { Chores } from './chores.ts'
 import { HostEnvironment } from './environment.ts'
 import { Executor } from './executor.ts'
-import type { UserCode } from './invoke.ts'
+import { isQuery, type UserCode } from './invoke.ts'
 import { MessageSender } from './message-sender.ts'
-import { OverflowReader } from './overflow-reader.ts'
-import type { DurableRequests } from './protocol.ts'
-import { BUSY, NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
+import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
+import type { Scheduler } from './scheduler.ts'
 import { WakeIndex } from './wake-index.ts'
 
 /** The memory of a queued call or message, besides its input. */
 const ITEM_BYTES = 512
-const EVICTIONS_PER_INPUT = 4096
-const SWEEPS_PER_IDLE_TIME = 4
+/** How long the results of a request wait for its other items. */
+const STRAGGLER_MS = 10
 const MAX_INSPECTED_ACTORS = 100
 
-export interface HostOptions {
+const QUEUE_FULL: CallOutcome = {
+  type: 'rejected',
+  code: 'overloaded',
+  text: 'too many calls are waiting for this actor or its thread; send fewer at a time',
+}
+
+/** What the hosts of a thread share. */
+export interface HostServices {
+  readonly code: UserCode
+  readonly limits: DurableLimits
+  readonly scheduler: Scheduler
+  readonly cache: ActorCache
+  /** A call that has not started after this long is withdrawn, because its caller has given up. */
+  readonly waitMs: number
+}
+
+export interface HostOptions extends HostServices {
   readonly context: Context
   readonly region: RegionClient
   readonly header: ResultRow | undefined
-  readonly code: UserCode
-  readonly limits: DurableLimits
-  readonly usage: ShardUsage
+  onWork(actor: KeyText, us: number): void
   /** The host no longer knows what is committed, and must be replaced. */
   onStale(): void
 }
@@ -39,10 +56,12 @@ export interface HostOptions {
 /** One call or delivery of a request. */
 interface Item<Result> {
   readonly actor: KeyText
-  readonly cursor?: KeyText
   readonly bytes: number
-  run(batch: Batch): Result
+  readonly isQuery?: boolean
+  run(batch: Batch, actor: ActiveActor): Result
 }
+
+type RequestCaller<Result> = Caller<readonly (Result | undefined)[], RegionWriteError>
 
 export class Host {
   readonly #options: HostOptions
@@ -50,60 +69,17 @@ export class Host {
   readonly #executor: Executor
   readonly #index: WakeIndex
   readonly #sender: MessageSender
-  readonly #overflow: OverflowReader
-  readonly #sweepTimer: Timer
-
-  readonly handlers: Handlers<DurableRequests> = {
-    'call-actors': ({ calls }, caller) =>
-      this.#serve(
-        caller,
-        calls.map((call) => {
-          const actor = actorRow(call.actor)
-          const run = (batch: Batch) => {
-            const { record, outcome } = applyCall(batch.record(actor), call, this.#environment)
-            batch.setRecord(actor, record)
-            return outcome
-          }
-          return { actor, bytes: ITEM_BYTES + actor.length + call.input.length, run }
-        }),
-      ),
-    'deliver-messages': ({ deliveries }, caller) =>
-      this.#serve(
-        caller,
-        deliveries.map((delivery) => {
-          const actor = actorRow(delivery.to)
-          const cursor = cursorRow(actor, delivery.from)
-          const run = (batch: Batch) => {
-            const record = batch.record(actor)
-            const after = applyMessages(record, batch.cursor(cursor), delivery, this.#environment)
-            batch.setRecord(actor, after.record)
-            batch.setCursor(cursor, after.cursor)
-            if (after.overflow !== undefined) {
-              const row = overflowRow(actor, record.overflowTo)
-              batch.write(row, overflowRecord.encode(after.overflow))
-            }
-            return after.cursor
-          }
-          const bytes = delivery.messages.reduce(
-            (sum, { input }) => sum + ITEM_BYTES + input.length,
-            0,
-          )
-          return { actor, cursor, bytes: bytes + cursor.length, run }
-        }),
-      ),
-  }
+  readonly #chores: Chores
 
   constructor(options: HostOptions) {
-    const { context, region, header, code, limits, usage, onStale } = options
-    const environment = new HostEnvironment(context, code, limits)
+    const { context, region, header, code, limits, scheduler } = options
+    const environment = new HostEnvironment(context, code, limits, scheduler)
     const executor = new Executor({
-      context,
-      region,
+      ...options,
       environment,
       headerVersion: header?.version ?? NO_TS,
       headerValue: () => this.#index.indexedVersion,
-      onBatchEnd: (batch) => this.#onBatchEnd(batch),
-      onStale,
+      onCommitted: (batch) => this.#onCommitted(batch),
     })
     const submit = executor.submit.bind(executor)
     const indexedVersion = header === undefined ? 0 : numberRecord.decode(header.value)
@@ -112,10 +88,38 @@ export class Host {
     this.#executor = executor
     this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit })
     this.#sender = new MessageSender(context, limits, submit)
-    this.#overflow = new OverflowReader(region, environment, submit)
-    this.#sweepTimer = context.createTimer(() => this.#evict())
-    usage.add(context, executor.cache)
+    this.#chores = new Chores(environment, submit)
     this.#index.start()
+  }
+
+  call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
+    const items = calls.map((call): Item<CallOutcome | undefined> => {
+      const row = actorRow(call.actor)
+      const asksOnly = isQuery(this.#options.code, call.actor.kind, call.handler)
+      return {
+        actor: row,
+        bytes: ITEM_BYTES + row.length + call.input.length,
+        isQuery: asksOnly,
+        run: (batch, actor) => {
+          const { record, outcome } = applyCall(actor.record, call, asksOnly, this.#environment)
+          batch.setRecord(actor, record)
+          return outcome.type === 'missed' ? undefined : outcome
+        },
+      }
+    })
+    this.#serve(caller, items, QUEUE_FULL, (queued) => this.#executor.withdraw(queued))
+  }
+
+  deliver(deliveries: readonly Delivery[], caller: RequestCaller<number>): void {
+    const items = deliveries.map((delivery): Item<number | undefined> => {
+      const row = actorRow(delivery.to)
+      const cursor = cursorRow(row, delivery.from)
+      const bytes = delivery.messages.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
+      const run = (batch: Batch, actor: ActiveActor) => this.#apply(delivery, cursor, batch, actor)
+      return { actor: row, bytes: bytes + cursor.length, run }
+    })
+    // A delivery keeps its place in the queue, and its sender learns the result with the next one.
+    this.#serve(caller, items, undefined, () => true)
   }
 
   /** Fails the pending requests. The context must be closed too. */
@@ -124,103 +128,104 @@ export class Host {
   }
 
   inspect(): object {
-    const { cache, queuedJobs } = this.#executor
-    const actors: Record<string, object> = {}
-    let count = 0
-    for (const [row, record] of cache.records()) {
-      const snapshot = snapshotOf(record)
+    const { actors, queuedJobs } = this.#executor
+    const shown: Record<string, object> = {}
+    for (const actor of [...actors.values()].slice(0, MAX_INSPECTED_ACTORS)) {
+      const snapshot = actor.isLoaded ? snapshotOf(actor.record) : undefined
       if (snapshot === undefined) continue
-      const { kind, key } = actorOfRow(row)
-      actors[`${kind}/${key}`] = { ...snapshot, state: JSON.parse(snapshot.state) }
-      if (++count === MAX_INSPECTED_ACTORS) break
+      const { kind, key } = actorOfRow(actor.row)
+      shown[`${kind}/${key}`] = { ...snapshot, state: JSON.parse(snapshot.state) }
     }
-    return { actors, cacheBytes: cache.bytes, queuedJobs, deliveries: this.#sender.deliveries }
+    return { actors: shown, queuedJobs, deliveries: this.#sender.deliveries }
   }
 
-  /** The items may be spread over several commits, so the reply waits for the last. */
-  #serve<Result>(
-    caller: Caller<readonly Result[], RegionWriteError>,
-    items: readonly Item<Result>[],
-  ): void {
-    const { context, region } = this.#options
-    if (this.#executor.isFull) {
-      context.mark('durable.queue-full')
-      caller.reject(BUSY)
-      return
+  #apply(delivery: Delivery, row: KeyText, batch: Batch, actor: ActiveActor): number | undefined {
+    const { record, rows } = actor
+    const stored = rows.get(row)
+    if (rows.hasMissed) return undefined
+    const cursor = stored === undefined ? 0 : numberRecord.decode(stored)
+    const after = applyMessages(record, cursor, delivery, this.#environment)
+    batch.setRecord(actor, after.record)
+    if (after.cursor !== cursor) rows.set(row, numberRecord.encode(after.cursor))
+    if (after.overflow !== undefined) {
+      rows.set(overflowRow(actor.row, record.overflowTo), overflowRecord.encode(after.overflow))
     }
+    rows.commit(batch.write)
+    return after.cursor
+  }
+
+  /**
+   * The items may be spread over several commits. So that one actor does not delay the others, the reply
+   * leaves out those that `giveUp` accepts, soon after the first result. It also leaves out those that failed.
+   */
+  #serve<Result>(
+    caller: RequestCaller<Result>,
+    items: readonly Item<Result | undefined>[],
+    whenFull: Result | undefined,
+    giveUp: (queued: QueuedJob) => boolean,
+  ): void {
+    const { context, region, waitMs } = this.#options
     if (items.length === 0 || !items.every(({ actor }) => region.contains(actor))) {
       caller.reject(NOT_READY)
       return
     }
-    const results: Result[] = []
-    let pending = items.length
-    let mayHaveEffect = false
+    const results = items.map((): Result | undefined => undefined)
+    const pending = new Set<QueuedJob>()
+    let isMixed = items.some(({ actor }) => actor !== items[0]?.actor)
     let failure: RegionWriteError | undefined
-    const done = (error: RegionWriteError | undefined): void => {
-      mayHaveEffect ||= error === undefined || error.reason === 'undetermined'
-      failure ??= error
-      if (--pending > 0) return
-      if (failure === undefined) caller.reply(results)
-      else caller.reject(mayHaveEffect ? UNDETERMINED : failure)
+    const advance = (): void => {
+      if (pending.size > 0) return
+      timer.cancel()
+      const hasResults = results.some((result) => result !== undefined)
+      if (failure === undefined || (hasResults && failure !== UNDETERMINED))
+        caller.replyNow(results)
+      else caller.rejectNow(failure)
     }
-    for (const item of items) {
-      this.#executor.submit({ ...item, run: (batch) => void results.push(item.run(batch)), done })
+    const timer = context.createTimer(() => {
+      for (const queued of pending) if (giveUp(queued)) pending.delete(queued)
+      context.mark('durable.stragglers')
+      advance()
+    })
+    timer.start(waitMs)
+    for (const [index, item] of items.entries()) {
+      if (this.#isFull(item.actor)) {
+        context.mark('durable.queue-full')
+        results[index] = whenFull
+        continue
+      }
+      let result: Result | undefined
+      const queued = this.#executor.submit({
+        ...item,
+        run(batch, actor) {
+          result = item.run(batch, actor)
+        },
+        done(error) {
+          if (!pending.delete(queued)) return
+          if (error === undefined) results[index] = result
+          else if (failure !== UNDETERMINED) failure = error
+          if (isMixed && pending.size > 0) timer.start(STRAGGLER_MS)
+          isMixed = false
+          advance()
+        },
+      })
+      pending.add(queued)
     }
+    advance()
   }
 
-  #onBatchEnd({ changed, firstWakeRow }: Batch): void {
+  /** Busy actors may fill only half of the thread's queue, so the others still get in. */
+  #isFull(row: KeyText): boolean {
+    const { scheduler, limits } = this.#options
+    const own = this.#executor.actors.get(row)?.jobBytes ?? 0
+    const shared = own === 0 ? limits.queueBytes : limits.queueBytes / 2
+    return own >= limits.actorQueueBytes || scheduler.jobBytes >= shared
+  }
+
+  #onCommitted({ changed, firstWakeRow }: Batch): void {
     this.#index.onAdded(firstWakeRow)
-    for (const [row, value] of changed) {
-      if (typeof value === 'number') continue
-      this.#sender.offer(row, value.outbox)
-      this.#overflow.offer(row, value)
-    }
-    this.#evict()
-  }
-
-  #evict(): void {
-    const { context, limits, usage } = this.#options
-    const { cache } = this.#executor
-    const maxBytes = limits.cacheBytes / usage.hosts
-    const rows = cache.evict(maxBytes, context.nowMs - limits.idleMs, EVICTIONS_PER_INPUT)
-    if (rows > 0) context.mark('durable.evicted')
-    usage.report(context)
-    if (rows === EVICTIONS_PER_INPUT) this.#sweepTimer.start(0)
-    else if (cache.bytes > 0 && !this.#sweepTimer.pending) {
-      this.#sweepTimer.start(limits.idleMs / SWEEPS_PER_IDLE_TIME)
-    }
-  }
-}
-
-/** The caches of a shard's hosts, which share one memory limit and one set of gauges. */
-export class ShardUsage {
-  readonly #shard: number
-  readonly #kinds: readonly string[]
-  /** By region, so that a host that restarts replaces its entry. */
-  readonly #caches = new Map<string, RowCache>()
-
-  constructor(shard: number, kinds: readonly string[]) {
-    this.#shard = shard
-    this.#kinds = kinds
-  }
-
-  get hosts(): number {
-    return Math.max(1, this.#caches.size)
-  }
-
-  add(context: Context, cache: RowCache): void {
-    this.#caches.set(context.self.key, cache)
-  }
-
-  remove(context: Context): void {
-    if (this.#caches.delete(context.self.key)) this.report(context)
-  }
-
-  report({ meter }: Context): void {
-    for (const kind of this.#kinds) {
-      let count = 0
-      for (const { active } of this.#caches.values()) count += active.get(kind) ?? 0
-      meter.gauge(`plasma_actor_active{kind="${kind}",shard="${this.#shard}"}`, count)
+    for (const actor of changed.keys()) {
+      this.#sender.offer(actor.row, actor.record.outbox)
+      this.#chores.offer(actor)
     }
   }
 }

@@ -1,36 +1,36 @@
 /**
- * Runs one handler or timer. User code gets fresh copies of the state and the input, and everything that
- * it produces becomes JSON text at once, so it cannot reach the host's data.
+ * Runs one handler or timer. Everything that user code produces is copied at once, so it cannot reach the
+ * host's data.
  */
 
 import type { Invocation, InvocationResult } from '../../core/durable/apply.ts'
 import { checkAccess, checkStoredIam } from '../../core/durable/iam.ts'
-import {
-  abbreviate,
-  MAX_NAME_LENGTH,
-  MAX_REPLY_BYTES,
-  MAX_STATE_BYTES,
-} from '../../core/durable/limits.ts'
+import { abbreviate, MAX_NAME_LENGTH, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
 import type { ActorRecord } from '../../core/durable/record.ts'
 import type { ActorErrorCode, RunUserCode } from '../../core/durable/types.ts'
+import type { ActiveActor } from './active-actor.ts'
 import type { DurableActor } from './definition.ts'
 import { HandlerContext, type HandlerServices } from './handler-context.ts'
-import { checkState, loadState } from './state.ts'
+import { LiveState } from './live-state.ts'
+import { loadValue } from './state.ts'
 import { boundedJson, parseInput, rejectPromise } from './values.ts'
-
-/** Thrown by `runUserCode` for a handler that may not run at present. */
-const SUSPENDED = 'HandlerSuspended'
 
 export interface UserCode {
   readonly kinds: ReadonlyMap<string, DurableActor>
   readonly run: RunUserCode
 }
 
-/** Never throws. */
+export function isQuery({ kinds }: UserCode, kind: string, handler: string): boolean {
+  const handlers = kinds.get(kind)?.handlers ?? {}
+  return Object.hasOwn(handlers, handler) && 'isQuery' in (handlers[handler] as object)
+}
+
+/** Never throws. Unless the handler has returned, the state and the rows of `active` are unchanged. */
 export function invoke(
   code: UserCode,
   invocation: Invocation,
   record: ActorRecord,
+  active: ActiveActor,
   services: HandlerServices,
 ): InvocationResult {
   const { kind, key, handler, input, source, access } = invocation
@@ -57,20 +57,26 @@ export function invoke(
       `the state of ${kind}/${key} has ${versions}; deploy the newer code`,
     )
   }
+  let result: InvocationResult
   try {
-    return code.run({ kind, key, handler, input }, () =>
-      run(actor, invocation, record, services, code.kinds),
+    result = code.run({ kind, key, handler, input }, () =>
+      run(actor, invocation, { record, active }, services, code.kinds),
     )
   } catch (error) {
-    const { name, message } = describeError(error)
-    return name === SUSPENDED ? rejected('incompatible', message) : { type: 'threw', name, message }
+    result = { type: 'threw', ...describeError(error) }
   }
+  // Whatever it did after a miss was based on a wrong answer.
+  if (active.usedRows?.hasMissed) result = { type: 'missed' }
+  if (result.type === 'returned') return result
+  active.state?.rollback()
+  active.usedRows?.rollback()
+  return result
 }
 
 function run(
   actor: DurableActor,
   invocation: Invocation,
-  record: ActorRecord,
+  { record, active }: { readonly record: ActorRecord; readonly active: ActiveActor },
   services: HandlerServices,
   kinds: UserCode['kinds'],
 ): InvocationResult {
@@ -81,32 +87,45 @@ function run(
     ? parseInput(name, method.input, invocation.input)
     : { value: invocation.input }
   if ('error' in input) return rejected('invalid', input.error)
-  let state: unknown
   try {
-    state = loadState(actor, record)
+    active.state ??= loadState(actor, record)
   } catch (error) {
     const { message } = describeError(error)
     return rejected('incompatible', `the state of ${kind}/${key} cannot be loaded: ${message}`)
   }
-  const context = new HandlerContext(actor, invocation, record.timers, services, kinds)
+  const { state } = active
+  const isQuery = method !== undefined && 'isQuery' in method
+  const context = new HandlerContext(
+    actor,
+    invocation,
+    { record, active, isQuery },
+    services,
+    kinds,
+  )
+  let reply = ''
   try {
-    const result = (method ?? actor.timers[handler])?.(
-      state as never,
-      input.value as never,
-      context,
-    )
+    const code = method ?? actor.timers[handler]
+    const result = code?.(state.begin(isQuery) as never, input.value as never, context)
     rejectPromise(name, result)
-    const reply = source === 'call' ? boundedJson(result, 'reply', MAX_REPLY_BYTES) : ''
-    if (context.isDeleted) {
-      const { sends } = context.close()
-      return { type: 'returned', reply, state: '', stateVersion: 0, timers: [], sends }
-    }
-    const text = boundedJson(state, 'state', MAX_STATE_BYTES)
-    checkState(actor.state, state, `${name} left an invalid state`)
-    return { type: 'returned', reply, state: text, stateVersion: actor.version, ...context.close() }
-  } finally {
-    context.close()
+    state.endWrites()
+    if (source === 'call') reply = boundedJson(result, 'reply', MAX_REPLY_BYTES)
+  } catch (error) {
+    if (context.close().incompatibility === undefined) throw error
   }
+  const { sends, timers, collections, incompatibility } = context.close()
+  if (incompatibility !== undefined) {
+    return rejected('incompatible', `in ${kind}/${key}, ${incompatibility}`)
+  }
+  const effects = { type: 'returned', reply, sends, collections } as const
+  if (context.isDeleted) return { ...effects, stateVersion: 0, timers: [] }
+  state.check(actor.state, `${name} left an invalid state`)
+  return { ...effects, stateVersion: actor.version, timers }
+}
+
+function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {
+  const { state: schema, version, migrations } = actor
+  const format = { name: 'state', schema, version, migrations }
+  return new LiveState(loadValue(format, state || '{}', stateVersion || version), state)
 }
 
 function describeError(error: unknown): { name: string; message: string } {

@@ -19,12 +19,12 @@ import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import type { Context, Task } from '../../runtime/index.ts'
 import { SYSTEM } from '../chainfire/system/group.ts'
 import { driverActor } from '../flaredb/placement-driver/protocol.ts'
-import { regionActor } from '../flaredb/region/protocol.ts'
-import type { Job } from './executor.ts'
+import type { Job } from './active-actor.ts'
+import { hostedRegion } from './protocol.ts'
 
 const MAX_ROUTES = 4096
 const REGIONS_PER_LOOKUP = 64
-const ASK_OPTIONS = { timeoutMs: 2000 }
+const ASK_OPTIONS = { timeoutMs: 2000, now: true }
 const FIRST_RETRY_MS = 10
 const MAX_ATTEMPTS = 8
 const TRANSFER_BYTES = 256
@@ -135,7 +135,7 @@ export class MessageSender {
       leader ?? peers[this.#context.random(peers.length)]?.store ?? this.#context.self.node
     const deliveries = transfers.map(({ delivery }) => delivery)
     const request = { kind: 'deliver-messages', epoch, deliveries } as const
-    this.#context.ask(regionActor.ref(node, String(id)), request, ASK_OPTIONS, (result) => {
+    this.#context.ask(hostedRegion.ref(node, String(id)), request, ASK_OPTIONS, (result) => {
       if (result.ok) {
         this.#retry(transfers.filter((each, i) => !this.#acknowledge(each, result.value[i] ?? 0)))
         return
@@ -155,8 +155,8 @@ export class MessageSender {
     this.#submit({
       actor,
       bytes: 0,
-      run: (batch) =>
-        batch.setRecord(actor, acknowledge(batch.record(actor), delivery.to, applied)),
+      run: (batch, sender) =>
+        batch.setRecord(sender, acknowledge(sender.record, delivery.to, applied)),
       done: () => this.#release(transfer),
     })
     return true

@@ -1,7 +1,6 @@
 /**
- * The protocol of a durable host, which runs the durable actors of one region on its leader. Its key is
- * the region ID. Callers address the region, which checks its leadership and epoch and passes the
- * requests on.
+ * The protocols of durable actors. Callers address a region, whose coprocessor checks its leadership and
+ * epoch, and passes the request on to the host actor of a user thread.
  */
 
 import {
@@ -26,8 +25,21 @@ import {
 import type { Delivery } from '../../core/durable/outbox.ts'
 import { actorIdSchema, errorSchema, inputSchema, nameSchema } from '../../core/durable/record.ts'
 import type { ActorErrorCode } from '../../core/durable/types.ts'
-import { epoch, timestampSchema as timestamp, writeError } from '../../core/flaredb/region/types.ts'
+import {
+  commandResult,
+  descriptor,
+  epoch,
+  key,
+  queryResult,
+  region,
+  regionError,
+  regionQuery,
+  timestampSchema as timestamp,
+  writeError,
+  writeOps,
+} from '../../core/flaredb/region/types.ts'
 import { declareActor, message, request } from '../../runtime/index.ts'
+import { regionActor } from '../flaredb/region/protocol.ts'
 
 const call = struct<RoutedCall>({
   actor: actorIdSchema,
@@ -60,26 +72,49 @@ const delivery = struct<Delivery>({
   ),
 })
 
-/** Both are idempotent, and are answered once their effects are committed. */
-export const durableRequests = {
-  /** The reply has one outcome for each call. */
-  'call-actors': request(
-    { epoch, calls: list(call, MAX_CALLS_PER_REQUEST) },
-    { reply: list(callOutcome, MAX_CALLS_PER_REQUEST), error: writeError },
+/** The actors in one report of work. */
+export const MAX_SAMPLED_KEYS = 64
+
+const calls = list(call, MAX_CALLS_PER_REQUEST)
+const deliveries = list(delivery, MAX_DELIVERIES_PER_REQUEST)
+/** One for each call. A call without one has had no effect, and should be sent again apart from other actors. */
+const outcomes = { reply: list(optional(callOutcome), MAX_CALLS_PER_REQUEST), error: writeError }
+/** For each delivery, the last sequence number that its receiver has applied, if that is known yet. */
+const cursors = { reply: list(optional(count), MAX_DELIVERIES_PER_REQUEST), error: writeError }
+
+/** What durable actors add to the protocol of a region. */
+export const linkProtocol = {
+  /** Both are idempotent, and are answered once their effects are committed. */
+  'call-actors': request({ epoch, calls }, outcomes),
+  'deliver-messages': request({ epoch, deliveries }, cursors),
+  /** The others come from the region's host. See `CoprocessedRegion`. */
+  'load-rows': request(
+    { epoch, query: regionQuery, linearizable: bool },
+    { reply: queryResult, error: regionError },
   ),
-  /** The reply has, for each delivery, the last sequence number that its receiver has applied. */
-  'deliver-messages': request(
-    { epoch, deliveries: list(delivery, MAX_DELIVERIES_PER_REQUEST) },
-    { reply: list(count, MAX_DELIVERIES_PER_REQUEST), error: writeError },
+  'commit-rows': request(
+    { epoch, ops: writeOps, needsNewTimestamp: bool },
+    { reply: commandResult, error: writeError },
   ),
+  work: message({ busyMs: count, keys: list(key, MAX_SAMPLED_KEYS) }),
+  /** The host should run on this user thread. */
+  'move-host': message({ shard: count }),
 }
-export type DurableRequests = typeof durableRequests
+export type LinkProtocol = typeof linkProtocol
+
+export const hostedRegion = declareActor(regionActor.kind, linkProtocol)
 
 const hostProtocol = {
-  ...durableRequests,
-  /** From the region, which is about to stop the host: fails the pending requests. */
-  close: message({}, { lane: 'system' }),
+  /** Replaces the region's host, unless it has this token. The reply tells whether it did. */
+  open: request({ descriptor, token: count }, { reply: bool }),
+  /** Fails the pending requests. */
+  close: message({ region }),
+  'call-actors': request({ region, calls }, outcomes),
+  'deliver-messages': request({ region, deliveries }, cursors),
+  /** From the node's other user threads: their milliseconds of work per second. */
+  'thread-load': message({ busyMs: count }),
 }
 export type HostProtocol = typeof hostProtocol
 
+/** One on each user thread. Its key is the number of the shard. */
 export const hostActor = declareActor('durable-host', hostProtocol)

@@ -1,7 +1,8 @@
-/** A host's requests to its region, under the epoch for which the host was started. */
+/** A host's requests to its region, under the epoch for which it was opened. Only `confirm` and `write` need a quorum. */
 
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import type { RowWrites } from '../../core/durable/batch.ts'
+import type { RowScan } from '../../core/durable/row-cache.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type {
   QueryResult,
@@ -12,8 +13,8 @@ import type {
   Timestamp,
   WriteOp,
 } from '../../core/flaredb/region/types.ts'
-import type { ActorRef, AskResult, Context } from '../../runtime/index.ts'
-import { type RegionProtocol, regionActor } from '../flaredb/region/protocol.ts'
+import type { ActorRef, AskOptions, AskResult, Context } from '../../runtime/index.ts'
+import { hostedRegion, type LinkProtocol } from './protocol.ts'
 
 export type RegionResult<T> =
   | { readonly ok: true; readonly value: T }
@@ -37,16 +38,16 @@ export class RegionClient {
   readonly from: KeyText
   readonly to: KeyText
   readonly #context: Context
-  readonly #region: ActorRef<RegionProtocol>
-  readonly #options: { readonly timeoutMs: number }
+  readonly #region: ActorRef<LinkProtocol>
+  readonly #options: AskOptions
 
   constructor(context: Context, descriptor: RegionDescriptor, timeoutMs: number) {
     this.descriptor = descriptor
     this.from = keyText(descriptor.from)
     this.to = keyText(descriptor.to)
     this.#context = context
-    this.#region = regionActor.ref(context.self.node, context.self.key)
-    this.#options = { timeoutMs }
+    this.#region = hostedRegion.ref(context.self.node, `${descriptor.id}`)
+    this.#options = { timeoutMs, now: true }
   }
 
   contains(row: KeyText): boolean {
@@ -58,7 +59,7 @@ export class RegionClient {
     rows: readonly KeyText[],
     done: (result: RegionResult<Map<KeyText, ResultRow | undefined>>) => void,
   ): void {
-    this.#read({ op: 'get', keys: rows.map(keyBytes), ...LATEST }, done, (page) => {
+    this.#read({ op: 'get', keys: rows.map(keyBytes), ...LATEST }, false, done, (page) => {
       const found = new Map<KeyText, ResultRow | undefined>()
       for (const row of rows.slice(0, page.processedKeys)) found.set(row, undefined)
       for (const row of page.rows) found.set(keyText(row.key), row)
@@ -66,10 +67,14 @@ export class RegionClient {
     })
   }
 
+  /** Reads the version of a row linearizably. It is undefined if there is no such row. */
+  confirm(row: KeyText, done: (result: RegionResult<Timestamp | undefined>) => void): void {
+    const query = { op: 'get', keys: [keyBytes(row)], ...LATEST } as const
+    this.#read(query, true, done, ({ rows }) => rows[0]?.version)
+  }
+
   scan(
-    from: KeyText,
-    to: KeyText,
-    limit: number,
+    { from, to, limit, reverse }: RowScan,
     done: (result: RegionResult<ScanPage>) => void,
   ): void {
     const range = { from: keyBytes(from), to: keyBytes(to) }
@@ -77,11 +82,11 @@ export class RegionClient {
       op: 'scan',
       ...range,
       limit,
-      reverse: false,
+      reverse,
       keysOnly: false,
       ...LATEST,
     } as const
-    this.#read(query, done, ({ rows, next }) => ({
+    this.#read(query, false, done, ({ rows, next }) => ({
       rows: unpackRows(rows),
       next: next && keyText(next),
     }))
@@ -89,26 +94,21 @@ export class RegionClient {
 
   /**
    * Writes atomically if the row `fence.row`, which is among `writes`, has that version. The value is
-   * the new version, or undefined if the row has another one.
+   * the new version, or undefined if the row has another one. A commit that applies messages needs a new
+   * timestamp, which is above those of their sending.
    */
   write(
     writes: RowWrites,
     fence: { readonly row: KeyText; readonly version: Timestamp },
+    needsNewTimestamp: boolean,
     done: (result: RegionResult<Timestamp | undefined>) => void,
   ): void {
     const ops: WriteOp[] = []
     for (const [row, value] of writes) {
       ops.push(writeOp(row, value, row === fence.row ? fence.version : undefined))
     }
-    const command = { op: 'write', ops, idempotencyKeys: [] } as const
     const { epoch } = this.descriptor
-    const request = {
-      kind: 'write',
-      epoch,
-      command,
-      timestamp: undefined,
-      wait: undefined,
-    } as const
+    const request = { kind: 'commit-rows', epoch, ops, needsNewTimestamp } as const
     this.#context.ask(this.#region, request, this.#options, (result) => {
       if (!result.ok) done({ ok: false, error: errorOf(result) })
       else
@@ -118,10 +118,16 @@ export class RegionClient {
 
   #read<Query extends RegionQuery, T>(
     query: Query,
+    linearizable: boolean,
     done: (result: RegionResult<T>) => void,
     convert: (page: Extract<QueryResult, { op: Query['op'] }>) => T,
   ): void {
-    const request = { kind: 'read', epoch: this.descriptor.epoch, query } as const
+    const request = {
+      kind: 'load-rows',
+      epoch: this.descriptor.epoch,
+      query,
+      linearizable,
+    } as const
     this.#context.ask(this.#region, request, this.#options, (result) => {
       if (result.ok && result.value.op === query.op) {
         done({ ok: true, value: convert(result.value as Parameters<typeof convert>[0]) })

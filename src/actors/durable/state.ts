@@ -1,48 +1,110 @@
 /**
- * Loads and checks an actor's state. Its schema may reject a state and add defaults, but not remove or
- * change a value. Otherwise a transform would be applied again by every handler, and older code would
- * delete the fields that newer code has added.
+ * Loads and checks stored values: an actor's state, and the rows of its collections. A schema may reject a
+ * value and add defaults, but not remove or change anything. Otherwise a transform would be applied again by
+ * every handler, and older code would delete the fields that newer code has added.
  */
 
 import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
-import type { ActorRecord } from '../../core/durable/record.ts'
-import type { DurableActor } from './definition.ts'
+import { utf8Length } from '../../core/durable/limits.ts'
 import { describeIssues, rejectPromise } from './values.ts'
 
 type Members = Record<string, unknown>
-type OnDefault = (parent: Members, key: string, value: unknown) => void
+/** Is told an upper bound on the size of each default that is added. */
+type OnDefault = (bytes: number) => void
 
-/** Returns a new copy of the state in the actor's current version. Throws if there is none. */
-export function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): unknown {
-  let value: unknown = state === '' ? {} : JSON.parse(state)
-  for (let version = stateVersion || actor.version; version < actor.version; version++) {
-    value = actor.migrations[version]?.(value)
+export interface ValueFormat {
+  /** Begins the paths in error messages. */
+  readonly name: string
+  readonly schema: z.ZodType
+  readonly version: number
+  /** A version without one has the same format as the next. */
+  readonly migrations: Readonly<Record<number, (value: unknown) => unknown>>
+}
+
+/** Returns a new copy of a value in the current version. Throws if there is none. */
+export function loadValue(format: ValueFormat, text: string, storedVersion: number): unknown {
+  const { name, schema, migrations } = format
+  let value: unknown = JSON.parse(text)
+  for (let version = storedVersion; version < format.version; version++) {
+    const migrate = migrations[version]
+    if (migrate === undefined) continue
+    value = migrate(value)
     rejectPromise(`migration ${version}`, value)
-    if (value === undefined) throw new TypeError(`migration ${version} must return the new state`)
-    value = copy(value, 'state')
+    if (value === undefined) throw new TypeError(`migration ${version} must return the new ${name}`)
+    // It may have returned an object that other actors get too.
+    value = JSON.parse(strictJson(value, name))
   }
-  checkState(actor.state, value, `it does not match version ${actor.version}`, addDefault)
+  checkValue(schema, value, name, `it does not match version ${format.version}`)
   return value
 }
 
-/** Throws a `TypeError` that begins with `problem` unless the schema accepts `state` as it is. */
-export function checkState(
+/** Adds the defaults to `value`. Throws a `TypeError` that begins with `problem` unless the schema accepts it. */
+export function checkValue(
   schema: z.ZodType,
-  state: unknown,
+  value: unknown,
+  name: string,
   problem: string,
   onDefault?: OnDefault,
 ): void {
-  const parsed = schema.safeParse(state)
-  if (!parsed.success) throw new TypeError(`${problem}: ${describeIssues('state', parsed.error)}`)
-  const path = findChange(state, parsed.data, onDefault)
+  const parsed = schema.safeParse(value)
+  if (!parsed.success) throw new TypeError(`${problem}: ${describeIssues(name, parsed.error)}`)
+  const path = findChange(value, parsed.data, onDefault)
   if (path === undefined) return
   throw new TypeError(
-    `${problem}: the schema would change state${path}; transform values in a handler or in its input`,
+    `${problem}: the schema would change ${name}${path}; transform values in a handler or in its input`,
   )
 }
 
-/** Returns the path of a value that differs in `parsed`. Members that only one side has do not count. */
+/** Like `checkValue`, but returns false. */
+export function isAccepted(schema: z.ZodType, value: unknown, onDefault: OnDefault): boolean {
+  const parsed = schema.safeParse(value)
+  return parsed.success && findChange(value, parsed.data, onDefault) === undefined
+}
+
+/** The parts of zod's definitions that are used here. */
+interface Definition {
+  readonly type: string
+  readonly checks?: readonly unknown[]
+  readonly innerType?: z.ZodType
+  readonly shape?: Readonly<Record<string, z.ZodType>>
+  readonly element?: z.ZodType
+  readonly keyType?: z.ZodType
+  readonly valueType?: z.ZodType
+}
+
+const WRAPPERS = ['default', 'prefault', 'optional', 'nullable']
+
+/**
+ * The schema that alone decides whether a change of `parent[key]` leaves `parent` valid. Undefined if
+ * `parent` must be checked as a whole.
+ */
+export function memberSchema(
+  schema: z.ZodType,
+  parent: Members,
+  key: string,
+): z.ZodType | 'any' | undefined {
+  const {
+    type,
+    checks = [],
+    innerType,
+    shape,
+    element,
+    keyType,
+    valueType,
+  } = (schema.def ?? {}) as Definition
+  if (checks.length > 0) return undefined
+  if (innerType && WRAPPERS.includes(type)) return memberSchema(innerType, parent, key)
+  const exists = Object.hasOwn(parent, key)
+  if (type === 'object')
+    return exists && shape && Object.hasOwn(shape, key) ? shape[key] : undefined
+  if (type === 'array') return exists && key !== 'length' ? element : 'any'
+  if (type !== 'record' || keyType?.def.type !== 'string') return undefined
+  if (!exists) return 'any'
+  return keyType.safeParse(key).data === key ? valueType : undefined
+}
+
+/** Returns the path of a value that differs in `parsed`. Members that only `parsed` has are defaults. */
 function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): string | undefined {
   if (value === parsed) return undefined
   const isSameShape = Array.isArray(value)
@@ -52,8 +114,11 @@ function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): str
   const [before, after] = [value, parsed] as [Members, Members]
   for (const key of Object.keys(after)) {
     if (after[key] === undefined) continue
-    if (!Object.hasOwn(before, key) || before[key] === undefined) {
-      onDefault?.(before, key, after[key])
+    if (!Object.hasOwn(before, key)) {
+      // A copy, because other actors get the same default.
+      const text = strictJson(after[key], `the default of ${key}`)
+      before[key] = JSON.parse(text)
+      onDefault?.(utf8Length(text) + 6 * key.length + 4)
       continue
     }
     const path = findChange(before[key], after[key], onDefault)
@@ -67,10 +132,3 @@ function isPlainObject(value: unknown): boolean {
   const prototype = Object.getPrototypeOf(value)
   return prototype === Object.prototype || prototype === null
 }
-
-const addDefault: OnDefault = (parent, key, value) => {
-  parent[key] = copy(value, `the default of ${key}`)
-}
-
-/** Defaults and migrations may return objects that other actors get too. */
-const copy = (value: unknown, name: string): unknown => JSON.parse(strictJson(value, name))

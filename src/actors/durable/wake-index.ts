@@ -6,11 +6,12 @@
  * actors' records; the header names the epoch version for which it is complete.
  */
 
-import { EMPTY, type KeyText, keyText } from '../../base/bytes.ts'
+import { EMPTY, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { applyEviction, applyTimers } from '../../core/durable/apply.ts'
 import type { Batch, RowWrites } from '../../core/durable/batch.ts'
 import {
   actorOfRow,
+  afterCollections,
   dueOf,
   headerRow,
   parseRow,
@@ -20,8 +21,8 @@ import {
 import { actorRecord, numberRecord } from '../../core/durable/record.ts'
 import type { ResultRow } from '../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../runtime/index.ts'
+import type { ActiveActor, Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
-import type { Job } from './executor.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 
 /** Cluster time can jump, so a long wait is checked at this interval. */
@@ -101,7 +102,8 @@ export class WakeIndex {
       if (!isComplete) this.onAdded(from)
       this.#after(isComplete ? 0 : RETRY_MS, () => this.#sleep())
     }
-    region.scan(from, wakeRange(region.from).to, this.#pageRows, (result) => {
+    const { to } = wakeRange(region.from)
+    region.scan({ from, to, limit: this.#pageRows, reverse: false }, (result) => {
       if (result.ok) this.#wakeDue(result.value, end)
       else end(false)
     })
@@ -124,23 +126,24 @@ export class WakeIndex {
       }
       const { actor, dueMs } = entry
       pending++
-      submit({ actor, bytes: 0, run: (batch) => this.#wake(batch, actor, dueMs), done })
+      submit({ actor, bytes: 0, run: (batch, loaded) => this.#wake(batch, loaded, dueMs), done })
     }
     this.#pageRows = Math.min(environment.limits.pageRows, MIN_PAGE_ROWS + 2 * pending)
     if (pending === 0) end(true)
   }
 
-  #wake(batch: Batch, actor: KeyText, dueMs: number): void {
+  #wake(batch: Batch, actor: ActiveActor, dueMs: number): void {
     const { environment } = this.#options
-    const before = applyEviction(batch.record(actor), environment.nowMs)
-    const after = applyTimers(before, actorOfRow(actor), environment)
+    const before = applyEviction(actor.record, environment.nowMs)
+    const after = applyTimers(before, actorOfRow(actor.row), environment)
     batch.setRecord(actor, after)
-    batch.wake(actor, dueMs, after === before)
+    if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
   }
 
   #rebuild(from: KeyText): void {
     const { region, environment } = this.#options
-    region.scan(from, region.to, environment.limits.pageRows, (result) => {
+    const limit = environment.limits.pageRows
+    region.scan({ from, to: region.to, limit, reverse: false }, (result) => {
       if (!result.ok) {
         this.#after(RETRY_MS, () => this.#rebuild(from))
         return
@@ -155,7 +158,9 @@ export class WakeIndex {
         }
         bytes += this.#repair(row, writes)
       }
-      this.#write(writes, () => (next === undefined ? this.#endRebuild() : this.#rebuild(next)))
+      this.#write(writes, () =>
+        next === undefined ? this.#endRebuild() : this.#rebuild(skipCollections(next)),
+      )
     })
   }
 
@@ -205,4 +210,9 @@ export class WakeIndex {
       },
     })
   }
+}
+
+function skipCollections(key: KeyText): KeyText {
+  const row = parseRow(keyBytes(key))
+  return row.type === 'row' ? afterCollections(row.actor) : key
 }

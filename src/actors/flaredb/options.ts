@@ -1,6 +1,5 @@
 /** The configuration of a node's FlareDB actors. It is plain data, and the same on all shards. */
 
-import { DURABLE_LIMITS, type DurableLimits } from '../../core/durable/limits.ts'
 import { STEP_AFTER_MS } from '../../core/flaredb/clock/cluster-time.ts'
 import { PLACEMENT_LIMITS, type PlacementLimits } from '../../core/flaredb/placement/limits.ts'
 import type { StoreLabel } from '../../core/flaredb/placement/types.ts'
@@ -13,7 +12,6 @@ export interface FlareOptions {
   readonly oracle: OracleOptions
   readonly placement: PlacementLimits
   readonly region: RegionOptions
-  readonly durable: DurableLimits
 }
 
 export interface ClockOptions {
@@ -62,7 +60,6 @@ export const FLARE_OPTIONS: FlareOptions = {
   clock: { stepAfterMs: STEP_AFTER_MS, sampleTtlMs: 24 * 60 * 60 * 1000 },
   oracle: { windowMs: 3000, leaseMs: 2000 },
   placement: PLACEMENT_LIMITS,
-  durable: DURABLE_LIMITS,
   region: {
     splitBytes: 64 * MIB,
     splitRows: 640_000,

@@ -1,5 +1,6 @@
 /** Combines the calls that a thread's clients make to one region before the shard's next turn. */
 
+import { hostedRegion } from '../../actors/durable/protocol.ts'
 import type { CallOutcome } from '../../core/durable/apply.ts'
 import type { RoutedCall } from '../../core/durable/iam.ts'
 import { MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
@@ -11,37 +12,41 @@ import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 /** A request has the deadline of its first call, so only similar deadlines are combined. */
 const MAX_DEADLINE_GAP_MS = 100
 
+/** Undefined if the host has given the call back. */
+type OnOutcome = OnResponse<CallOutcome | undefined>
+
 interface Request {
   readonly region: RoutedRegion
   readonly backoff: TracedBackoff
   readonly remainingMs: number
   readonly calls: RoutedCall[]
-  readonly callbacks: OnResponse<CallOutcome>[]
+  readonly callbacks: OnOutcome[]
   bytes: number
 }
 
 export class CallBatcher {
   readonly #clients: Clients
-  readonly #open = new Map<RoutedRegion, Request>()
+  readonly #open = new Map<RoutedRegion | string, Request>()
   #isScheduled = false
 
   constructor(clients: Clients) {
     this.#clients = clients
   }
 
-  /** Makes one attempt. */
+  /** Makes one attempt. A call that is `apart` is combined only with calls to the same actor. */
   send(
     region: RoutedRegion,
     call: RoutedCall,
-    backoff: TracedBackoff,
-    done: OnResponse<CallOutcome>,
+    { backoff, apart }: { readonly backoff: TracedBackoff; readonly apart: boolean },
+    done: OnOutcome,
   ): void {
     const { remainingMs } = backoff
-    let request = this.#open.get(region)
-    if (request === undefined || !accepts(request, remainingMs)) {
+    const group = apart ? `${call.actor.kind}/${call.actor.key}` : region
+    let request = this.#open.get(group)
+    if (request?.region !== region || !accepts(request, remainingMs)) {
       const previous = request
       request = { region, backoff, remainingMs, calls: [], callbacks: [], bytes: 0 }
-      this.#open.set(region, request)
+      this.#open.set(group, request)
       add(request, call, done)
       if (previous !== undefined) this.#send(previous)
     } else add(request, call, done)
@@ -58,15 +63,19 @@ export class CallBatcher {
 
   #send({ region, backoff, calls, callbacks }: Request): void {
     const request = { kind: 'call-actors', epoch: region.descriptor.epoch, calls } as const
-    this.#clients.sender.send(region, request, { backoff, idempotent: true }, (response) => {
-      for (const [index, done] of callbacks.entries()) {
-        done(
-          response.type === 'reply'
-            ? { type: 'reply', value: response.value[index] as CallOutcome }
-            : response,
-        )
-      }
-    })
+    this.#clients.sender.sendTo(
+      hostedRegion,
+      region,
+      request,
+      { backoff, idempotent: true },
+      (response) => {
+        for (const [index, done] of callbacks.entries()) {
+          done(
+            response.type === 'reply' ? { type: 'reply', value: response.value[index] } : response,
+          )
+        }
+      },
+    )
   }
 }
 
@@ -75,7 +84,7 @@ const accepts = (request: Request, remainingMs: number): boolean =>
   request.bytes < REQUEST_BYTES &&
   Math.abs(request.remainingMs - remainingMs) <= MAX_DEADLINE_GAP_MS
 
-function add(request: Request, call: RoutedCall, done: OnResponse<CallOutcome>): void {
+function add(request: Request, call: RoutedCall, done: OnOutcome): void {
   request.calls.push(call)
   request.callbacks.push(done)
   request.bytes += call.input.length

@@ -42,7 +42,12 @@ import type { Timestamp } from '../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
 import { type Clients, createClients } from '../flaredb/router/clients.ts'
-import { andThen, type OnFailure, type ProblemReason } from '../flaredb/router/outcome.ts'
+import {
+  andThen,
+  errorOutcome,
+  type OnFailure,
+  type ProblemReason,
+} from '../flaredb/router/outcome.ts'
 import { Reader } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { CallBatcher } from './call-batcher.ts'
@@ -54,7 +59,7 @@ export interface DurableRouterOptions {
   /** The longest that a request may take, including retries. */
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
-  readonly kinds: readonly KindAccess[]
+  readonly kinds: readonly Kind[]
 }
 
 export interface ClientCall extends ActorCall {
@@ -69,9 +74,11 @@ export interface ListRequest extends ListOptions {
   readonly filter?: KeyFilter | undefined
 }
 
-type Kinds = ReadonlyMap<string, KindAccess>
+type Kind = KindAccess & { readonly handlers: Readonly<Record<string, object>> }
+type Kinds = ReadonlyMap<string, Kind>
 
 const LIST_PAGE_ROWS = 1000
+const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
 
 /** All others are `unavailable`. */
 const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
@@ -134,9 +141,11 @@ export class DurableRouter {
     const access = permission === undefined ? undefined : { permission, lacksProject }
     const call = { actor, handler, input, id, access }
     const { cache, timestamps } = this.#clients
+    const isQuery = 'isQuery' in Object(definition?.handlers[handler])
     let mayBeApplied = false
+    let apart = false
     const finish: Done<CallResult> = (outcome) => {
-      if (outcome.ok || !mayBeApplied) done(outcome)
+      if (outcome.ok || isQuery || !mayBeApplied) done(outcome)
       else done(problem('undetermined', `the call may have been applied: ${outcome.problem.text}`))
     }
     const fail = failWith(finish)
@@ -147,11 +156,14 @@ export class DurableRouter {
           position,
           backoff,
           andThen(fail, (region) =>
-            this.#batcher.send(region, call, backoff, (response) => {
+            this.#batcher.send(region, call, { backoff, apart }, (response) => {
               if (response.type === 'failed') fail(response.failure)
               else if (response.type === 'retry') {
                 mayBeApplied ||= response.maybeApplied
                 backoff.retry(response.afterMs, response.failure, attempt, fail)
+              } else if (response.value === undefined) {
+                apart = true
+                backoff.retry(0, NOT_STARTED, attempt, fail)
               } else if (response.value.type !== 'rejected')
                 finish({ ok: true, value: response.value })
               else finish(problem(response.value.code, response.value.text))
@@ -205,7 +217,7 @@ export class DurableRouter {
               )
               return
             }
-            // An actor can have very many cursors, and a region as many index entries.
+            // An actor can have very many rows, and a region as many index entries.
             const [owner = '', rest] = keyText(next).split('\0')
             scan(rest === undefined ? owner : afterActor(owner))
           }),

@@ -2,7 +2,9 @@
 
 import { must } from '../../base/assert.ts'
 import type { Mark } from '../../base/marks.ts'
+import { type CollectionTable, dropCollections } from './collections.ts'
 import type { CallAccess, RoutedCall } from './iam.ts'
+import { actorRow } from './keys.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
 import { addOverflow, type Delivery, enqueue, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
@@ -15,11 +17,16 @@ export interface Invocation extends UserCodeLabel {
   readonly source: 'call' | 'message' | 'timer'
   readonly sender: ActorId | undefined
   readonly access?: CallAccess | undefined
+  /** Of a timer. */
+  readonly dueMs?: number
 }
 
 type Threw = Extract<CallResult, { type: 'threw' }>
 /** The code did not run, or must be treated as if it had not. */
 type Rejected = { readonly type: 'rejected' } & ActorProblem
+
+/** The code needs rows that are not in memory, and must be run again once they are. */
+type Missed = { readonly type: 'missed' }
 
 export type CallOutcome = CallResult | Rejected
 
@@ -27,15 +34,16 @@ export type InvocationResult =
   | {
       readonly type: 'returned'
       readonly reply: string
-      /** Empty, with version 0, if the handler has deleted its actor. */
-      readonly state: string
+      /** 0 if the handler has deleted its actor. */
       readonly stateVersion: number
       /** All pending timers. */
       readonly timers: readonly PendingTimer[]
       readonly sends: readonly Send[]
+      readonly collections: CollectionTable
     }
   | Threw
   | Rejected
+  | Missed
 
 export interface Environment {
   /** Cluster time in Unix milliseconds. */
@@ -43,7 +51,9 @@ export interface Environment {
   readonly limits: DurableLimits
   /** False once the current input has done its share of work. */
   readonly hasBudget: boolean
+  /** The state and the rows are changed in place. If the handler has returned, `settle` must follow. */
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult
+  settle(outcome: 'kept' | 'deleted' | 'undone'): void
   /** The version of the kind's definition, if it has the `iam` option. */
   iamVersion(kind: string): number | undefined
   /** Reports what became of a message or timer. */
@@ -53,7 +63,7 @@ export interface Environment {
 
 interface Applied {
   readonly record: ActorRecord
-  readonly outcome: CallOutcome
+  readonly outcome: CallOutcome | Missed
   /** The messages for the record's last overflow row, which is new. */
   readonly overflow?: readonly Send[]
 }
@@ -81,14 +91,15 @@ function overflowFull({ outbox }: ActorRecord, { overflowBytes }: DurableLimits)
 
 /**
  * Also records a call that throws or changes nothing. Otherwise a delayed attempt could take effect
- * after the caller was told that the call had none.
+ * after the caller was told that the call had none. A query cannot take effect, and is not recorded.
  */
 export function applyCall(
   before: ActorRecord,
   call: RoutedCall,
+  isQuery: boolean,
   environment: Environment,
 ): Applied {
-  const known = lookUpResult(before, call.id)
+  const known = isQuery ? 'new' : lookUpResult(before, call.id)
   if (known !== 'new') {
     environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
@@ -104,9 +115,10 @@ export function applyCall(
     sender: undefined,
     access,
   } as const
+  if (isQuery) return { record: before, outcome: ask(before, invocation, environment) }
   const applied = run(before, invocation, environment)
   const { record, outcome } = applied
-  if (outcome.type === 'rejected') return applied
+  if (outcome.type === 'rejected' || outcome.type === 'missed') return applied
   const { sessions, evicted } = addResult(record, call.id, outcome, environment.limits)
   const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
   return { record: { ...record, sessions, evicted, evictMs }, outcome }
@@ -154,10 +166,17 @@ export function applyTimers(
     if (timers.length === record.timers.length) continue
     const next = consume(
       { ...record, timers },
-      { ...actor, handler: timer.name, input: timer.id, source: 'timer', sender: undefined },
+      {
+        ...actor,
+        handler: timer.name,
+        input: timer.id,
+        source: 'timer',
+        sender: undefined,
+        dueMs: timer.dueMs,
+      },
       environment,
     )
-    if (next === 'overloaded') break
+    if (next === 'overloaded' || next === 'missed') break
     if (typeof next === 'string') continue
     record = next.record
     if (!environment.hasBudget) break
@@ -178,8 +197,9 @@ function consume(
   before: ActorRecord,
   invocation: Invocation,
   environment: Environment,
-): Applied | ActorProblem['code'] {
+): Applied | ActorProblem['code'] | 'missed' {
   const applied = run(before, invocation, environment)
+  if (applied.outcome.type === 'missed') return 'missed'
   // The sender's schema accepted an input that the receiver's does not. Waiting would not help.
   const outcome: CallOutcome =
     applied.outcome.type === 'rejected' && applied.outcome.code === 'invalid'
@@ -199,22 +219,44 @@ function consume(
   return { record: { ...before, failures, iamVersion }, outcome }
 }
 
+function ask(record: ActorRecord, invocation: Invocation, environment: Environment) {
+  const result = environment.invoke(invocation, record)
+  if (result.type !== 'returned') return result
+  environment.settle('undone')
+  return { type: result.type, reply: result.reply }
+}
+
 function run(record: ActorRecord, invocation: Invocation, environment: Environment): Applied {
   const result = environment.invoke(invocation, record)
   if (result.type !== 'returned') return { record, outcome: result }
-  const { reply, state, stateVersion, timers, sends } = result
+  const { reply, stateVersion, timers, sends } = result
+  const isDeleted = stateVersion === 0
   const place = placeSends(record, sends, invocation.source === 'message', environment)
+  if (place === 'wait' || place === 'fail') environment.settle('undone')
+  else environment.settle(isDeleted ? 'deleted' : 'kept')
   if (place === 'wait') {
     environment.mark('durable.outbox-full')
     return { record, outcome: OUTBOX_FULL }
   }
   if (place === 'fail') return { record, outcome: overflowFull(record, environment.limits) }
   // A deletion keeps the sessions and the outbox, so that calls and messages are still applied once.
-  const isDeleted = state === ''
+  const state = isDeleted ? '' : record.state
+  const collections = isDeleted
+    ? dropCollections(actorRow(invocation), result.collections)
+    : result.collections
   const failures = isDeleted ? [] : record.failures
   const evictMs = isDeleted ? nextEvictMs(environment) : undefined
   const iamVersion = environment.iamVersion(invocation.kind)
-  const changed = { ...record, state, stateVersion, timers, failures, evictMs, iamVersion }
+  const changed = {
+    ...record,
+    ...collections,
+    state,
+    stateVersion,
+    timers,
+    failures,
+    evictMs,
+    iamVersion,
+  }
   const outcome = { type: 'returned', reply } as const
   if (place === 'outbox') return { record: enqueue(changed, sends, environment.nowMs), outcome }
   environment.mark('durable.outbox-overflow')

@@ -4,7 +4,7 @@ import { strictJson } from '../../base/json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
 import { RECORD_KINDS } from '../iam/policy/records.ts'
 import { checkKind } from './keys.ts'
-import { MAX_NAME_LENGTH } from './limits.ts'
+import { MAX_COLLECTIONS, MAX_NAME_LENGTH } from './limits.ts'
 
 /** The part of a zod schema that is used here. */
 interface StateSchema {
@@ -14,7 +14,16 @@ interface StateSchema {
   }
 }
 
-const OPTIONS = ['kind', 'state', 'version', 'migrations', 'timers', 'handlers', 'iam'] as const
+const OPTIONS = [
+  'kind',
+  'state',
+  'collections',
+  'version',
+  'migrations',
+  'timers',
+  'handlers',
+  'iam',
+] as const
 type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
 
 const NAME = /^[A-Za-z][\w-]*$/
@@ -34,6 +43,7 @@ export function checkDefinition(options: Options): string | undefined {
     checkKind(options.kind) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??
+    checkCollections(options.collections, options.version as number) ??
     checkFunctions('timers', options.timers) ??
     checkFunctions('handlers', options.handlers) ??
     checkIam(options.iam, options.kind, Object.keys(options.handlers as object))
@@ -46,8 +56,7 @@ export function checkDeclaration(kind: unknown, inputs: unknown): string | undef
   for (const [name, schema] of Object.entries(inputs)) {
     const error = checkName('inputs', name)
     if (error !== undefined) return error
-    if (typeof (schema as Partial<StateSchema> | undefined)?.safeParse !== 'function')
-      return `inputs.${name} must be a schema; use z.void() for no input`
+    if (!isSchema(schema)) return `inputs.${name} must be a schema; use z.void() for no input`
   }
   return checkKind(kind)
 }
@@ -82,6 +91,31 @@ function checkMigrations(version: unknown, migrations: unknown): string | undefi
   for (let from = 1; from < version; from++) {
     if (typeof migrations[from] === 'function') continue
     return `migrations[${from}] is missing; add a function that converts version ${from} to ${from + 1}`
+  }
+  return undefined
+}
+
+function checkCollections(collections: unknown, version: number): string | undefined {
+  if (!isObject(collections))
+    return 'collections must be an object, like { scores: collection(z.number()) }'
+  if (Object.keys(collections).length > MAX_COLLECTIONS) {
+    return `an actor may have at most ${MAX_COLLECTIONS} collections`
+  }
+  for (const [name, each] of Object.entries(collections)) {
+    const path = `collections.${name}`
+    if (!isObject(each) || !isSchema(each.value) || !isObject(each.migrations)) {
+      return `${path} must be a collection, like collection(z.number())`
+    }
+    const { value: _, key, migrations, ...others } = each
+    const [unknown] = Object.keys(others)
+    if (unknown !== undefined) return `${path} has no option ${unknown}; use key, migrations`
+    if (key !== undefined && !isSchema(key)) return `${path}.key must be a schema, like z.number()`
+    for (const [from, migrate] of Object.entries(each.migrations)) {
+      if (Number(from) >= 1 && Number(from) < version && typeof migrate === 'function') continue
+      return `${path}.migrations[${from}] must be a function for a version below the actor's, ${version}`
+    }
+    const error = checkName('collections', name)
+    if (error !== undefined) return error
   }
   return undefined
 }
@@ -139,6 +173,9 @@ function checkAction(option: string, action: unknown): string | undefined {
   if (!OWN_SERVICES.includes(service)) return undefined
   return `${option} uses Plasma's own service ${service}; choose another, like compute:vm:get`
 }
+
+const isSchema = (value: unknown): boolean =>
+  typeof (value as Partial<StateSchema> | undefined)?.safeParse === 'function'
 
 const isObject = (value: unknown): value is Record<PropertyKey, unknown> =>
   typeof value === 'object' && value !== null && !Array.isArray(value)

@@ -83,7 +83,7 @@ export function checkAccess(
     const text = `two nodes require different permissions for ${actor.kind}.${handler}; ${DEPLOY}`
     return { code: 'incompatible', text }
   }
-  return access?.lacksProject && record.state === '' ? missingProject(actor.key) : undefined
+  return access?.lacksProject && record.stateVersion === 0 ? missingProject(actor.key) : undefined
 }
 
 /** `key` starts with `ORG/PROJECT/`. */

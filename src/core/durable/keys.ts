@@ -4,6 +4,7 @@
  *     kind/key                       an actor's record
  *     kind/key \0 c sender           the last message from that sender that the actor has applied
  *     kind/key \0 o number           messages that did not fit in the actor's outbox
+ *     kind/key \0 r id key           a row of one of the actor's collections
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 w due kind/key        an entry of that region's wake-up index
  *
@@ -15,7 +16,7 @@ import { type Bytes, type KeyText, keyText } from '../../base/bytes.ts'
 import { checkSize, MAX_ACTOR_KEY_BYTES, MAX_NAME_LENGTH, utf8Length } from './limits.ts'
 import type { ActorId } from './types.ts'
 
-const DUE_DIGITS = 14
+const NUMBER_DIGITS = 14
 const KIND = /^[a-z][a-z0-9-]*$/
 
 /** Returns an error message if `kind` is not a valid kind. */
@@ -51,10 +52,19 @@ export const cursorRow = (receiver: KeyText, sender: ActorId): KeyText =>
 
 export const overflowRow = (actor: KeyText, number: number): KeyText => `${actor}\0o${number}`
 
+/** The rows of one collection. Their keys continue `from`. */
+export function collectionRange(actor: KeyText, id: number) {
+  const from = `${actor}\0r${id.toString(16).padStart(NUMBER_DIGITS, '0')}`
+  return { from, to: `${from}\xff` }
+}
+
+/** The lowest key above the rows of all collections of an actor. */
+export const afterCollections = (actor: KeyText): KeyText => `${actor}\0s`
+
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
-  `${start}\0w${dueMs.toString(16).padStart(DUE_DIGITS, '0')}${actor}`
+  `${start}\0w${dueMs.toString(16).padStart(NUMBER_DIGITS, '0')}${actor}`
 
 export const wakeRange = (start: KeyText) => ({ from: wakeRow(start, 0, ''), to: `${start}\0x` })
 
@@ -65,7 +75,7 @@ export function actorOfRow(row: KeyText): ActorId {
 
 /** `actor` is the row of an actor's record, and `start` the start key of a region. */
 export type ParsedRow =
-  | { readonly type: 'record' | 'cursor' | 'overflow'; readonly actor: KeyText }
+  | { readonly type: 'record' | 'cursor' | 'overflow' | 'row'; readonly actor: KeyText }
   | { readonly type: 'header'; readonly start: KeyText }
   | {
       readonly type: 'wake'
@@ -81,21 +91,27 @@ export function parseRow(key: Bytes): ParsedRow {
   const start = row.slice(0, end)
   if (row[end + 1] === 'c') return { type: 'cursor', actor: start }
   if (row[end + 1] === 'o') return { type: 'overflow', actor: start }
+  if (row[end + 1] === 'r') return { type: 'row', actor: start }
   if (row[end + 1] === 'h') return { type: 'header', start }
-  return { type: 'wake', start, dueMs: dueOf(start, row), actor: row.slice(end + 2 + DUE_DIGITS) }
+  return {
+    type: 'wake',
+    start,
+    dueMs: dueOf(start, row),
+    actor: row.slice(end + 2 + NUMBER_DIGITS),
+  }
 }
 
 /** The due time in a key of the wake-up index of the region that begins at `start`. */
 export const dueOf = ({ length }: KeyText, row: KeyText): number =>
-  Number.parseInt(row.slice(length + 2, length + 2 + DUE_DIGITS), 16)
+  Number.parseInt(row.slice(length + 2, length + 2 + NUMBER_DIGITS), 16)
 
 // The core has no TextEncoder, and percent-encoding is UTF-8.
-const toUtf8 = (text: string): KeyText =>
+export const toUtf8 = (text: string): KeyText =>
   utf8Length(text) === text.length
     ? text
     : encodeURIComponent(text).replace(/%(..)/g, (_, hex: string) =>
         String.fromCharCode(Number.parseInt(hex, 16)),
       )
 
-const fromUtf8 = (text: KeyText): string =>
+export const fromUtf8 = (text: KeyText): string =>
   decodeURIComponent(text.replace(/[%\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`))

@@ -22,6 +22,19 @@ export const MAX_SEND_BYTES = 192 * KIB
 export const MAX_FAILURES = 8
 export const MAX_ERROR_LENGTH = 500
 
+/** Per actor. */
+export const MAX_COLLECTIONS = 32
+export const MAX_ROW_KEY_BYTES = 512
+/** A row's value as JSON text. */
+export const MAX_ROW_BYTES = 64 * KIB
+/** What one handler may touch in its collections. Keys count as bytes too. */
+export const ROW_LIMITS = {
+  read: { rows: 10_000, bytes: 4 * MIB },
+  write: { rows: 2048, bytes: 256 * KIB },
+} as const
+/** How often a handler is run in order to find out which rows it needs. */
+export const MAX_RUNS = 256
+
 /** Results that an actor keeps for retries: of one session, and of all. */
 export const MAX_SESSION_RESULTS = 256
 export const MAX_RESULTS = 2048
@@ -35,17 +48,18 @@ export const REQUEST_BYTES = 128 * KIB
 
 /** The limits that tests and the simulator lower. None may be raised above its default. */
 export interface DurableLimits {
-  /** The records in memory, per shard. */
+  /** The actors in memory, per thread. */
   readonly cacheBytes: number
+  /** The rows of one actor in memory. */
+  readonly rowCacheBytes: number
   /** An actor leaves the cache when it has not been used for this long. */
   readonly idleMs: number
-  /** Calls and messages that wait for their turn, per region. */
+  /** Calls and messages that wait for their turn, per thread and per actor. */
   readonly queueBytes: number
+  readonly actorQueueBytes: number
   /** Messages that are being delivered, per region. */
   readonly deliveryBytes: number
-  /** The calls, deliveries and wake-ups in one commit. */
-  readonly batchJobs: number
-  /** The handlers that one input runs. Those of an actor with a large state count several times. */
+  /** The handlers that one input runs, however little time they take. */
   readonly sliceHandlers: number
   /** The rows of one scan. */
   readonly pageRows: number
@@ -64,11 +78,12 @@ export interface DurableLimits {
 
 export const DURABLE_LIMITS: DurableLimits = {
   cacheBytes: 64 * MIB,
+  rowCacheBytes: 32 * MIB,
   idleMs: 60_000,
-  queueBytes: 8 * MIB,
+  queueBytes: 32 * MIB,
+  actorQueueBytes: MIB,
   deliveryBytes: 2 * MIB,
-  batchJobs: 512,
-  sliceHandlers: 32,
+  sliceHandlers: 512,
   pageRows: 1024,
   sessions: 256,
   sessionBytes: 128 * KIB,

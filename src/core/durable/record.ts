@@ -16,12 +16,14 @@ import { NO_TS } from '../flaredb/region/timestamps.ts'
 import { timestampSchema } from '../flaredb/region/types.ts'
 import {
   MAX_ACTOR_KEY_BYTES,
+  MAX_COLLECTIONS,
   MAX_ERROR_LENGTH,
   MAX_FAILURES,
   MAX_INPUT_BYTES,
   MAX_NAME_LENGTH,
   MAX_REPLY_BYTES,
   MAX_RESULTS,
+  MAX_ROW_BYTES,
   MAX_SENDS,
   MAX_SESSION_RESULTS,
   MAX_STATE_BYTES,
@@ -109,6 +111,10 @@ export const actorRecord = recordCodec(
       evicted: timestampSchema,
       /** The version of the definition that last ran, if it had the `iam` option. */
       iamVersion: optional(count),
+      collections: list(struct({ name: nameSchema, id: count, count }), MAX_COLLECTIONS),
+      lastCollectionId: count,
+      /** No row of a dropped collection is below this key. Undefined if none is left. */
+      sweepFrom: optional(text(4096)),
     }),
   ),
 )
@@ -130,7 +136,13 @@ export const NEW_RECORD: ActorRecord = {
   iamVersion: undefined,
   sessions: [],
   evicted: NO_TS,
+  collections: [],
+  lastCollectionId: 0,
+  sweepFrom: undefined,
 }
+
+/** A row of a collection: its value as JSON text, and the version of the definition that wrote it. */
+export const rowRecord = recordCodec(struct({ version: count, json: text(MAX_ROW_BYTES) }))
 
 /** The messages that one handler has sent. */
 export const overflowRecord = recordCodec(list(struct(send), MAX_SENDS))
@@ -141,9 +153,11 @@ export const numberRecord: RecordCodec<number> = recordCodec(count)
 export const sumBytes = (items: readonly { readonly bytes: number }[]): number =>
   items.reduce((sum, { bytes }) => sum + bytes, 0)
 
-/** An upper bound on the size of a record, both encoded and in memory. */
-export function recordBytes({ state, timers, outbox, failures, sessions }: ActorRecord): number {
-  let bytes = 256 + 3 * state.length + sumBytes(outbox) + 128 * outbox.length
+/** An upper bound on the size of a record without its state, both encoded and in memory. */
+export function recordBytes(record: ActorRecord): number {
+  const { timers, outbox, failures, sessions, collections, sweepFrom = '' } = record
+  let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length)
+  bytes += 2 * sweepFrom.length
   bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH)
   for (const { id } of timers) bytes += 128 + 3 * id.length
   for (const { results } of sessions) bytes += 128 * (1 + results.length) + sumBytes(results)
@@ -155,5 +169,6 @@ export function snapshotOf(record: ActorRecord): ActorSnapshot | undefined {
   const { state, stateVersion, timers, outbox, failures } = record
   if (state === '' && failures.length === 0 && outbox.length === 0) return undefined
   const messages = outbox.map(({ to, handler }) => ({ to, handler }))
-  return { state: state || '{}', stateVersion, timers, outbox: messages, failures }
+  const collections = record.collections.map(({ name, count }) => ({ name, count }))
+  return { state: state || '{}', stateVersion, timers, outbox: messages, failures, collections }
 }

@@ -64,6 +64,8 @@ export interface ActorSnapshot {
     readonly message: string
     readonly atMs: number
   }[]
+  /** The collections that have had rows, with their present number. */
+  readonly collections: readonly { readonly name: string; readonly count: number }[]
 }
 
 /** Selects among the keys of a kind. */

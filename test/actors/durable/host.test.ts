@@ -94,7 +94,7 @@ test('a retried call is applied once, also on the next leader', async () => {
 })
 
 test('concurrent calls share commits, with a cache that holds nothing', async () => {
-  const world = new DurableWorld({ actors, durable: { cacheBytes: 0, batchJobs: 50 } })
+  const world = new DurableWorld({ actors, durable: { cacheBytes: 0, sliceHandlers: 50 } })
   const first = await world.newCall('log/a', 'add', 'x')
   const calls = numbers(120).map((_, sequence) => ({
     ...first,
@@ -184,7 +184,7 @@ test('a host that throws restarts, and resumes its calls, timers and messages', 
   const region = idOf((await world.regions(1))[0])
   const leader = world.cluster.node(await world.cluster.waitForServing(region))
   await world.call('relay/r', 'send', { a: numbers(200) })
-  assert.ok(leader.shard(1).throwNext(hostActor.kind, String(region)))
+  assert.ok(leader.shard(2).throwNext(hostActor.kind, '2'))
   await world.call('log/c', 'add', 'x')
   await world.cluster.world.advance(10_000)
   assert.ok(
@@ -368,8 +368,9 @@ test('an idle actor leaves the memory of its host', async () => {
   await world.call('log/a', 'add', 'x')
   const region = String(idOf((await world.regions(1))[0]))
   const node = world.cluster.node(world.cluster.names[0] as NodeName)
-  const active = () =>
-    Object.keys((node.shard(1).inspectActor(hostActor, region) as { actors: object }).actors)
+  const hosts = () =>
+    node.shard(2).inspectActor(hostActor, '2') as { regions: Record<string, { actors: object }> }
+  const active = () => Object.keys(hosts().regions[region]?.actors ?? {})
   assert.deepEqual(active(), ['log/a'])
   await world.cluster.world.advance(6000)
   assert.deepEqual(active(), [])

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
+import { ActiveActor } from '../../../src/actors/durable/active-actor.ts'
 import {
   type DurableActor,
   type DurableContext,
@@ -35,15 +36,22 @@ const actorOf = (body: Body, options = {}): DurableActor =>
   })
 
 function call(actor: DurableActor, record: Partial<ActorRecord> = {}, run?: RunUserCode) {
-  return invoke(
+  const active = new ActiveActor('a/k')
+  const result = invoke(
     {
       kinds: new Map([actor, machine].map((each) => [each.kind, each])),
       run: run ?? ((_, code) => code()),
     },
     { kind: 'a', key: 'k', handler: 'run', input: '', source: 'call', sender: undefined },
     { ...NEW_RECORD, ...record },
+    active,
     { nowMs: 1000, random: (bound) => bound - 1 },
   )
+  assert.ok(result.type !== 'missed')
+  if (result.type !== 'returned') return result
+  const { collections: _, ...rest } = result
+  active.state?.commit()
+  return { ...rest, state: active.state?.takeText() ?? record.state ?? '' }
 }
 
 const times = (count: number, run: (index: number) => void): void => {
@@ -191,19 +199,9 @@ test('a schema that would change a value of the state is an error', () => {
   assert.equal(outcome(z.string().trim(), 'a', 'b'), '{"count":"b"}')
 })
 
-test('an error of runUserCode fails the call, unless the handler is suspended', () => {
-  const failWith = (name: string) =>
-    call(actorOf(assert.fail as never), {}, () => {
-      throw Object.assign(new Error('stuck'), { name })
-    })
-  assert.deepEqual(failWith('HandlerStuck'), {
-    type: 'threw',
-    name: 'HandlerStuck',
-    message: 'stuck',
+test('an error of runUserCode fails the call', () => {
+  const result = call(actorOf(assert.fail as never), {}, () => {
+    throw Object.assign(new Error('stuck'), { name: 'HandlerStuck' })
   })
-  assert.deepEqual(failWith('HandlerSuspended'), {
-    type: 'rejected',
-    code: 'incompatible',
-    text: 'stuck',
-  })
+  assert.deepEqual(result, { type: 'threw', name: 'HandlerStuck', message: 'stuck' })
 })

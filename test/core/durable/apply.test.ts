@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { beforeEach, test } from 'node:test'
 import {
   applyCall,
   applyMessages,
@@ -14,7 +14,19 @@ import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
 const actor = { kind: 'a', key: 'k' }
 
-/** The state is the text of all inputs, and the handler's name selects what else happens. */
+/** The text of the inputs that were kept, since the last `takeInputs`. */
+let kept = ''
+let running = ''
+
+function takeInputs(): string {
+  const text = kept
+  kept = ''
+  return text
+}
+
+beforeEach(takeInputs)
+
+/** The handler's name selects what else happens. */
 const environment: Environment = {
   nowMs: 100,
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
@@ -22,15 +34,20 @@ const environment: Environment = {
   iamVersion: () => undefined,
   observe() {},
   mark() {},
+  settle(outcome) {
+    if (outcome === 'kept') kept += running
+  },
   invoke({ handler, input }, record): InvocationResult {
     if (handler === 'throw') return { type: 'threw', name: 'Error', message: input }
     if (handler === 'not-found' || handler === 'invalid') {
       return { type: 'rejected', code: handler, text: input }
     }
+    if (handler === 'miss') return { type: 'missed' }
+    running = input
     return {
       type: 'returned',
       reply: '',
-      state: record.state + input,
+      collections: { collections: [], lastCollectionId: 0, sweepFrom: undefined },
       stateVersion: 1,
       timers: handler === 'cancel' ? [] : record.timers,
       sends: handler === 'send' ? [newSend(actor, 'add', input)] : [],
@@ -40,7 +57,7 @@ const environment: Environment = {
 
 function call(record: ActorRecord, handler: string, sequence: number) {
   const id = { session: timestamp(1n), sequence, ackedBelow: 0 }
-  return applyCall(record, { actor, handler, input: 'c', id }, environment)
+  return applyCall(record, { actor, handler, input: 'c', id }, false, environment)
 }
 
 function deliver(record: ActorRecord, cursor: number, handlers: readonly string[]) {
@@ -56,7 +73,8 @@ test('a delayed attempt of a call that threw does not run', () => {
 test('a delivery skips applied messages, consumes failed ones, and stops at one that must wait', () => {
   const handlers = ['add', 'add', 'throw', 'invalid', 'add', 'not-found', 'add']
   const { record, cursor } = deliver(NEW_RECORD, 1, handlers)
-  assert.deepEqual([record.state, cursor], ['25', 5])
+  assert.deepEqual([takeInputs(), cursor], ['25', 5])
+  assert.equal(deliver(NEW_RECORD, 0, ['add', 'miss', 'add']).cursor, 1)
   assert.deepEqual(
     record.failures.map(({ message }) => message),
     ['3', '4'],
@@ -69,7 +87,8 @@ test('a sender whose record was lost in a recovery can still send new messages',
     enqueue(record, [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')], nowMs)
   const cursor = sendAt(sendAt(NEW_RECORD, 1000), 1000).lastSequence
   const delivery = { from: actor, to: actor, messages: sendAt(NEW_RECORD, 2000).outbox }
-  assert.equal(applyMessages(NEW_RECORD, cursor, delivery, environment).record.state, 'xy')
+  applyMessages(NEW_RECORD, cursor, delivery, environment)
+  assert.equal(takeInputs(), 'xy')
 })
 
 test('an outbox that is full for calls still has space for the handlers of messages', () => {
@@ -77,7 +96,7 @@ test('an outbox that is full for calls still has space for the handlers of messa
   const rejected = call(record, 'send', 2)
   assert.deepEqual([rejected.record, rejected.outcome.type], [record, 'rejected'])
   const after = deliver(record, 0, ['send', 'send'])
-  assert.deepEqual([after.record.state, after.cursor], ['c1', 1])
+  assert.deepEqual([takeInputs(), after.cursor], ['c1', 1])
 })
 
 test('a stalled outbox overflows for messages, and nothing overtakes the overflow', () => {
@@ -97,9 +116,10 @@ test('with full overflow rows, a message waits for a minute and then fails', () 
     deliver(enqueue(NEW_RECORD, sends, environment.nowMs - ms), 0, ['send'])
   const waiting = fullFor(59_999).record
   assert.deepEqual(deliver(waiting, 0, ['send']), { record: waiting, cursor: 0 })
+  takeInputs()
   const full = fullFor(60_000)
   const { record, ...rest } = deliver(full.record, 1, ['send', 'send', 'add'])
-  assert.deepEqual([record.state, record.overflowTo, rest], ['13', 1, { cursor: 3 }])
+  assert.deepEqual([takeInputs(), record.overflowTo, rest], ['13', 1, { cursor: 3 }])
   assert.match(record.failures[0]?.message ?? '', /1000 bytes, and a\/k does not accept add/)
   assert.equal(refill(record, full.overflow ?? [], 0).overflowBytes, 0)
 })
@@ -108,9 +128,10 @@ test('due timers run earliest first, unless they are cancelled or unknown', () =
   const run = (...timers: (readonly [name: string, dueMs: number])[]) => {
     const pending = timers.map(([name, dueMs]) => ({ name, id: `${dueMs} `, dueMs }))
     const record = applyTimers({ ...NEW_RECORD, timers: pending }, actor, environment)
-    return [record.state, record.timers.map(({ dueMs }) => dueMs)]
+    return [takeInputs(), record.timers.map(({ dueMs }) => dueMs)]
   }
   const mixed = run(['add', 101], ['add', 100], ['not-found', 1], ['throw', 2], ['add', 3])
   assert.deepEqual(mixed, ['3 100 ', [101, 1]])
   assert.deepEqual(run(['add', 2], ['cancel', 1]), ['1 ', []])
+  assert.deepEqual(run(['add', 3], ['miss', 2], ['add', 1]), ['1 ', [3, 2]])
 })

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Batch } from '../../../src/core/durable/batch.ts'
-import { RowCache } from '../../../src/core/durable/cache.ts'
+import { Batch, type LoadedActor } from '../../../src/core/durable/batch.ts'
 import { wakeRow } from '../../../src/core/durable/keys.ts'
 import * as limits from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
@@ -19,6 +18,12 @@ const NOW = 2 ** 41
 const fill = <T>(length: number, item: (index: number) => T): T[] =>
   Array.from({ length }, (_, index) => item(index))
 
+const loaded = (row: string, record = NEW_RECORD): LoadedActor => ({
+  row,
+  record,
+  state: undefined,
+})
+
 function largestRecord(): ActorRecord {
   const name = 'n'.repeat(limits.MAX_NAME_LENGTH)
   const error = '€'.repeat(limits.MAX_ERROR_LENGTH)
@@ -34,6 +39,8 @@ function largestRecord(): ActorRecord {
       atMs: NOW,
     })),
     lastSequence: NOW,
+    collections: fill(limits.MAX_COLLECTIONS, () => ({ name, id: NOW, count: NOW })),
+    sweepFrom: '\xff'.repeat(1200),
   }
   const empty = newSend({ kind: 'k', key: 'k' }, 'h', '')
   const input = 'x'.repeat(limits.MAX_SEND_BYTES / limits.MAX_SENDS - empty.bytes)
@@ -53,14 +60,13 @@ function largestRecord(): ActorRecord {
 test("the largest record and the largest batch are within FlareDB's limits", () => {
   const largest = largestRecord()
   assert.ok(actorRecord.encode(largest).length <= MAX_VALUE_BYTES)
-  const cache = new RowCache()
-  const batch = new Batch(cache, 's'.repeat(1024))
+  const batch = new Batch('s'.repeat(1024))
   const dense = { ...NEW_RECORD, state: '€'.repeat(10_000), timers: largest.timers.slice(0, 1) }
-  for (let i = 0; batch.hasSpaceFor(`a/${i}`); i++) {
-    cache.set(`a/${i}`, NEW_RECORD, 0)
-    batch.setRecord(`a/${i}`, dense)
-  }
-  batch.setRecord('a/0', largest)
+  const last = loaded('a/last')
+  for (let i = 0; i < 5; i++) batch.setRecord(loaded(`a/${i}`), dense)
+  for (let i = 0; batch.hasSpaceFor(last); i++) batch.write(`a/0\0c${i}`, new Uint8Array(1000))
+  batch.setRecord(last, largest)
+  batch.write('a/last\0r', new Uint8Array(limits.ROW_LIMITS.write.bytes))
   batch.write('a/0\0o0', overflowRecord.encode(largest.outbox.slice(limits.MAX_SENDS)))
   let bytes = 0
   for (const [row, value] of batch.finish(NOW, 1000)) bytes += row.length + (value?.length ?? 0)
@@ -69,11 +75,10 @@ test("the largest record and the largest batch are within FlareDB's limits", () 
 
 test('an index entry moves only to an earlier time, or when it is used up', () => {
   const entries = (dueMs: number, wake?: { isStalled: boolean }) => {
-    const cache = new RowCache()
-    cache.set('a/k', { ...NEW_RECORD, wakeMs: 50 }, 0)
-    const batch = new Batch(cache, '')
-    batch.setRecord('a/k', { ...batch.record('a/k'), timers: [{ name: 't', id: '', dueMs }] })
-    if (wake) batch.wake('a/k', 50, wake.isStalled)
+    const actor = loaded('a/k', { ...NEW_RECORD, wakeMs: 50 })
+    const batch = new Batch('')
+    batch.setRecord(actor, { ...actor.record, timers: [{ name: 't', id: '', dueMs }] })
+    if (wake) batch.wake(actor, 50, wake.isStalled)
     const writes = [...batch.finish(60, 1000)].filter(([row]) => row !== 'a/k')
     return writes.map(([row, value]) => [row, value !== undefined])
   }

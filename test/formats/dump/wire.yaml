@@ -109,7 +109,7 @@ formats:
   (actor durable-host):
     (request call-actors):
       (body):
-        epoch: { version: count, confVer: count }
+        region: count
         calls:
           (list 48):
             actor: { kind: text 63, key: text 512 }
@@ -119,14 +119,15 @@ formats:
             access: { (optional): { permission: text 256, lacksProject: bool } }
       (reply):
         (list 48):
-          (union):
-            returned: { (tag): 0, reply: text 65536 }
-            threw: { (tag): 1, name: text 63, message: text 500 }
-            rejected:
-              (tag): 2
-              code:
-                (one of): { overloaded: 0, not-found: 1, invalid: 2, incompatible: 3, session-expired: 4 }
-              text: text 500
+          (optional):
+            (union):
+              returned: { (tag): 0, reply: text 65536 }
+              threw: { (tag): 1, name: text 63, message: text 500 }
+              rejected:
+                (tag): 2
+                code:
+                  (one of): { overloaded: 0, not-found: 1, invalid: 2, incompatible: 3, session-expired: 4 }
+                text: text 500
       (error):
         (sample): "0xc0"
         (schemas):
@@ -164,16 +165,16 @@ formats:
                 strong-namespace: { (tag): 9 }
                 mode-changes: { (tag): 10 }
                 future-version: { (tag): 11 }
-    (message close): {}
+    (message close): { region: count }
     (request deliver-messages):
       (body):
-        epoch: { version: count, confVer: count }
+        region: count
         deliveries:
           (list 128):
             from: { kind: text 63, key: text 512 }
             to: { kind: text 63, key: text 512 }
             messages: { (list 64): { sequence: count, handler: text 63, input: text 65536 } }
-      (reply): { (list 128): count }
+      (reply): { (list 128): { (optional): count } }
       (error):
         (sample): "0xc0"
         (schemas):
@@ -211,6 +212,24 @@ formats:
                 strong-namespace: { (tag): 9 }
                 mode-changes: { (tag): 10 }
                 future-version: { (tag): 11 }
+    (request open):
+      (body):
+        descriptor:
+          id: count
+          namespace: count
+          from: bytes 16384
+          to: bytes 16384
+          epoch: { version: count, confVer: count }
+          peers:
+            (list 64):
+              peer: count
+              store: text 64
+              incarnation: text 64
+              role: { (one of): { voter: 0, learner: 1 } }
+        token: count
+      (reply): bool
+      (error): never
+    (message thread-load): { busyMs: count }
   (actor failure-detector):
     (message heartbeat): { shard: count, generation: count, wantsHeartbeats: bool }
     (message link-delayed): { node: text 64 }
@@ -3203,14 +3222,15 @@ formats:
             access: { (optional): { permission: text 256, lacksProject: bool } }
       (reply):
         (list 48):
-          (union):
-            returned: { (tag): 0, reply: text 65536 }
-            threw: { (tag): 1, name: text 63, message: text 500 }
-            rejected:
-              (tag): 2
-              code:
-                (one of): { overloaded: 0, not-found: 1, invalid: 2, incompatible: 3, session-expired: 4 }
-              text: text 500
+          (optional):
+            (union):
+              returned: { (tag): 0, reply: text 65536 }
+              threw: { (tag): 1, name: text 63, message: text 500 }
+              rejected:
+                (tag): 2
+                code:
+                  (one of): { overloaded: 0, not-found: 1, invalid: 2, incompatible: 3, session-expired: 4 }
+                text: text 500
       (error):
         (sample): "0xc0"
         (schemas):
@@ -3354,6 +3374,83 @@ formats:
           strong-namespace: { (tag): 9 }
           mode-changes: { (tag): 10 }
           future-version: { (tag): 11 }
+    (request commit-rows):
+      (body):
+        epoch: { version: count, confVer: count }
+        ops:
+          (sample): |-
+            0xc45d000000030e000000046b0065790000000576616c756500000000000000010000000000000002
+            000000000000000302000000046b0065790000000576616c7565000000000000000405000000046b
+            006579000000000000000000000005
+        needsNewTimestamp: bool
+      (reply):
+        (union):
+          written: { (tag): 0, version: id }
+          mismatch: { (tag): 1, versions: { (list 65536): id } }
+          deleted: { (tag): 2, keys: count, next: { (optional): bytes 16384 } }
+          prewritten: { (tag): 3, committed: { (optional): id }, minCommitTs: id }
+          committed: { (tag): 4 }
+          rolled-back: { (tag): 5 }
+          collected: { (tag): 6, rows: count, next: { (optional): bytes 16384 }, dueTs: id }
+          txn-status:
+            (tag): 7
+            status: { (one of): { alive: 0, committed: 1, rolled-back: 2 } }
+            commitTs: { (optional): id }
+            ttlMs: count
+          done: { (tag): 8 }
+          locked:
+            (tag): 9
+            locks:
+              (list 65536):
+                key: bytes 16384
+                primary: bytes 16384
+                primaryNamespace: count
+                startTs: id
+                ttlMs: count
+          conflict:
+            (tag): 10
+            key: bytes 16384
+            reason:
+              (one of): { newer-version: 0, rolled-back: 1, exists: 2, commit-too-low: 3, committed: 4 }
+            version: id
+          undetermined: { (tag): 11 }
+      (error):
+        (sample): "0xc0"
+        (schemas):
+          - (optional):
+              (union):
+                not-leader: { (tag): 0, leader: { (optional): text 64 } }
+                epoch:
+                  (tag): 1
+                  regions:
+                    (list 1024):
+                      descriptor:
+                        id: count
+                        namespace: count
+                        from: bytes 16384
+                        to: bytes 16384
+                        epoch: { version: count, confVer: count }
+                        peers:
+                          (list 64):
+                            peer: count
+                            store: text 64
+                            incarnation: text 64
+                            role: { (one of): { voter: 0, learner: 1 } }
+                      leader: { (optional): text 64 }
+                not-here: { (tag): 2 }
+                busy: { (tag): 3, retryMs: count }
+                not-ready: { (tag): 4 }
+                no-space: { (tag): 5 }
+                quota:
+                  (tag): 6
+                  namespace: text 64
+                  limit: { (one of): { bytes: 0, keys: 1 } }
+                  max: count
+                eventual-namespace: { (tag): 7 }
+                too-large: { (tag): 8 }
+                strong-namespace: { (tag): 9 }
+                mode-changes: { (tag): 10 }
+                future-version: { (tag): 11 }
     (request compare-ranges):
       (body):
         ranges:
@@ -3485,7 +3582,7 @@ formats:
             from: { kind: text 63, key: text 512 }
             to: { kind: text 63, key: text 512 }
             messages: { (list 64): { sequence: count, handler: text 63, input: text 65536 } }
-      (reply): { (list 128): count }
+      (reply): { (list 128): { (optional): count } }
       (error):
         (sample): "0xc0"
         (schemas):
@@ -3861,7 +3958,141 @@ formats:
     (message liveness):
       node: text 64
       state: { (one of): { silent: 0, resumed: 1, restarted: 2, delayed: 3 } }
+    (request load-rows):
+      (body):
+        epoch: { version: count, confVer: count }
+        query:
+          (union):
+            get:
+              (tag): 0
+              keys: { (list 65536): bytes 16384 }
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+            scan:
+              (tag): 1
+              from: bytes 16384
+              to: bytes 16384
+              limit: count
+              reverse: bool
+              keysOnly: bool
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+            checksum:
+              (tag): 2
+              from: bytes 16384
+              to: bytes 16384
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+            locks:
+              (tag): 3
+              from: bytes 16384
+              to: bytes 16384
+              before: id
+              limit: count
+            changes:
+              (tag): 4
+              from: bytes 16384
+              to: bytes 16384
+              since: id
+              readTs: { (optional): id }
+              bypassTxns: { (list 1024): id }
+              keysOnly: bool
+              previous: bool
+              cursor: { (optional): { since: id, until: id, key: bytes 16384, commitTs: id } }
+        linearizable: bool
+      (reply):
+        (union):
+          get:
+            (tag): 0
+            rows:
+              (sample): "0xc42500000001000000046b0065790000000576616c756500000000000000010000000000000002"
+            processedKeys: count
+          scan:
+            (tag): 1
+            rows: { count: count, parts: { (list 1): bytes 3145728 } }
+            next: { (optional): bytes 16384 }
+          checksum:
+            (tag): 2
+            rows: count
+            bytes: count
+            hash: id
+            next: { (optional): bytes 16384 }
+          locks:
+            (tag): 3
+            locks:
+              (list 65536):
+                key: bytes 16384
+                primary: bytes 16384
+                primaryNamespace: count
+                startTs: id
+                ttlMs: count
+            next: { (optional): bytes 16384 }
+          locked:
+            (tag): 4
+            locks:
+              (list 65536):
+                key: bytes 16384
+                primary: bytes 16384
+                primaryNamespace: count
+                startTs: id
+                ttlMs: count
+          too-old: { (tag): 5, safePoint: id }
+          changes:
+            (tag): 6
+            changes:
+              (list 65536):
+                key: bytes 16384
+                action: { (one of): { put: 0, delete: 1 } }
+                value: bytes 2097152
+                version: id
+                expiryMs: count
+                previous:
+                  (optional): { key: bytes 16384, value: bytes 2097152, version: id, expiryMs: count }
+            resolved: id
+            cursor: { (optional): { since: id, until: id, key: bytes 16384, commitTs: id } }
+            locks:
+              (list 65536):
+                key: bytes 16384
+                primary: bytes 16384
+                primaryNamespace: count
+                startTs: id
+                ttlMs: count
+      (error):
+        (union):
+          not-leader: { (tag): 0, leader: { (optional): text 64 } }
+          epoch:
+            (tag): 1
+            regions:
+              (list 1024):
+                descriptor:
+                  id: count
+                  namespace: count
+                  from: bytes 16384
+                  to: bytes 16384
+                  epoch: { version: count, confVer: count }
+                  peers:
+                    (list 64):
+                      peer: count
+                      store: text 64
+                      incarnation: text 64
+                      role: { (one of): { voter: 0, learner: 1 } }
+                leader: { (optional): text 64 }
+          not-here: { (tag): 2 }
+          busy: { (tag): 3, retryMs: count }
+          not-ready: { (tag): 4 }
+          no-space: { (tag): 5 }
+          quota:
+            (tag): 6
+            namespace: text 64
+            limit: { (one of): { bytes: 0, keys: 1 } }
+            max: count
+          eventual-namespace: { (tag): 7 }
+          too-large: { (tag): 8 }
+          strong-namespace: { (tag): 9 }
+          mode-changes: { (tag): 10 }
+          future-version: { (tag): 11 }
     (message merged): {}
+    (message move-host): { shard: count }
     (request order):
       (body):
         driverEpoch: count
@@ -4414,6 +4645,7 @@ formats:
           strong-namespace: { (tag): 9 }
           mode-changes: { (tag): 10 }
           future-version: { (tag): 11 }
+    (message work): { busyMs: count, keys: { (list 64): bytes 16384 } }
     (request write):
       (body):
         epoch: { version: count, confVer: count }
@@ -5048,7 +5280,7 @@ formats:
     (sample):
       - audit key system
       - clock each-shard all
-      - durable-host key system
+      - durable-host each-shard user
       - failure-detector each-shard system
       - lease-expirer key system
       - membership key system

@@ -11,7 +11,7 @@ const SAMPLES: Readonly<Record<string, unknown>> = {
   'get.rows': [{ key, value, version: 1n, expiryMs: 2 }],
   'push-rows.rows': [[key, value]],
   'fetch-rows.reply.rows': [[key, value]],
-  'write.ops': [
+  ops: [
     { key, action: 'put', value, ttlMs: 1, expect: 2n, expiryMs: 3 },
     { key, action: 'put', value, ttlMs: 4, expect: undefined },
     { key, action: 'delete', value: new Uint8Array(), ttlMs: 0, expect: 5n },

@@ -17,8 +17,14 @@ import {
 } from '../../../src/api/membership/key-replacement.ts'
 import { createSigner } from '../../../src/base/crypto.ts'
 import type { RecordCodec } from '../../../src/base/record-codec.ts'
+import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
-import { actorRecord, numberRecord, overflowRecord } from '../../../src/core/durable/record.ts'
+import {
+  actorRecord,
+  numberRecord,
+  overflowRecord,
+  rowRecord,
+} from '../../../src/core/durable/record.ts'
 import type { StateChange } from '../../../src/core/flaredb/placement/records.ts'
 import {
   ACTORS_NAMESPACE,
@@ -141,6 +147,11 @@ records.sample(
 const actor = durableKeys.actorRow({ kind: 'kind', key: 'ké' })
 row('durable actor: record', actor, actorRecord)
 row('durable actor: overflow', durableKeys.overflowRow(actor, 12), overflowRecord)
+row(
+  'durable actor: row',
+  durableKeys.collectionRange(actor, 12).from + encodeRowKey(['é\0', -1.5, 2]),
+  rowRecord,
+)
 records.sample('durable actor: number', 300, numberRecord.encode, numberRecord.decode)
 records.output('durable actor: other keys', () => ({
   namespace: [ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID],

@@ -18,11 +18,11 @@ import {
   handleRequests,
   ScopedContext,
 } from '../../../runtime/index.ts'
-import { durableRequests } from '../../durable/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { escalateCorruption, type RecoveredRaft, recoverRaft } from '../../raft-peer/log-store.ts'
 import { regionGroup } from '../peer-bootstrap.ts'
 import { peerMarkerKey, readPeerMarker } from '../rows/store.ts'
+import { absentHandlers, type Coprocessor } from './coprocessor.ts'
 import { destroyPeer, resumeDestroy } from './destroy.ts'
 import { rejectEventual } from './eventual/replica.ts'
 import { forceReplica } from './force.ts'
@@ -41,21 +41,27 @@ import { loadAppliedState, readMeta } from './storage.ts'
 export function defineRegion(
   options: NodeActorOptions,
   nodeDeps: NodeActorDeps,
+  coprocessor: Coprocessor,
 ): ActorDefinition<RegionProtocol> {
+  const protocol: RegionProtocol = { ...regionProtocol, ...coprocessor.protocol }
+  const recovering = unavailable(coprocessor, { reason: 'not-ready' })
+  const destroying = unavailable(coprocessor, { reason: 'not-here' })
+  const shared = { options, nodeDeps, coprocessor, protocol, recovering, destroying }
   return defineActor({
     ...regionActor,
+    protocol,
     escalate: escalateCorruption('region'),
-    create: (context) => new RegionActor(context, options, nodeDeps),
+    create: (context) => new RegionActor(context, shared),
   })
 }
 
 /** Rejects all requests and ignores all other messages. */
-function unavailable(error: RegionError): Handlers<RegionProtocol> {
+function unavailable(coprocessor: Coprocessor, error: RegionError): Handlers<RegionProtocol> {
   return {
+    ...absentHandlers(coprocessor, error),
     ...handleAll(regionProtocol, () => {}),
-    ...handleRequests(
-      { ...regionClientProtocol, ...regionAdminProtocol, ...durableRequests },
-      (_, caller) => caller.rejectNow(error),
+    ...handleRequests({ ...regionClientProtocol, ...regionAdminProtocol }, (_, caller) =>
+      caller.rejectNow(error),
     ),
     ...rejectEventual(error),
     order: (_, caller) => caller.rejectNow(error.reason),
@@ -64,30 +70,33 @@ function unavailable(error: RegionError): Handlers<RegionProtocol> {
   }
 }
 
-const RECOVERING = unavailable({ reason: 'not-ready' })
-const DESTROYING = unavailable({ reason: 'not-here' })
+/** What all regions of a shard share. */
+interface Shared {
+  readonly options: NodeActorOptions
+  readonly nodeDeps: NodeActorDeps
+  readonly coprocessor: Coprocessor
+  /** With the coprocessor's messages. */
+  readonly protocol: RegionProtocol
+  readonly recovering: Handlers<RegionProtocol>
+  readonly destroying: Handlers<RegionProtocol>
+}
 
 class RegionActor implements Actor<RegionProtocol> {
-  handlers = DESTROYING
+  handlers: Handlers<RegionProtocol>
   readonly #context: Context<RegionProtocol>
   readonly #id: RegionId
-  readonly #options: NodeActorOptions
-  readonly #nodeDeps: NodeActorDeps
+  readonly #shared: Shared
   /** Closing it drops the peer's continuations, so that none can write during the destruction. */
   #peerContext: ScopedContext<RegionProtocol>
   #peer: Peer | undefined
   #running = false
 
-  constructor(
-    context: Context<RegionProtocol>,
-    options: NodeActorOptions,
-    nodeDeps: NodeActorDeps,
-  ) {
+  constructor(context: Context<RegionProtocol>, shared: Shared) {
     const region = regionId(Number(context.self.key))
     this.#context = context
     this.#id = region
-    this.#options = options
-    this.#nodeDeps = nodeDeps
+    this.#shared = shared
+    this.handlers = shared.destroying
     this.#peerContext = new ScopedContext(context, () => this.#afterInput())
     const key = peerMarkerKey(region)
     const marker = readPeerMarker([
@@ -112,9 +121,9 @@ class RegionActor implements Actor<RegionProtocol> {
 
   #recover(self: PeerId, campaign?: 'campaign' | 'campaignIfFirstCandidate'): void {
     const context = this.#peerContext
-    const options = this.#options
+    const { options, nodeDeps, coprocessor } = this.#shared
     this.handlers = {
-      ...RECOVERING,
+      ...this.#shared.recovering,
       campaign: () => {
         campaign = 'campaign'
       },
@@ -123,8 +132,8 @@ class RegionActor implements Actor<RegionProtocol> {
       },
     }
     this.#load((recovered, state) => {
-      const diskStats = () => this.#nodeDeps.disk()
-      const peer = new Peer({ context, options, self, recovered, state, diskStats })
+      const diskStats = () => nodeDeps.disk()
+      const peer = new Peer({ context, options, self, recovered, state, diskStats }, coprocessor)
       this.#run(peer)
       if (campaign !== undefined) peer.replica.raftPeer[campaign]()
     })
@@ -134,7 +143,7 @@ class RegionActor implements Actor<RegionProtocol> {
     const context = this.#peerContext
     const planResumedInstall = () => {
       context.mark('region.install-resumed')
-      return planInstall(context, this.#id, this.#options)
+      return planInstall(context, this.#id, this.#shared.options)
     }
     recoverRaft(context, regionGroup(this.#id), planResumedInstall, (recovered) =>
       loadAppliedState(context, this.#id, (state) => onLoaded(recovered, state)),
@@ -144,7 +153,7 @@ class RegionActor implements Actor<RegionProtocol> {
   #run(peer: Peer): void {
     this.#peer = peer
     this.#running = true
-    this.handlers = handleAll(regionProtocol, (message, sender) => {
+    this.handlers = handleAll(this.#shared.protocol, (message, sender) => {
       dispatch(peer.handlers, message, sender)
       this.#afterInput()
     })
@@ -169,7 +178,7 @@ class RegionActor implements Actor<RegionProtocol> {
     this.#peerContext.close()
     this.#peerContext = new ScopedContext(context, () => this.#afterInput())
     this.#peer = undefined
-    this.handlers = RECOVERING
+    this.handlers = this.#shared.recovering
     const onForced = (): void => {
       const before = descriptor.peers.map(({ store }) => store)
       context.log.warn({ region: this.#id, before }, 'region forced onto its surviving replica')
@@ -195,7 +204,7 @@ class RegionActor implements Actor<RegionProtocol> {
     peer.stop()
     const destroy = () => this.#destroy(peer, reason === 'merged')
     this.handlers = {
-      ...DESTROYING,
+      ...this.#shared.destroying,
       removed: ({ descriptor }) => {
         if (isDropped(descriptor)) destroy()
       },
@@ -206,7 +215,7 @@ class RegionActor implements Actor<RegionProtocol> {
   #destroy({ replica }: Peer, merged: boolean): void {
     this.#peerContext.close()
     this.#peer = undefined
-    this.handlers = DESTROYING
+    this.handlers = this.#shared.destroying
     const { self: peer, descriptor } = replica
     destroyPeer(this.#context, { region: this.#id, peer, descriptor, merged })
   }

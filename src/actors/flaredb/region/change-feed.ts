@@ -129,7 +129,7 @@ export class ChangeFeed {
   }
 
   #read({ request, epoch, caller }: Poll): void {
-    this.#reads.onRead({ kind: 'read', epoch, query: { op: 'changes', ...request } }, caller)
+    this.#reads.onRead({ epoch, query: { op: 'changes', ...request } }, caller)
   }
 
   #scheduleTimer(dueMs: number): void {

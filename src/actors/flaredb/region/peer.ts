@@ -22,7 +22,7 @@ import { Applier, type ApplyObserver } from './applier.ts'
 import { ChangeFeed } from './change-feed.ts'
 import { Commands } from './commands.ts'
 import { ConsistencyCheck } from './consistency-check.ts'
-import { DurableHost } from './durable-host.ts'
+import { type AttachedCoprocessor, absentHandlers, type Coprocessor } from './coprocessor.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
 import { EventualReplica, rejectEventual } from './eventual/replica.ts'
 import { convertedStateOps } from './eventual/row-store.ts'
@@ -76,12 +76,12 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   readonly #consistency: ConsistencyCheck
   readonly #heartbeat: Heartbeat
   readonly #applier: Applier
-  readonly #durableHost: DurableHost
+  readonly #coprocessor: AttachedCoprocessor | undefined
   #merged = false
   #removal: 'removed' | 'dropped' | undefined
   #leaderReported = false
 
-  constructor(options: Omit<ReplicaOptions, 'machine' | 'snapshots'>) {
+  constructor(options: Omit<ReplicaOptions, 'machine' | 'snapshots'>, coprocessor: Coprocessor) {
     const replica = new Replica({ ...options, machine: this, snapshots: new RegionSnapshots(this) })
     const leadership = new Leadership(replica)
     this.replica = replica
@@ -102,8 +102,17 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     this.modeChange = new ModeChange(replica, leadership, () => this.eventual)
     this.#heartbeat = new Heartbeat(replica)
     this.#applier = new Applier(replica, this)
-    this.#durableHost = new DurableHost(replica, leadership)
-    this.handlers = this.#createHandlers()
+    this.#coprocessor = coprocessor.attach({
+      context: replica.context,
+      descriptor: () => replica.descriptor,
+      serving: () => leadership.evaluator,
+      check: (epoch) => this.#reads.check(epoch),
+      read: (request, linearizable, caller) => this.#reads.onRead(request, caller, linearizable),
+      write: commands.onLeasedWrite.bind(commands),
+      addWork: (busyMs, keys) => replica.load.addWork(busyMs, keys),
+    })
+    const added = this.#coprocessor?.handlers ?? absentHandlers(coprocessor, { reason: 'not-here' })
+    this.handlers = { ...added, ...this.#createHandlers() }
   }
 
   /** Undefined as long as the children of a split still depend on this peer to start them. */
@@ -122,7 +131,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   /** Call it at the end of every input, until `stop`. */
   afterInput(): void {
     this.#heartbeat.advance()
-    this.#durableHost.advance()
+    this.#coprocessor?.advance()
     this.replica.raftPeer.keepTicking()
   }
 
@@ -130,7 +139,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   stop(): void {
     this.replica.raftPeer.stop()
     this.#stopServing()
-    this.#durableHost.advance()
+    this.#coprocessor?.advance()
     this.modeChange.stop()
     this.modeChange.cleaner.stop()
     this.eventual?.stop()
@@ -140,7 +149,6 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     const { raftPeer, raft } = this.replica
     return {
       ...raftPeer.handlers,
-      ...this.#durableHost.handlers,
       ...handleAll(eventualProtocol, (message, sender) =>
         dispatch(this.eventual?.handlers ?? STRONG_MODE, message, sender),
       ),
@@ -190,7 +198,10 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       quota: ({ quota }) => {
         this.#admission.quota = quota
       },
-      report: () => this.#heartbeat.markDue(),
+      report: () => {
+        this.#heartbeat.markDue()
+        this.#coprocessor?.onReport()
+      },
       'hand-over': () => {
         this.membership.resign()
         raftPeer.scheduleProcess()

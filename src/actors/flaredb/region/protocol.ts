@@ -41,7 +41,6 @@ import {
   writeError,
 } from '../../../core/flaredb/region/types.ts'
 import { declareActor, type MessageOf, message, request } from '../../../runtime/index.ts'
-import { durableRequests } from '../../durable/protocol.ts'
 import { livenessProtocol } from '../../failure-detector/protocol.ts'
 import { raftEnvelope, snapshotProtocol } from '../../raft-peer/protocol.ts'
 import { eventualProtocol } from './eventual/protocol.ts'
@@ -176,7 +175,7 @@ export const regionProtocol = {
   'safe-point': message({ safePoint: timestamp }),
   /** From the store: the namespace's quota and usage, or undefined if the quota was lifted. */
   quota: message({ quota: optional(quota) }),
-  /** The store has restarted and needs a region heartbeat. */
+  /** The store, or a part of the coprocessor, has restarted and needs the region's state. */
   report: message({}),
   /** The node is stopping. A leader transfers its leadership. */
   'hand-over': message({}),
@@ -184,8 +183,6 @@ export const regionProtocol = {
   campaign: message({}, { lane: 'consensus' }),
   /** The region probably has no leader. One peer, chosen by region id, campaigns immediately. */
   'campaign-in-turn': message({}, { lane: 'system' }),
-
-  ...durableRequests,
 }
 
 export type RegionProtocol = typeof regionProtocol

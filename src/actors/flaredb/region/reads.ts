@@ -31,7 +31,6 @@ import type { PendingRead } from '../../raft-peer/read-index.ts'
 import { readVersionRow } from '../rows/region.ts'
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
-import type { RegionMessage } from './protocol.ts'
 import type { Replica } from './replica.ts'
 
 export type ReadCaller = Caller<QueryResult, RegionError>
@@ -77,7 +76,12 @@ export class Reads {
     )
   }
 
-  onRead({ query, epoch }: RegionMessage<'read'>, caller: ReadCaller): void {
+  /** A read that is not `linearizable` skips ReadIndex, so a deposed leader may serve it. */
+  onRead(
+    { query, epoch }: Pick<Request, 'query' | 'epoch'>,
+    caller: ReadCaller,
+    linearizable = true,
+  ): void {
     const { context, raftPeer, load, options } = this.#replica
     const error = this.check(epoch)
     if (error !== undefined) {
@@ -92,7 +96,8 @@ export class Reads {
     load.sampleKey(query.op === 'get' ? (query.keys[0] ?? EMPTY) : query.from)
     const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
     const request = { query, epoch, caller, deadlineMs }
-    raftPeer.readIndex(this.#toPendingRead(request, () => this.#begin(request)))
+    if (linearizable) raftPeer.readIndex(this.#toPendingRead(request, () => this.#begin(request)))
+    else this.#begin(request)
   }
 
   /** Fails the waiting reads. Those that are scanning may finish unless the rows are replaced. */

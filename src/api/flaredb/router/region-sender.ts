@@ -18,7 +18,15 @@ import type {
   RegionWriteError,
   RoutedRegion,
 } from '../../../core/flaredb/region/types.ts'
-import type { AskFailure, ExternalCaller, ReplyOf } from '../../../runtime/index.ts'
+import type {
+  ActorKind,
+  AskFailure,
+  ExternalCaller,
+  MessageOf,
+  Protocol,
+  ReplyOf,
+  RequestKind,
+} from '../../../runtime/index.ts'
 import { LinkAwareCaller } from '../../link-aware-caller.ts'
 import { errorOutcome, type Failure, type OnFailure, type ProblemReason } from './outcome.ts'
 import type { RegionCache } from './region-cache.ts'
@@ -31,14 +39,7 @@ const MODE_CHANGE_DELAY_MS = 50
 /** How long a node that did not reply is the last choice among replicas. */
 const AVOID_NODE_MS = 3000
 
-type Kind =
-  | 'read'
-  | 'changes'
-  | 'write'
-  | 'compute-digest'
-  | 'eventual-read'
-  | 'eventual-write'
-  | 'call-actors'
+type Kind = 'read' | 'changes' | 'write' | 'compute-digest' | 'eventual-read' | 'eventual-write'
 
 type RegionError =
   /** Locate the keys again and resend. `maybeApplied` is set only for idempotent requests. */
@@ -112,6 +113,17 @@ export class RegionSender {
     options: SendOptions,
     done: OnResponse<ReplyOf<RegionProtocol, K>>,
   ): void {
+    this.sendTo<RegionProtocol, K>(regionActor, region, request, options, done)
+  }
+
+  /** `actor` has the protocol of a coprocessor, or of the region itself. */
+  sendTo<P extends Protocol, K extends RequestKind<P>>(
+    actor: ActorKind<P>,
+    region: RoutedRegion,
+    request: MessageOf<P, K>,
+    options: SendOptions,
+    done: OnResponse<ReplyOf<P, K>>,
+  ): void {
     const { backoff, idempotent, anyReplica = false, waitMs = 0 } = options
     const { id } = region.descriptor
     const node = anyReplica ? this.#selectReplica(region, backoff) : selectLeader(region, backoff)
@@ -121,15 +133,15 @@ export class RegionSender {
       return
     }
     backoff.trace?.recordRequest(id)
-    const to = regionActor.ref(node, String(id))
+    const to = actor.ref(node, String(id))
     const timeoutMs = idempotent ? backoff.attemptTimeoutMs + waitMs : backoff.remainingMs
-    this.#caller.ask<RegionProtocol, K>(to, request, timeoutMs, (result) => {
+    this.#caller.ask<P, K>(to, request, timeoutMs, (result) => {
       if (anyReplica) this.#recordHealth(node, result.ok || result.reason === 'rejected')
       if (result.ok) {
         if (!anyReplica && node !== this.#localNode) backoff.trace?.recordRemoteLeader(id, node)
         done({ type: 'reply', value: result.value })
       } else if (result.reason === 'rejected') {
-        done(this.#onRejected(region, node, result.error, options))
+        done(this.#onRejected(region, node, result.error as RegionWriteError, options))
       } else done(this.#onNoReply(region, node, result.reason, options))
     })
   }

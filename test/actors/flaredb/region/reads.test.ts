@@ -80,7 +80,7 @@ class ReadHarness {
       replyNow: (result: QueryResult) => this.results.push(result),
       rejectNow: assert.fail,
     }
-    this.#reads.onRead({ kind: 'read', epoch, query }, caller as unknown as ReadCaller)
+    this.#reads.onRead({ epoch, query }, caller as unknown as ReadCaller)
   }
 
   /** Confirms the read index of all reads so far. */

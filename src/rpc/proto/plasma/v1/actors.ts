@@ -66,6 +66,14 @@ export interface StoredActor {
   readonly outbox: readonly ActorMessage[];
   /** The latest messages and timers whose handler threw, oldest first. */
   readonly failures: readonly ActorFailure[];
+  /** The collections that have had rows. */
+  readonly collections: readonly ActorCollection[];
+}
+
+export interface ActorCollection {
+  readonly name: string;
+  /** The number of rows. */
+  readonly count: number;
 }
 
 export interface ActorTimer {
@@ -626,7 +634,7 @@ export const InspectActorResponse: MessageFns<InspectActorResponse> = {
 };
 
 function createBaseStoredActor(): StoredActor {
-  return { state: "", stateVersion: 0, timers: [], outbox: [], failures: [] };
+  return { state: "", stateVersion: 0, timers: [], outbox: [], failures: [], collections: [] };
 }
 
 export const StoredActor: MessageFns<StoredActor> = {
@@ -645,6 +653,9 @@ export const StoredActor: MessageFns<StoredActor> = {
     }
     for (const v of message.failures) {
       ActorFailure.encode(v!, writer.uint32(42).fork()).join();
+    }
+    for (const v of message.collections) {
+      ActorCollection.encode(v!, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -700,6 +711,71 @@ export const StoredActor: MessageFns<StoredActor> = {
             }
 
             message.failures.push(ActorFailure.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.collections.push(ActorCollection.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseActorCollection(): ActorCollection {
+  return { name: "", count: 0 };
+}
+
+export const ActorCollection: MessageFns<ActorCollection> = {
+  encode(message: ActorCollection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.count !== 0) {
+      writer.uint32(17).double(message.count);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ActorCollection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseActorCollection() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.count = reader.double();
             continue;
           }
         }

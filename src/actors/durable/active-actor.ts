@@ -1,0 +1,109 @@
+/** A durable actor in the memory of its host: its queue of jobs, and what is loaded of its rows. */
+
+import { must } from '../../base/assert.ts'
+import type { KeyText } from '../../base/bytes.ts'
+import { Fifo } from '../../base/fifo.ts'
+import type { Batch, LoadedActor } from '../../core/durable/batch.ts'
+import { type ActorRecord, recordBytes } from '../../core/durable/record.ts'
+import { type Misses, RowCache } from '../../core/durable/row-cache.ts'
+import type { RegionWriteError } from '../../core/flaredb/region/types.ts'
+import type { LiveState } from './live-state.ts'
+
+/** The memory of an actor with an empty state. */
+const ACTOR_BYTES = 1024
+/** The memory of a parsed state and its text, per byte of that text. */
+const STATE_FACTOR = 8
+
+/** A call, a delivery, a wake-up or a chore. */
+export interface Job {
+  /** The row of the actor's record. Undefined for a job of the region. */
+  readonly actor?: KeyText
+  /** Its share of the queue's limit. */
+  readonly bytes: number
+  readonly isQuery?: boolean
+  /** If it misses rows of the actor, it is run again once they are loaded. */
+  run(batch: Batch, actor: ActiveActor): void
+  /** Called once, unless it is withdrawn. After any error but `undetermined`, a call has had no effect. */
+  done(error: RegionWriteError | undefined): void
+}
+
+/** What a handler has seen of time and chance. Each rerun sees the same, so that it needs the same rows. */
+export interface Replay {
+  readonly nowMs: number
+  readonly random: number[]
+  runs: number
+}
+
+export interface QueuedJob {
+  readonly job: Job
+  readonly actor: ActiveActor
+  /** `finished`: it has run, or was withdrawn or failed. */
+  status: 'waiting' | 'finished'
+  misses: Misses | undefined
+  replay: Replay | undefined
+}
+
+export class ActiveActor implements LoadedActor {
+  readonly row: KeyText
+  /** The jobs that need no further rows. */
+  readonly queue = new Fifo<QueuedJob>()
+  /** The jobs that are not done, and their size. An actor with jobs is not evicted. */
+  jobs = 0
+  jobBytes = 0
+  /** It is in its executor's heap. */
+  isScheduled = false
+  /** When its next job may start, in the scheduler's virtual time. */
+  virtualUs = 0
+  /** How long its last job took. */
+  costUs = 0
+  state: LiveState | undefined
+  #record: ActorRecord | undefined
+  #rows: RowCache | undefined
+
+  constructor(row: KeyText) {
+    this.row = row
+  }
+
+  get isLoaded(): boolean {
+    return this.#record !== undefined
+  }
+
+  get record(): ActorRecord {
+    return must(this.#record, 'an actor is loaded before its jobs run')
+  }
+
+  set record(record: ActorRecord) {
+    this.#record = record
+  }
+
+  get rows(): RowCache {
+    this.#rows ??= new RowCache()
+    return this.#rows
+  }
+
+  /** Undefined until a job has used a row. */
+  get usedRows(): RowCache | undefined {
+    return this.#rows
+  }
+
+  /** An estimate of its memory. */
+  get bytes(): number {
+    const record = this.#record
+    const stateBytes = this.state
+      ? STATE_FACTOR * this.state.bytes
+      : 2 * (record?.state.length ?? 0)
+    const loaded = (record ? recordBytes(record) : 0) + stateBytes + (this.#rows?.bytes ?? 0)
+    return ACTOR_BYTES + this.row.length + loaded
+  }
+
+  dropRows(): void {
+    this.#rows = undefined
+  }
+
+  /** Forgets everything that it has loaded or changed. */
+  unload(): void {
+    this.#record = undefined
+    this.#rows = undefined
+    this.state = undefined
+  }
+}

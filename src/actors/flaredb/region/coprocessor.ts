@@ -1,0 +1,68 @@
+/**
+ * The interface for things that live with a region, like TiKV's coprocessors. A coprocessor adds messages to
+ * the region's actor, and follows its leadership and its range. FlareDB knows nothing else about it.
+ */
+
+import type { Bytes } from '../../../base/bytes.ts'
+import type {
+  RegionCommand,
+  RegionDescriptor,
+  RegionEpoch,
+  RegionError,
+  RegionQuery,
+} from '../../../core/flaredb/region/types.ts'
+import {
+  type Caller,
+  type Context,
+  type Handlers,
+  handleAll,
+  type Protocol,
+} from '../../../runtime/index.ts'
+import type { CommandCaller } from './commands.ts'
+import type { ReadCaller } from './reads.ts'
+
+export interface Coprocessor {
+  /** The errors of its requests must include `RegionError`. */
+  readonly protocol: Protocol
+  /** Called for each peer that starts. Returns undefined if the region is of no concern. */
+  attach(region: CoprocessedRegion): AttachedCoprocessor | undefined
+}
+
+export interface AttachedCoprocessor {
+  /** One for each message of the protocol. */
+  readonly handlers: object
+  /** Called after every input, and after the peer has stopped serving for good. */
+  advance(): void
+  /** Something on this node has restarted, and may have lost what it was told. */
+  onReport(): void
+}
+
+/** What a coprocessor may use of its peer. */
+export interface CoprocessedRegion {
+  readonly context: Context
+  descriptor(): RegionDescriptor
+  /** Undefined unless the peer serves. It is another object after each interruption. */
+  serving(): object | undefined
+  /** Returns why the peer cannot serve a request under this epoch. */
+  check(epoch: RegionEpoch): RegionError | undefined
+  /** Unless it is `linearizable`, it reads what this peer has applied, without a quorum. */
+  read(
+    request: { readonly epoch: RegionEpoch; readonly query: RegionQuery },
+    linearizable: boolean,
+    caller: ReadCaller,
+  ): void
+  /** Takes one quorum round, or two with `needsNewTimestamp`. See `Commands.onLeasedWrite`. */
+  write(
+    request: { readonly epoch: RegionEpoch; readonly command: RegionCommand },
+    needsNewTimestamp: boolean,
+    caller: CommandCaller,
+  ): void
+  /** Counts as the region's load. See `RegionLoad.addWork`. */
+  addWork(busyMs: number, keys: readonly Bytes[]): void
+}
+
+/** For a peer to which it is not attached: rejects its requests, and ignores its other messages. */
+export const absentHandlers = ({ protocol }: Coprocessor, error: RegionError): Handlers<Protocol> =>
+  handleAll(protocol, ({ kind }, sender) => {
+    if (protocol[kind]?.type === 'request') (sender as Caller<never, RegionError>).rejectNow(error)
+  })

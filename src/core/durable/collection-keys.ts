@@ -1,0 +1,63 @@
+/**
+ * Encodes the keys of collections so that their bytes sort as the keys do, like FoundationDB's tuple layer.
+ * Numbers come before strings, strings compare by code point, and tuples compare part by part.
+ */
+
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
+import { fromUtf8, toUtf8 } from './keys.ts'
+import { MAX_ROW_KEY_BYTES } from './limits.ts'
+import type { RowRange } from './row-cache.ts'
+
+type KeyPart = string | number
+
+/** The key of a row in a collection. */
+export type RowKey = KeyPart | readonly KeyPart[]
+
+const [NUMBER, STRING, TUPLE] = ['n', 's', 't']
+/** Above every tag, and not in UTF-8. After a zero byte, it means that the string goes on. */
+const LAST = '\xff'
+const PARTS = /n(.{8})|s((?:[^\0]|\0\xff)*)\0/gs
+
+/** Throws a `TypeError` or a `RangeError`. */
+export function encodeRowKey(key: RowKey): KeyText {
+  const text = Array.isArray(key) ? TUPLE + Array.from(key, encodePart).join('') : encodePart(key)
+  if (text.length <= MAX_ROW_KEY_BYTES) return text
+  throw new RangeError(`a row's key has ${text.length} bytes; the limit is ${MAX_ROW_KEY_BYTES}`)
+}
+
+export function decodeRowKey(text: KeyText): RowKey {
+  const parts = Array.from(text.matchAll(PARTS), ([, number, string = '']) =>
+    number === undefined ? fromUtf8(string.replaceAll(`\0${LAST}`, '\0')) : decodeNumber(number),
+  )
+  return text.startsWith(TUPLE) ? parts : (parts[0] as KeyPart)
+}
+
+/** The strings that begin with a string, or the tuples that begin with the parts of a tuple. */
+export function prefixRange(prefix: RowKey | undefined): RowRange {
+  const whole = prefix === undefined ? '' : encodeRowKey(prefix)
+  const from = typeof prefix === 'string' ? whole.slice(0, -1) : whole
+  return { from, to: from + LAST }
+}
+
+function encodePart(part: unknown): KeyText {
+  if (typeof part === 'string' && part.isWellFormed()) {
+    return `${STRING}${toUtf8(part).replaceAll('\0', `\0${LAST}`)}\0`
+  }
+  if (typeof part !== 'number' || !Number.isFinite(part)) {
+    throw new TypeError(
+      "a row's key must be a string of valid Unicode, a finite number, or an array of those",
+    )
+  }
+  const bytes = new Uint8Array(8)
+  // Adding zero turns -0 into 0.
+  new DataView(bytes.buffer).setFloat64(0, part + 0)
+  return NUMBER + keyText(flip(bytes, part < 0))
+}
+
+function decodeNumber(text: KeyText): number {
+  return new DataView(flip(keyBytes(text), text < '\x80').buffer).getFloat64(0)
+}
+
+/** IEEE 754 sorts as bytes once the sign, or every bit of a negative number, is inverted. */
+const flip = (bytes: Uint8Array, isNegative: boolean): Uint8Array =>
+  bytes.map((byte, index) => (isNegative ? ~byte : index === 0 ? byte ^ 0x80 : byte))

@@ -1,0 +1,145 @@
+/**
+ * What a host knows of one actor's rows, besides its record. A read of anything else is a *miss*: it finds
+ * nothing, and is noted. The host then discards the work that made it, loads the rows, and repeats the work.
+ */
+
+import { binarySearch } from '../../base/binary-search.ts'
+import type { Bytes, KeyText } from '../../base/bytes.ts'
+import { OrderedMap } from '../../base/ordered-map.ts'
+
+/** The keys in [from, to). */
+export interface RowRange {
+  readonly from: KeyText
+  readonly to: KeyText
+}
+
+export interface RowScan extends RowRange {
+  readonly reverse: boolean
+  readonly limit: number
+}
+
+export interface Misses {
+  readonly rows: Set<KeyText>
+  readonly scans: RowScan[]
+}
+
+export type Row = readonly [key: KeyText, value: Bytes]
+
+/** Null for a row that does not exist. */
+type Entry = Bytes | null
+
+/** The memory of an entry or of a range, besides its keys and value. */
+const ENTRY_BYTES = 256
+
+export class RowCache {
+  /** An estimate of the memory in use. */
+  bytes = 0
+  readonly #entries = new OrderedMap<Entry>()
+  /** Every row in these ranges has an entry. They are sorted, and do not touch. */
+  readonly #complete: RowRange[] = []
+  /** The entries that `set` has replaced since the last `commit` or `rollback`. */
+  readonly #undo = new Map<KeyText, Entry | undefined>()
+  #misses: Misses | undefined
+
+  get hasMissed(): boolean {
+    return this.#misses !== undefined
+  }
+
+  takeMisses(): Misses | undefined {
+    const misses = this.#misses
+    this.#misses = undefined
+    return misses
+  }
+
+  get(key: KeyText): Bytes | undefined {
+    const entry = this.#entries.get(key)
+    if (entry === undefined && this.#completeAt(key) === undefined) this.#miss().rows.add(key)
+    return entry ?? undefined
+  }
+
+  /** Visits up to `limit` rows. */
+  scan(scan: RowScan, visit: (key: KeyText, value: Bytes) => void): void {
+    const { from, to, reverse } = scan
+    let { limit } = scan
+    if (from >= to || limit === 0) return
+    const each = (key: KeyText, entry: Entry): boolean => {
+      if (entry === null) return true
+      visit(key, entry)
+      return --limit > 0
+    }
+    if (reverse) {
+      const known = this.#complete[this.#countBelow(to) - 1]
+      const end = known !== undefined && known.to >= to ? known.from : to
+      const isComplete = end <= from
+      this.#entries.walkBack(isComplete ? from : end, to, each)
+      if (limit > 0 && !isComplete) this.#miss().scans.push({ from, to: end, reverse, limit })
+    } else {
+      const end = this.#completeAt(from)?.to ?? from
+      const isComplete = end >= to
+      this.#entries.walk(from, isComplete ? to : end, each)
+      if (limit > 0 && !isComplete) this.#miss().scans.push({ from: end, to, reverse, limit })
+    }
+  }
+
+  /** Undefined deletes the row. */
+  set(key: KeyText, value: Bytes | undefined): void {
+    if (!this.#undo.has(key)) this.#undo.set(key, this.#entries.get(key))
+    this.#store(key, value ?? null)
+  }
+
+  /** Keeps the changes of `set`, and passes on each row's new value. */
+  commit(write: (key: KeyText, value: Bytes | undefined) => void): void {
+    for (const key of this.#undo.keys()) write(key, this.#entries.get(key) ?? undefined)
+    this.#undo.clear()
+  }
+
+  rollback(): void {
+    for (const [key, entry] of this.#undo) this.#store(key, entry)
+    this.#undo.clear()
+  }
+
+  /** Adds a stored row, or its absence. */
+  load(key: KeyText, value: Bytes | undefined): void {
+    // A copy, or the value would keep its whole page in memory.
+    this.#store(key, value === undefined ? null : new Uint8Array(value))
+  }
+
+  /** Notes that all rows of the range are loaded. */
+  markComplete({ from, to }: RowRange): void {
+    if (from >= to) return
+    const ranges = this.#complete
+    const end = this.#countBelow(`${to}\0`)
+    let start = end
+    while (start > 0 && (ranges[start - 1] as RowRange).to >= from) start--
+    const ends = ranges.slice(start, end).flatMap((range) => [range.from, range.to])
+    const [first = from, ...others] = [from, to, ...ends].sort()
+    ranges.splice(start, end - start, { from: first, to: others.at(-1) ?? to })
+    this.bytes += (1 + start - end) * (ENTRY_BYTES + from.length + to.length)
+  }
+
+  #miss(): Misses {
+    this.#misses ??= { rows: new Set(), scans: [] }
+    return this.#misses
+  }
+
+  #store(key: KeyText, entry: Entry | undefined): void {
+    const bytesOf = (each: Entry | undefined): number =>
+      each === undefined ? 0 : ENTRY_BYTES + key.length + (each?.length ?? 0)
+    // Without this, a scan would pass over all rows that were ever deleted.
+    const kept = entry === null && this.#completeAt(key) !== undefined ? undefined : entry
+    this.bytes += bytesOf(kept) - bytesOf(this.#entries.get(key))
+    if (kept === undefined) this.#entries.delete(key)
+    else this.#entries.set(key, kept)
+  }
+
+  #completeAt(key: KeyText): RowRange | undefined {
+    const range = this.#complete[this.#countBelow(`${key}\0`) - 1]
+    return range !== undefined && key < range.to ? range : undefined
+  }
+
+  /** The number of complete ranges that begin below `key`. */
+  #countBelow(key: KeyText): number {
+    const ranges = this.#complete
+    return binarySearch(ranges.length, (index) => (ranges[index] as RowRange).from >= key)
+  }
+}

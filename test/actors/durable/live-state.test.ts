@@ -1,0 +1,130 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { z } from 'zod'
+import { LiveState } from '../../../src/actors/durable/live-state.ts'
+import { checkValue } from '../../../src/actors/durable/state.ts'
+import { strictJson } from '../../../src/base/json.ts'
+
+const item = z.object({ n: z.number().min(0), tags: z.array(z.string()).max(2).default([]) })
+const schema = z.object({
+  items: z.array(item).default([]),
+  byName: z.record(z.string().max(2), item).default({}),
+  range: z
+    .strictObject({ low: z.number(), high: z.number() })
+    .refine(({ low, high }) => low <= high)
+    .default({ low: 0, high: 2 }),
+  last: item.optional(),
+})
+
+// biome-ignore lint/suspicious/noExplicitAny: the steps break the schema on purpose
+type Step = (state: any, n: number, name: string) => unknown
+
+const STEPS: readonly Step[] = [
+  (state, n) => state.items.push({ n }),
+  (state, n) => state.items.unshift({ n, extra: undefined }),
+  (state) => state.items.shift(),
+  (state) => state.items.reverse(),
+  (state, n) => state.items.splice(n, 1),
+  (state, n) => Object.assign(state.items, { length: Math.abs(n) }),
+  (state, n) => delete state.items[n],
+  (state, n) => Object.assign(state.items[0], { n }),
+  (state, _, name) => state.items.at(-1).tags.push(name),
+  (state, n) => Object.assign(state, { items: state.items.filter((_: 0, i: number) => i !== n) }),
+  (state, n, name) => Object.assign(state.byName, { [name]: { n } }),
+  (state, _, name) => Object.assign(state.byName, { [name]: state.items[0] }),
+  (state, _, name) => delete state.byName[name],
+  (state, _, name) => state.byName[name].n--,
+  (state, _, name) => delete state.byName[name].n,
+  (state, n) => Object.assign(state.range, { low: n }),
+  (state, n, name) => Object.assign(state.range, { [name]: n }),
+  (state) => delete state.range,
+  (state) => Object.assign(state, { last: state.items.pop() }),
+  (state, n) => Object.assign(state.last, { n: n / n }),
+  (state) => Object.keys(state.byName).join() + state.items.indexOf(state.items[1]),
+  () => assert.fail(),
+]
+
+const step = fc.tuple(
+  fc.nat(STEPS.length - 1),
+  fc.integer({ min: -1, max: 3 }),
+  fc.constantFrom('a', 'b', '1', 'long'),
+)
+
+test('the state changes as if each handler got a parsed copy, and all of it were checked', () => {
+  const handlers = fc.array(fc.array(step, { minLength: 1, maxLength: 4 }), { size: 'medium' })
+  fc.assert(
+    fc.property(handlers, (all) => {
+      let text = JSON.stringify(schema.parse({ items: [{ n: 1 }], byName: { a: { n: 1 } } }))
+      const live = new LiveState(JSON.parse(text), text)
+      for (const steps of all) {
+        const run = (state: unknown, finish: () => void): string => {
+          try {
+            const replies = steps.map(([i, n, name]) => JSON.stringify(STEPS[i]?.(state, n, name)))
+            finish()
+            return replies.join()
+          } catch {
+            return 'failed'
+          }
+        }
+        const copy = JSON.parse(text)
+        const expected = run(copy, () => {
+          const stored = JSON.parse(strictJson(copy, 'state'))
+          checkValue(schema, stored, 'state', '')
+          text = JSON.stringify(stored)
+        })
+        const actual = run(live.begin(false), () => {
+          live.endWrites()
+          live.check(schema, '')
+        })
+        if (actual === 'failed') live.rollback()
+        else live.commit()
+        assert.equal(actual, expected)
+        assert.ok(live.bytes >= text.length)
+        const after = JSON.stringify(live.begin(true))
+        assert.deepEqual(JSON.parse(after), JSON.parse(text))
+        // A default can come in another place, but a failure must not change the order.
+        if (actual === 'failed') assert.equal(after, text)
+        text = after
+        live.rollback()
+      }
+    }),
+    { numRuns: 500 },
+  )
+})
+
+test('a change is checked without the rest of a large state', () => {
+  let checks = 0
+  const scores = z.record(
+    z.string(),
+    z.number().refine(() => ++checks > 0),
+  )
+  const large = z.object({ scores: scores.default({}) })
+  const value = { scores: Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [`p${i}`, i])) }
+  const live = new LiveState(value, JSON.stringify(value))
+  for (const name of ['p1', 'new']) {
+    ;(live.begin(false) as typeof value).scores[name] = 7
+    live.endWrites()
+    live.check(large, '')
+    live.commit()
+  }
+  assert.equal(checks, 2)
+  assert.match(live.takeText() ?? '', /"p1":7,.*"new":7/)
+  assert.equal(live.takeText(), undefined)
+})
+
+test('neither a query nor a kept reference can change the state', () => {
+  const live = new LiveState({ list: [{ n: 1 }] }, '')
+  const { list } = live.begin(true) as { list: { n: number }[] }
+  assert.throws(() => list.pop(), /a query cannot change the state/)
+  live.rollback()
+  const own = { n: 2 }
+  const kept = (live.begin(false) as { list: object[] }).list
+  kept.push(own)
+  live.endWrites()
+  live.check(z.object({}), '')
+  live.commit()
+  own.n = 3
+  assert.throws(() => kept[0], /after its handler has returned/)
+  assert.equal(live.takeText(), '{"list":[{"n":1},{"n":2}]}')
+})
