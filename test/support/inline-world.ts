@@ -352,7 +352,7 @@ export class InlineWorld {
       const next = Math.min(end, ...[...this.#nodes.values()].flatMap((node) => node.wakeTimes()))
       this.clock.advanceTo(Math.max(next, this.clock.monotonicMs()))
       for (const node of this.#nodes.values()) node.wakeDue()
-      if (this.clock.monotonicMs() === end) break
+      if (this.clock.monotonicMs() >= end) break
     }
     await this.settled()
   }
