@@ -50,6 +50,6 @@ test('the cleaner does not delete rows while a snapshot is being installed', () 
   // The snapshot may be from a later period in strong mode, so its versions are live.
   replica.intact = false
   deliver('installed')
-  assert.deepEqual(written, [{ type: 'delete', key: bytesOf('old') }])
+  assert.deepEqual(written, [{ type: 'delete', key: bytesOf('old'), frees: 8 }])
   assert.equal(cleaner.clean, false)
 })
