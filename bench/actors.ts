@@ -12,10 +12,32 @@ import {
   request,
 } from '../src/actors/index.ts'
 
+/** A fixed amount of work, because a handler that waited for the clock would need no core. */
+const COMPUTE_STEPS = 5_000_000
+
+/** Returns a positive number. */
+function xorshift(steps: number): number {
+  let bits = 1
+  for (let step = 0; step < steps; step++) {
+    bits ^= bits << 13
+    bits ^= bits >>> 17
+    bits ^= bits << 5
+  }
+  return bits >>> 0
+}
+
 export const counter = defineDurableActor({
   kind: 'counter',
   state: z.object({ count: z.number().default(0) }),
-  handlers: { add: handler(z.number(), (state, amount) => (state.count += amount)) },
+  handlers: {
+    add: handler(z.number(), (state, amount) => (state.count += amount)),
+    get: handler(z.void(), (state) => state.count),
+    // Uses the result, so that the compiler cannot drop the loop.
+    compute: handler(
+      z.number(),
+      (state, amount) => (state.count += amount * Math.sign(xorshift(COMPUTE_STEPS))),
+    ),
+  },
 })
 
 const PINGER = declareActor('pinger', {

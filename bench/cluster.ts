@@ -1,4 +1,4 @@
-/** Three local nodes of Plasma or etcd, and the clients that are connected to them. */
+/** The local nodes of Plasma or of a peer, and the clients that are connected to them. */
 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -7,9 +7,13 @@ import { LocalCluster } from '../src/local/cluster.ts'
 import { nodeArguments } from '../src/local/process.ts'
 import { PACKAGE_ROOT } from '../src/node/config/own-files.ts'
 import { GrpcClient } from './clients/grpc-client.ts'
+import { HttpClient } from './clients/http-client.ts'
 import { LightClient } from './clients/light-client.ts'
 import { ETCD } from './clients/methods.ts'
 import { etcdArguments, NodeProcess } from './node-process.ts'
+import { type Deployment, isPeer } from './peers/peer.ts'
+import { deployRestate } from './peers/restate.ts'
+import { deployWorkerd } from './peers/workerd.ts'
 
 const PLASMA = join(PACKAGE_ROOT, 'bin/plasma.js')
 const POLL_MS = 20
@@ -26,6 +30,10 @@ export interface ClusterOptions {
 
 /** What a row may change about its clusters. Rows that share them must agree. */
 export interface RowSettings {
+  /** Default: 3. */
+  readonly nodes?: number
+  /** Config overrides for Plasma. They win over those of the command line. */
+  readonly sets?: readonly string[]
   readonly usesIam?: boolean
   /** The files of the actors that Plasma's nodes load. */
   readonly actors?: readonly string[]
@@ -33,73 +41,64 @@ export interface RowSettings {
 }
 
 export class Cluster {
-  readonly isEtcd: boolean
+  readonly isPlasma: boolean
   readonly nodes: readonly NodeProcess[]
+  /** The nodes, and any other processes that the system needs. */
+  readonly processes: readonly NodeProcess[]
   /** The number of keys that rows have loaded, by prefix. Later rows reuse them. */
   readonly loaded = new Map<string, number>()
   /** The bootstrap credential, if IAM is on. */
   credential: string | undefined
   readonly #local: LocalCluster
+  readonly #servesEtcd: boolean
+  readonly #register: Deployment['register']
   readonly #usesIam: boolean
   readonly #rowClients: { close(): void }[] = []
   #controlClients: readonly GrpcClient[] = []
   #flareControl: FlareClient | undefined
 
   private constructor(
-    isEtcd: boolean,
-    nodes: NodeProcess[],
+    system: string,
     local: LocalCluster,
+    deployment: Deployment,
     usesIam: boolean,
   ) {
-    this.isEtcd = isEtcd
-    this.nodes = nodes
+    this.isPlasma = !isPeer(system)
+    this.nodes = deployment.nodes
+    this.processes = [...deployment.nodes, ...(deployment.services ?? [])]
     this.#local = local
+    this.#servesEtcd = this.isPlasma || system === 'etcd'
+    this.#register = deployment.register
     this.#usesIam = usesIam
   }
 
-  /** `system` is `etcd`, or Plasma's `shards=N`. The files go in a new directory under `parent`. */
-  static async create(
-    system: string,
-    parent: string,
-    options: ClusterOptions,
-    { usesIam = false, actors = [], etcdFlags = [] }: RowSettings = {},
-  ) {
-    const local = await LocalCluster.create({ name: 'bench', nodes: 3, parent })
-    const isEtcd = system === 'etcd'
-    const sets = [
-      system,
-      `access=${usesIam ? 'iam' : 'open'}`,
-      `actors=${JSON.stringify(actors)}`,
-      ...options.sets,
-    ]
-    const nodes = local.nodes.map((node) => {
-      if (!isEtcd) local.writeConfig(node, '')
-      const command = isEtcd
-        ? [options.etcd, ...etcdArguments(node, local.nodes), ETCD_QUOTA, ...etcdFlags]
-        : [process.execPath, PLASMA, ...nodeArguments(node.file, sets)]
-      return new NodeProcess(local, node, command)
-    })
-    return new Cluster(isEtcd, nodes, local, usesIam)
+  /** `system` is a peer, or Plasma's `shards=N`. The files go in a new directory under `parent`. */
+  static async create(system: string, parent: string, options: ClusterOptions, row: RowSettings) {
+    const local = await LocalCluster.create({ name: 'bench', nodes: row.nodes ?? 3, parent })
+    const deployment = await deploy(system, local, options, row)
+    return new Cluster(system, local, deployment, row.usesIam ?? false)
   }
 
   get endpoints(): string[] {
     return this.nodes.map(({ endpoint }) => endpoint)
   }
 
-  /** Resolves when every node serves writes. */
+  /** Resolves when every node serves writes of etcd's API. Rows wait for actors themselves. */
   async start(): Promise<void> {
-    for (const node of this.nodes) node.start()
+    for (const child of this.processes) child.start()
+    if (this.#register !== undefined) await retry(READY_TIMEOUT_SECONDS, this.#register)
+    if (!this.#servesEtcd) return
     if (this.#usesIam) this.credential = await this.#local.bootstrapCredential()
     const { endpoints, credential: token } = this
     this.#controlClients = endpoints.map((endpoint) => new GrpcClient(endpoint, token))
-    if (!this.isEtcd) this.#flareControl = connect({ endpoints, token })
+    if (this.isPlasma) this.#flareControl = connect({ endpoints, token })
     await this.writeThroughEveryNode()
   }
 
   async stop(): Promise<void> {
     this.closeRowClients()
     for (const client of [...this.#controlClients, this.#flareControl]) client?.close()
-    await Promise.all(this.nodes.map((node) => node.kill()))
+    await Promise.all(this.processes.map((child) => child.kill()))
     await this.#local.stop()
   }
 
@@ -122,8 +121,9 @@ export class Cluster {
     })
   }
 
-  /** The term of the etcd API's Raft group and of each FlareDB region. */
-  async terms(): Promise<Map<string, number>> {
+  /** The term of the etcd API's Raft group and of each FlareDB region. Undefined for other systems. */
+  async terms(): Promise<Map<string, number> | undefined> {
+    if (!this.#servesEtcd) return undefined
     const statuses = await retry(READY_TIMEOUT_SECONDS, () => this.#statuses())
     const terms = new Map([['kv', Math.max(...statuses.map(({ raftTerm }) => Number(raftTerm)))]])
     for await (const { id, term } of this.#flareControl?.admin.regions() ?? []) {
@@ -133,12 +133,12 @@ export class Cluster {
   }
 
   cpuSeconds(): number {
-    return this.nodes.reduce((sum, node) => sum + node.cpuSeconds(), 0)
+    return this.processes.reduce((sum, child) => sum + child.cpuSeconds(), 0)
   }
 
-  /** Rejects as soon as any node exits by itself. */
+  /** Rejects as soon as any process exits by itself. */
   async failOnCrash(): Promise<never> {
-    throw await Promise.race(this.nodes.map(({ crashed }) => crashed))
+    throw await Promise.race(this.processes.map(({ crashed }) => crashed))
   }
 
   /** Closes the client when the current row ends. */
@@ -157,10 +157,12 @@ export class Cluster {
 
   /** Opens `count` connections, spread evenly over the nodes. */
   lightClients(count: number, token?: string): LightClient[] {
-    const { endpoints } = this
-    return Array.from({ length: count }, (_, i) =>
-      this.closeAfterRow(new LightClient(endpoints[i % endpoints.length] as string, token)),
-    )
+    return this.#spread(count, (endpoint) => new LightClient(endpoint, token))
+  }
+
+  /** Like `lightClients`, for the peers that serve actors. */
+  httpClients(count: number): HttpClient[] {
+    return this.#spread(count, (endpoint) => new HttpClient(endpoint))
   }
 
   /** The client prefers the node at index `first`, modulo the number of nodes. */
@@ -168,6 +170,13 @@ export class Cluster {
     const all = this.endpoints
     const endpoints = all.map((_, i) => all[(first + i) % all.length] as string)
     return this.closeAfterRow(connect({ endpoints }))
+  }
+
+  #spread<Client extends { close(): void }>(count: number, open: (endpoint: string) => Client) {
+    const { endpoints } = this
+    return Array.from({ length: count }, (_, i) =>
+      this.closeAfterRow(open(endpoints[i % endpoints.length] as string)),
+    )
   }
 
   #statuses() {
@@ -181,6 +190,32 @@ export class Cluster {
       ),
     )
   }
+}
+
+async function deploy(
+  system: string,
+  local: LocalCluster,
+  options: ClusterOptions,
+  { usesIam = false, actors = [], etcdFlags = [], sets: rowSets = [] }: RowSettings,
+): Promise<Deployment> {
+  if (system === 'restate') return deployRestate(local)
+  if (system === 'workerd') return deployWorkerd(local)
+  const isEtcd = system === 'etcd'
+  const sets = [
+    system,
+    `access=${usesIam ? 'iam' : 'open'}`,
+    `actors=${JSON.stringify(actors)}`,
+    ...options.sets,
+    ...rowSets,
+  ]
+  const nodes = local.nodes.map((node) => {
+    if (!isEtcd) local.writeConfig(node, '')
+    const command = isEtcd
+      ? [options.etcd, ...etcdArguments(node, local.nodes), ETCD_QUOTA, ...etcdFlags]
+      : [process.execPath, PLASMA, ...nodeArguments(node.file, sets)]
+    return new NodeProcess(local, node, command)
+  })
+  return { nodes }
 }
 
 /** Calls `attempt` until it does not throw. After `seconds`, throws its last error. */

@@ -1,14 +1,17 @@
-/** Finds etcd and a way to get a network namespace, and describes the machine for the report. */
+/** Finds the peers and a way to get a network namespace, and describes the machine for the report. */
 
 import { spawnSync } from 'node:child_process'
 import { statfsSync } from 'node:fs'
 import { availableParallelism, cpus, tmpdir } from 'node:os'
 import { versionOfPackage } from '../src/node/config/own-files.ts'
 import type { Options } from './options.ts'
+import { install } from './peers/packages.ts'
 
 export interface Environment {
   readonly plasma: string
   readonly etcd: string | undefined
+  readonly restate?: string
+  readonly workerd?: string
   readonly node: string
   readonly cpu: string
   readonly cores: number
@@ -39,7 +42,7 @@ export function namespaceCommand(): readonly string[] {
   return []
 }
 
-/** Throws if the benchmark cannot run here. */
+/** Installs the peers that come from npm. Throws if the benchmark cannot run here. */
 export function describeEnvironment(options: Options, hasNamespace: boolean): Environment {
   if (process.platform !== 'linux') throw new Error('the benchmark needs Linux, for /proc')
   const { scale, sets, systems } = options
@@ -62,6 +65,8 @@ export function describeEnvironment(options: Options, hasNamespace: boolean): En
   return {
     plasma: versionOfPackage(),
     etcd,
+    ...(systems.includes('restate') && { restate: install('restate') }),
+    ...(systems.includes('workerd') && { workerd: install('workerd') }),
     node: process.versions.node,
     cpu: cpus()[0]?.model ?? 'unknown',
     cores: availableParallelism(),

@@ -1,5 +1,6 @@
-/** Compares results with etcd's, and with Plasma's floors and targets. */
+/** Compares results with the peers', and with Plasma's floors and targets. */
 
+import { isPeer, PEERS, type Peer } from './peers/peer.ts'
 import { type Measurement, type Result, rateOf } from './rows/row.ts'
 
 /** A floor is a ratio that Plasma must reach, and a target is one that it aims for. */
@@ -51,6 +52,8 @@ interface Rule {
   readonly baseline?: (result: Result) => Partial<Pick<Result, 'row' | 'system'>> | undefined
 }
 
+const rateTo = (system: Peer) => ({ subject: `rate, to ${system}`, baseline: () => ({ system }) })
+
 const RULES: readonly Rule[] = [
   { rows: ['put-256'], floor: 1.3, target: 3 },
   { rows: ['put-single'], floor: 0.8, target: 1 },
@@ -92,23 +95,31 @@ const RULES: readonly Rule[] = [
     subject: "rate, to FlareDB's puts",
     baseline: ({ system }) => ({ row: 'actors-put', system }),
   },
+  { rows: ['durable-one-100'], target: 5, ...rateTo('workerd') },
+  { rows: ['durable-one-single'], target: 1, ...rateTo('workerd') },
+  { rows: ['durable-three-100'], target: 15, ...rateTo('restate') },
+  {
+    rows: ['durable-compute-2'],
+    target: 1.8,
+    subject: 'rate, to one user thread',
+    baseline: ({ system }) => ({ row: 'durable-compute-1', system }),
+  },
 ]
 
-/** Above 1, `result` is better than etcd. Undefined for etcd itself, or if either failed. */
-export function ratioToEtcd(results: readonly Result[], result: Result): number | undefined {
-  if (result.system === 'etcd') return undefined
+/** Above 1, `result` is better than the best peer of its row. Undefined for a peer, or if any failed. */
+export function ratioToPeers(results: readonly Result[], result: Result): number | undefined {
   const score = SCORES[result.metric]
-  return ratioOf(
-    scoreOf(result, score),
-    scoreOf(find(results, { ...result, system: 'etcd' }), score),
-  )
+  const peers = PEERS.flatMap((system) => find(results, { ...result, system }) ?? [])
+  const scores = peers.flatMap((peer) => scoreOf(peer, score) ?? [])
+  if (isPeer(result.system) || peers.length === 0 || scores.length < peers.length) return undefined
+  return ratioOf(scoreOf(result, score), Math.max(...scores))
 }
 
 /** Omits the goals for which the run lacks a row or a system. */
 export function evaluateGoals(results: readonly Result[]): Goal[] {
   const mostKeys = Math.max(...results.map(({ keys = 0 }) => keys))
   const candidates = results.filter(
-    ({ system, keys = mostKeys }) => system !== 'etcd' && keys === mostKeys,
+    ({ system, keys = mostKeys }) => !isPeer(system) && keys === mostKeys,
   )
   const evaluate = (level: Goal['level'], rule: Rule, result: Result): Goal[] => {
     const { row, system, metric } = result

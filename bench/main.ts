@@ -12,7 +12,14 @@ import { packageFile } from '../src/node/config/own-files.ts'
 import { makeDirectory } from '../src/node/os/directories.ts'
 import { describeEnvironment, type Environment, namespaceCommand } from './environment.ts'
 import { type Options, parseOptions, USAGE } from './options.ts'
-import { buildReport, growthSvg, markdownReport, progressLine, terminalReport } from './report.ts'
+import {
+  buildReport,
+  growthSvg,
+  markdownReport,
+  memorySvg,
+  progressLine,
+  terminalReport,
+} from './report.ts'
 import type { Result } from './rows/row.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
@@ -44,8 +51,10 @@ export async function main(args: readonly string[]): Promise<number> {
   if (options.out !== undefined) {
     writeFileSync(join(options.out, 'results.json'), `${json}\n`)
     writeFileSync(join(options.out, 'results.md'), `${markdownReport(report)}\n`)
-    const svg = growthSvg(report)
-    if (svg !== undefined) writeFileSync(join(options.out, 'growth.svg'), svg)
+    const charts = { 'growth.svg': growthSvg(report), 'actor-memory.svg': memorySvg(report) }
+    for (const [name, svg] of Object.entries(charts)) {
+      if (svg !== undefined) writeFileSync(join(options.out, name), svg)
+    }
   }
   console.log(process.stdout.isTTY ? terminalReport(report) : json)
   return isComplete && results.every(({ error }) => error === undefined) ? 0 : 1
@@ -55,8 +64,8 @@ async function supervise(options: Options, namespace: readonly string[]) {
   const directory = mkdtempSync(join(tmpdir(), 'plasma-bench-'))
   const runnerArgs = [packageFile('bench/runner.ts'), directory, JSON.stringify(options)]
   const [program, ...args] = [...namespace, process.execPath, ...runnerArgs]
-  // Both systems read settings from the environment.
-  const env = Object.entries(process.env).filter(([name]) => !/^(PLASMA|ETCD)_/.test(name))
+  // The systems read settings from the environment.
+  const env = Object.entries(process.env).filter(([name]) => !/^(PLASMA|ETCD|RESTATE)_/.test(name))
   const runner = spawn(program as string, args, {
     detached: true,
     env: Object.fromEntries(env),

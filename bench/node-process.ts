@@ -62,7 +62,7 @@ export class NodeProcess {
     return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
   }
 
-  /** In bytes. Resident memory includes mapped files, which both systems use. */
+  /** In bytes. Resident memory includes mapped files, which most systems use. */
   memory(): { resident: number; peak: number } {
     const status = this.isRunning ? readFileSync(this.#procFile('status'), 'utf8') : ''
     const bytes = (field: RegExp): number => Number(field.exec(status)?.[1] ?? 0) * 1024

@@ -2,16 +2,19 @@
 
 import { parseArgs } from 'node:util'
 import type { ClusterOptions } from './cluster.ts'
+import { isPeer, PEERS } from './peers/peer.ts'
 import { ACTOR_ROWS } from './rows/actors.ts'
 import { BACKUP_ROWS } from './rows/backup.ts'
 import { CONTENTION_ROWS } from './rows/contention.ts'
+import { COMPUTE_ROWS, COUNTER_ROWS } from './rows/counters.ts'
 import { GROWTH_ROWS } from './rows/growth.ts'
 import { IAM_ROW } from './rows/iam.ts'
 import { IDLE_REGION_ROWS } from './rows/idle-regions.ts'
 import { KUBERNETES_ROW } from './rows/kubernetes.ts'
 import { LARGE_ROWS } from './rows/large.ts'
+import { MILLION_ACTORS_ROW } from './rows/million-actors.ts'
 import { AUTH_PUT_ROW, JSON_ROW, PUT_ROWS } from './rows/puts.ts'
-import type { Row } from './rows/row.ts'
+import { type Row, runsOn } from './rows/row.ts'
 import { YCSB_ROWS } from './rows/ycsb.ts'
 
 /** In running order. */
@@ -22,6 +25,8 @@ export const DEFAULT_ROWS: readonly Row[] = [
   ...YCSB_ROWS,
   ...CONTENTION_ROWS,
   ...GROWTH_ROWS,
+  ...COUNTER_ROWS,
+  ...COMPUTE_ROWS,
 ]
 
 /** These run only if `--rows` names them. */
@@ -31,13 +36,14 @@ export const OPTIONAL_ROWS: readonly Row[] = [
   JSON_ROW,
   ...IDLE_REGION_ROWS,
   ...ACTOR_ROWS,
+  MILLION_ACTORS_ROW,
   ...BACKUP_ROWS,
 ]
 
 export interface Options extends ClusterOptions {
   /** Exact row names. */
   readonly rows: readonly string[]
-  /** `etcd`, or `shards=N` for Plasma. */
+  /** A peer, or `shards=N` for Plasma. */
   readonly systems: readonly string[]
   /** Multiplies the size of all data and the length of all rounds. */
   readonly scale: number
@@ -47,18 +53,19 @@ export interface Options extends ClusterOptions {
 
 const DEFAULT_NAMES = [...new Set(DEFAULT_ROWS.map(({ name }) => name))]
 const OPTIONAL_NAMES = OPTIONAL_ROWS.map(({ name }) => name)
-const DEFAULT_SYSTEMS = 'etcd,shards=0,shards=2'
+const DEFAULT_SYSTEMS = `${PEERS},shards=0,shards=2`
 
 export const USAGE = `Usage: plasma bench [ROW...] [options]
 
-Compares Plasma with etcd 3.5, on three local nodes each. A terminal gets tables, and a pipe JSON.
+Compares Plasma with etcd 3.5, and its durable actors with Restate and workerd, on local nodes. Installs those two
+from npm into ~/.cache/plasma-bench if a row needs them. A terminal gets tables, and a pipe JSON.
 
   --rows LIST      rows to run, like ROW; the first word of a name, such as ycsb, selects all that share it
-  --systems LIST   etcd, or shards=N for Plasma (default: ${DEFAULT_SYSTEMS})
+  --systems LIST   peers, and shards=N for Plasma (default: ${DEFAULT_SYSTEMS})
   --scale FACTOR   multiplies the size of all data and the length of all rounds (default: 1)
   --etcd FILE      the etcd executable (default: etcd on PATH)
   --set KEY=VALUE  overrides a config key of Plasma; may be repeated
-  --out DIR        also writes results.json, results.md and growth.svg to this directory
+  --out DIR        also writes results.json, results.md and the charts to this directory
 
 Default rows: ${DEFAULT_NAMES.join(', ')}
 Other rows: ${OPTIONAL_NAMES.join(', ')}`
@@ -84,14 +91,14 @@ export function parseOptions(args: readonly string[]): Options | undefined {
     throw new Error(`--scale must be a positive number, not "${values.scale}"`)
   }
   const given = [...new Set(values.systems.split(','))]
-  const unknown = given.find((system) => !/^(etcd|shards=\d+)$/.test(system))
+  const unknown = given.find((system) => !isPeer(system) && !/^shards=\d+$/.test(system))
   if (unknown !== undefined) throw new Error(`unknown system "${unknown}"`)
   const words = [...positionals, ...(values.rows?.split(',') ?? [])]
   const rows = words.length > 0 ? words.flatMap(matchingRows) : DEFAULT_NAMES
-  const plasmaOnly = OPTIONAL_ROWS.filter((row) => row.plasmaOnly).map(({ name }) => name)
-  const needsEtcd = rows.some((row) => !plasmaOnly.includes(row))
-  const systems = given.filter((system) => needsEtcd || system !== 'etcd')
-  if (systems.length === 0) throw new Error('these rows have no counterpart in etcd')
+  const selected = [...DEFAULT_ROWS, ...OPTIONAL_ROWS].filter(({ name }) => rows.includes(name))
+  const systems = given.filter((system) => selected.some((row) => runsOn(row, system)))
+  if (systems.length === 0)
+    throw new Error(`these rows have no counterpart in ${given.join(' or ')}`)
   return { rows, systems, scale, etcd: values.etcd, sets: values.set, out: values.out }
 }
 

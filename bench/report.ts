@@ -1,13 +1,14 @@
 /** Presents the results: as JSON, as tables for a terminal or in Markdown, and as charts. */
 
 import type { Environment } from './environment.ts'
-import { evaluateGoals, type Goal, ratioToEtcd } from './goals.ts'
+import { evaluateGoals, type Goal, ratioToPeers } from './goals.ts'
 import { lineCharts } from './line-chart.ts'
+import { isPeer, PEERS } from './peers/peer.ts'
 import { type Measurement, type Result, rateOf } from './rows/row.ts'
 
 export interface Report {
   readonly environment: Environment
-  /** `ratio` is relative to etcd. Above 1, Plasma is better. */
+  /** `ratio` is relative to the best peer. Above 1, Plasma is better. */
   readonly results: readonly (Result & { readonly ratio: number | undefined })[]
   readonly goals: readonly Goal[]
 }
@@ -20,6 +21,8 @@ interface Table {
 
 const MB = 1e6
 const NONE = '–'
+/** A table shows about this many samples of a timeline. */
+const TIMELINE_ROWS = 20
 
 /** Memory and disk use come from the last row of each point. */
 const CURVES: readonly { title: string; row?: string; value(m: Measurement): number }[] = [
@@ -34,7 +37,7 @@ const CURVES: readonly { title: string; row?: string; value(m: Measurement): num
 export function buildReport(environment: Environment, results: readonly Result[]): Report {
   return {
     environment,
-    results: results.map((result) => ({ ...result, ratio: ratioToEtcd(results, result) })),
+    results: results.map((result) => ({ ...result, ratio: ratioToPeers(results, result) })),
     goals: evaluateGoals(results),
   }
 }
@@ -46,7 +49,7 @@ export function progressLine(result: Result): string {
 }
 
 export function terminalReport(report: Report): string {
-  return render(report, [detailTable, growthTable, goalTable], ({ title, rows }) => {
+  return render(report, [detailTable, growthTable, timelineTable, goalTable], ({ title, rows }) => {
     const widthOf = (column: number) => Math.max(...rows.map((row) => row[column]?.length ?? 0))
     const line = (row: readonly string[]) =>
       row.map((cell, i) => cell.padEnd(widthOf(i))).join('  ')
@@ -55,7 +58,7 @@ export function terminalReport(report: Report): string {
 }
 
 export function markdownReport(report: Report): string {
-  const tables = [summaryTable, detailTable, growthTable, goalTable]
+  const tables = [summaryTable, detailTable, growthTable, timelineTable, goalTable]
   return render(report, tables, ({ title, rows: [header = [], ...rows] }) => {
     const lines = [header, header.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`)
     return [`## ${title}\n`, ...lines].join('\n')
@@ -65,7 +68,24 @@ export function markdownReport(report: Report): string {
 /** Undefined if the run had no growth rows. */
 export function growthSvg(report: Report): string | undefined {
   const charts = growthCurves(report).filter(({ lines }) => lines.some(({ points }) => points[0]))
-  return charts.length === 0 ? undefined : lineCharts(charts, 'keys')
+  const figure = { title: 'Growth with the number of keys', xUnit: 'keys', isLogarithmic: true }
+  return charts.length === 0 ? undefined : lineCharts(charts, figure)
+}
+
+/** Undefined if no row had a timeline. */
+export function memorySvg({ results }: Report): string | undefined {
+  const charts = results.flatMap(({ system, measurement: { timeline = [] } = {} }) => {
+    const lines = timeline[0]?.residentBytes.map((_, i) => ({
+      name: `n${i + 1}`,
+      points: timeline.map(({ seconds, residentBytes }) => ({
+        x: seconds,
+        y: (residentBytes[i] ?? 0) / MB,
+      })),
+    }))
+    return lines === undefined ? [] : { title: `Memory per node, MB, ${system}`, lines }
+  })
+  const figure = { title: 'Memory over time', xUnit: 'seconds', isLogarithmic: false }
+  return charts.length === 0 ? undefined : lineCharts(charts, figure)
 }
 
 function render(
@@ -73,12 +93,14 @@ function render(
   tables: readonly ((report: Report) => Table)[],
   renderTable: (table: Table) => string,
 ): string {
-  const { plasma, etcd, node, cores, cpu, mtu, warnings } = report.environment
+  const { environment } = report
+  const { plasma, node, cores, cpu, mtu, warnings } = environment
+  const peers = PEERS.flatMap((peer) => (environment[peer] ? `${peer} ${environment[peer]}` : []))
   const failed = report.results.filter(({ error }) => error !== undefined)
   return [
-    `Plasma ${plasma} on Node ${node}${etcd === undefined ? '' : `, etcd ${etcd}`}; ` +
+    `${[`Plasma ${plasma} on Node ${node}`, ...peers].join(', ')}; ` +
       `${cores} cores of ${cpu}${mtu === undefined ? '' : `; MTU ${mtu}`}. ` +
-      'A ratio above 1 means that Plasma is better.',
+      'A ratio above 1 means that Plasma is better than the best peer.',
     ...warnings.map((warning) => `Warning: ${warning}.`),
     ...tables
       .map((table) => table(report))
@@ -89,7 +111,7 @@ function render(
 }
 
 function summaryTable(report: Report): Table {
-  const systems = systemsOf(report.results)
+  const systems = systemsOf(report.results).sort((a, b) => Number(isPeer(b)) - Number(isPeer(a)))
   const rows = [...resultsByRow(report)].map(([title, results]) => [
     title,
     ...systems.map((system) => {
@@ -107,11 +129,20 @@ function summaryTable(report: Report): Table {
 }
 
 function detailTable(report: Report): Table {
-  const header = ['Workload', 'System', 'Result', 'Ratio', 'p50 ms', 'p99 ms', 'CPU µs/op']
+  const header = [
+    'Workload',
+    'System',
+    'Result',
+    'Ratio',
+    'p50 ms',
+    'p99 ms',
+    'CPU µs/op',
+    'Client µs/op',
+  ]
   const rows = [...resultsByRow(report)].flatMap(([title, results]) =>
     results.map((result, i) => {
       const { measurement: m, system, ratio } = result
-      const figures = [m?.p50Ms, m?.p99Ms, m?.cpuMicros]
+      const figures = [m?.p50Ms, m?.p99Ms, m?.cpuMicros, m?.clientCpuMicros]
       const memory = [m?.peakBytes, m?.growthBytes].map((bytes) => bytes && bytes / MB)
       return [
         ...[i === 0 ? title : '', system, headline(result), formatRatio(ratio)],
@@ -132,6 +163,22 @@ function growthTable(report: Report): Table {
     ]),
   )
   return { title: 'Growth', rows: [['Keys', 'System', ...sizes.map(format)], ...rows] }
+}
+
+function timelineTable({ results }: Report): Table {
+  const rows = results.flatMap(({ system, measurement: { timeline = [] } = {} }) => {
+    const step = Math.ceil(timeline.length / TIMELINE_ROWS)
+    return timeline
+      .filter((_, i) => i % step === 0 || i === timeline.length - 1)
+      .map(({ seconds, operations, residentBytes, elections, regionTerms }, i) => [
+        i === 0 ? system : '',
+        ...[seconds, operations].map(format),
+        residentBytes.map((bytes) => format(bytes / MB)).join(' / '),
+        ...[elections, regionTerms].map(format),
+      ])
+  })
+  const header = ['System', 'Seconds', 'Actors', 'MB per node', 'Elections', "Regions' new terms"]
+  return { title: 'Memory over time', rows: [header, ...rows] }
 }
 
 function goalTable({ goals }: Report): Table {

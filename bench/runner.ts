@@ -12,6 +12,7 @@ import {
   type Result,
   type Row,
   rateOf,
+  runsOn,
   type Workload,
 } from './rows/row.ts'
 
@@ -37,7 +38,7 @@ class Trial {
   readonly #system: string
   readonly #rounds: Measurement[] = []
   #workload: Workload | undefined
-  #termsBefore = new Map<string, number>()
+  #termsBefore: Map<string, number> | undefined
   #error: string | undefined
 
   constructor(row: Row, system: string) {
@@ -60,9 +61,17 @@ class Trial {
   }
 
   runRound(): Promise<void> {
-    const { timeoutSeconds = RUN_TIMEOUT_SECONDS, withoutNodes } = this.#row
+    const {
+      timeoutSeconds = RUN_TIMEOUT_SECONDS,
+      roundSeconds = ROUND_SECONDS,
+      withoutNodes,
+    } = this.#row
     return this.#step(timeoutSeconds, async (cluster) => {
-      const { measurement, error } = await measure(cluster, this.#workload as Workload)
+      const { measurement, error } = await measure(
+        cluster,
+        this.#workload as Workload,
+        roundSeconds,
+      )
       const own = { cpuMicros: measurement.clientCpuMicros, peakBytes: 0, growthBytes: 0 }
       this.#rounds.push(withoutNodes ? { ...measurement, ...own } : measurement)
       this.#error ??= error
@@ -76,9 +85,8 @@ class Trial {
     const median = rounds.toSorted((a, b) => rateOf(a) - rateOf(b))[rounds.length >> 1]
     let elections: number | undefined
     await this.#step(RUN_TIMEOUT_SECONDS, async (cluster) => {
-      elections = 0
-      for (const [group, term] of await cluster.terms()) {
-        elections += Math.max(0, term - (this.#termsBefore.get(group) || term))
+      for (const [group, term] of (await cluster.terms()) ?? []) {
+        elections = (elections ?? 0) + Math.max(0, term - (this.#termsBefore?.get(group) || term))
       }
       await this.#workload?.verify?.()
       cluster.closeRowClients()
@@ -114,19 +122,19 @@ class Trial {
   }
 }
 
-async function measure(cluster: Cluster, workload: Workload) {
+async function measure(cluster: Cluster, workload: Workload, roundSeconds: number) {
   const { nodes } = cluster
   const residentBefore = nodes.map((node) => node.resetPeakMemory())
   const cpuBefore = cluster.cpuSeconds()
   const clientCpuBefore = process.cpuUsage()
   const startMs = performance.now()
-  const outcome = await workload.run(Math.max(MIN_ROUND_SECONDS, ROUND_SECONDS * options.scale))
+  const outcome = await workload.run(Math.max(MIN_ROUND_SECONDS, roundSeconds * options.scale))
   const seconds = (performance.now() - startMs) / 1000
   const { user, system } = process.cpuUsage(clientCpuBefore)
   await settle(cluster)
   const cpuSeconds = cluster.cpuSeconds() - cpuBefore
   const memory = nodes.map((node) => node.memory())
-  const { operations, latenciesMs = [], error } = outcome
+  const { operations, latenciesMs = [], timeline, error } = outcome
   if (operations === 0) throw new Error(error ?? 'no operation finished')
   const sorted = Float64Array.from(latenciesMs).sort()
   const percentile = (share: number) => sorted[Math.ceil(share * sorted.length) - 1] as number
@@ -140,6 +148,7 @@ async function measure(cluster: Cluster, workload: Workload) {
     growthBytes: Math.max(0, ...memory.map(({ peak }, i) => peak - (residentBefore[i] ?? 0))),
     residentBytes: Math.max(...memory.map(({ resident }) => resident)),
     diskBytes: Math.max(...nodes.map((node) => node.diskBytes())),
+    ...(timeline && { timeline }),
   }
   return { measurement, error }
 }
@@ -172,7 +181,7 @@ process.on('disconnect', () => process.kill(0, 'SIGKILL'))
 
 const rows = [...DEFAULT_ROWS, ...OPTIONAL_ROWS].filter(({ name }) => options.rows.includes(name))
 for (const [i, row] of rows.entries()) {
-  const systems = options.systems.filter((system) => !(row.plasmaOnly && system === 'etcd'))
+  const systems = options.systems.filter((system) => runsOn(row, system))
   const trials = systems
     .slice(0, row.withoutNodes ? 1 : undefined)
     .map((system) => new Trial(row, system))
@@ -184,7 +193,9 @@ for (const [i, row] of rows.entries()) {
     const result = await trial.finish()
     await new Promise((resolve) => process.send?.(result, resolve))
   }
-  if (rows[i + 1]?.cluster !== row.cluster) await Promise.all(systems.map(stopCluster))
+  const next = rows[i + 1]
+  const isNeeded = (system: string) => next?.cluster === row.cluster && runsOn(next, system)
+  await Promise.all(systems.filter((system) => !isNeeded(system)).map(stopCluster))
 }
 // A row that timed out may still have timers.
 process.exit(0)

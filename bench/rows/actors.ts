@@ -5,8 +5,8 @@ import { Worker } from 'node:worker_threads'
 import { Piscina } from 'piscina'
 import { connect } from '../../src/client/connect.ts'
 import { packageFile } from '../../src/node/config/own-files.ts'
-import { ACTORS, FLAREDB } from '../clients/methods.ts'
-import { type Cluster, retry } from '../cluster.ts'
+import { FLAREDB } from '../clients/methods.ts'
+import { ACTOR_FILES, connectActors } from './actor-calls.ts'
 import { createNamespace } from './data.ts'
 import { closedLoop, cycle, expectCount, type Outcome, type Row, scaled } from './row.ts'
 
@@ -14,38 +14,16 @@ const CONNECTIONS = 30
 const WORKERS = 300
 /** Each worker has its own keys, so that it knows what every reply must be. */
 const KEYS_PER_WORKER = 30
-const IDLE_ACTORS = 1_000_000
 const MESSAGES_PER_CALL = 200_000
-const READY_SECONDS = 60
 const NAMESPACE = 'counters'
 
 const common = {
   metric: 'rate',
-  plasmaOnly: true,
+  peers: [],
   inRounds: true,
   cluster: 'actors',
-  actors: [packageFile('bench/actors.ts')],
+  actors: ACTOR_FILES,
 } as const
-
-/** Returns a function that increments a counter and returns its value. A key has one call at a time. */
-async function incrementer(cluster: Cluster) {
-  const clients = cluster.lightClients(CONNECTIONS)
-  const open = () => cycle(clients, 0).call(ACTORS.openSession, {})
-  const { session } = await retry(READY_SECONDS, open)
-  let sequence = 0n
-  const increment = async (worker: number, key: string): Promise<number> => {
-    sequence++
-    const request = { kind: 'counter', key, handler: 'add', input: '1', session, sequence }
-    const response = await cycle(clients, worker).call(ACTORS.call, {
-      ...request,
-      ackedBelow: sequence,
-    })
-    return Number(response.reply)
-  }
-  // The first call creates the namespace.
-  await retry(READY_SECONDS, () => increment(0, 'first'))
-  return increment
-}
 
 /** Each worker visits its keys in turn. `count` is the number of this visit, from 1. */
 function overKeys(write: (worker: number, key: string, count: number) => Promise<unknown>) {
@@ -65,26 +43,6 @@ async function repeat(seconds: number, operation: () => Promise<unknown>): Promi
   for (; performance.now() < deadlineMs; operations++) await operation()
   return { operations }
 }
-
-/** If memory is bounded, the second half adds little. */
-const idleRow = (name: string, half: string): Row => ({
-  ...common,
-  name,
-  title: `Memory growth for the ${half} half of 1,000,000 durable actors`,
-  metric: 'memory',
-  inRounds: false,
-  cluster: 'idle actors',
-  timeoutSeconds: 900,
-  async prepare(cluster, scale) {
-    const increment = await incrementer(cluster)
-    let created = 0
-    const create = async (worker: number) =>
-      expectCount('calls', await increment(worker, `${half}-${created++}`), 1)
-    return {
-      run: () => closedLoop(WORKERS, { operations: scaled(IDLE_ACTORS / 2, scale) }, create),
-    }
-  },
-})
 
 export const ACTOR_ROWS: readonly Row[] = [
   {
@@ -158,12 +116,10 @@ export const ACTOR_ROWS: readonly Row[] = [
     name: 'actors-call',
     title: 'Calls to 9,000 durable actors, 300 in flight',
     async prepare(cluster) {
-      const increment = await incrementer(cluster)
+      const call = await connectActors(cluster, CONNECTIONS)
       return overKeys(async (worker, key, count) =>
-        expectCount('calls', await increment(worker, key), count),
+        expectCount('calls', Number(await call(worker, key, 'add', '1')), count),
       )
     },
   },
-  idleRow('actors-idle-first', 'first'),
-  idleRow('actors-idle-second', 'second'),
 ]

@@ -65,8 +65,8 @@ function contentionRow(name: string, title: string, orders: readonly (readonly s
     cluster: 'flaredb',
     inRounds: true,
     async prepare(cluster) {
-      if (!cluster.isEtcd) await createNamespace(cluster.flareClient(), name, ['m'])
-      const connect = cluster.isEtcd ? etcdCounters : flareCounters
+      if (cluster.isPlasma) await createNamespace(cluster.flareClient(), name, ['m'])
+      const connect = cluster.isPlasma ? flareCounters : etcdCounters
       const clients = Array.from({ length: CLIENTS }, (_, i) => connect(cluster, name, i))
       let commits = 0
       const increment = async (i: number): Promise<void> => {

@@ -22,7 +22,7 @@ export const IAM_ROW: Row = {
   metric: 'rate',
   cluster: 'iam',
   inRounds: true,
-  plasmaOnly: true,
+  peers: [],
   usesIam: true,
   async prepare(cluster, scale) {
     const tenants = scaled(TENANTS, scale)

@@ -13,7 +13,7 @@ const WRITES = 100
 
 const keyOf = (region: number): string => String(region).padStart(8, '0')
 
-const common = { cluster: 'regions', plasmaOnly: true } as const
+const common = { cluster: 'regions', peers: [] } as const
 
 const splitAndWait: Row['prepare'] = async (cluster, scale) => {
   const regions = scaled(REGIONS, scale)

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Cluster, RowSettings } from '../cluster.ts'
+import { isPeer, type Peer } from '../peers/peer.ts'
 
 export interface Row extends RowSettings {
   /** The name for `--rows`. */
@@ -13,7 +14,10 @@ export interface Row extends RowSettings {
   readonly cluster: string
   /** Runs a warm-up round and three more, alternating between the systems, instead of once. */
   readonly inRounds?: boolean
-  readonly plasmaOnly?: boolean
+  /** The length of a round at scale 1. Default: 2. */
+  readonly roundSeconds?: number | undefined
+  /** The systems that run it besides Plasma. Default: etcd. */
+  readonly peers?: readonly Peer[]
   /** Measures the load generator's own process, once, as a baseline for other rows. */
   readonly withoutNodes?: boolean
   /** The limit of one round at scale 1. Default: 60. */
@@ -34,8 +38,21 @@ export interface Workload {
 export interface Outcome {
   readonly operations: number
   readonly latenciesMs?: readonly number[]
+  readonly timeline?: readonly Sample[]
   /** Set if some operations failed. */
   readonly error?: string | undefined
+}
+
+/** The state of a cluster at one time during a round. Counts are totals since its start. */
+export interface Sample {
+  readonly seconds: number
+  readonly operations: number
+  /** Of each node. */
+  readonly residentBytes: readonly number[]
+  /** Terms that began in Chainfire's Raft group. */
+  readonly elections: number
+  /** Terms that began in FlareDB's regions, including those of leader transfers. */
+  readonly regionTerms: number
 }
 
 export interface Measurement {
@@ -57,6 +74,7 @@ export interface Measurement {
   readonly residentBytes: number
   /** Size of the largest data directory afterwards. */
   readonly diskBytes: number
+  readonly timeline?: readonly Sample[]
 }
 
 /** The system of a row that uses no node. */
@@ -80,6 +98,9 @@ export interface Result {
   /** Why the row failed. It may have a measurement nevertheless. */
   readonly error?: string | undefined
 }
+
+export const runsOn = ({ peers = ['etcd'] }: Row, system: string): boolean =>
+  !isPeer(system) || peers.includes(system)
 
 export const rateOf = ({ operations, seconds }: Measurement): number => operations / seconds
 

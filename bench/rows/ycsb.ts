@@ -86,7 +86,7 @@ function ycsbRow(letter: string, description: string, writeShare: number, scans 
     cluster: 'flaredb',
     inRounds: true,
     async prepare(cluster, scale) {
-      const store = cluster.isEtcd ? ETCD_STORE : FLAREDB_STORE
+      const store = cluster.isPlasma ? FLAREDB_STORE : ETCD_STORE
       const count = scaled(RECORDS, scale)
       await store.load(cluster, count)
       const keys = Array.from({ length: count }, (_, i) => keyAt(TABLE, i))

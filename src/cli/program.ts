@@ -278,7 +278,7 @@ async function addToolCommands(program: Command): Promise<void> {
 
   program
     .command('bench')
-    .description('Compare the performance of Plasma and etcd')
+    .description('Compare Plasma with etcd, Restate and workerd')
     .helpOption(false)
     .allowUnknownOption()
     .argument('[args...]')

@@ -3,7 +3,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Environment } from '../../bench/environment.ts'
-import { buildReport, growthSvg, markdownReport, terminalReport } from '../../bench/report.ts'
+import {
+  buildReport,
+  growthSvg,
+  markdownReport,
+  memorySvg,
+  terminalReport,
+} from '../../bench/report.ts'
 import type { Measurement, Result } from '../../bench/rows/row.ts'
 
 const ENVIRONMENT: Environment = {
@@ -58,6 +64,34 @@ describe('the benchmark report', () => {
       'target rate shards=2 1.20 false',
       'target rate, to shards=0 shards=2 0.60 false',
     ])
+  })
+
+  it('compares a result with the best peer of its row, and a goal with the peer that it names', () => {
+    const results = [
+      result('durable-one-100', 'workerd'),
+      result('durable-one-100', 'restate', { operations: 2000 }),
+      result('durable-one-100', 'shards=0', { operations: 6000 }),
+    ]
+    const ratios = (all: Result[]) =>
+      buildReport(ENVIRONMENT, all).results.map(({ ratio }) => ratio)
+    assert.deepEqual(ratios(results), [undefined, undefined, 3])
+    assert.deepEqual(goalsOf(...results), ['target rate, to workerd shards=0 6.00 true'])
+    const failed = result('durable-one-100', 'restate', {}, { error: 'it crashed' })
+    assert.deepEqual(ratios(results.with(1, failed)), [undefined, undefined, undefined])
+  })
+
+  it('shows a timeline up to its last sample, and draws a line for each node', () => {
+    const timeline = Array.from({ length: 50 }, (_, i) => ({
+      seconds: i,
+      operations: 10 * i,
+      residentBytes: [1e8, 2e8],
+      elections: 1,
+      regionTerms: 2,
+    }))
+    const report = buildReport(ENVIRONMENT, [result('million-actors', 'shards=0', { timeline })])
+    assert.match(markdownReport(report), /^\| +\| 49 \| 490 \| 100 \/ 200 \| 1 \| 2 \|$/m)
+    assert.equal(memorySvg(report)?.match(/<polyline points="(?:[\d.]+,[\d.]+ ?){50}"/g)?.length, 2)
+    assert.equal(memorySvg(buildReport(ENVIRONMENT, [result('put-4k', 'etcd')])), undefined)
   })
 
   it('counts more time or memory as a ratio below 1', () => {

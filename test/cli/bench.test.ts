@@ -75,6 +75,27 @@ describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
     )
   })
 
+  it('calls durable actors on one node, and installs no peer that it does not need', async () => {
+    const { code, stderr, report } = await bench('durable-one-single', '--systems', 'etcd,shards=0')
+    assert.equal(code, 0, stderr)
+    assert.deepEqual(
+      report.results.map(({ system }) => system),
+      ['shards=0'],
+    )
+    assert.equal(report.environment.workerd, undefined)
+  })
+
+  it('says what to do if a peer cannot be installed, and keeps no part of it', async () => {
+    const XDG_CACHE_HOME = newDirectory()
+    const env = { XDG_CACHE_HOME, PATH: newDirectory() }
+    const { code, stderr } = await runProgram(process.execPath, [PLASMA, 'bench', 'durable-one'], {
+      env,
+    })
+    assert.equal(code, 1)
+    assert.match(stderr, /cannot install restate: .*ENOENT; .* or leave restate out of --systems/)
+    assert.deepEqual(readdirSync(join(XDG_CACHE_HOME, 'plasma-bench')), [])
+  })
+
   it('leaves no processes or files after SIGINT', async () => {
     const TMPDIR = newDirectory()
     const args = [PLASMA, 'bench', '--scale', '0.05', '--systems', 'shards=0']

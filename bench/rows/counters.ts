@@ -1,0 +1,120 @@
+/** Durable counters: beside Restate and workerd, as queries, and with handlers that compute. */
+
+import type { Cluster } from '../cluster.ts'
+import { ACTOR_FILES, connectActors } from './actor-calls.ts'
+import { closedLoop, expectCount, type Row, randomBelow, scaled, type Workload } from './row.ts'
+
+const KEYS = 1000
+const IN_FLIGHT = 100
+const WINDOW_SECONDS = 2.5
+/** A rate that exceeds the best one so far by this factor is still rising. */
+const RISE = 1.05
+
+type Handler = 'add' | 'get' | 'compute'
+
+interface Load {
+  readonly handler: Handler
+  /** A divisor of `IN_FLIGHT`. */
+  readonly callers: number
+  /** Where a call takes long, the start and the end would distort a short round. */
+  readonly roundSeconds?: number
+}
+
+const INCREMENTS: Load = { handler: 'add', callers: IN_FLIGHT, roundSeconds: 3 }
+const COMPUTING: Load = { handler: 'compute', callers: 50, roundSeconds: 4 }
+
+/** Every reply must be the number of increments that its counter has had. */
+async function counters(cluster: Cluster, scale: number) {
+  const call = await connectActors(cluster, IN_FLIGHT)
+  const counts = new Uint32Array(IN_FLIGHT * scaled(KEYS / IN_FLIGHT, scale))
+  const forEachKey = async (visit: (connection: number, key: number) => Promise<void>) => {
+    let next = 0
+    const operations = counts.length
+    const { error } = await closedLoop(IN_FLIGHT, { operations }, (caller) => visit(caller, next++))
+    if (error !== undefined) throw new Error(error)
+  }
+  const check = async (connection: number, key: number, handler: Handler): Promise<void> => {
+    const expected = handler === 'get' ? (counts[key] as number) : ++(counts[key] as number)
+    const reply = await call(connection, `${key}`, handler, handler === 'get' ? '' : '1')
+    expectCount('increments', Number(reply), expected)
+  }
+  // Creates the counters, or learns what earlier rows have left in them.
+  await forEachKey(async (connection, key) => {
+    counts[key] = Number(await call(connection, `${key}`, 'add', '0'))
+  })
+  let calls = 0
+  return ({ callers, handler }: Load): Workload => ({
+    run: (seconds) =>
+      closedLoop(callers, { seconds }, (caller) => {
+        // Each caller has its own keys, from all parts of the range.
+        const key = caller + callers * randomBelow(counts.length / callers)
+        // A lone client visits the nodes in turn, or its rate would depend on where the leaders are.
+        return check(callers === 1 ? calls++ % cluster.nodes.length : caller, key, handler)
+      }),
+    verify: () => forEachKey((connection, key) => check(connection, key, 'get')),
+  })
+}
+
+/** Runs for `seconds`, and then until the rate has not risen for two windows, but at most thrice as long. */
+async function warmUp({ run }: Workload, seconds: number, scale: number): Promise<void> {
+  const firstMs = performance.now()
+  const hasRun = (times: number) => performance.now() - firstMs >= times * seconds * scale * 1000
+  let bestRate = 0
+  for (let levelWindows = 0; !hasRun(levelWindows < 2 ? 3 : 1); ) {
+    const startMs = performance.now()
+    const { operations, error } = await run(WINDOW_SECONDS * scale)
+    if (error !== undefined) throw new Error(error)
+    const rate = operations / (performance.now() - startMs)
+    levelWindows = rate > RISE * bestRate ? 0 : levelWindows + 1
+    bestRate = Math.max(bestRate, rate)
+  }
+}
+
+interface Setup extends Pick<Row, 'cluster' | 'nodes' | 'peers' | 'sets'> {
+  /** The first row on a cluster runs this. */
+  readonly warmUp: { readonly load: Load; readonly seconds: number }
+}
+
+const counterRow = (setup: Setup, name: string, title: string, load: Load): Row => ({
+  ...setup,
+  name: `durable-${name}`,
+  title: `${title}, ${load.callers === 1 ? 'one client' : `${load.callers} in flight`}`,
+  metric: 'rate',
+  inRounds: true,
+  roundSeconds: load.roundSeconds,
+  actors: ACTOR_FILES,
+  async prepare(cluster, scale) {
+    const workloadOf = await counters(cluster, scale)
+    if (!cluster.loaded.has('counters')) {
+      await warmUp(workloadOf(setup.warmUp.load), setup.warmUp.seconds, scale)
+      cluster.loaded.set('counters', scaled(KEYS, scale))
+    }
+    return workloadOf(load)
+  },
+})
+
+const THREE: Setup = {
+  cluster: 'three nodes',
+  peers: ['restate'],
+  warmUp: { load: INCREMENTS, seconds: 10 },
+}
+const ONE: Setup = { ...THREE, cluster: 'one node', nodes: 1, peers: ['workerd', 'restate'] }
+const QUERIES: Setup = { ...THREE, peers: [] }
+
+export const COUNTER_ROWS: readonly Row[] = [
+  counterRow(ONE, 'one-100', 'Counters on one node', INCREMENTS),
+  counterRow(ONE, 'one-single', 'Counters on one node', { handler: 'add', callers: 1 }),
+  counterRow(THREE, 'three-100', 'Counters on three nodes', INCREMENTS),
+  counterRow(THREE, 'three-single', 'Counters on three nodes', { handler: 'add', callers: 1 }),
+  counterRow(QUERIES, 'query-100', 'Queries', { handler: 'get', callers: IN_FLIGHT }),
+  counterRow(QUERIES, 'query-single', 'Queries', { handler: 'get', callers: 1 }),
+]
+
+export const COMPUTE_ROWS: readonly Row[] = ['one user thread', 'two user threads'].map(
+  (text, i) => {
+    // The rate is level until the region has split, and its parts have spread over the threads.
+    const warmUp = { load: COMPUTING, seconds: 20 }
+    const setup = { cluster: text, nodes: 1, peers: [], sets: [`userThreads=${i + 1}`], warmUp }
+    return counterRow(setup, `compute-${i + 1}`, `Handlers that compute, ${text}`, COMPUTING)
+  },
+)
