@@ -3,12 +3,14 @@
 import { z } from 'zod'
 import {
   type Caller,
+  collection,
   declareActor,
   defineActor,
   defineDurableActor,
   field,
   handler,
   message,
+  query,
   request,
 } from '../src/actors/index.ts'
 
@@ -31,11 +33,35 @@ export const counter = defineDurableActor({
   state: z.object({ count: z.number().default(0) }),
   handlers: {
     add: handler(z.number(), (state, amount) => (state.count += amount)),
-    get: handler(z.void(), (state) => state.count),
+    get: query(z.void(), (state) => state.count),
     // Uses the result, so that the compiler cannot drop the loop.
     compute: handler(
       z.number(),
       (state, amount) => (state.count += amount * Math.sign(xorshift(COMPUTE_STEPS))),
+    ),
+  },
+})
+
+export const board = defineDurableActor({
+  kind: 'board',
+  state: z.object({}),
+  collections: {
+    scores: collection(z.number()),
+    ranking: collection(z.null(), { key: z.tuple([z.number(), z.string()]) }),
+  },
+  handlers: {
+    submit: handler(z.array(z.tuple([z.string(), z.number()])), (_, entries, { collections }) => {
+      const { scores, ranking } = collections
+      for (const [player, score] of entries) {
+        const old = scores.get(player)
+        if (old !== undefined) ranking.delete([old, player])
+        scores.put(player, score)
+        ranking.put([score, player], null)
+      }
+      return ranking.count()
+    }),
+    top: query(z.void(), (_state, _input, { collections }) =>
+      collections.ranking.range({ reverse: true, limit: 10 }).map(({ key }) => key),
     ),
   },
 })

@@ -99,6 +99,13 @@ const RULES: readonly Rule[] = [
   { rows: ['durable-one-single'], target: 1, ...rateTo('workerd') },
   { rows: ['durable-three-100'], target: 15, ...rateTo('restate') },
   {
+    rows: ['durable-board-top'],
+    target: 1,
+    subject: 'median latency, to 5 ms',
+    score: ({ p50Ms = Infinity }) => 1 / p50Ms,
+    reference: 1 / 5,
+  },
+  {
     rows: ['durable-compute-2'],
     target: 1.8,
     subject: 'rate, to one user thread',

@@ -12,6 +12,7 @@ import { IAM_ROW } from './rows/iam.ts'
 import { IDLE_REGION_ROWS } from './rows/idle-regions.ts'
 import { KUBERNETES_ROW } from './rows/kubernetes.ts'
 import { LARGE_ROWS } from './rows/large.ts'
+import { LEADERBOARD_ROWS } from './rows/leaderboard.ts'
 import { MILLION_ACTORS_ROW } from './rows/million-actors.ts'
 import { AUTH_PUT_ROW, JSON_ROW, PUT_ROWS } from './rows/puts.ts'
 import { type Row, runsOn } from './rows/row.ts'
@@ -26,6 +27,7 @@ export const DEFAULT_ROWS: readonly Row[] = [
   ...CONTENTION_ROWS,
   ...GROWTH_ROWS,
   ...COUNTER_ROWS,
+  ...LEADERBOARD_ROWS,
   ...COMPUTE_ROWS,
 ]
 
