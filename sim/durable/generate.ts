@@ -1,11 +1,14 @@
 /** Generates schedules for the `actors` suite: a user's faults, more of them, and small regions. */
 
+import { userShards } from '../../src/runtime/index.ts'
 import type { FlareSpec, Schedule, Step } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { FAULT_WINDOW_US, generateActorSchedule, WORKLOAD_STARTED } from '../user/generate.ts'
 import { FAULT_KINDS } from '../user/types.ts'
 
 const OPERATIONS = 150
+/** Long enough that regions split, and that hosts move between threads and nodes. */
+const HANDLER_TIMES_US = [5000, 10_000, 30_000]
 const THROWING_ACTORS = ['durable-host', 'durable-host', 'region']
 
 export function generateDurableSchedule(seed: number, operations = OPERATIONS): Schedule {
@@ -13,11 +16,15 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
   const nodes = random.below(5) === 0 ? 5 : 3
   const shape = { name: 'actors', nodes, clients: random.between(4, 7), operations }
   const base = generateActorSchedule(seed, { ...shape, faults: FAULT_KINDS, intensity: 5 })
+  const isBusy = seed % 5 < 2
+  const userThreads = isBusy ? 2 : (base.cluster.userThreads ?? 1)
+  const threads = userShards({ workers: base.cluster.shards, userThreads })
   const compactEntries = random.pick([20, 60, 1000])
   return {
     ...base,
     cluster: {
       ...base.cluster,
+      userThreads,
       compactEntries,
       keepEntries: compactEntries / 4,
       disk: random.pick(['single', 'separate-log'] as const),
@@ -29,11 +36,16 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
         merge: random.below(4) === 0,
       },
     },
-    timeline: [...base.timeline, ...generateSteps(random)].sort((a, b) => a.atUs - b.atUs),
+    workload: {
+      ...base.workload,
+      ...(isBusy && { handlerTimeUs: random.pick(HANDLER_TIMES_US) }),
+      ...(seed % 5 === 2 && { readers: shape.clients - 2 }),
+    },
+    timeline: [...base.timeline, ...generateSteps(random, threads)].sort((a, b) => a.atUs - b.atUs),
   }
 }
 
-function generateSteps(random: RandomStream): Step[] {
+function generateSteps(random: RandomStream, threads: readonly number[]): Step[] {
   const some = (most: number, fault: () => Step['fault']): Step[] =>
     Array.from({ length: random.below(most + 1) }, () => ({
       atUs: random.below(FAULT_WINDOW_US),
@@ -48,6 +60,7 @@ function generateSteps(random: RandomStream): Step[] {
     ...some(3, () => ({ kind: 'region', action: 'merge', tries: 3 })),
     ...some(4, () => ({ kind: 'region', action: 'transfer', tries: 3 })),
     ...some(2, () => ({ kind: 'crash', node, point: point(), restartUs: 300_000 })),
+    ...some(2, () => ({ kind: 'crash-shard', node, shard: random.pick(threads), point: point() })),
     ...some(2, () => ({
       kind: 'throw',
       node,

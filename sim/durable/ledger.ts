@@ -8,8 +8,11 @@ import {
   type DurableContext,
   defineDurableActor,
   handler,
+  type QueryContext,
+  query,
   z,
 } from '../../src/actors/index.ts'
+import { COLLECTIONS, defineCollections, type Read, Rows, type Step } from './rows.ts'
 
 const entry = z.union([
   z.tuple([z.enum(['call', 'cancel', 'failed']), z.string()]),
@@ -17,6 +20,7 @@ const entry = z.union([
   z.tuple([z.enum(['sent', 'received']), z.string(), z.string()]),
   /** A timer's ID, and when it is due or has fired. */
   z.tuple([z.enum(['set', 'fired']), z.string(), z.number()]),
+  z.tuple([z.literal('rows'), z.custom<Step>()]),
 ])
 export type Entry = z.infer<typeof entry>
 
@@ -31,6 +35,12 @@ const action = z.object({
   failure: z.enum(['throw', 'invalid-state']).optional(),
 })
 export type Action = z.input<typeof action>
+
+/** The reply of the query `read`, with the length of the log that it has seen. */
+export interface Answer {
+  readonly length: number
+  readonly read: Read
+}
 
 /** In a route, and as the ID of a timer. */
 export const FAILS = '!'
@@ -76,14 +86,21 @@ function defineLedger<State extends z.ZodType>(
   migrations = {},
 ): DurableActor {
   const message = z.object({ id: z.string(), rest: z.array(z.string()) })
+  /** Every handler and timer begins with this, also one that will fail. */
+  const begin = (current: z.output<State>, id: string, context: Context): Entry[] => {
+    const log = logOf(current)
+    for (const step of new Rows(context, version).change(id)) log.push(['rows', step])
+    return log
+  }
   return defineDurableActor({
     kind: 'ledger',
     version,
     state,
     migrations,
+    collections: defineCollections(version),
     timers: {
       ring(current, id, context: Context) {
-        const log = logOf(current)
+        const log = begin(current, `${id}${logOf(current).length}`, context)
         if (id === FAILS) fail(log, id, context)
         log.push(['fired', id, context.nowMs])
         if (context.random() < 0.3) send(log, `t${log.length}`, ['a'], context)
@@ -92,11 +109,17 @@ function defineLedger<State extends z.ZodType>(
     handlers: {
       /** Returns the position of the call in the log. */
       perform: handler(action, (current: z.output<State>, input, context: Context) =>
-        perform(logOf(current), input, context),
+        perform(begin(current, input.id, context), input, context),
       ),
       length: handler(z.undefined(), (current: z.output<State>) => logOf(current).length),
+      /** Reads all of a collection, or something at random. */
+      read: query(z.enum(COLLECTIONS).optional(), (current, all, context: QueryContext): Answer => {
+        const rows = new Rows(context, version)
+        const read = all === undefined ? rows.read() : rows.range(all, { limit: 100 })
+        return { length: logOf(current as z.output<State>).length, read }
+      }),
       receive: handler(message, (current: z.output<State>, { id, rest }, context: Context) => {
-        const log = logOf(current)
+        const log = begin(current, id, context)
         if (rest[0] === FAILS) fail(log, id, context)
         log.push(['received', id, context.sender?.key ?? ''])
         send(log, id, rest, context)

@@ -20,7 +20,9 @@ import {
   checkTimers,
   hasCauses,
 } from './checkers/effects.ts'
+import { checkRows } from './checkers/rows.ts'
 import { type LedgerState, ledgerV1, ledgerV2 } from './ledger.ts'
+import { COLLECTIONS } from './rows.ts'
 import { KEYS, workload } from './workload.ts'
 
 /** The final state of each actor that the cluster lists, by key. */
@@ -52,6 +54,7 @@ async function readFinalStates({ cluster }: CheckContext<undefined>, finals: Fin
     // Migrates an actor that was not used since the upgrade.
     await cluster.call('ledger', key, 'length')
     finals.set(key, (await cluster.inspect('ledger', key))?.state as LedgerState)
+    for (const name of COLLECTIONS) await cluster.call('ledger', key, 'read', name)
   }
 }
 
@@ -68,7 +71,7 @@ export class DurableSuite extends UserSuite<undefined> {
     const finals: FinalStates = new Map()
     super(sim, {
       actors: [ledgerV2],
-      workload,
+      workload: (context) => workload(context, sim.schedule.workload.readers ?? 0),
       invariants: {
         causal: ({ states }) => hasCauses(logsOf(states(ledgerV2) as FinalStates)),
       },
@@ -102,8 +105,9 @@ export class DurableSuite extends UserSuite<undefined> {
   }
 
   protected override unmet(): string[] {
+    const sweeps = this.committed.names('sweeps').map((name) => `${name} has rows left to delete`)
     const timers = this.committed.names('timers').map((name) => `${name} has a pending timer`)
-    return [...super.unmet(), ...timers]
+    return [...super.unmet(), ...sweeps, ...timers]
   }
 
   /** Adds keys among an actor's rows, which the cluster must refuse. */
@@ -134,6 +138,11 @@ export class DurableSuite extends UserSuite<undefined> {
           logs.get(key) ?? [],
         ),
       ),
+      ...[...logs].flatMap(([key, log]) => {
+        const name = `ledger/${key}`
+        const calls = this.clients.history.filter(({ actor }) => actor === name)
+        return checkRows(name, log, calls, this.committed.countRows(name))
+      }),
       ...checkMessages(logs),
       ...[...logs].flatMap(([key, log]) => checkTimers(key, log)),
     ]

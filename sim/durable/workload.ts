@@ -26,14 +26,17 @@ function generateAction(id: string, random: SimulatedRandom, hotKey: string): Ac
   }
 }
 
-export async function workload(context: WorkloadContext<unknown>): Promise<void> {
+/** The first `readers` clients only make queries. A write would block a deposed host, and hide its answers. */
+export async function workload(context: WorkloadContext<unknown>, readers: number): Promise<void> {
   const { cluster, client, random, running } = context
   const hotKey = random.pick(KEYS)
   let calls = 0
   const request = (key: string): Promise<unknown> => {
+    if (client < readers) return cluster.call('ledger', key, 'read')
     const choice = random()
     if (choice < 0.1) return cluster.inspect('ledger', key)
-    if (choice < 0.2) return cluster.call('ledger', key, 'length')
+    if (choice < 0.15) return cluster.call('ledger', key, 'length')
+    if (choice < 0.4) return cluster.call('ledger', key, 'read')
     const action = generateAction(`${client}-${calls++}`, random, hotKey)
     return cluster.call('ledger', key, 'perform', action)
   }

@@ -78,12 +78,14 @@ const MERGE_MARKS = [
 ] as const
 
 const ACTOR_MARKS = [
+  'durable.commit-fenced',
   'durable.commit-rejected',
   'durable.deliveries-full',
   'durable.delivery-abandoned',
   'durable.duplicate-call',
   'durable.duplicate-message',
   'durable.evicted',
+  'durable.host-moved',
   'durable.index-rebuilt',
   'durable.load-failed',
   'durable.message-postponed',
@@ -92,7 +94,10 @@ const ACTOR_MARKS = [
   'durable.outbox-full',
   'durable.outbox-overflow',
   'durable.queue-full',
+  'durable.rows-missed',
+  'durable.rows-swept',
   'durable.session-expired',
+  'durable.stragglers',
   'durable.timer-postponed',
   'durable.timer-threw',
   'raft.leader-transferred',

@@ -57,4 +57,56 @@ export const DURABLE = [
     "an actor's rows stay in one region",
     edit('core/flaredb/region/actors-namespace.ts', '!key.includes(0) && ', ''),
   ),
+  mutant(
+    'actor-query-not-confirmed',
+    'a host that is out of date answers no query',
+    edit('actors/durable/executor.ts', 'if (queries.length === 0) {', 'if (queries.length >= 0) {'),
+  ),
+  mutant(
+    'actor-query-uncommitted',
+    'a query sees no change whose commit fails',
+    edit('actors/durable/executor.ts', 'queued.job.isQuery && batch.changed.has(actor)', 'false'),
+  ),
+  mutant(
+    'actor-failed-rows-kept',
+    'a handler that fails changes no rows',
+    edit(
+      'actors/durable/invoke.ts',
+      'active.usedRows?.rollback()',
+      "if (result.type === 'missed') active.usedRows?.rollback()",
+    ),
+  ),
+  mutant(
+    'actor-miss-is-absence',
+    'a row that is not in memory is loaded',
+    edit(
+      'core/durable/row-cache.ts',
+      'this.#miss().rows.add(key)',
+      "key.includes('\\0r') || this.#miss().rows.add(key)",
+    ),
+  ),
+  mutant(
+    'actor-sweep-deletes-live-rows',
+    'a sweep deletes only the rows of dropped collections',
+    edit('core/durable/collections.ts', 'live?.from ?? ', 'live?.to ?? '),
+  ),
+  mutant(
+    'actor-dropped-rows-remain',
+    'all rows of dropped collections are deleted',
+    edit('core/durable/collections.ts', 'count > 0 &&', 'count > 1 &&'),
+  ),
+  mutant(
+    'actor-commit-not-fenced',
+    'a host that was replaced commits nothing',
+    edit(
+      'actors/durable/region-client.ts',
+      'row === fence.row ? fence.version : undefined',
+      'undefined',
+    ),
+  ),
+  mutant(
+    'actor-host-not-reopened',
+    'a region opens its host again after the thread has restarted',
+    edit('actors/durable/actor.ts', 'shard <= workers; shard++', 'shard < 0; shard++'),
+  ),
 ]

@@ -1,5 +1,5 @@
 /**
- * Tracks the committed record of every durable actor, from the rows that replicas write.
+ * Tracks the committed record and collections of every durable actor, from the rows that replicas write.
  *
  * A row counts when the first replica applies it, not when it is durable. A message is sent only after
  * that, so the records never include the effect of a message without its cause.
@@ -8,6 +8,7 @@
 import { regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'
 import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
+import { keyText } from '../../src/base/bytes.ts'
 import { actorOfRow, parseRow } from '../../src/core/durable/keys.ts'
 import { actorRecord } from '../../src/core/durable/record.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
@@ -23,7 +24,12 @@ interface Committed {
   readonly state: unknown
   readonly messages: number
   readonly timers: number
+  /** 1 while the rows of dropped collections are being deleted. */
+  readonly sweeps: number
 }
+
+/** The rows of an actor's collections by their stored keys, including the deleted ones. */
+type Rows = Map<string, { readonly commitTs: bigint; readonly exists: boolean }>
 
 const parseState = (text: string): unknown =>
   text === '' ? undefined : JSON.parse(text, (_, part) => Object.freeze(part))
@@ -33,9 +39,11 @@ export class CommittedStates {
   digest = 0
   /** By kind and key. */
   readonly #kinds = new Map<string, Map<string, Committed>>()
+  /** By `kind/key`. */
+  readonly #rows = new Map<string, Rows>()
   readonly #onChange: (actors: readonly string[]) => void
 
-  /** `onChange` is called after each write that changes states, with each actor as `kind/key`. */
+  /** `onChange` is called after each write that changes states or rows, with each actor as `kind/key`. */
   constructor(onChange: (actors: readonly string[]) => void) {
     this.#onChange = onChange
   }
@@ -60,30 +68,36 @@ export class CommittedStates {
     return new Map(actors.flatMap(([key, { state }]) => (state ? [[key, state] as const] : [])))
   }
 
-  /** Returns `kind/key` for all actors, or for those with pending messages or timers. */
-  names(having?: 'messages' | 'timers'): string[] {
+  /** Includes the rows of dropped collections. `name` is `kind/key`. */
+  countRows(name: string): number {
+    return [...(this.#rows.get(name)?.values() ?? [])].filter(({ exists }) => exists).length
+  }
+
+  /** Returns `kind/key` for all actors, or for those with some pending work. */
+  names(having?: 'messages' | 'timers' | 'sweeps'): string[] {
     return [...this.#kinds].flatMap(([kind, actors]) =>
       [...actors].flatMap(([key, actor]) => (!having || actor[having] > 0 ? `${kind}/${key}` : [])),
     )
   }
 
   #apply(ops: readonly StoreOp[]): readonly StoreOp[] {
-    const changed: string[] = []
+    const changed = new Set<string>()
     for (const op of ops) {
       if (op.type !== 'put' || versionNamespace(op.key) !== ACTORS_NAMESPACE_ID) continue
       const actor = this.#applyVersion(op.key, op.value)
-      if (actor !== undefined) changed.push(actor)
+      if (actor !== undefined) changed.add(actor)
     }
-    if (changed.length > 0) this.#onChange(changed)
+    if (changed.size > 0) this.#onChange([...changed])
     return ops
   }
 
-  /** Returns the actor's name if its state has changed. */
+  /** Returns the actor's name if its state or one of its rows has changed. */
   #applyVersion(storeKey: Uint8Array, value: Uint8Array): string | undefined {
     const { key: rowKey, commitTs } = versionOf(storeKey)
     const row = parseRow(rowKey)
-    if (row.type !== 'record') return undefined
+    if (row.type !== 'record' && row.type !== 'row') return undefined
     const { kind, key } = actorOfRow(row.actor)
+    if (row.type === 'row') return this.#applyRow(`${kind}/${key}`, storeKey, value)
     const actors = this.#kinds.get(kind) ?? new Map<string, Committed>()
     const known = actors.get(key)
     if (known !== undefined && known.commitTs >= commitTs) return undefined
@@ -94,10 +108,23 @@ export class CommittedStates {
     const messages = outbox.length + record.overflowTo - record.overflowFrom
     const hasChanged = text !== (known?.text ?? '')
     const state = hasChanged ? parseState(text) : known?.state
-    actors.set(key, { commitTs, text, state, messages, timers: timers.length })
+    const sweeps = Number(record.sweepFrom !== undefined)
+    actors.set(key, { commitTs, text, state, messages, timers: timers.length, sweeps })
     this.#kinds.set(kind, actors)
     if (!hasChanged) return undefined
     this.digest = mixWords(this.digest, hashText(`${kind}/${key}${text}`))
     return `${kind}/${key}`
+  }
+
+  #applyRow(name: string, storeKey: Uint8Array, value: Uint8Array): string | undefined {
+    const version = readVersionRow([storeKey, value])
+    const { commitTs } = version
+    const key = keyText(version.key)
+    const rows: Rows = this.#rows.get(name) ?? new Map()
+    if ((rows.get(key)?.commitTs ?? 0n) >= commitTs) return undefined
+    this.#rows.set(name, rows.set(key, { commitTs, exists: version.kind === 'put' }))
+    const text = version.kind === 'put' ? keyText(version.value) : ''
+    this.digest = mixWords(this.digest, hashText(key + text))
+    return name
   }
 }

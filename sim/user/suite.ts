@@ -14,7 +14,9 @@ import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
+import type { RandomStream } from '../engine/world/random.ts'
 import { Operator } from '../flaredb/workload/operator.ts'
+import type { RecordedCall } from './client.ts'
 import { Clients } from './clients.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
 import { runGuarded } from './guards.ts'
@@ -25,6 +27,8 @@ import { workloadTotals } from './vacuity.ts'
 
 const MAX_STATES_TEXT = 1000
 const MAX_OPERATIONS_AT_ONCE = 1_000_000
+/** One in so many handlers takes so many times as long, which is half of all their time. */
+const SLOW_HANDLERS = 50
 /** The errors that do not come from an outage. */
 const ANSWERS = ['threw', 'invalid', 'not-found', 'incompatible']
 
@@ -42,6 +46,7 @@ export class UserSuite<Shared> implements Suite {
   readonly #tasks: Tasks
   readonly #operator: Operator
   readonly #limitMs: number
+  readonly #handlerTimes: RandomStream
   /** Set once the setup has returned. */
   #setup: { readonly shared: Shared } | undefined
   #started = false
@@ -52,6 +57,7 @@ export class UserSuite<Shared> implements Suite {
     this.sim = sim
     this.#options = options
     this.#limitMs = options.stageLimitMs ?? 60_000
+    this.#handlerTimes = sim.world.randomness.stream('run', 'handlers')
     this.#tasks = new Tasks(sim.world)
     this.clients = new Clients(sim, this.#tasks, userActorDeps(options.actors))
     const random = sim.world.randomness.stream('run', '')
@@ -73,7 +79,13 @@ export class UserSuite<Shared> implements Suite {
   ): ActorDefinition[] {
     const userDeps = userActorDeps(actors)
     const report = (message: string): void => this.sim.world.reportViolation('determinism', message)
+    const { handlerTimeUs } = this.sim.schedule.workload
     const runUserCode: RunUserCode = ({ kind, key, handler }, run) => {
+      if (handlerTimeUs) {
+        const random = this.#handlerTimes
+        const factor = random.below(SLOW_HANDLERS) === 0 ? SLOW_HANDLERS : 1
+        this.sim.world.node(options.node).spend(factor * random.below(handlerTimeUs + 1))
+      }
       const type = userDeps.durableActors.some((actor) => actor.kind === kind) ? 'durable' : 'local'
       return runGuarded({ type, name: `handler ${handler} of ${kind}/${key}`, report }, run)
     }
@@ -182,14 +194,22 @@ export class UserSuite<Shared> implements Suite {
       (us) => schedule.expect.allSteps && us > this.#returnedUs,
     )
     const ofWorkload = calls.filter(({ client }) => client !== 'setup' && client !== 'check')
+    const queries = userActorDeps(this.#options.actors).durableActors.flatMap(
+      ({ kind, handlers }) =>
+        Object.entries(handlers).flatMap(([name, run]) =>
+          'isQuery' in run ? `${kind}/${name}` : [],
+        ),
+    )
+    const isWrite = ({ type, actor }: Pick<RecordedCall, 'type' | 'actor'>): boolean =>
+      type !== 'inspect' && !queries.includes(`${actor.split('/')[0]}/${type}`)
     return {
       calls,
       // Without a node, because the client moves a call to another one if its node exits.
-      served: calls.map(({ client, type, invokeUs, returnUs, outcome }) => ({
+      served: calls.map(({ client, type, actor, invokeUs, returnUs, outcome }) => ({
         client,
         invokeUs,
         returnUs,
-        write: type !== 'inspect',
+        write: isWrite({ type, actor }),
         ok: outcome !== undefined && (outcome.ok || ANSWERS.includes(outcome.code)),
       })),
       indeterminate: calls.filter(
@@ -197,7 +217,7 @@ export class UserSuite<Shared> implements Suite {
       ).length,
       totals: {
         actors: this.committed.names().length,
-        ...workloadTotals(ofWorkload, lateFaults.length),
+        ...workloadTotals(ofWorkload, isWrite, lateFaults.length),
       },
     }
   }

@@ -5,17 +5,23 @@ import type { RecordedCall } from './client.ts'
 
 /** Keys in a report's totals. */
 const SUCCEEDED = 'workload calls that succeeded'
+const READS = 'reads that succeeded'
 const FAILED = 'that failed with '
 const LATE_FAULTS = 'faults after the workload'
 
+/** Reads do not count as a success of a workload that also writes. */
 export function workloadTotals(
   calls: readonly RecordedCall[],
+  isWrite: (call: RecordedCall) => boolean,
   lateFaults: number,
 ): Record<string, number> {
   const totals: Record<string, number> = { [SUCCEEDED]: 0 }
-  for (const { outcome } of calls) {
+  const hasWrites = calls.some(isWrite)
+  for (const call of calls) {
+    const { outcome } = call
     if (outcome === undefined) continue
-    const key = outcome.ok ? SUCCEEDED : `${FAILED}${outcome.code}`
+    const success = hasWrites && !isWrite(call) ? READS : SUCCEEDED
+    const key = outcome.ok ? success : `${FAILED}${outcome.code}`
     totals[key] = (totals[key] ?? 0) + 1
   }
   return lateFaults > 0 ? { ...totals, [LATE_FAULTS]: lateFaults } : totals
@@ -26,6 +32,7 @@ export class Vacuity {
   #runs = 0
   #hasFailure = false
   #hasSuccess = false
+  #hasReads = false
   #hasTimelyFaults = false
   readonly #codes = new Set<string>()
 
@@ -38,6 +45,7 @@ export class Vacuity {
     this.#runs++
     this.#hasFailure ||= verdict !== 'pass'
     this.#hasSuccess ||= totals[SUCCEEDED] !== 0
+    this.#hasReads ||= READS in totals
     this.#hasTimelyFaults ||= !(LATE_FAULTS in totals)
     for (const key of Object.keys(totals)) {
       if (key.startsWith(FAILED)) this.#codes.add(key.slice(FAILED.length))
@@ -48,9 +56,10 @@ export class Vacuity {
   get problem(): string | undefined {
     if (this.#runs === 0 || this.#hasFailure) return undefined
     if (!this.#hasSuccess) {
+      const calls = this.#hasReads ? 'call of the workload that writes' : 'call of the workload'
       return this.#codes.size === 0
         ? 'the workload made no calls; await them in a loop: while (running()) { … }'
-        : `every call of the workload failed (${[...this.#codes].join(', ')}); await the calls and rethrow their errors to see why`
+        : `every ${calls} failed (${[...this.#codes].join(', ')}); await the calls and rethrow their errors to see why`
     }
     if (this.#hasTimelyFaults) return undefined
     return 'a step in faults fires after the workloads have returned; move it, or raise operations'

@@ -19,11 +19,13 @@ import {
   simulate,
 } from '../../sim/index.ts'
 import {
+  collection,
   type DurableActor,
   defineActor,
   defineDurableActor,
   field,
   handler,
+  query,
   request,
   z,
 } from '../../src/actors/index.ts'
@@ -51,6 +53,18 @@ const account = defineDurableActor({
     add: handler(z.number(), (state, amount) => (state.balance += amount)),
     stamp: handler(z.undefined(), (state) => (state.balance = ++stamps)),
     probe: handler(z.undefined(), () => swallow(inHandler)),
+  },
+})
+
+const board = defineDurableActor({
+  kind: 'board',
+  state: z.object({}),
+  collections: { scores: collection(z.number()) },
+  handlers: {
+    stamp: handler(z.undefined(), (_, __, { collections }) =>
+      collections.scores.put('a', ++stamps),
+    ),
+    size: query(z.undefined(), (_, __, { collections }) => collections.scores.count()),
   },
 })
 
@@ -269,6 +283,20 @@ it('does not pass a simulation that tests nothing, or cannot be repeated', async
     [
       { workload: ({ cluster }) => cluster.call('account', 'ada', 'add', 'one').catch(() => {}) },
       /every call of the workload failed \(invalid\)/,
+    ],
+    [
+      {
+        actors: [board],
+        async workload({ cluster }) {
+          await cluster.actor(board, 'a').size()
+          await cluster.call('board', 'a', 'stamp', 1).catch(() => {})
+        },
+      },
+      /every call of the workload that writes failed \(invalid\)/,
+    ],
+    [
+      { actors: [board], workload: ({ cluster }) => cluster.actor(board, 'a').stamp() },
+      /non-determinism.*first difference/s,
     ],
     [{ faults: [{ on, throw: { node: 'n1', actor: 'acount' } }] }, /no actor of kind acount/],
     [{ faults: [{ on, after: '3s', stop: { node: 'n1' } }] }, /after the workloads have returned/],

@@ -6,7 +6,7 @@
 
 import { idsOf, type Violation } from '../../engine/report.ts'
 import type { RecordedCall } from '../../user/client.ts'
-import type { Action, Entry, LedgerState } from '../ledger.ts'
+import type { Action, Answer, Entry, LedgerState } from '../ledger.ts'
 
 /** An operation that took effect when the log had from `low` to `high` entries. */
 interface Placed {
@@ -56,9 +56,12 @@ export function checkCalls(calls: readonly RecordedCall[], log: readonly Entry[]
     if (!outcome?.ok || type === 'perform') continue
     const state = (outcome.value as { state?: LedgerState } | undefined)?.state
     const seen = state ? logOf(state) : []
-    // A retry may get the result of the first attempt.
-    const invokeUs = call.retryOf === undefined ? call.invokeUs : 0
-    const length = type === 'length' ? (outcome.value as number) : seen.length
+    // The retry of a handler may get the result of the first attempt.
+    const invokeUs = call.retryOf === undefined || type === 'read' ? call.invokeUs : 0
+    const length =
+      type === 'length'
+        ? (outcome.value as number)
+        : (type === 'read' ? (outcome.value as Answer) : seen).length
     if (length > log.length || JSON.stringify(seen) !== JSON.stringify(log.slice(0, seen.length))) {
       violations.push(violation('linearizable', `${describe(call)} saw a lost state`, call))
     } else placed.push({ call, invokeUs, returnUs, low: length, high: length })

@@ -126,6 +126,10 @@ export interface WorkloadSpec {
   readonly operations: number
   /** Approximate think time between a response and the client's next call. */
   readonly thinkTimeUs: number
+  /** The mean time for which a user's handler occupies its thread. */
+  readonly handlerTimeUs?: number
+  /** This many of the clients of the `actors` suite only make queries. */
+  readonly readers?: number
   /** Minimum size of the values that Chainfire clients write. */
   readonly valueBytes: number
   /** If true, the clients call durable actors instead of Chainfire. */

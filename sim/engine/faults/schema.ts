@@ -200,6 +200,8 @@ const workload = mapping<WorkloadSpec>({
   ),
   until: optional('until', markTrigger, 'Ends the workload early at a coverage mark'),
   thinkTimeUs: optional('think-time', time, "Approximate time between a client's calls", '30ms'),
+  handlerTimeUs: optional('handler-time', time, "Mean time for which an actor's handler computes"),
+  readers: optional('readers', integer(0, 64), 'The clients of actors that only make queries'),
   valueBytes: optional(
     'value-size',
     SIZE.between(0, 2 ** 16),

@@ -101,6 +101,8 @@ export class SimNode {
   authMarker = new AuthMarker()
   #running: Process | undefined
   #starts = 0
+  /** The platform of the latest turn. */
+  #turning: SimulatedPlatform | undefined
   #wipes = 0
   #downSinceUs = 0
   #isStore = false
@@ -307,6 +309,11 @@ export class SimNode {
     )
   }
 
+  /** Call it during a turn. See `SimulatedPlatform.spend`. */
+  spend(us: number): void {
+    this.#turning?.spend(us)
+  }
+
   /** Crashes the node and erases its disk. It restarts with the same name and a new incarnation. */
   wipe(): void {
     this.crash()
@@ -395,13 +402,14 @@ export class SimNode {
       clock,
       log,
       run: (kind, task) => this.#run(number, kind, task),
-      turn: (number) => {
-        const shard = running()?.shards[number]
+      turn: (platform) => {
+        const shard = running()?.shards[platform.shard]
         if (shard === undefined) return
+        this.#turning = platform
         shard.turn()
         events.onTurn(shard)
       },
-      post: (from, to, envelopes) => this.#post(number, from, to, envelopes),
+      post: (from, to, envelopes, sentUs) => this.#post(number, from, to, envelopes, sentUs),
       transmit: (from, to, shard, lane, envelopes) => {
         const frames = encodeFrames(shard, lane, envelopes)
         for (const frame of frames) {
@@ -457,12 +465,18 @@ export class SimNode {
     }
   }
 
-  #post(number: number, from: number, to: number, envelopes: readonly unknown[]): void {
+  #post(
+    number: number,
+    from: number,
+    to: number,
+    envelopes: readonly unknown[],
+    sentUs: number,
+  ): void {
     const running = this.#running
     if (running === undefined) return
     const { scheduler } = this.setup
     const shardPair = from * 16 + to
-    const due = scheduler.nowUs + this.#random.longTailed(10, 300)
+    const due = sentUs + this.#random.longTailed(10, 300)
     const deliveryUs = Math.max(due, (running.lastDeliveryUs.get(shardPair) ?? 0) + 1)
     running.lastDeliveryUs.set(shardPair, deliveryUs)
     const label = { node: this.name, kind: 'post', digest: shardPair * 4096 + envelopes.length }

@@ -28,8 +28,9 @@ export interface ProcessServices extends ShardLayout {
   readonly log: Log
   /** Runs `task` now, or on resume if the process is paused. Drops it if the process has exited. */
   run(kind: string, task: () => void): void
-  turn(shard: number): void
-  post(from: number, to: number, envelopes: readonly unknown[]): void
+  turn(platform: SimulatedPlatform): void
+  /** They leave at `sentUs`, which is not in the past. */
+  post(from: number, to: number, envelopes: readonly unknown[], sentUs: number): void
   transmit(
     from: number,
     to: NodeName,
@@ -51,6 +52,7 @@ export class SimulatedPlatform implements Platform {
   readonly #process: ProcessServices
   readonly #delays: RandomStream
   #turnScheduled = false
+  #busyUntilUs = 0
   #alarm: ScheduledEvent | undefined
   #alarmMs = Number.NaN
 
@@ -88,13 +90,19 @@ export class SimulatedPlatform implements Platform {
   }
 
   stopwatchUs(): number {
-    return this.#process.scheduler.nowUs
+    return Math.max(this.#process.scheduler.nowUs, this.#busyUntilUs)
+  }
+
+  /** Makes the current turn take longer. This delays the next turn, and the messages to other shards. */
+  spend(us: number): void {
+    this.#busyUntilUs = this.stopwatchUs() + us
   }
 
   wake(): void {
     if (this.#turnScheduled) return
     this.#turnScheduled = true
-    this.#process.scheduler.after(this.#delays.longTailed(2, 200), this.#label('turn'), () =>
+    const dueUs = this.stopwatchUs() + this.#delays.longTailed(2, 200)
+    this.#process.scheduler.at(dueUs, this.#label('turn'), () =>
       this.#process.run('turn', () => this.#turn()),
     )
   }
@@ -107,13 +115,13 @@ export class SimulatedPlatform implements Platform {
     const due = clock.virtualTimeUs(monotonicMs) + this.#delays.longTailed(0, 400)
     this.#alarm = scheduler.at(due, this.#label('alarm'), () =>
       this.#process.run('alarm', () => {
-        if (!this.#turnScheduled) this.#process.turn(this.shard)
+        if (!this.#turnScheduled) this.#turn()
       }),
     )
   }
 
   post(shard: number, envelopes: readonly unknown[]): void {
-    this.#process.post(this.shard, shard, envelopes)
+    this.#process.post(this.shard, shard, envelopes, this.stopwatchUs())
   }
 
   transmit(batches: readonly LinkMessages[]): void {
@@ -140,7 +148,9 @@ export class SimulatedPlatform implements Platform {
 
   #turn(): void {
     this.#turnScheduled = false
-    this.#process.turn(this.shard)
+    // A turn can schedule the next one before it spends time.
+    if (this.#busyUntilUs > this.#process.scheduler.nowUs) this.wake()
+    else this.#process.turn(this)
   }
 
   #label(kind: string): { node: string; kind: string; digest: number } {

@@ -1,0 +1,6 @@
+schedule: 1
+name: actor-failed-rows-kept
+seed: 1
+cluster: { nodes: 1, flare: { split-size: 1MiB } }
+workload: { actors: true, clients: 4, operations: 80, think-time: 20ms }
+expect: { all-steps: false }
