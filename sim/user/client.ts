@@ -2,7 +2,11 @@
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { strictJson } from '../../src/base/json.ts'
-import { ActorClient, type CallOptions } from '../../src/client/actors/client.ts'
+import {
+  ActorClient,
+  type CallOptions,
+  type InspectOptions,
+} from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import type { Scheduler } from '../engine/world/scheduler.ts'
 import type { SimulatedTransport } from './transport.ts'
@@ -88,10 +92,14 @@ export class RecordingClient extends ActorClient {
     return this.#record(request, () => super.callLocal(node, kind, key, handler, input))
   }
 
-  override inspect(of: DurableActor | string, key: string): Promise<never> {
+  override inspect(
+    of: DurableActor | string,
+    key: string,
+    options?: InspectOptions,
+  ): Promise<never> {
     const kind = typeof of === 'string' ? of : of.kind
     const request = { type: 'inspect', actor: `${kind}/${key}` }
-    return this.#record(request, () => super.inspect(kind, key)) as Promise<never>
+    return this.#record(request, () => super.inspect(kind, key, options)) as Promise<never>
   }
 
   #record(

@@ -16,6 +16,7 @@ export const resultOf = ({ reply, exception }: CallActorResponse): CallResult =>
   exception === undefined ? { type: 'returned', reply } : { type: 'threw', ...exception }
 
 export const storedActorOf = (snapshot: ActorSnapshot): StoredActor => ({
+  page: '',
   ...snapshot,
   outbox: snapshot.outbox.map(({ to, handler }) => ({ ...to, handler })),
 })

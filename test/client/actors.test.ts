@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { z } from 'zod'
-import { defineDurableActor, handler } from '../../src/actors/durable/definition.ts'
+import { defineDurableActor, handler, query } from '../../src/actors/durable/definition.ts'
 import { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import { CALL_WINDOW } from '../../src/client/actors/sequencer.ts'
@@ -20,7 +20,10 @@ import { collect } from '../support/collect.ts'
 const counter = defineDurableActor({
   kind: 'counter',
   state: z.object({ count: z.number().default(0) }),
-  handlers: { add: handler(z.number(), (state, amount) => (state.count += amount)) },
+  handlers: {
+    add: handler(z.number(), (state, amount) => (state.count += amount)),
+    get: query(z.void(), (state) => state.count),
+  },
 })
 
 type Step = TransportProblem['code'] | CallResult
@@ -99,6 +102,11 @@ describe('the actor client', () => {
       assert.ok(transport.nowMs() <= 2000)
       assert.equal((await failure(scripted('undetermined', code).ada.add(1))).code, 'undetermined')
     }
+  })
+
+  it('reports a query without a response as unavailable', async () => {
+    assert.equal((await failure(scripted('undetermined').ada.get())).code, 'unavailable')
+    assert.equal((await failure(scripted('denied').ada.get())).code, 'denied')
   })
 
   it('changes an expired session only if no attempt may have been applied', async () => {

@@ -305,7 +305,11 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     handler: 'greet',
     input: '{"name":"ada"}',
   }),
-  'plasma.v1.Actors/Inspect': reads(ACCOUNT, { kind: 'machine', key: 'acme/shop/web' }),
+  'plasma.v1.Actors/Inspect': reads(
+    ACCOUNT,
+    { kind: 'machine', key: 'acme/shop/web' },
+    { ...ACCOUNT, rows: { collection: 'log', after: '[1,"a"]', limit: 10 } },
+  ),
   'plasma.v1.Actors/List': reads(
     { kind: 'account', prefix: 'a', after: 'a' },
     { kind: 'machine', prefix: 'acme/shop/' },

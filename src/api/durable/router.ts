@@ -3,8 +3,9 @@
  * deadline. Like FlareDB's router, it belongs to one shard, holds only caches, and never throws.
  */
 
-import { keyBytes, keyText } from '../../base/bytes.ts'
+import { type Bytes, keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
+import { decodeRowKey, encodeRowKey } from '../../core/durable/collection-keys.ts'
 import {
   checkCallable,
   checkProjectKey,
@@ -18,11 +19,12 @@ import {
   afterActor,
   checkActorKey,
   checkKind,
+  collectionRange,
   listRange,
   parseRow,
 } from '../../core/durable/keys.ts'
 import { checkSize, MAX_INPUT_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
-import { actorRecord, snapshotOf } from '../../core/durable/record.ts'
+import { actorRecord, rowRecord, snapshotOf } from '../../core/durable/record.ts'
 import type {
   ActorCall,
   ActorErrorCode,
@@ -31,6 +33,7 @@ import type {
   ActorPage,
   ActorSnapshot,
   CallResult,
+  InspectRequest,
   ListOptions,
 } from '../../core/durable/types.ts'
 import {
@@ -48,7 +51,7 @@ import {
   type OnFailure,
   type ProblemReason,
 } from '../flaredb/router/outcome.ts'
-import { Reader } from '../flaredb/router/reader.ts'
+import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { CallBatcher } from './call-batcher.ts'
 
@@ -77,7 +80,8 @@ export interface ListRequest extends ListOptions {
 type Kind = KindAccess & { readonly handlers: Readonly<Record<string, object>> }
 type Kinds = ReadonlyMap<string, Kind>
 
-const LIST_PAGE_ROWS = 1000
+const PAGE_ROWS = 1000
+const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
 const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
 
 /** All others are `unavailable`. */
@@ -176,16 +180,33 @@ export class DurableRouter {
   }
 
   /** A linearizable read that runs no user code. The value is undefined if there is no such actor. */
-  inspect(actor: ActorId, done: Done<ActorSnapshot | undefined>): void {
+  inspect({ rows, ...actor }: InspectRequest, done: Done<ActorSnapshot | undefined>): void {
     const definition = this.#kinds.get(actor.kind)
-    this.#begin(checkProjectKey(definition, actor.key) ?? checkActor(actor), done, (backoff) =>
+    const error =
+      checkProjectKey(definition, actor.key) ?? checkActor(actor) ?? checkAfter(rows?.after)
+    this.#begin(error, done, (backoff) =>
       this.#reader(backoff).get(
         [keyBytes(actorRow(actor))],
         undefined,
         andThen(failWith(done), ([row]) => {
           const record = row && actorRecord.decode(row.value)
           const problem = record && checkStoredIam(actor.kind, definition, record)
-          done(problem ? { ok: false, problem } : { ok: true, value: record && snapshotOf(record) })
+          const value = record && snapshotOf(record)
+          if (problem) return done({ ok: false, problem })
+          if (!value || !rows) return done({ ok: true, value })
+          // No collection has the ID 0.
+          const { id = 0 } = record.collections.find(({ name }) => name === rows.collection) ?? {}
+          const range = collectionRange(actorRow(actor), id)
+          const limit = Math.min(rows.limit || 100, PAGE_ROWS)
+          const scan = (from: Bytes): void =>
+            this.#reader(backoff).scan(
+              { ...SCAN, from, to: keyBytes(range.to), limit },
+              andThen(failWith(done), (page) => {
+                if (page.rows.count === 0 && page.next !== undefined) scan(page.next)
+                else done({ ok: true, value: { ...value, page: rowPageOf(page, range.from) } })
+              }),
+            )
+          scan(keyBytes(range.from + keyAfter(rows.after)))
         }),
       ),
     )
@@ -199,14 +220,13 @@ export class DurableRouter {
       (after === undefined ? undefined : checkActorKey(after))
     this.#begin(error, done, (backoff) => {
       const range = listRange(kind, prefix, after)
-      const options = { limit: LIST_PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
       const scan = (from: string): void => {
         if (from >= range.to) {
           done({ ok: true, value: { keys: [], more: false } })
           return
         }
         this.#reader(backoff).scan(
-          { from: keyBytes(from), to: keyBytes(range.to), ...options },
+          { from: keyBytes(from), to: keyBytes(range.to), ...SCAN },
           andThen(failWith(done), ({ rows, next }) => {
             const keys = this.#keysIn(kind, unpackRows(rows), filter)
             if (!keys.ok || keys.value.length > 0 || next === undefined) {
@@ -285,6 +305,25 @@ const failWith =
 
 const checkActor = ({ kind, key }: ActorId): string | undefined =>
   checkKind(kind) ?? checkActorKey(key)
+
+const keyAfter = (json: string): string => json && `${encodeRowKey(JSON.parse(json))}\0`
+
+function checkAfter(after = ''): string | undefined {
+  try {
+    return void keyAfter(after)
+  } catch (error) {
+    return `"after" is not the key of a row: ${(error as Error).message}`
+  }
+}
+
+function rowPageOf(page: ScanPage, start: string): string {
+  const rows = unpackRows(page.rows).map((row) => {
+    const { json, version } = rowRecord.decode(row.value)
+    const key = decodeRowKey(keyText(row.key).slice(start.length))
+    return { key, value: JSON.parse(json), version }
+  })
+  return JSON.stringify({ rows, more: page.next !== undefined })
+}
 
 function checkCall({ actor, handler, input, id }: ActorCall): string | undefined {
   const { session, sequence, ackedBelow } = id

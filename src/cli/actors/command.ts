@@ -25,6 +25,7 @@ interface Options extends ClusterFlags {
   readonly prefix?: string
   readonly after?: string
   readonly limit?: string
+  readonly collection?: string
 }
 
 interface Session {
@@ -83,9 +84,12 @@ export function defineCommand(actor: Command): void {
     .action(withActors(list))
   actor
     .command('inspect')
-    .description("Show a durable actor's state, timers, unsent messages and latest failures")
+    .description("Show a durable actor's state, collections, timers, unsent messages and failures")
     .argument('<kind>')
     .argument('<key>')
+    .option('--collection <name>', 'show a page of the rows of this collection instead')
+    .option('--after <key>', 'show only rows with greater keys, as JSON')
+    .option('--limit <rows>', 'maximum number of rows, up to 1000 (default: 100)')
     .action(withActors(inspect))
 }
 
@@ -141,7 +145,15 @@ async function listKinds({ actors, out, options }: Session) {
 }
 
 async function inspect(session: Session, kind: string, key: string) {
-  const actor = await session.actors.inspect(kind, key)
+  const { collection, after, limit } = session.options
+  if (collection === undefined && (after ?? limit) !== undefined) {
+    throw new NodeError('--after and --limit need --collection')
+  }
+  const actor = await session.actors.inspect(kind, key, {
+    collection,
+    after: (await readInput(after, '--after')) as never,
+    limit: limit === undefined ? undefined : parseCount('--limit', limit),
+  })
   if (actor === undefined) {
     await checkLoaded(session, kind)
     printActorError(
@@ -150,7 +162,8 @@ async function inspect(session: Session, kind: string, key: string) {
     )
     return EXIT.notFound
   }
-  if (session.out.json) session.out.line({ kind, key, ...actor })
+  if (actor.page !== undefined) printRows(session.out, actor.page)
+  else if (session.out.json) session.out.line({ kind, key, ...actor })
   else printActor(session.out, actor)
   return EXIT.ok
 }
@@ -165,10 +178,23 @@ async function checkLoaded({ actors }: Session, kind: string): Promise<void> {
   )
 }
 
+function printRows(out: Output, { rows, more }: Required<InspectedActor>['page']): void {
+  const cells = rows.map(({ key, value }) => [JSON.stringify(key), JSON.stringify(value)])
+  if (out.json) for (const row of rows) out.line(row)
+  else if (rows.length === 0) out.print('no rows')
+  else printTable(out, ['key', 'value'], cells)
+  if (more) printNotice('more rows available; pass the last key to --after')
+}
+
 function printActor(out: Output, actor: InspectedActor): void {
-  const { state, stateVersion, timers, outbox, failures } = actor
+  const { state, stateVersion, collections, timers, outbox, failures } = actor
   const time = (ms: number): string => new Date(ms).toJSON() ?? String(ms)
   console.log(`state, version ${stateVersion}:\n${indentedJson(state)}`)
+  printTable(
+    out,
+    ['collection', 'rows'],
+    collections.map(({ name, count }) => [name, `${count}`]),
+  )
   printTable(
     out,
     ['timer', 'id', 'due'],
@@ -206,7 +232,7 @@ const indentedJson = (value: unknown): string =>
 const MAX_INPUT_BYTES = 4 * 1024 * 1024
 
 /** `-` is standard input. Returns undefined if there is no argument. */
-async function readInput(argument: string | undefined): Promise<unknown> {
+async function readInput(argument: string | undefined, what = 'the input'): Promise<unknown> {
   if (argument === undefined) return undefined
   const text = argument === '-' ? await readStandardInput() : argument
   try {
@@ -214,7 +240,7 @@ async function readInput(argument: string | undefined): Promise<unknown> {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
     const fix = `quote it for the shell, as in '{"amount": 5}' or '"text"'`
-    throw new NodeError(`the input is not JSON (${error.message}); ${fix}`)
+    throw new NodeError(`${what} is not JSON (${error.message}); ${fix}`)
   }
 }
 

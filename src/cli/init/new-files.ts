@@ -1,6 +1,6 @@
 /** The fixed files of a project from `plasma new`. */
 
-export const ACTOR = `import { defineDurableActor, handler, z } from 'plasma/actors'
+export const ACTOR = `import { defineDurableActor, handler, query, z } from 'plasma/actors'
 
 export const counter = defineDurableActor({
   kind: 'counter',
@@ -10,7 +10,7 @@ export const counter = defineDurableActor({
       state.count += by
       return state.count
     }),
-    get: handler(z.void(), (state) => state.count),
+    get: query(z.void(), (state) => state.count),
   },
 })
 `

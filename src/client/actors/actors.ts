@@ -1,7 +1,7 @@
 /** The actors of a real cluster: the typed client, with its transport over gRPC. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ActorCall, ActorId, ListOptions } from '../../core/durable/types.ts'
+import type { ActorCall, InspectRequest, ListOptions } from '../../core/durable/types.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
 import { resultOf, SESSION_BYTES, snapshotOf } from '../../formats/actors.ts'
 import { ActorsDefinition, type CallLocalActorRequest } from '../../rpc/proto/plasma/v1/actors.ts'
@@ -67,8 +67,14 @@ class GrpcActorTransport implements ActorTransport {
     return this.#attempt(methods.callLocal, request, timeoutMs, resultOf)
   }
 
-  inspect(id: ActorId, timeoutMs: number) {
-    return this.#attempt(methods.inspect, id, timeoutMs, ({ actor }) => actor && snapshotOf(actor))
+  inspect({ kind, key, rows }: InspectRequest, timeoutMs: number) {
+    const request = { kind, key, rows }
+    return this.#attempt(
+      methods.inspect,
+      request,
+      timeoutMs,
+      ({ actor }) => actor && snapshotOf(actor),
+    )
   }
 
   list(kind: string, { prefix = '', after }: ListOptions, timeoutMs: number) {

@@ -6,6 +6,7 @@
 import type { Calls, DurableActor, StateOf } from '../../actors/durable/definition.ts'
 import type { LocalActor, LocalCalls } from '../../actors/user/definition.ts'
 import { strictJson } from '../../base/json.ts'
+import type { RowKey } from '../../core/durable/collection-keys.ts'
 import type { ActorCall, ActorSnapshot, CallResult, ListOptions } from '../../core/durable/types.ts'
 import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { ActorError } from './error.ts'
@@ -23,12 +24,25 @@ export interface CallOptions {
    * input. Any client of the same principal may do so.
    */
   readonly callId?: string | undefined
+  /** The handler is a query, so a call without a response is `unavailable`, not `undetermined`. */
+  readonly isQuery?: boolean | undefined
+}
+
+/** Selects a page of a collection's rows. */
+export interface InspectOptions {
+  readonly collection: string | undefined
+  /** The last key of the previous page. */
+  readonly after?: RowKey | undefined
+  /** Default: 100; at most 1000. A page also ends at about 1 MiB. */
+  readonly limit?: number | undefined
 }
 
 /** The committed state of an actor, its timers, its unsent messages and its latest failures. */
-export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'state'> {
+export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'state' | 'page'> {
   /** As stored, so it has an older format if `stateVersion` is below the definition's version. */
   readonly state: State
+  /** Only with `InspectOptions`. Each row is as the actor's `version` stored it, and may be newer than the state. */
+  readonly page?: { rows: { key: RowKey; value: unknown; version: number }[]; more: boolean }
 }
 
 type Request = Omit<ActorCall, 'id'>
@@ -48,9 +62,10 @@ export class ActorClient {
 
   /** Returns an actor's handlers as methods, without a request. Concurrent calls are not ordered. */
   actor<A extends DurableActor>(definition: A, key: string): Calls<A> {
-    return methodsFor(definition.handlers, (handler, input) =>
-      this.call(definition.kind, key, handler, input),
-    ) as Calls<A>
+    return methodsFor(definition.handlers, (handler, input) => {
+      const isQuery = 'isQuery' in Object(definition.handlers[handler])
+      return this.call(definition.kind, key, handler, input, { isQuery })
+    }) as Calls<A>
   }
 
   /** Calls a handler by name, and returns its reply. Retries never apply the call twice. */
@@ -59,12 +74,14 @@ export class ActorClient {
     key: string,
     handler: string,
     input?: unknown,
-    { callId }: CallOptions = {},
+    { callId, isQuery = false }: CallOptions = {},
   ): Promise<unknown> {
     const request = { actor: { kind, key: checkKey(key) }, handler, input: encodeInput(input) }
     if (callId !== undefined) return this.#repeat(request, parseCallId(callId))
     const deadlineMs = this.#deadlineMs()
-    return this.#sequencer.run(request.actor, (number) => this.#send(request, number, deadlineMs))
+    return this.#sequencer.run(request.actor, (number) =>
+      this.#send(request, number, deadlineMs, isQuery),
+    )
   }
 
   /** Returns the messages of the node-local actor on `node` as methods, without a request. */
@@ -101,12 +118,17 @@ export class ActorClient {
   inspect<A extends DurableActor>(
     definition: A,
     key: string,
+    options?: InspectOptions,
   ): Promise<InspectedActor<StateOf<A>> | undefined>
-  inspect(kind: string, key: string): Promise<InspectedActor | undefined>
-  async inspect(of: DurableActor | string, key: string): Promise<InspectedActor | undefined> {
-    const actor = { kind: kindOf(of), key: checkKey(key) }
+  inspect(kind: string, key: string, options?: InspectOptions): Promise<InspectedActor | undefined>
+  async inspect(of: DurableActor | string, key: string, options?: InspectOptions) {
+    const { collection, after, limit = 0 } = options ?? {}
+    const rows = collection ? { collection, after: encodeInput(after), limit } : undefined
+    const actor = { kind: kindOf(of), key: checkKey(key), rows }
     const snapshot = await this.#read((timeoutMs) => this.#transport.inspect(actor, timeoutMs))
-    return snapshot && { ...snapshot, state: JSON.parse(snapshot.state) }
+    if (snapshot === undefined) return undefined
+    const { state, page, ...rest } = snapshot
+    return { state: JSON.parse(state), ...rest, ...(page && { page: JSON.parse(page) }) }
   }
 
   /** Yields the keys of a kind's actors in order. Each page is a separate read. */
@@ -133,7 +155,12 @@ export class ActorClient {
     return outcome.value
   }
 
-  async #send(request: Request, number: CallNumber, deadlineMs: number): Promise<unknown> {
+  async #send(
+    request: Request,
+    number: CallNumber,
+    deadlineMs: number,
+    isQuery: boolean,
+  ): Promise<unknown> {
     // With little time left after waiting for its turn, the call would only end as undetermined.
     if (deadlineMs - this.#transport.nowMs() < this.#timeoutMs / 4) {
       throw new ActorError('overloaded', 'timed out behind earlier calls to the same actor')
@@ -153,7 +180,7 @@ export class ActorClient {
       }
       const id = { session, sequence, ackedBelow }
       const outcome = await this.#transport.call({ ...request, id }, leftMs)
-      if (!outcome.ok && outcome.problem.code === 'undetermined') pending = id
+      if (!outcome.ok && outcome.problem.code === 'undetermined' && !isQuery) pending = id
       if (!outcome.ok && outcome.problem.code === 'session-expired') this.#retire(session)
       return outcome
     }

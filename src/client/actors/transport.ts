@@ -7,6 +7,7 @@ import type {
   ActorPage,
   ActorSnapshot,
   CallResult,
+  InspectRequest,
   ListOptions,
 } from '../../core/durable/types.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
@@ -35,7 +36,10 @@ export interface ActorTransport {
   call(call: ActorCall, timeoutMs: number): Promise<TransportOutcome<CallResult>>
   callLocal(call: LocalCallRequest, timeoutMs: number): Promise<TransportOutcome<CallResult>>
   /** The value is undefined if the actor has never committed anything. */
-  inspect(actor: ActorId, timeoutMs: number): Promise<TransportOutcome<ActorSnapshot | undefined>>
+  inspect(
+    actor: InspectRequest,
+    timeoutMs: number,
+  ): Promise<TransportOutcome<ActorSnapshot | undefined>>
   /** Lists one page of keys, in order. */
   list(kind: string, options: ListOptions, timeoutMs: number): Promise<TransportOutcome<ActorPage>>
   nowMs(): number

@@ -66,6 +66,13 @@ export interface ActorSnapshot {
   }[]
   /** The collections that have had rows, with their present number. */
   readonly collections: readonly { readonly name: string; readonly count: number }[]
+  /** The selected rows, if any. */
+  readonly page?: string
+}
+
+export interface InspectRequest extends ActorId {
+  /** `after` is a key as JSON, or empty. */
+  readonly rows?: { collection: string; after: string; limit: number } | undefined
 }
 
 /** Selects among the keys of a kind. */

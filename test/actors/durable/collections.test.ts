@@ -10,6 +10,7 @@ import {
   z,
 } from '../../../src/actors/index.ts'
 import { decodeRowKey, encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import type { ActorPage, ActorSnapshot } from '../../../src/core/durable/types.ts'
 import type { RoutedRegion } from '../../../src/core/flaredb/region/types.ts'
 import { DurableWorld, unwrap } from '../../support/durable-world.ts'
 import { SeededRandom } from '../../support/inline-world.ts'
@@ -223,6 +224,35 @@ test('a handler that touches too much, or breaks a rule, changes nothing', async
   assert.deepEqual((await world.snapshot('table/a'))?.collections, [
     { name: 'rows', count: 12_000 },
   ])
+})
+
+test('inspect pages through a collection, and list passes over its rows', async () => {
+  const world = new DurableWorld({ nodes: 1, actors })
+  for (const key of ['a', 'b']) await world.call(`table/${key}`, 'fill', [0, 1500])
+  await world.call('table/a', 'note', 'in another collection')
+  const inspect = (after: string, limit: number, collection = 'rows') =>
+    world.request<ActorSnapshot | undefined>((router, done) =>
+      router.inspect({ kind: 'table', key: 'a', rows: { collection, after, limit } }, done),
+    )
+  const page = async (...selection: Parameters<typeof inspect>) =>
+    JSON.parse(unwrap(await inspect(...selection))?.page ?? '')
+  const first = await page('', 5000)
+  const second = await page(JSON.stringify(first.rows.at(-1).key), 1000)
+  assert.deepEqual([first.rows.length, first.more, second.more], [1000, true, false])
+  assert.deepEqual(
+    [...first.rows, ...second.rows],
+    [...Array(1500).keys()].sort().map((n) => ({ key: `k${n}`, value: n, version: 1 })),
+  )
+  assert.equal((await page('', 0)).rows.length, 100)
+  assert.deepEqual(await page('', 1, 'absent'), { rows: [], more: false })
+  for (const after of ['k1', '{}']) {
+    const outcome = await inspect(after, 1)
+    assert.equal(outcome.ok || outcome.problem.code, 'invalid')
+  }
+  const list = async (after?: string) =>
+    unwrap(await world.request<ActorPage>((router, done) => router.list('table', { after }, done)))
+  assert.deepEqual([(await list()).keys, (await list('a')).keys], [['a'], ['b']])
+  assert.deepEqual(await list('b'), { keys: [], more: false })
 })
 
 test('a row is migrated when it is read, and one that does not fit rejects the call', async () => {

@@ -26,7 +26,9 @@ test('a node without the option cannot reach actors that have it', async () => {
     world.routerKinds = kinds
     const outcomes = [
       await world.send(await newCall('start')),
-      await world.request((router, done) => router.inspect(ACTOR, done)),
+      await world.request((router, done) =>
+        router.inspect({ ...ACTOR, rows: { collection: 'log', after: '', limit: 1 } }, done),
+      ),
       await world.request((router, done) => router.list('machine', {}, done)),
     ]
     return outcomes.map(codeOf).join(' ')

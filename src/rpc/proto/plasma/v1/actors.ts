@@ -51,6 +51,16 @@ export interface ActorException {
 export interface InspectActorRequest {
   readonly kind: string;
   readonly key: string;
+  /** Also reads one page of a collection, right after the state. */
+  readonly rows: ActorRowSelection | undefined;
+}
+
+export interface ActorRowSelection {
+  readonly collection: string;
+  /** A key as JSON. Selects only greater keys. */
+  readonly after: string;
+  /** At most 1000, and 100 if 0. A page also ends at about 1 MiB. */
+  readonly limit: number;
 }
 
 export interface InspectActorResponse {
@@ -68,6 +78,8 @@ export interface StoredActor {
   readonly failures: readonly ActorFailure[];
   /** The collections that have had rows. */
   readonly collections: readonly ActorCollection[];
+  /** If the request selects rows: {"rows": [{"key": K, "value": V, "version": N}], "more": BOOL}. */
+  readonly page: string;
 }
 
 export interface ActorCollection {
@@ -531,7 +543,7 @@ export const ActorException: MessageFns<ActorException> = {
 };
 
 function createBaseInspectActorRequest(): InspectActorRequest {
-  return { kind: "", key: "" };
+  return { kind: "", key: "", rows: undefined };
 }
 
 export const InspectActorRequest: MessageFns<InspectActorRequest> = {
@@ -541,6 +553,9 @@ export const InspectActorRequest: MessageFns<InspectActorRequest> = {
     }
     if (message.key !== "") {
       writer.uint32(18).string(message.key);
+    }
+    if (message.rows !== undefined) {
+      ActorRowSelection.encode(message.rows, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -572,6 +587,82 @@ export const InspectActorRequest: MessageFns<InspectActorRequest> = {
             }
 
             message.key = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.rows = ActorRowSelection.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseActorRowSelection(): ActorRowSelection {
+  return { collection: "", after: "", limit: 0 };
+}
+
+export const ActorRowSelection: MessageFns<ActorRowSelection> = {
+  encode(message: ActorRowSelection, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.collection !== "") {
+      writer.uint32(10).string(message.collection);
+    }
+    if (message.after !== "") {
+      writer.uint32(18).string(message.after);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(24).uint32(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ActorRowSelection {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseActorRowSelection() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.collection = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.after = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.limit = reader.uint32();
             continue;
           }
         }
@@ -634,7 +725,7 @@ export const InspectActorResponse: MessageFns<InspectActorResponse> = {
 };
 
 function createBaseStoredActor(): StoredActor {
-  return { state: "", stateVersion: 0, timers: [], outbox: [], failures: [], collections: [] };
+  return { state: "", stateVersion: 0, timers: [], outbox: [], failures: [], collections: [], page: "" };
 }
 
 export const StoredActor: MessageFns<StoredActor> = {
@@ -656,6 +747,9 @@ export const StoredActor: MessageFns<StoredActor> = {
     }
     for (const v of message.collections) {
       ActorCollection.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.page !== "") {
+      writer.uint32(58).string(message.page);
     }
     return writer;
   },
@@ -719,6 +813,14 @@ export const StoredActor: MessageFns<StoredActor> = {
             }
 
             message.collections.push(ActorCollection.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.page = reader.string();
             continue;
           }
         }
