@@ -35,7 +35,6 @@ import {
 } from './options.ts'
 import { defineSnapshotLimiter } from './raft-peer/snapshot-limiter/actor.ts'
 import { defineLocalActors } from './user/local-actor.ts'
-import { stuckHandlersActor } from './user/protocol.ts'
 
 /** Returns the node's actor kinds in start order. A group's dependents start before it. */
 export function defineActors(
@@ -71,7 +70,7 @@ export function builtInActors(): ActorKind[] {
   const options = { groups: [], limits: GROUP_LIMITS, flare: FLARE_OPTIONS, audit: AUDIT_DEFAULTS }
   // Definitions use the other options, and their dependencies, only when an actor starts.
   const actors = defineActors(options as never, {} as NodeActorDeps)
-  return [...actors, ...PORTS, stuckHandlersActor]
+  return [...actors, ...PORTS]
 }
 
 /** The kinds that users' actors cannot have. */

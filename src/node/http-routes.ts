@@ -34,7 +34,7 @@ import { groupLoadHandler } from './debug/group-load.ts'
 import { chainfireRouter, flareRouter } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 import { serveMetrics } from './telemetry/metrics-channel.ts'
-import { type ReportDeps, shardReports, statusReport } from './telemetry/report.ts'
+import { type ReportDeps, shardReporter, statusReport } from './telemetry/report.ts'
 import { DISK_FAULT, type DiskFault, DRAIN_METRICS, type NodeThread } from './thread.ts'
 
 const TRANSFER_TIMEOUT_MS = 2000
@@ -48,16 +48,16 @@ interface MetricsDeps extends ReportDeps {
 function createMetrics(deps: MetricsDeps): MetricText {
   const totals = new MetricsRegistry()
   return new MetricText(async () => {
-    for (const response of await deps.shards.requestAll(DRAIN_METRICS)) {
+    await deps.shards.poll(DRAIN_METRICS, (response) => {
       if (response.ok) totals.merge(response.data as MetricsSnapshot)
-    }
+    })
     return metricsSnapshotOf(await collectMetrics(deps, totals))
   }, HELP)
 }
 
 async function collectMetrics(deps: MetricsDeps, totals: MetricsRegistry): Promise<NodeStats> {
   const { spec, links, chainfire } = deps
-  const shards = await shardReports(deps.shards)
+  const shards = await deps.shardReports()
   return {
     cluster: spec.cluster,
     node: spec.tree.node,
@@ -106,14 +106,8 @@ export function nodeRoutes(
 ): HttpRoutes {
   const { log, meter, roster } = thread
   const chainfire = chainfireRouter(spec, 0, shards.external)
-  const metrics = createMetrics({
-    spec,
-    shards,
-    links,
-    roster,
-    chainfire,
-    disk: () => thread.disk(),
-  })
+  const report = { spec, shards, links, roster, shardReports: shardReporter(spec, shards) }
+  const metrics = createMetrics({ ...report, chainfire, disk: () => thread.disk() })
   serveMetrics(spec, () => metrics.render())
   return adminPages({
     chainfire,
@@ -125,8 +119,8 @@ export function nodeRoutes(
     checks: accessChecks(accessControl, SYSTEM_CLOCK),
     protect: accessControl.protect,
     reports: {
-      '/status': () => statusReport({ spec, shards, links, roster }),
-      '/cluster': clusterReport(clusterReportDeps({ spec, shards, links, roster })),
+      '/status': () => statusReport(report),
+      '/cluster': clusterReport(clusterReportDeps(report)),
     },
     extraRoutes: {
       ...dashboardPages(packageFile('src/api/admin/dashboard')),

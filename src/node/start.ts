@@ -98,14 +98,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   // cluster.
   if (membership.admission.isSoleMember) await links.probed
   const rosterAccess = shareRoster(spec, membership)
-  const incidents = new IncidentLog({ spec, ...telemetry, roster: rosterAccess.roster })
-  const thread = setUpThread(
-    spec,
-    0,
-    rosterAccess,
-    { actors: options.actors, incidents },
-    telemetry,
-  )
+  const incidents = new IncidentLog({ spec, ...telemetry })
+  const thread = setUpThread(spec, 0, rosterAccess, { actors: options.actors }, telemetry)
   const shards = await startShards(spec, thread, incidents)
   incidents.attach(shards)
   shards.attach(links)
@@ -192,9 +186,7 @@ async function startShards(
       config: spec,
       deps: thread,
       faults: spec.faults,
-      ...(spec.actorFiles.length > 0 && {
-        activities: { limitMs: spec.handlerTimeoutMs, onAbort: (abort) => incidents.report(abort) },
-      }),
+      activities: { limitMs: spec.handlerTimeoutMs, onAbort: (abort) => incidents.report(abort) },
       fatal: (reason) => logAndExit(thread.log, reason, EXIT_FATAL),
     })
   } catch (error) {
@@ -253,7 +245,7 @@ async function stopNode(running: NodeComponents): Promise<void> {
   const { config, spec, shards, links, http, access, certificates, log } = running
   certificates?.close()
   const { node, groups, flare } = spec.tree
-  if (flare !== undefined) await transferRegionLeaders(shards.external, node, shards, links)
+  if (flare !== undefined) await transferRegionLeaders(shards.external, spec.tree, shards, links)
   await transferGroupLeaders(shards.external, node, groups, links)
   // Flush the HTTP port's audit records while the shards that store them are still running.
   await http.close(0)

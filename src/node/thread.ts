@@ -14,7 +14,7 @@ import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
 import { type Incident, logStrayErrors, UserCodeGuard } from './actors/guard.ts'
-import { defineIncidentReceiver, INCIDENTS, type IncidentLog } from './actors/incidents.ts'
+import { INCIDENTS } from './actors/incidents.ts'
 import { countingBatches } from './backup/wiring.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { startClientServer } from './client-server.ts'
@@ -46,8 +46,6 @@ export interface UserCode {
   readonly actors: UserActorDeps
   /** Only on a worker thread. */
   readonly slot?: ActivitySlot
-  /** Only on the main thread. */
-  readonly incidents?: IncidentLog
 }
 
 /** Call once per thread. */
@@ -85,10 +83,7 @@ export function setUpThread(
     ...user.actors,
     runUserCode: guard.run,
   })
-  if (spec.actorFiles.length > 0) {
-    actors.push(defineIncidentReceiver(user.incidents))
-    logStrayErrors(log, meter)
-  }
+  if (spec.actorFiles.length > 0) logStrayErrors(log, meter)
   return {
     program: { actors, ports: PORTS },
     controlHandlers: { [INCIDENTS]: (data) => guard.update(data as Incident[]) },

@@ -36,7 +36,8 @@ export interface Platform extends ShardLayout {
   /** Schedules `Shard.turn` at this monotonic time, replacing the previous time. */
   wakeAt(monotonicMs: number): void
   /**
-   * Sends encoded envelopes to another shard of this node, in order. They are lost if it is down.
+   * Sends encoded envelopes to another shard of this node, in order. They are lost if it is down,
+   * or is a user thread that has long received nothing.
    */
   post(shard: number, envelopes: readonly unknown[]): void
   /** Sends a turn's messages to other nodes. Each may be lost, or be returned to `Shard.onUnsent`. */

@@ -1,5 +1,6 @@
 /** An actor file whose handlers misbehave in ways that only real threads can show. */
 
+import { getHeapStatistics } from 'node:v8'
 import {
   defineActor,
   defineDurableActor,
@@ -23,12 +24,23 @@ export const durable = defineDurableActor({
 
 const empty = request({}, { reply: field.nothing })
 
+const leaked: number[][] = []
+
 export const local = defineActor({
   kind: 'local',
-  protocol: { exit: empty, pause: empty, stray: empty },
+  protocol: { loop: empty, exit: empty, leak: empty, pause: empty, stray: empty },
   create: () => ({
     handlers: {
-      exit: () => process.exit(3),
+      loop() {
+        for (;;);
+      },
+      // The code with which a system thread reports a fatal error.
+      exit: () => process.exit(70),
+      leak(_, caller) {
+        const heap = getHeapStatistics()
+        if (heap.used_heap_size < 0.77 * heap.heap_size_limit) leaked.push(Array(500_000).fill(1))
+        caller.reply()
+      },
       pause(_, caller) {
         process.kill(process.pid, 'SIGSTOP')
         // Gives the watchdog time for a check after the pause.

@@ -139,7 +139,7 @@ export function shardsTable(statuses: readonly NodeStatus[]): string {
   const rows = statuses.flatMap(({ name, report }) =>
     (report?.shards ?? []).map((shard) => [
       name,
-      shard.shard,
+      shard.isUserThread ? `${shard.shard} (user)` : shard.shard,
       shard.turns,
       shard.batches,
       actorsText(shard),

@@ -35,7 +35,7 @@ export type ActorErrorCode =
   | 'not-found'
   /** The key or the input is invalid. */
   | 'invalid'
-  /** The stored state is newer than this code, its migration failed, or the handler is suspended. */
+  /** The stored state is newer than this code, or its migration failed. */
   | 'incompatible'
   /** The actor has evicted this session's results. This attempt was not applied; an earlier one may have been. */
   | 'session-expired'
@@ -107,7 +107,6 @@ export interface UserCodeLabel extends ActorId {
 
 /**
  * Calls `run`, which runs one handler or timer together with its migrations and schemas. If this
- * function throws, with or without calling `run`, the effect is that of a handler that throws. An
- * error named `HandlerSuspended` instead rejects a call, and postpones a message or timer.
+ * function throws, with or without calling `run`, the effect is that of a handler that throws.
  */
 export type RunUserCode = <T>(label: UserCodeLabel, run: () => T) => T

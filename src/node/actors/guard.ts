@@ -4,12 +4,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { crc32 } from 'node:zlib'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { RunUserCode, UserCodeLabel } from '../../core/durable/types.ts'
-import type { ActivitySlot } from '../../runtime/threads/activity-slot.ts'
-
-/** A handler with this many recent incidents is not run for keys that begin as all of theirs do. */
-const SUSPEND_AFTER = 3
-/** Each further incident shortens the suspended prefix, so this bounds their number. */
-const MAX_PREFIX_CHARACTERS = 16
+import type { Activity, ActivitySlot } from '../../runtime/threads/activity-slot.ts'
 
 interface Site {
   readonly actorKind: string
@@ -19,33 +14,16 @@ interface Site {
   readonly checksum: number
 }
 
-/** A call of users' code that has cost a node a worker thread. */
+/** A call of users' code that has cost a node a user thread. */
 export interface Incident extends Site {
   /** Completes a sentence whose subject is the handler. */
   readonly reason: string
 }
 
-/** The key is last, because it may contain anything. */
-const formatSite = ({ actorKind, handler, checksum, key }: Site): string =>
-  `${actorKind}\0${handler}\0${checksum}\0${key}`
-
-/** Reads the name of an activity that `UserCodeGuard` has begun. */
-export function parseSite(activity: string): Site {
-  const [actorKind = '', handler = '', checksum, ...key] = activity.split('\0')
-  return { actorKind, handler, checksum: Number(checksum) || 0, key: key.join('\0') }
-}
-
-const namedError = (name: string, message: string): Error =>
-  Object.assign(new Error(message), { name })
-
-/** Tenants own actors by prefix, so the incidents of one tenant do not reach beyond its keys. */
-function commonPrefix(incidents: readonly Incident[]): string {
-  let prefix = ''
-  for (const character of [...(incidents[0]?.key ?? '')].slice(0, MAX_PREFIX_CHARACTERS)) {
-    if (!incidents.every(({ key }) => key.startsWith(prefix + character))) break
-    prefix += character
-  }
-  return prefix
+/** Reads an activity that `UserCodeGuard` has begun. */
+export function parseSite({ name, checksum }: Activity): Site {
+  const [actorKind = '', handler = '', ...key] = name.slice(0, -1).split('\0')
+  return { actorKind, handler, checksum, key: key.join('\0') }
 }
 
 export class UserCodeGuard {
@@ -61,34 +39,23 @@ export class UserCodeGuard {
     this.#incidents = incidents
   }
 
-  /** Throws an error named `HandlerStuck` or `HandlerSuspended` instead of running known bad code. */
+  /** Throws an error named `HandlerStuck` instead of repeating the call of an incident. */
   readonly run: RunUserCode = <T>(label: UserCodeLabel, code: () => T): T => {
-    const { kind: actorKind, key, handler, input } = label
-    const site = { actorKind, key, handler, checksum: input ? crc32(input) : 0 }
-    if (this.#incidents.length > 0) this.#check(site)
-    this.#slot?.begin(formatSite(site))
+    const { kind, key, handler, input } = label
+    const checksum = input ? crc32(input) : 0
+    for (const other of this.#incidents) {
+      if (other.checksum !== checksum || other.key !== key) continue
+      if (other.actorKind !== kind || other.handler !== handler) continue
+      const error = new Error(`handler ${handler} of ${kind}/${key} ${other.reason}`)
+      throw Object.assign(error, { name: 'HandlerStuck' })
+    }
+    // The key is last, because it may contain anything.
+    this.#slot?.begin([kind, handler, key], checksum)
     try {
       return runAs(label, code)
     } finally {
       this.#slot?.end()
     }
-  }
-
-  #check({ actorKind, key, handler, checksum }: Site): void {
-    const incidents = this.#incidents.filter(
-      (incident) => incident.actorKind === actorKind && incident.handler === handler,
-    )
-    const same = incidents.find((other) => other.key === key && other.checksum === checksum)
-    if (same !== undefined) {
-      throw namedError('HandlerStuck', `handler ${handler} of ${actorKind}/${key} ${same.reason}`)
-    }
-    if (incidents.length < SUSPEND_AFTER) return
-    const prefix = commonPrefix(incidents)
-    if (!key.startsWith(prefix)) return
-    throw namedError(
-      'HandlerSuspended',
-      `handler ${handler} of ${actorKind}/${prefix}* is suspended, because ${incidents.length} of its recent calls had to be stopped`,
-    )
   }
 }
 

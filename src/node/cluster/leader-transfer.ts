@@ -6,11 +6,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { groupActor } from '../../actors/chainfire/group/protocol.ts'
 import { regionSupervisorActor } from '../../actors/flaredb/region-supervisor/protocol.ts'
+import type { NodeActorOptions } from '../../actors/options.ts'
 import type { GroupId, NodeName } from '../../base/ids.ts'
 import type { Links } from '../../net/link.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
-import { shardReports } from '../telemetry/report.ts'
+import { REPORT } from '../telemetry/report.ts'
+import type { ShardReport } from '../telemetry/status-report.ts'
 
 const ASK_TIMEOUT_MS = 500
 const MAX_POLLS = 20
@@ -18,15 +20,17 @@ const POLL_INTERVAL_MS = 50
 
 export async function transferRegionLeaders(
   external: ExternalCaller,
-  node: NodeName,
+  { node, workers }: Pick<NodeActorOptions, 'node' | 'workers'>,
   shards: NodeShards,
   links: Links,
 ): Promise<void> {
-  for (const { shard } of await shardReports(shards)) {
+  for (let shard = 0; shard <= workers; shard++) {
     external.send(regionSupervisorActor.ref(node, String(shard)), { kind: 'hand-over' })
   }
   await pollWhile(links, async () =>
-    (await shardReports(shards)).some(({ regions }) => regions.leaders > 0),
+    (await shards.requestSystem(REPORT)).some(
+      (response) => response.ok && (response.data as ShardReport).regions.leaders > 0,
+    ),
   )
 }
 

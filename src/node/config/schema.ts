@@ -10,7 +10,6 @@ import { FLARE_OPTIONS } from '../../actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS, GROUP_LIMITS } from '../../actors/options.ts'
 import { ETCD_LIMITS } from '../../api/limits.ts'
 import { NAME_PATTERN } from '../../base/ids.ts'
-import type { ShardLayout } from '../../runtime/index.ts'
 import { canonicalHost, parseAdvertised } from './addresses.ts'
 
 const name = z.string().regex(NAME_PATTERN, {
@@ -372,7 +371,8 @@ export type ConfigInput = z.input<typeof configSchema>
 export type NodeConfig = z.output<typeof configSchema>
 export type TlsConfig = z.output<typeof tls>
 
-export const layoutOf = ({ shards, userThreads, actors }: NodeConfig): ShardLayout => ({
+/** The node's `ShardLayout`. */
+export const layoutOf = ({ shards, userThreads, actors }: NodeConfig) => ({
   workers: shards,
   userThreads: actors.length > 0 ? userThreads : 0,
 })

@@ -7,6 +7,7 @@ import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { SwarmLinks } from '../../net/swarm/swarm-links.ts'
 import type { ActorInfo, ShardInfo } from '../../runtime/inspect.ts'
+import { isUserThread, lastShard } from '../../runtime/placement.ts'
 import type { ReadyShard } from '../../runtime/threads/deps.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
 import { accessStats } from '../access-control.ts'
@@ -22,12 +23,13 @@ export const REPORT = 'report'
  * inspection.
  */
 export function shardReport(
-  { shard }: ReadyShard,
+  { shard, platform }: ReadyShard,
   server: NodeClientServer | undefined,
 ): ShardReport {
   const info = shard.inspect()
   return {
     shard: info.shard,
+    isUserThread: isUserThread(platform),
     turns: info.turns,
     inputs: info.inputs,
     deepestMailbox: Math.max(0, ...info.actors.map(({ depth }) => depth)),
@@ -62,20 +64,47 @@ function groupReport({ key, detail }: ActorInfo): GroupReport[] {
 export interface ReportDeps {
   readonly spec: NodeSpec
   readonly shards: NodeShards
+  readonly shardReports: () => Promise<ShardReport[]>
   readonly roster: () => Roster | undefined
   readonly links: SwarmLinks
 }
 
-export async function shardReports(shards: NodeShards): Promise<ShardReport[]> {
-  const responses = await shards.requestAll(REPORT)
-  return responses.map((response, shard) =>
-    response.ok ? (response.data as ShardReport) : unreachableShard(shard, response.reason),
-  )
+const EMPTY_REPORT = {
+  turns: 0,
+  inputs: 0,
+  batches: 0,
+  actors: 0,
+  deepestMailbox: 0,
+  connections: 0,
+  groups: [],
+  regions: { peers: 0, leaders: 0 },
+}
+
+/** Returns a function that reports on all shards. For a busy user thread, it has the last report. */
+export function shardReporter(
+  { tree }: NodeSpec,
+  shards: NodeShards,
+): () => Promise<ShardReport[]> {
+  const latest: ShardReport[] = []
+  const without = (shard: number, fallen: string[]): ShardReport => ({
+    ...EMPTY_REPORT,
+    shard,
+    isUserThread: isUserThread({ ...tree, shard }),
+    fallen,
+  })
+  return async () => {
+    await shards.poll(REPORT, (response, shard) => {
+      latest[shard] = response.ok
+        ? (response.data as ShardReport)
+        : without(shard, [response.reason])
+    })
+    return Array.from({ length: lastShard(tree) + 1 }, (_, i) => latest[i] ?? without(i, []))
+  }
 }
 
 export async function statusReport({
   spec,
-  shards,
+  shardReports,
   links,
   roster,
 }: ReportDeps): Promise<StatusReport> {
@@ -95,13 +124,8 @@ export async function statusReport({
       role,
       state,
     })),
-    shards: await shardReports(shards),
+    shards: await shardReports(),
     links: links.peers(),
     network: links.network(),
   }
-}
-
-function unreachableShard(shard: number, reason: string): ShardReport {
-  const zeros = { turns: 0, inputs: 0, batches: 0, actors: 0, deepestMailbox: 0, connections: 0 }
-  return { shard, ...zeros, fallen: [reason], groups: [], regions: { peers: 0, leaders: 0 } }
 }

@@ -12,6 +12,7 @@ export type { ClusterReport } from '../../api/membership/cluster-report.ts'
 export interface ShardReport {
   /** 0 is the main thread. */
   readonly shard: number
+  readonly isUserThread: boolean
   readonly turns: number
   /** Messages, timers and completions that its actors have processed. */
   readonly inputs: number

@@ -1,32 +1,46 @@
 /**
- * Shared memory in which a worker thread names the code that it is running, so that the main thread
- * can tell what a thread is stuck in, or what it died in.
+ * Shared memory in which a worker thread shows that it makes progress, and names the code that it is
+ * running. From it the main thread can tell what a thread is stuck in, or what it died in.
  */
 
 /** In UTF-16 code units. */
 const MAX_NAME_LENGTH = 2048
-const [SEQUENCE, BYTES] = [0, 1]
-const HEADER_BYTES = 8
+const [SEQUENCE, LENGTH, CHECKSUM] = [0, 1, 2]
+const HEADER_BYTES = 12
+
+export interface Activity {
+  /** The parts that were passed to `begin`, each followed by a NUL. A long name is truncated. */
+  readonly name: string
+  readonly checksum: number
+}
 
 export class ActivitySlot {
   readonly memory: SharedArrayBuffer
-  readonly #header: Int32Array
-  readonly #name: Buffer
+  readonly #header: Uint32Array
+  readonly #name: Uint16Array
 
   constructor(memory = new SharedArrayBuffer(HEADER_BYTES + 2 * MAX_NAME_LENGTH)) {
     this.memory = memory
-    this.#header = new Int32Array(memory, 0, 2)
-    this.#name = Buffer.from(memory, HEADER_BYTES)
+    this.#header = new Uint32Array(memory, 0, 3)
+    this.#name = new Uint16Array(memory, HEADER_BYTES)
   }
 
-  /** Odd during an activity, and different for each. */
+  /** Odd during an activity. It changes with each activity and each heartbeat. */
   get sequence(): number {
     return Atomics.load(this.#header, SEQUENCE)
   }
 
-  /** Activities do not nest. A long name is truncated. */
-  begin(name: string): void {
-    this.#header[BYTES] = this.#name.write(name, 'utf16le')
+  /** Activities do not nest. */
+  begin(parts: readonly string[], checksum: number): void {
+    // For short strings, this loop is four times faster than joining them for `Buffer.write`.
+    const name = this.#name
+    let length = 0
+    for (const part of parts) {
+      for (let i = 0; i < part.length; i++) name[length++] = part.charCodeAt(i)
+      name[length++] = 0
+    }
+    this.#header[LENGTH] = length
+    this.#header[CHECKSUM] = checksum
     Atomics.add(this.#header, SEQUENCE, 1)
   }
 
@@ -34,35 +48,34 @@ export class ActivitySlot {
     Atomics.add(this.#header, SEQUENCE, 1)
   }
 
-  /** The name of the current activity, if there is one. */
-  read(): string | undefined {
+  heartbeat(): void {
+    Atomics.add(this.#header, SEQUENCE, 2)
+  }
+
+  /** The current activity, if there is one. */
+  read(): Activity | undefined {
     const { sequence } = this
-    const name = this.#name.toString('utf16le', 0, this.#header[BYTES])
-    return (sequence & 1) === 1 && sequence === this.sequence ? name : undefined
+    const name = String.fromCharCode(...this.#name.subarray(0, this.#header[LENGTH]))
+    const checksum = this.#header[CHECKSUM] as number
+    return (sequence & 1) === 1 && sequence === this.sequence ? { name, checksum } : undefined
   }
 }
 
-/**
- * Finds an activity that spans `limit` intervals between checks. It counts checks instead of time,
- * because a pause of the whole process also pauses the checks.
- */
-export class OverrunDetector {
+/** Counts checks instead of time, because a pause of the whole process also pauses the checks. */
+export class StallDetector {
   readonly #slot: ActivitySlot
-  readonly #limit: number
   #sequence = 0
   #intervals = 0
 
-  constructor(slot: ActivitySlot, limit: number) {
+  constructor(slot: ActivitySlot) {
     this.#slot = slot
-    this.#limit = limit
   }
 
-  /** Returns the name of the activity if it has exceeded the limit. */
-  check(): string | undefined {
-    const name = this.#slot.read()
+  /** Returns for how many intervals between checks the thread has made no progress. */
+  check(): number {
     const { sequence } = this.#slot
     this.#intervals = sequence === this.#sequence ? this.#intervals + 1 : 0
     this.#sequence = sequence
-    return this.#intervals >= this.#limit ? name : undefined
+    return this.#intervals
   }
 }

@@ -75,6 +75,10 @@ export interface WorkerTask extends ShardLayout {
   readonly faults: boolean
   /** The memory of the thread's `ActivitySlot`. */
   readonly activity: SharedArrayBuffer
+  /** The interval of the heartbeats in that slot. */
+  readonly heartbeatMs: number
+  /** The counters of the node's `Backlog`. */
+  readonly backlog: Int32Array
   /** The control channel to the main thread. */
   readonly main: MessagePort
   /** Channels to the shards that are running. Others connect later. */

@@ -6,7 +6,9 @@
  * If a worker crashed with the store open, it is never closed.
  */
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MessageChannel } from 'node:worker_threads'
+import { must } from '../../base/assert.ts'
 import { type Bytes, exactBytes, ownBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../net/link.ts'
@@ -15,7 +17,8 @@ import type { ExternalCaller } from '../external.ts'
 import { lastShard, type ShardLayout } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
-import type { MeshChannel, ShardDeps, StoreHandle, WorkerTask } from './deps.ts'
+import { Backlog } from './backlog.ts'
+import type { MeshChannel, ShardDeps, StoreHandle } from './deps.ts'
 import {
   type ControlResponse,
   ControlServer,
@@ -24,13 +27,9 @@ import {
   type ToMain,
   TRANSFER_BYTES,
 } from './protocol.ts'
-import {
-  type ActivityWatch,
-  type ResourceLimits,
-  ShardSupervisor,
-  type WorkerModule,
-} from './shard-supervisor.ts'
+import { type ActivityWatch, ShardSupervisor } from './shard-supervisor.ts'
 import { Mesh, ShardRunner } from './thread-platform.ts'
+import type { NewTask, WorkerModule } from './worker-handle.ts'
 
 export interface NodeShardsOptions extends ShardLayout {
   readonly node: NodeName
@@ -42,27 +41,32 @@ export interface NodeShardsOptions extends ShardLayout {
   readonly deps: ShardDeps
   /** Enables the fault injection requests. */
   readonly faults: boolean
-  readonly resourceLimits?: ResourceLimits
-  /** The restart policy of worker shards. The default allows 5 crashes per minute. */
+  /** The restart policy of worker shards. The default allows a system thread 5 crashes per minute. */
   readonly restart?: RestartPolicy
   /** A worker that does not respond for this long is logged. */
   readonly watchdogMs?: number
-  /** Limits the activities that workers announce in their `ActivitySlot`. */
+  /** Required if there are user threads. */
   readonly activities?: ActivityWatch
-  /** A worker that takes longer than this to stop is terminated. */
-  readonly stopMs?: number
   onEvent?(shard: number, event: ActorEvent): void
   /** Exits the process with this message. */
   fatal(reason: string): never
 }
 
 const RESTART: RestartPolicy = { delayMs: 100, maxDelayMs: 5000, intensity: 5, periodMs: 60_000 }
+const WATCHDOG_MS = 5000
+/** A thread that takes longer than this to stop is terminated. */
+const STOP_MS = { system: 10_000, user: 3000 }
+/** How long `poll` waits for a user thread. */
+const POLL_MS = 250
 
 export class NodeShards implements LinkEvents {
   readonly #options: NodeShardsOptions
   readonly #control = new ControlServer()
   readonly #peers = new Map<NodeName, ShardLayout>()
   readonly #supervisors = new Map<number, ShardSupervisor>()
+  /** The unanswered requests of `poll` to user threads, by name and shard. */
+  readonly #polls = new Map<string, Promise<void>>()
+  readonly #backlog: Backlog
   readonly #mesh: Mesh
   readonly #main: ShardRunner
   #links: Links | undefined
@@ -77,7 +81,10 @@ export class NodeShards implements LinkEvents {
 
   constructor(options: NodeShardsOptions, store: StoreHandle) {
     this.#options = options
-    this.#mesh = new Mesh(options.deps.frames, (tuples) => this.#main.shard.receive(tuples))
+    this.#backlog = new Backlog(options)
+    this.#mesh = new Mesh(options.deps.frames, this.#backlog, (tuples) =>
+      this.#main.shard.receive(tuples),
+    )
     this.#main = new ShardRunner(options.deps, this.#platformOptions(), store, this.#mesh)
     serveShard(this.#control, this.#main.shard, options.faults)
     for (let shard = 1; shard <= lastShard(options); shard++) {
@@ -143,16 +150,49 @@ export class NodeShards implements LinkEvents {
     return Promise.all(shards.map((shard) => this.request(shard, name, data)))
   }
 
-  /** Resolves once the calls in flight have been answered or cut off. */
-  async closeServers(): Promise<void> {
-    await Promise.all([this.#main.closeServers(), this.requestAll('close-servers')])
+  /** Like `requestAll`, without the user threads. */
+  requestSystem(name: string): Promise<ControlResponse[]> {
+    const length = this.#options.workers + 1
+    return Promise.all(Array.from({ length }, (_, shard) => this.request(shard, name)))
   }
 
-  /** Closes all servers, drains the workers and then shard 0, and finally closes the store. */
+  /**
+   * Like `requestAll`, but waits only briefly for a user thread, whose response may therefore come
+   * after the promise has resolved. Until it does, that thread is not asked again.
+   */
+  async poll(
+    name: string,
+    onResponse: (response: ControlResponse, shard: number) => void,
+  ): Promise<void> {
+    const user = [...this.#supervisors.keys()].slice(this.#options.workers).map((shard) => {
+      const id = `${name}/${shard}`
+      const poll =
+        this.#polls.get(id) ??
+        this.request(shard, name).then((response) => {
+          this.#polls.delete(id)
+          onResponse(response, shard)
+        })
+      this.#polls.set(id, poll)
+      return poll
+    })
+    const patience = Promise.race([Promise.all(user), sleep(POLL_MS, undefined, { ref: false })])
+    for (const [shard, response] of (await this.requestSystem(name)).entries())
+      onResponse(response, shard)
+    await patience
+  }
+
+  /** Resolves once the calls in flight have been answered or cut off. */
+  async closeServers(): Promise<void> {
+    await Promise.all([this.#main.closeServers(), this.requestSystem('close-servers')])
+  }
+
+  /** Closes all servers, drains the user threads, the workers and then shard 0, and finally closes the store. */
   async stop(): Promise<void> {
     await this.closeServers()
-    const stopMs = this.#options.stopMs ?? 10_000
-    await Promise.all([...this.#supervisors.values()].map((supervisor) => supervisor.stop(stopMs)))
+    const workers = [...this.#supervisors.values()]
+    const userThreads = workers.splice(this.#options.workers)
+    await Promise.all(userThreads.map((supervisor) => supervisor.stop(STOP_MS.user)))
+    await Promise.all(workers.map((supervisor) => supervisor.stop(STOP_MS.system)))
     await this.#main.drain()
     // A crashed thread leaves its handle open, and closing the store then would crash the process.
     if (this.crashes === 0) await this.#main.closeStore()
@@ -165,15 +205,15 @@ export class NodeShards implements LinkEvents {
   }
 
   #supervise(shard: number): ShardSupervisor {
-    const { module, deps, resourceLimits, restart, watchdogMs, activities } = this.#options
+    const { module, deps, workers, restart, watchdogMs = WATCHDOG_MS, activities } = this.#options
     if (module === undefined) throw new Error('worker shards need a module to run')
     return new ShardSupervisor({
       shard,
       module,
-      resourceLimits,
       restart: restart ?? RESTART,
-      watchdogMs: watchdogMs ?? 5000,
-      activities,
+      watchdogMs,
+      user:
+        shard > workers ? must(activities, 'user threads need a limit for handlers') : undefined,
       log: deps.log,
       createTask: () => this.#createTask(shard),
       onMessage: (message) => this.#onMessage(shard, message),
@@ -183,8 +223,9 @@ export class NodeShards implements LinkEvents {
   }
 
   /** Creates a worker's task, with new channels to all other shards. */
-  #createTask(shard: number): Omit<WorkerTask, 'main' | 'activity'> {
-    const { node, workers, userThreads, faults, config } = this.#options
+  #createTask(shard: number): NewTask {
+    const { node, workers, userThreads, faults, config, watchdogMs = WATCHDOG_MS } = this.#options
+    this.#backlog.clear(shard)
     const main = new MessageChannel()
     this.#mesh.connect(shard, main.port1)
     const mesh: MeshChannel[] = [{ shard: 0, port: main.port2 }]
@@ -195,7 +236,18 @@ export class NodeShards implements LinkEvents {
       supervisor.connect({ type: 'channel', shard, port: port1 })
       mesh.push({ shard: other, port: port2 })
     }
-    return { node, shard, workers, userThreads, faults, config, mesh, peers: [...this.#peers] }
+    const shared = { backlog: this.#backlog.counters, heartbeatMs: watchdogMs / 5 }
+    return {
+      node,
+      shard,
+      workers,
+      userThreads,
+      faults,
+      config,
+      mesh,
+      peers: [...this.#peers],
+      ...shared,
+    }
   }
 
   #onMessage(shard: number, message: ToMain): void {
@@ -208,9 +260,6 @@ export class NodeShards implements LinkEvents {
         break
       case 'event':
         this.#options.onEvent?.(shard, message.event)
-        break
-      case 'fatal':
-        this.#options.fatal(message.reason)
         break
       default:
         break
@@ -241,6 +290,7 @@ export class NodeShards implements LinkEvents {
   }
 
   #forward(shard: number, from: NodeName, frame: Bytes): void {
+    if (!this.#backlog.admit(shard, frame.length)) return
     // A transfer detaches the entire buffer, which the link may still be reading into.
     const exact = exactBytes(frame)
     const transfer = exact.length > TRANSFER_BYTES ? [exact.buffer as ArrayBuffer] : []

@@ -25,7 +25,6 @@ export type ToWorker =
       readonly name: string
       readonly data: unknown
     }
-  | { readonly type: 'ping' }
 
 export type ToMain =
   | { readonly type: 'ready' }
@@ -34,7 +33,6 @@ export type ToMain =
   | { readonly type: 'malformed'; readonly from: NodeName; readonly reason: string }
   | { readonly type: 'event'; readonly event: ActorEvent }
   | { readonly type: 'fatal'; readonly reason: string }
-  | { readonly type: 'pong' }
   | { readonly type: 'response'; readonly id: number; readonly response: ControlResponse }
 
 export type ControlResponse =

@@ -12,6 +12,7 @@ import type { Store } from '../../storage/store.ts'
 import type { ShardLayout } from '../placement.ts'
 import type { ActorEvent, LinkMessages, Platform } from '../platform.ts'
 import { Shard } from '../shard.ts'
+import type { Backlog } from './backlog.ts'
 import type { CloseServers, FrameCodec, ShardDeps, StoreHandle } from './deps.ts'
 import type { ControlServer, LinkFrame } from './protocol.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './system.ts'
@@ -157,12 +158,16 @@ class ThreadPlatform implements Platform {
 export class Mesh {
   readonly #ports = new Map<number, MessagePort>()
   readonly #frames: FrameCodec
+  readonly #backlog: Backlog
   readonly #onMessages: (tuples: readonly unknown[]) => void
-  /** Batches dropped because the target shard was not running. */
-  lostBatches = 0
 
-  constructor(frames: FrameCodec, onMessages: (tuples: readonly unknown[]) => void) {
+  constructor(
+    frames: FrameCodec,
+    backlog: Backlog,
+    onMessages: (tuples: readonly unknown[]) => void,
+  ) {
     this.#frames = frames
+    this.#backlog = backlog
     this.#onMessages = onMessages
   }
 
@@ -176,14 +181,13 @@ export class Mesh {
     })
   }
 
+  /** The batch is lost if the shard is down, or its backlog is full. */
   post(shard: number, tuples: readonly unknown[]): void {
     const port = this.#ports.get(shard)
-    if (port === undefined) {
-      this.lostBatches++
-      return
-    }
+    if (port === undefined) return
     const batch = this.#frames.encodeLocalBatch(tuples)
-    port.postMessage(batch, [batch.buffer as ArrayBuffer])
+    if (this.#backlog.admit(shard, batch.length))
+      port.postMessage(batch, [batch.buffer as ArrayBuffer])
   }
 
   close(): void {

@@ -10,6 +10,8 @@ import { type Bytes, exactBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { lastShard, type ShardLayout } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
+import { ActivitySlot } from './activity-slot.ts'
+import { Backlog } from './backlog.ts'
 import type { ShardDeps, WorkerTask } from './deps.ts'
 import {
   ControlServer,
@@ -39,6 +41,7 @@ class WorkerShard {
   readonly #task: WorkerTask
   readonly #main: MessagePort
   readonly #peers: Map<NodeName, ShardLayout>
+  readonly #backlog: Backlog
   readonly #control = new ControlServer()
   #mesh: Mesh | undefined
   #runner: ShardRunner | undefined
@@ -49,6 +52,7 @@ class WorkerShard {
     this.#task = task
     this.#main = task.main
     this.#peers = new Map(task.peers)
+    this.#backlog = new Backlog(task, task.backlog)
   }
 
   async run(deps: ShardDeps): Promise<void> {
@@ -57,7 +61,10 @@ class WorkerShard {
     })
     const store = await deps.openStore()
     this.#frames = deps.frames
-    const mesh = new Mesh(deps.frames, (tuples) => this.#runner?.shard.receive(tuples))
+    const mesh = new Mesh(deps.frames, this.#backlog, (tuples) => {
+      this.#backlog.clear(this.#task.shard)
+      this.#runner?.shard.receive(tuples)
+    })
     this.#mesh = mesh
     const runner = new ShardRunner(deps, this.#platformOptions(), store, mesh)
     this.#runner = runner
@@ -67,16 +74,30 @@ class WorkerShard {
     this.#control.serve('stop', () => this.#stop(runner))
     for (const { shard, port } of this.#task.mesh) mesh.connect(shard, port)
     this.#main.on('message', (message: ToWorker) => this.#onMessage(message))
+    const heartbeat = this.#startHeartbeat()
     runner.start()
     await runner.openServers(this.#control)
     this.#send({ type: 'ready' })
     await stopped
+    clearInterval(heartbeat)
     this.#main.close()
   }
 
   fatal(reason: string): never {
     this.#send({ type: 'fatal', reason })
     process.exit(FATAL_EXIT)
+  }
+
+  #startHeartbeat(): NodeJS.Timeout {
+    const { activity, heartbeatMs, shard } = this.#task
+    const slot = new ActivitySlot(activity)
+    // The time spent loading is no stall.
+    slot.heartbeat()
+    return setInterval(() => {
+      slot.heartbeat()
+      // What was counted may have been posted to an earlier thread.
+      this.#backlog.clear(shard)
+    }, heartbeatMs)
   }
 
   #platformOptions() {
@@ -94,6 +115,7 @@ class WorkerShard {
   }
 
   #onMessage(message: ToWorker): void {
+    this.#backlog.clear(this.#task.shard)
     switch (message.type) {
       case 'channel':
         this.#mesh?.connect(message.shard, message.port)
@@ -110,9 +132,6 @@ class WorkerShard {
         break
       case 'request':
         void this.#handleRequest(message.id, message.name, message.data)
-        break
-      case 'ping':
-        this.#send({ type: 'pong' })
         break
     }
   }

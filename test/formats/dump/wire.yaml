@@ -4896,13 +4896,6 @@ formats:
             leads: bool
         next: { (optional): count }
       (error): text 200
-  (actor stuck-handlers):
-    (message stopped):
-      actorKind: text 64
-      key: text 2048
-      handler: text 2048
-      checksum: count
-      reason: text 1024
   (actor timestamp-oracle):
     (request get-timestamps):
       (body): { count: count, use: { (one of): { once: 0, lease: 1, snapshot: 2 } } }

@@ -8,6 +8,7 @@ import { after, test } from 'node:test'
 import { loadConfiguredActors } from '../../../src/node/actors/load.ts'
 import { loadParsedConfig } from '../../../src/node/config/load.ts'
 import { PACKAGE_ROOT } from '../../../src/node/config/own-files.ts'
+import { layoutOf } from '../../../src/node/config/schema.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'plasma-actors-'))
 after(() => rmSync(root, { recursive: true, force: true }))
@@ -49,9 +50,10 @@ test('all exported definitions of all files are loaded, each once', async () => 
   assert.deepEqual(kinds, [['a'], ['b']])
 })
 
-test('actor files get a worker thread, unless shards is 0', () => {
-  assert.ok(project({ 'a.ts': '' }).config.shards >= 1)
-  assert.equal(project({ 'a.ts': '' }, ['shards=0']).config.shards, 0)
+test('only a node with actor files has user threads, and its shards stay as configured', () => {
+  const config = { ...project({ 'a.ts': '' }).config, shards: 0, userThreads: 3 }
+  assert.deepEqual(layoutOf(config), { workers: 0, userThreads: 3 })
+  assert.deepEqual(layoutOf({ ...config, actors: [] }), { workers: 0, userThreads: 0 })
 })
 
 test('each problem is reported with its file and line', async () => {

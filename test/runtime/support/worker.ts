@@ -1,8 +1,10 @@
 /** The entry point of worker threads in the thread tests. */
 
+import { existsSync } from 'node:fs'
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
+import { bytes } from '../../../src/base/schema.ts'
 import { FRAMES } from '../../../src/net/frame.ts'
-import { askAsync } from '../../../src/runtime/index.ts'
+import { askAsync, defineActor, message } from '../../../src/runtime/index.ts'
 import type { ShardDeps, WorkerTask } from '../../../src/runtime/threads/deps.ts'
 import { runWorkerShard } from '../../../src/runtime/threads/worker-shard.ts'
 import { openShardStore } from '../../../src/storage/level/open.ts'
@@ -13,9 +15,21 @@ export interface TestShardConfig {
   readonly counters: readonly string[]
 }
 
+/** No instance runs, so its messages become dead letters on a user thread. */
+export const absent = defineActor({
+  kind: 'absent',
+  threads: 'user',
+  protocol: { data: message({ data: bytes(1024 * 1024) }) },
+  create: () => ({ handlers: { data() {} } }),
+})
+
+/** While this file exists, no thread can start. */
+export const brokenFile = (directory: string): string => `${directory}/broken`
+
 export function testShardDeps(config: TestShardConfig, shard = 0): ShardDeps {
+  if (existsSync(brokenFile(config.directory))) throw new Error('a broken file')
   return {
-    program: programOf([defineCounter(config.counters), relay, echo], { local: 'plain' }),
+    program: programOf([defineCounter(config.counters), relay, echo, absent], { local: 'plain' }),
     frames: FRAMES,
     log: NOOP_LOG,
     meter: NOOP_METER,
@@ -29,6 +43,11 @@ export function testShardDeps(config: TestShardConfig, shard = 0): ShardDeps {
       hang: (ms) => {
         const end = performance.now() + (ms as number)
         while (performance.now() < end);
+      },
+      // Sets the first element, and blocks until it is changed.
+      block: (data) => {
+        Atomics.store(data as Int32Array, 0, 1)
+        Atomics.wait(data as Int32Array, 0, 1)
       },
       'throw-outside': () => {
         setImmediate(() => {

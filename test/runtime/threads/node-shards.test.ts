@@ -3,10 +3,11 @@
  */
 
 import assert from 'node:assert/strict'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
@@ -20,7 +21,7 @@ import { NodeShards, type NodeShardsOptions } from '../../../src/runtime/threads
 import { batchRingKey } from '../../../src/storage/keyspace.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
 import { add, counter, N1, relay } from '../support/actors.ts'
-import { testShardDeps } from '../support/worker.ts'
+import { absent, brokenFile, testShardDeps } from '../support/worker.ts'
 
 const COUNTERS = ['c0', 'c1', 'c2', 'c3', 'c4', 'c5']
 const WORKERS = 2
@@ -279,4 +280,74 @@ test('a worker module that cannot be loaded stops the node with one message', as
   await start({ workers: 1, module: { filename: missing, name: 'runShard' } })
   while (fatalErrors.length === 0) await new Promise((resolve) => setImmediate(resolve))
   assert.match(fatalErrors[0] ?? '', /^shard 1 .*no-such-worker/)
+})
+
+/** Starts a node whose shard 1 is a user thread. Returns it with the reasons of logged crashes. */
+async function startUserThread(limitMs: number, watchdogMs = 5000) {
+  const reasons: string[] = []
+  const deps = testShardDeps({ directory, counters: COUNTERS })
+  const error = (fields: object) => 'reason' in fields && reasons.push(String(fields.reason))
+  const node = await start({
+    workers: 0,
+    userThreads: 1,
+    watchdogMs,
+    restart: { delayMs: 1, maxDelayMs: 1, intensity: 1, periodMs: 60_000 },
+    activities: { limitMs, onAbort: () => assert.fail('no handler runs') },
+    deps: { ...deps, log: { ...deps.log, error } },
+  })
+  return { node, reasons }
+}
+
+/** Resolves once shard 1 is blocked, with a function that releases it. */
+async function block(node: NodeShards): Promise<() => void> {
+  const flag = new Int32Array(new SharedArrayBuffer(4))
+  void node.request(1, 'block', flag)
+  while (Atomics.load(flag, 0) === 0) await sleep(1)
+  return () => {
+    Atomics.store(flag, 0, 0)
+    Atomics.notify(flag, 0)
+  }
+}
+
+test('a user thread that is stuck outside a handler is replaced, however many attempts fail', async () => {
+  const { node, reasons } = await startUserThread(100, 900)
+  await writeFile(brokenFile(directory), '')
+  await block(node)
+  while (reasons.length < 3 && fatalErrors.length === 0) await sleep(10)
+  assert.deepEqual(fatalErrors, [])
+  assert.match(reasons.join('\n'), /^it was blocked for 1000 ms\n.*cannot start: a broken file\n/)
+  await rm(brokenFile(directory))
+  while (!(await node.request(1, 'inspect')).ok) await sleep(10)
+})
+
+test('a blocked user thread has a bounded backlog, and holds up neither a poll nor a stop', async () => {
+  const { node } = await startUserThread(600_000)
+  const release = await block(node)
+  const polled: number[] = []
+  for (let i = 0; i < 2; i++) await node.poll('inspect', (_, shard) => polled.push(shard))
+  assert.deepEqual(polled, [0, 0])
+
+  const send = async (mebibytes: number): Promise<void> => {
+    for (let i = 0; i < mebibytes; i++) {
+      node.external.send(absent.ref(N1, 'a'), { kind: 'data', data: new Uint8Array(2 ** 20) })
+      await sleep(1)
+    }
+  }
+  const received = async (): Promise<number> => {
+    // The control port may be served before the mesh.
+    await node.request(1, 'inspect')
+    const response = await node.request(1, 'inspect')
+    return (response.ok && (response.data as ShardInfo).deadLetters.counts['no-actor']) || 0
+  }
+  await send(40)
+  release()
+  while ((await received()) < 32) await sleep(1)
+  assert.deepEqual([await received(), polled], [32, [0, 0, 1]])
+  await send(1)
+  while ((await received()) < 33) await sleep(1)
+
+  await block(node)
+  running = undefined
+  await node.stop()
+  assert.equal(node.crashes, 1)
 })
