@@ -40,6 +40,7 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
       ...base.workload,
       ...(isBusy && { handlerTimeUs: random.pick(HANDLER_TIMES_US) }),
       ...(seed % 5 === 2 && { readers: shape.clients - 2 }),
+      ...(seed % 3 === 1 && { flareBackups: true }),
     },
     timeline: [...base.timeline, ...generateSteps(random, threads)].sort((a, b) => a.atUs - b.atUs),
   }

@@ -10,8 +10,10 @@ import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
+import { BackupWorkload } from '../flaredb/workload/backups.ts'
 import { UserSuite } from '../user/suite.ts'
 import type { CheckContext } from '../user/types.ts'
+import { CausalVersions, checkBackups } from './checkers/backups.ts'
 import { checkCalls, logOf } from './checkers/calls.ts'
 import {
   checkBounds,
@@ -24,6 +26,9 @@ import { checkRows } from './checkers/rows.ts'
 import { type LedgerState, ledgerV1, ledgerV2 } from './ledger.ts'
 import { COLLECTIONS } from './rows.ts'
 import { KEYS, workload } from './workload.ts'
+
+/** Long enough for regions to lease timestamps before a backup, and to use them before it reads. */
+const BACKUP_PACE = { restUs: 700_000, firstPauseUs: 300_000 }
 
 /** The final state of each actor that the cluster lists, by key. */
 type FinalStates = Map<string, LedgerState>
@@ -60,6 +65,8 @@ async function readFinalStates({ cluster }: CheckContext<undefined>, finals: Fin
 
 export class DurableSuite extends UserSuite<undefined> {
   override readonly boundsWork = true
+  readonly #backups: BackupWorkload | undefined
+  readonly #versions = new CausalVersions()
   readonly #finals: FinalStates
   readonly #limits: DurableLimits
   /** Shards that start after this time run version 2. */
@@ -81,6 +88,15 @@ export class DurableSuite extends UserSuite<undefined> {
     this.#finals = finals
     this.#limits = generateLimits(random)
     this.#upgradeUs = random.pick([0, 1, 1]) * random.between(1, 10_000_000)
+    this.committed.onVersion = (key, commitTs, state) =>
+      this.#versions.add(key, commitTs, state as LedgerState)
+    if (sim.schedule.workload.flareBackups)
+      this.#backups = new BackupWorkload(sim.world, () => this.anyRouter(), BACKUP_PACE)
+  }
+
+  override start(): void {
+    super.start()
+    this.#backups?.start()
   }
 
   override defineActors(options: NodeActorOptions, deps: NodeActorDeps): ActorDefinition[] {
@@ -95,6 +111,7 @@ export class DurableSuite extends UserSuite<undefined> {
   /** Completes the upgrade. Healing starts the nodes again. */
   override stop(): void {
     super.stop()
+    this.#backups?.stop()
     this.#upgradeUs = 0
     for (const [name, process] of this.#oldProcesses) {
       const node = this.sim.world.node(name)
@@ -107,7 +124,7 @@ export class DurableSuite extends UserSuite<undefined> {
   protected override unmet(): string[] {
     const sweeps = this.committed.names('sweeps').map((name) => `${name} has rows left to delete`)
     const timers = this.committed.names('timers').map((name) => `${name} has a pending timer`)
-    return [...super.unmet(), ...sweeps, ...timers]
+    return [...super.unmet(), ...sweeps, ...timers, ...(this.#backups?.unmet() ?? [])]
   }
 
   /** Adds keys among an actor's rows, which the cluster must refuse. */
@@ -144,6 +161,8 @@ export class DurableSuite extends UserSuite<undefined> {
         return checkRows(name, log, calls, this.committed.countRows(name))
       }),
       ...checkMessages(logs),
+      ...checkBackups(this.#backups?.completed ?? [], history),
+      ...this.#versions.check(),
       ...[...logs].flatMap(([key, log]) => checkTimers(key, log)),
     ]
   }

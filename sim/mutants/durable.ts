@@ -53,6 +53,24 @@ export const DURABLE = [
     edit('actors/durable/executor.ts', 'if (error !== undefined) this.#unload(used)', ''),
   ),
   mutant(
+    'actor-backup-during-lease',
+    'a backup has every call that returned before one of its calls began',
+    edit(
+      'api/flaredb/router/backup-reader.ts',
+      'hasActors && leaseMs > 0',
+      'hasActors && leaseMs < 0',
+    ),
+  ),
+  mutant(
+    'actor-receipt-leased',
+    'a message is not received at a lower timestamp than it was sent',
+    edit(
+      'actors/flaredb/region/commands.ts',
+      'needsNewTimestamp ? undefined :',
+      'false ? undefined :',
+    ),
+  ),
+  mutant(
     'actor-rows-split',
     "an actor's rows stay in one region",
     edit('core/flaredb/region/actors-namespace.ts', '!key.includes(0) && ', ''),

@@ -37,6 +37,8 @@ const parseState = (text: string): unknown =>
 export class CommittedStates {
   /** A hash of all changes so far. */
   digest = 0
+  /** Called for each new state, with its version. */
+  onVersion = (_key: string, _commitTs: bigint, _state: unknown): void => {}
   /** By kind and key. */
   readonly #kinds = new Map<string, Map<string, Committed>>()
   /** By `kind/key`. */
@@ -112,6 +114,7 @@ export class CommittedStates {
     actors.set(key, { commitTs, text, state, messages, timers: timers.length, sweeps })
     this.#kinds.set(kind, actors)
     if (!hasChanged) return undefined
+    if (state !== undefined) this.onVersion(key, commitTs, state)
     this.digest = mixWords(this.digest, hashText(`${kind}/${key}${text}`))
     return `${kind}/${key}`
   }

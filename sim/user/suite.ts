@@ -45,6 +45,7 @@ export class UserSuite<Shared> implements Suite {
   readonly #options: SimulationOptions<Shared>
   readonly #tasks: Tasks
   readonly #operator: Operator
+  readonly #random: RandomStream
   readonly #limitMs: number
   readonly #handlerTimes: RandomStream
   /** Set once the setup has returned. */
@@ -60,16 +61,18 @@ export class UserSuite<Shared> implements Suite {
     this.#handlerTimes = sim.world.randomness.stream('run', 'handlers')
     this.#tasks = new Tasks(sim.world)
     this.clients = new Clients(sim, this.#tasks, userActorDeps(options.actors))
-    const random = sim.world.randomness.stream('run', '')
+    this.#random = sim.world.randomness.stream('run', '')
     this.#operator = new Operator(
       sim.world,
       () => this.splitKeys(),
-      () => {
-        const target = sim.pickShard(random)
-        const timeoutMs = 5000
-        return target && FlareRouter.create(target.shard.external, { node: target.node, timeoutMs })
-      },
+      () => this.anyRouter(),
     )
+  }
+
+  protected anyRouter(): FlareRouter | undefined {
+    const target = this.sim.pickShard(this.#random)
+    const timeoutMs = 5000
+    return target && FlareRouter.create(target.shard.external, { node: target.node, timeoutMs })
   }
 
   defineActors(

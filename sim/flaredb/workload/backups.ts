@@ -15,18 +15,31 @@ const ABANDON_US = 4 * TIMEOUT_MS * 1000
 const RETRY_US = 200_000
 const MAX_PAUSES_US = [1000, 50_000, 300_000]
 
+interface Pace {
+  /** The time between two backups. */
+  readonly restUs: number
+  /** An additional pause after the timestamp is chosen. */
+  readonly firstPauseUs: number
+}
+
 export class BackupWorkload {
   readonly completed: Backup[] = []
   readonly #world: World
   readonly #random: RandomStream
   readonly #router: () => FlareRouter | undefined
+  readonly #pace: Pace
   /** Identifies the step in progress. Earlier ones are ignored. */
   #step = 0
   #isStopping = false
   #isDone = false
 
-  constructor(world: World, router: () => FlareRouter | undefined) {
+  constructor(
+    world: World,
+    router: () => FlareRouter | undefined,
+    pace: Pace = { restUs: RETRY_US, firstPauseUs: 0 },
+  ) {
     this.#world = world
+    this.#pace = pace
     this.#random = world.randomness.stream('backups', '')
     this.#router = router
   }
@@ -63,15 +76,17 @@ export class BackupWorkload {
     reader.next((outcome) => {
       if (step !== this.#step) return
       if (outcome.ok && outcome.value !== undefined) {
+        backup.chosenUs ??= this.#world.scheduler.nowUs
         add(backup, outcome.value)
-        const pauseUs = this.#isStopping ? 0 : this.#random.below(maxPauseUs)
+        const extraUs = outcome.value.type === 'flare' ? this.#pace.firstPauseUs : 0
+        const pauseUs = this.#isStopping ? 0 : extraUs + this.#random.below(maxPauseUs)
         this.#after(pauseUs, () => this.#read(reader, backup, maxPauseUs))
         return
       }
       reader.close()
       if (outcome.ok) this.completed.push(backup)
       this.#isDone = outcome.ok && this.#isStopping && backup.defects.length === 0
-      this.#after(RETRY_US, () => this.#isDone || this.start())
+      this.#after(this.#pace.restUs, () => this.#isDone || this.start())
     })
   }
 

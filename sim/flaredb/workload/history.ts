@@ -80,6 +80,8 @@ export interface StaleCall extends BaseCall {
 }
 
 export interface Backup {
+  /** When its timestamp was known. */
+  chosenUs?: number
   timestamp: bigint
   readonly namespaces: { readonly name: string; readonly rows: ObservedRow[] }[]
   /** An empty `namespace` is all of them, and an empty `to` is unbounded. */

@@ -1,0 +1,92 @@
+/** Checks that each backup without defects is a consistent cut through the actors' logs. */
+
+import { keyBytes } from '../../../src/base/bytes.ts'
+import { actorOfRow, parseRow } from '../../../src/core/durable/keys.ts'
+import { actorRecord } from '../../../src/core/durable/record.ts'
+import { ACTORS_NAMESPACE } from '../../../src/core/flaredb/region/actors-namespace.ts'
+import { idsOf, type Violation } from '../../engine/report.ts'
+import type { Backup } from '../../flaredb/workload/history.ts'
+import type { RecordedCall } from '../../user/client.ts'
+import type { Action, LedgerState } from '../ledger.ts'
+import { logOf } from './calls.ts'
+import { hasCauses, type Logs } from './effects.ts'
+
+/** A backup can have any timestamp, so no message may be received at a lower one than it was sent. */
+export class CausalVersions {
+  readonly #lengths = new Map<string, number>()
+  /** For each sender and receiver, the timestamps of their messages. */
+  readonly #pairs = new Map<string, { sent: bigint[]; received: bigint[] }>()
+
+  add(key: string, commitTs: bigint, state: LedgerState): void {
+    const log = logOf(state)
+    for (const [type, , peer] of log.slice(this.#lengths.get(key))) {
+      if (type !== 'sent' && type !== 'received') continue
+      const pair = (type === 'sent' ? [key, peer] : [peer, key]).join(' to ledger/')
+      const timestamps = this.#pairs.get(pair) ?? { sent: [], received: [] }
+      timestamps[type].push(commitTs)
+      this.#pairs.set(pair, timestamps)
+    }
+    this.#lengths.set(key, log.length)
+  }
+
+  check(): Violation[] {
+    return [...this.#pairs].flatMap(([pair, { sent, received }]) => {
+      const i = received.findIndex((commitTs, at) => commitTs < (sent[at] ?? 0n))
+      if (i < 0) return []
+      const message = `a backup at ${received[i]} would have message ${i + 1} from ledger/${pair} received, but not sent`
+      return [{ invariant: 'durable.backup-causal', message }]
+    })
+  }
+}
+
+export function checkBackups(
+  backups: readonly Backup[],
+  history: readonly RecordedCall[],
+): Violation[] {
+  const calls = history.filter(({ type }) => type === 'perform')
+  return backups.flatMap((backup): Violation[] => {
+    if (backup.defects.length > 0) return []
+    const logs = logsIn(backup)
+    const name = `the backup at ${backup.timestamp}`
+    if (hasCauses(logs)) return checkRealTime(name, backup, logs, calls)
+    const message = `${name} has the receipt of a message without its sending`
+    return [{ invariant: 'durable.backup-causal', message }]
+  })
+}
+
+function logsIn({ namespaces }: Backup): Logs {
+  const rows = namespaces.find(({ name }) => name === ACTORS_NAMESPACE)?.rows ?? []
+  return new Map(
+    rows.flatMap(({ key, value }) => {
+      if (parseRow(keyBytes(key)).type !== 'record') return []
+      const { state } = actorRecord.decode(keyBytes(value))
+      return [[actorOfRow(key).key, state === '' ? [] : logOf(JSON.parse(state))] as const]
+    }),
+  )
+}
+
+/** A backup that has a call also has those that were acknowledged before it began. */
+function checkRealTime(
+  name: string,
+  { chosenUs = 0 }: Backup,
+  logs: Logs,
+  calls: readonly RecordedCall[],
+): Violation[] {
+  const ids = new Set([...logs.values()].flat().map(([type, id]) => type === 'call' && id))
+  const idOf = ({ input }: RecordedCall): string => (input as Action).id
+  const included = calls.filter((call) => call.retryOf === undefined && ids.has(idOf(call)))
+  const [later] = included.toSorted((a, b) => b.invokeUs - a.invokeUs)
+  if (later === undefined) return []
+  // A write to any namespace could have returned in between, and the backup would lack it.
+  if (later.invokeUs > chosenUs) {
+    const message = `${name} has call ${idOf(later)}, which began after that timestamp was chosen`
+    return [{ invariant: 'durable.backup-order', message, calls: idsOf(later) }]
+  }
+  const earlier = calls.find(
+    (call) =>
+      call.outcome?.ok && (call.returnUs as number) < later.invokeUs && !ids.has(idOf(call)),
+  )
+  if (earlier === undefined) return []
+  const message = `${name} has call ${idOf(later)} without ${idOf(earlier)}, which had returned before it`
+  return [{ invariant: 'durable.backup-order', message, calls: idsOf(earlier, later) }]
+}
