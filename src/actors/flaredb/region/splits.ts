@@ -4,7 +4,7 @@
  * sizes, gets ids from the driver unless the operator provided them, and proposes the split.
  */
 
-import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
 import {
   ACTORS_NAMESPACE_ID,
   checkSplitKey,
@@ -120,6 +120,32 @@ export class Splits {
 
   #start(attempt: Attempt): void {
     this.#attempt = attempt
+    if (!this.#hasActors || typeof attempt.target !== 'number') {
+      this.#sample(attempt)
+      return
+    }
+    // A region with only one large actor would otherwise be scanned again and again.
+    this.#readEnd(false, (first) =>
+      this.#readEnd(true, (last) => {
+        if (attempt !== this.#attempt) return
+        if (equalBytes(first, last))
+          this.#onSampled(attempt, new SplitSampler(), this.#replica.size)
+        else this.#sample(attempt)
+      }),
+    )
+  }
+
+  /** Finds the split key of the region's first or last row. */
+  #readEnd(reverse: boolean, done: (key: Bytes) => void): void {
+    const { context, data, descriptor } = this.#replica
+    context.scan(
+      { ...data.versions(descriptor), reverse },
+      { rows: 1, bytes: 1 },
+      ({ rows: [row] }) => done(row === undefined ? EMPTY : splitKeyOf(versionOf(row[0]).key)),
+    )
+  }
+
+  #sample(attempt: Attempt): void {
     const { context, data, descriptor, isEventual } = this.#replica
     const range = isEventual
       ? new EventualKeys(descriptor.namespace).range(descriptor)
