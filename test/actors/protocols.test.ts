@@ -53,7 +53,7 @@ const CUSTOM_SAMPLES: CustomSamples = {
   'get.rows': [[], [{ key, value, version: 2n ** 63n, expiryMs: 2 ** 41 }]],
   'push-rows.body.rows': [[], [[key, value]]],
   'fetch-rows.reply.rows': [[], [[key, value]]],
-  'write.ops': [
+  ops: [
     [],
     [
       { key, action: 'put', value, ttlMs: 1000, expect: 7n },
