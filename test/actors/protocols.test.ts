@@ -63,6 +63,7 @@ const CUSTOM_SAMPLES: CustomSamples = {
   ],
   'region.write.error': writeErrors,
   'call-actors.error': writeErrors,
+  'commit-rows.error': writeErrors,
   'deliver-messages.error': writeErrors,
   details: [{}, scalars],
   resource: [

@@ -23,8 +23,6 @@ export interface Misses {
   readonly scans: RowScan[]
 }
 
-export type Row = readonly [key: KeyText, value: Bytes]
-
 /** Null for a row that does not exist. */
 type Entry = Bytes | null
 
