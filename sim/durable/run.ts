@@ -13,6 +13,7 @@ import type { RandomStream } from '../engine/world/random.ts'
 import { BackupWorkload } from '../flaredb/workload/backups.ts'
 import { UserSuite } from '../user/suite.ts'
 import type { CheckContext } from '../user/types.ts'
+import { decodeBackups } from './backups.ts'
 import { CausalVersions, checkBackups } from './checkers/backups.ts'
 import { checkCalls, logOf } from './checkers/calls.ts'
 import {
@@ -161,7 +162,7 @@ export class DurableSuite extends UserSuite<undefined> {
         return checkRows(name, log, calls, this.committed.countRows(name))
       }),
       ...checkMessages(logs),
-      ...checkBackups(this.#backups?.completed ?? [], history),
+      ...checkBackups(decodeBackups(this.#backups?.completed ?? []), history),
       ...this.#versions.check(),
       ...[...logs].flatMap(([key, log]) => checkTimers(key, log)),
     ]

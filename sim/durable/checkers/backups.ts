@@ -1,15 +1,17 @@
 /** Checks that each backup without defects is a consistent cut through the actors' logs. */
 
-import { keyBytes } from '../../../src/base/bytes.ts'
-import { actorOfRow, parseRow } from '../../../src/core/durable/keys.ts'
-import { actorRecord } from '../../../src/core/durable/record.ts'
-import { ACTORS_NAMESPACE } from '../../../src/core/flaredb/region/actors-namespace.ts'
 import { idsOf, type Violation } from '../../engine/report.ts'
-import type { Backup } from '../../flaredb/workload/history.ts'
 import type { RecordedCall } from '../../user/client.ts'
 import type { Action, LedgerState } from '../ledger.ts'
 import { logOf } from './calls.ts'
 import { hasCauses, type Logs } from './effects.ts'
+
+export interface LedgerBackup {
+  readonly timestamp: bigint
+  /** When the timestamp was known. */
+  readonly chosenUs: number
+  readonly logs: Logs
+}
 
 /** A backup can have any timestamp, so no message may be received at a lower one than it was sent. */
 export class CausalVersions {
@@ -40,36 +42,22 @@ export class CausalVersions {
 }
 
 export function checkBackups(
-  backups: readonly Backup[],
+  backups: readonly LedgerBackup[],
   history: readonly RecordedCall[],
 ): Violation[] {
   const calls = history.filter(({ type }) => type === 'perform')
   return backups.flatMap((backup): Violation[] => {
-    if (backup.defects.length > 0) return []
-    const logs = logsIn(backup)
     const name = `the backup at ${backup.timestamp}`
-    if (hasCauses(logs)) return checkRealTime(name, backup, logs, calls)
+    if (hasCauses(backup.logs)) return checkRealTime(name, backup, calls)
     const message = `${name} has the receipt of a message without its sending`
     return [{ invariant: 'durable.backup-causal', message }]
   })
 }
 
-function logsIn({ namespaces }: Backup): Logs {
-  const rows = namespaces.find(({ name }) => name === ACTORS_NAMESPACE)?.rows ?? []
-  return new Map(
-    rows.flatMap(({ key, value }) => {
-      if (parseRow(keyBytes(key)).type !== 'record') return []
-      const { state } = actorRecord.decode(keyBytes(value))
-      return [[actorOfRow(key).key, state === '' ? [] : logOf(JSON.parse(state))] as const]
-    }),
-  )
-}
-
 /** A backup that has a call also has those that were acknowledged before it began. */
 function checkRealTime(
   name: string,
-  { chosenUs = 0 }: Backup,
-  logs: Logs,
+  { chosenUs, logs }: LedgerBackup,
   calls: readonly RecordedCall[],
 ): Violation[] {
   const ids = new Set([...logs.values()].flat().map(([type, id]) => type === 'call' && id))
