@@ -13,6 +13,8 @@ const REPORT_MS = 1000
 const MIN_GAIN_MS = 100
 /** A move shows in the other thread's total only after its next reports. */
 const MOVE_PAUSE_MS = 3000
+/** Bounds the keys of all regions in one report. A region that is busy enough to split gets a full sample. */
+const MIN_STEP_US = 4000
 
 interface Work {
   us: number
@@ -41,7 +43,7 @@ export class WorkMeter {
 
   add(region: RegionId, actor: KeyText, us: number): void {
     if (!this.#timer.pending) this.#startInterval()
-    const work = this.#work.get(region) ?? { us: 0, keys: [], stepUs: 1 }
+    const work = this.#work.get(region) ?? { us: 0, keys: [], stepUs: MIN_STEP_US }
     this.#work.set(region, work)
     work.us += us
     while (work.us > work.stepUs * MAX_SAMPLED_KEYS) {
