@@ -72,12 +72,14 @@ export class HostEnvironment implements Environment {
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult {
     const context = this.#context
     const { queued } = this.#running
-    const replay = queued.replay ?? { nowMs: context.wallMs, random: [], runs: 0 }
+    // The replay may be that of another timer, from before this one was due.
+    const isUsable = (queued.replay?.nowMs ?? 0) >= (invocation.dueMs ?? 0)
+    const replay = (isUsable && queued.replay) || { nowMs: context.wallMs, random: [], runs: 0 }
     queued.replay = undefined
     if (++replay.runs > MAX_RUNS) return TOO_MANY_RUNS
     let drawn = 0
     const random = (bound: number): number => (replay.random[drawn++] ??= context.random(bound))
-    const nowMs = Math.max(replay.nowMs, invocation.dueMs ?? 0)
+    const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const result = invoke(this.#code, invocation, record, queued.actor, { nowMs, random })
     const seconds = (context.stopwatchUs() - startUs) / 1e6
