@@ -6,7 +6,7 @@
 import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { checkSize, MAX_STATE_BYTES, utf8Length } from '../../core/durable/limits.ts'
-import { checkValue, isAccepted, memberSchema } from './state.ts'
+import { checkValue, isAccepted, memberSchema, type OnDefault } from './state.ts'
 
 type Members = Record<string, unknown>
 
@@ -18,6 +18,8 @@ interface Run {
   phase: 'open' | 'checking' | 'ended'
   readonly isReadOnly: boolean
   readonly written: Tracker[]
+  /** The members that the checks have added, perhaps to objects that the handler has not written. */
+  readonly defaults: (readonly [parent: Members, key: string])[]
 }
 
 /** The handler of one object's proxy. */
@@ -142,7 +144,7 @@ export class LiveState {
 
   /** Returns the state for a handler. `commit` or `rollback` must follow. */
   begin(isReadOnly: boolean): unknown {
-    const run: Run = { phase: 'open', isReadOnly, written: [] }
+    const run: Run = { phase: 'open', isReadOnly, written: [], defaults: [] }
     this.#current = { run, root: new Tracker(run, this.#value), bytes: this.bytes }
     return this.#current.root.proxy
   }
@@ -155,9 +157,10 @@ export class LiveState {
   /** Throws an error that begins with `problem` unless the handler has left a valid state. */
   check(schema: z.ZodType, problem: string): void {
     if (this.#current === undefined) return
-    const { root } = this.#current
+    const { root, run } = this.#current
     this.#copyWrites(root, 'state', 1)
-    const onDefault = (bytes: number): void => {
+    const onDefault: OnDefault = (parent, key, bytes) => {
+      run.defaults.push([parent, key])
       this.bytes += bytes
     }
     // Only a check of the whole state has the final word, and the right error message.
@@ -177,6 +180,7 @@ export class LiveState {
   }
 
   rollback(): void {
+    for (const [parent, key] of this.#current?.run.defaults ?? []) delete parent[key]
     for (const tracker of this.#current?.run.written ?? []) tracker.undo()
     this.bytes = this.#current?.bytes ?? this.bytes
     this.#end()
@@ -223,7 +227,7 @@ export class LiveState {
 }
 
 /** Checks only the changed members, as far down as the schema has no rule that spans members. */
-function isValid(schema: z.ZodType, tracker: Tracker, onDefault: (bytes: number) => void): boolean {
+function isValid(schema: z.ZodType, tracker: Tracker, onDefault: OnDefault): boolean {
   const { target, before, changed } = tracker
   for (const key of new Set([...before.keys(), ...changed.keys()])) {
     const member = memberSchema(schema, target, key)

@@ -10,8 +10,8 @@ import { utf8Length } from '../../core/durable/limits.ts'
 import { describeIssues, rejectPromise } from './values.ts'
 
 type Members = Record<string, unknown>
-/** Is told an upper bound on the size of each default that is added. */
-type OnDefault = (bytes: number) => void
+/** Is told where each default was added, and an upper bound on its size. */
+export type OnDefault = (parent: Members, key: string, bytes: number) => void
 
 export interface ValueFormat {
   /** Begins the paths in error messages. */
@@ -118,7 +118,7 @@ function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): str
       // A copy, because other actors get the same default.
       const text = strictJson(after[key], `the default of ${key}`)
       before[key] = JSON.parse(text)
-      onDefault?.(utf8Length(text) + 6 * key.length + 4)
+      onDefault?.(before, key, utf8Length(text) + 6 * key.length + 4)
       continue
     }
     const path = findChange(before[key], after[key], onDefault)

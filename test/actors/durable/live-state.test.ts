@@ -113,6 +113,21 @@ test('a change is checked without the rest of a large state', () => {
   assert.equal(live.takeText(), undefined)
 })
 
+test('a handler that fails leaves none of the defaults that its check has added', () => {
+  const shape = z.discriminatedUnion('type', [
+    z.strictObject({ type: z.literal('point') }),
+    z.strictObject({ type: z.literal('circle'), radius: z.number().default(1) }),
+  ])
+  const value = { shape: { type: 'point' }, count: 0 }
+  const live = new LiveState(value, '')
+  const state = live.begin(false) as typeof value
+  state.shape.type = 'circle'
+  live.endWrites()
+  live.check(z.object({ shape }), '')
+  live.rollback()
+  assert.deepEqual(value, { shape: { type: 'point' }, count: 0 })
+})
+
 test('neither a query nor a kept reference can change the state', () => {
   const live = new LiveState({ list: [{ n: 1 }] }, '')
   const { list } = live.begin(true) as { list: { n: number }[] }
