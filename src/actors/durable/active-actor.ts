@@ -41,6 +41,8 @@ export interface QueuedJob {
   status: 'waiting' | 'finished'
   misses: Misses | undefined
   replay: Replay | undefined
+  /** There was no space for its rows, so it waits until it is the oldest job that needs rows. */
+  hasLostRows: boolean
 }
 
 export class ActiveActor implements LoadedActor {
@@ -100,10 +102,9 @@ export class ActiveActor implements LoadedActor {
     this.#rows = undefined
   }
 
-  /** Forgets everything that it has loaded or changed. */
+  /** Forgets its record and its state. The rows stay, or failing calls would starve a query. */
   unload(): void {
     this.#record = undefined
-    this.#rows = undefined
     this.state = undefined
   }
 }

@@ -90,6 +90,7 @@ export class Executor implements Runnable {
       status: 'waiting',
       misses: undefined,
       replay: undefined,
+      hasLostRows: false,
     }
     this.#jobs.add(queued)
     actor.jobs++
@@ -105,6 +106,7 @@ export class Executor implements Runnable {
   withdraw(queued: QueuedJob): boolean {
     if (queued.status !== 'waiting') return false
     this.#release(queued)
+    if (this.#phase === 'idle') this.#options.scheduler.wake(this)
     return true
   }
 
@@ -121,7 +123,9 @@ export class Executor implements Runnable {
   load(): void {
     if (this.#phase !== 'idle') return
     const { context, region, environment, scheduler, cache } = this.#options
-    const jobs = [...this.#repeating].filter(({ misses }) => misses !== undefined)
+    const jobs = [...this.#repeating].filter(
+      ({ misses, hasLostRows }, age) => misses !== undefined && (!hasLostRows || age === 0),
+    )
     // Actors with jobs cannot be evicted, so they must not be loaded faster than they run.
     const mustWait = cache.isFull && this.#ready.items.length >= MAX_READY_WHEN_FULL
     const actors = mustWait ? new Set<ActiveActor>() : this.#unloaded
@@ -157,8 +161,9 @@ export class Executor implements Runnable {
       if (!scheduler.fits(actor.costUs) || !batch.hasSpaceFor(actor)) break
       this.#ready.pop()
       actor.isScheduled = false
-      const queued = actor.queue.shift() as QueuedJob
-      if (queued.status === 'waiting') {
+      // Its jobs may have been withdrawn since it was scheduled.
+      const queued = actor.queue.shift()
+      if (queued?.status === 'waiting') {
         // A query sees only what is committed, so that it does not depend on this commit.
         if (queued.job.isQuery && batch.changed.has(actor)) postponed.push(queued)
         else {
@@ -202,6 +207,7 @@ export class Executor implements Runnable {
     const queries = jobs.filter(({ job }) => job.isQuery)
     const end = (error: RegionWriteError | undefined): void => {
       environment.endBatch(error === undefined)
+      for (const actor of used) actor.usedRows?.endBatch(error === undefined)
       if (error !== undefined) this.#unload(used)
       for (const queued of jobs) if (!queued.job.isQuery) this.#end(queued, error)
       if (error === undefined) onCommitted(batch)
@@ -272,6 +278,11 @@ export class Executor implements Runnable {
       if (actor === oldest?.actor && bytes <= MAX_KEPT_BYTES) continue
       actor.dropRows()
       cache.touch(actor, this.actors)
+    }
+    for (const queued of this.#repeating) {
+      if (queued.actor === oldest?.actor || queued.actor.usedRows !== undefined) continue
+      queued.hasLostRows = true
+      if (queued.replay) queued.replay.runs = 0
     }
     this.#phase = 'idle'
     if (this.#jobs.size === 0) return

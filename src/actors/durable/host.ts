@@ -173,11 +173,12 @@ export class Host {
     const pending = new Set<QueuedJob>()
     let isMixed = items.some(({ actor }) => actor !== items[0]?.actor)
     let failure: RegionWriteError | undefined
+    let failed = 0
     const advance = (): void => {
       if (pending.size > 0) return
       timer.cancel()
-      const hasResults = results.some((result) => result !== undefined)
-      if (failure === undefined || (hasResults && failure !== UNDETERMINED))
+      // The failure of some items is not that of the others.
+      if (failure === undefined || (failed < items.length && failure !== UNDETERMINED))
         caller.replyNow(results)
       else caller.rejectNow(failure)
     }
@@ -203,6 +204,7 @@ export class Host {
           if (!pending.delete(queued)) return
           if (error === undefined) results[index] = result
           else if (failure !== UNDETERMINED) failure = error
+          if (error !== undefined) failed++
           if (isMixed && pending.size > 0) timer.start(STRAGGLER_MS)
           isMixed = false
           advance()

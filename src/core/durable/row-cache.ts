@@ -37,6 +37,8 @@ export class RowCache {
   readonly #complete: RowRange[] = []
   /** The entries that `set` has replaced since the last `commit` or `rollback`. */
   readonly #undo = new Map<KeyText, Entry | undefined>()
+  /** The same since the last `endBatch`. */
+  readonly #batchUndo = new Map<KeyText, Entry | undefined>()
   #misses: Misses | undefined
 
   get hasMissed(): boolean {
@@ -87,8 +89,17 @@ export class RowCache {
 
   /** Keeps the changes of `set`, and passes on each row's new value. */
   commit(write: (key: KeyText, value: Bytes | undefined) => void): void {
-    for (const key of this.#undo.keys()) write(key, this.#entries.get(key) ?? undefined)
+    for (const [key, old] of this.#undo) {
+      if (!this.#batchUndo.has(key)) this.#batchUndo.set(key, old)
+      write(key, this.#entries.get(key) ?? undefined)
+    }
     this.#undo.clear()
+  }
+
+  /** Takes back what `commit` has passed on, unless it was stored. */
+  endBatch(isStored: boolean): void {
+    if (!isStored) for (const [key, entry] of this.#batchUndo) this.#store(key, entry)
+    this.#batchUndo.clear()
   }
 
   rollback(): void {
