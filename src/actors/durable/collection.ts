@@ -64,7 +64,7 @@ export interface CollectionOptions<Key> {
 export function collection<Value extends z.ZodType, Key extends RowKey = string>(
   value: Value,
   options: CollectionOptions<Key> = {},
-): CollectionDefinition<Key, Value> {
+): CollectionDefinition<NoInfer<Key>, Value> {
   return { key: undefined, migrations: {}, ...options, value }
 }
 

@@ -63,6 +63,8 @@ const table = defineDurableActor({
       for (const text of texts) context.send(notes, 'a').note?.(text)
     }),
     later: handler(z.string(), (_, key, context) => context.setTimer('tidy', 3000, key)),
+    // @ts-expect-error: keys are strings unless a collection declares others
+    misfile: handler(z.int(), (_, n, { collections }) => collections.rows.put(n, n)),
     close: handler(z.void(), (_, __, context) => context.deleteSelf()),
     first: query(z.int(), (_, limit, { collections }) => collections.rows.range({ limit }).length),
     notes: query(z.void(), (_, __, { collections }) =>
@@ -214,6 +216,7 @@ test('a handler that touches too much, or breaks a rule, changes nothing', async
     ['first', 1e9, /^a handler may read at most 10000 rows/],
     ['first', -1, /^a range needs a limit/],
     ['run', [['put', 'x'.repeat(600), 1]], /key has 602 bytes; the limit is 512/],
+    ['misfile', 1, /its key must be a string$/],
     ['cheat', 0, /^a query cannot change the state/],
     ['cheat', 1, /^a query can only read/],
     ['cheat', 2, /^a query can only read/],
