@@ -75,9 +75,9 @@ export class HandlerContext implements DurableContext {
 
   /** Returns the handler's effects. From now on, the other methods throw. */
   close() {
-    const { table: collections, incompatibility } = this.#rows
+    const { table: collections, incompatibility, excess } = this.#rows
     this.#closed = true
-    return { sends: this.#sends, timers: this.#timers, collections, incompatibility }
+    return { sends: this.#sends, timers: this.#timers, collections, incompatibility, excess }
   }
 
   readonly random = (): number => {

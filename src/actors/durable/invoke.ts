@@ -112,10 +112,11 @@ function run(
   } catch (error) {
     if (context.close().incompatibility === undefined) throw error
   }
-  const { sends, timers, collections, incompatibility } = context.close()
+  const { sends, timers, collections, incompatibility, excess } = context.close()
   if (incompatibility !== undefined) {
     return rejected('incompatible', `in ${kind}/${key}, ${incompatibility}`)
   }
+  if (excess !== undefined) throw excess
   const effects = { type: 'returned', reply, sends, collections } as const
   if (context.isDeleted) return { ...effects, stateVersion: 0, timers: [] }
   state.check(actor.state, `${name} left an invalid state`)

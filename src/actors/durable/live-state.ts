@@ -81,7 +81,7 @@ class Tracker implements ProxyHandler<Members> {
   }
 
   preventExtensions(): boolean {
-    return false
+    throw new TypeError('the state cannot be frozen or sealed; freeze a copy')
   }
 
   setPrototypeOf(): boolean {

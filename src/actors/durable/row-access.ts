@@ -32,6 +32,8 @@ export class RowAccess {
   table: CollectionTable
   /** Why a stored row does not fit the code. It counts even if the handler catches the exception. */
   incompatibility: string | undefined
+  /** The handler has touched too much. This also counts if it is caught. */
+  excess: RangeError | undefined
   readonly #options: RowAccessOptions
   readonly #used = { read: { rows: 0, bytes: 0 }, write: { rows: 0, bytes: 0 } }
 
@@ -158,9 +160,10 @@ export class RowAccess {
     used.rows += rows
     used.bytes += key.length + (value?.length ?? 0)
     if (used.rows <= limit.rows && used.bytes <= limit.bytes) return
-    throw new RangeError(
+    this.excess = new RangeError(
       `a handler may ${access} at most ${limit.rows} rows and ${limit.bytes} bytes; do the rest in another call, or from a timer`,
     )
+    throw this.excess
   }
 }
 

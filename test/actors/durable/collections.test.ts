@@ -65,6 +65,11 @@ const table = defineDurableActor({
     later: handler(z.string(), (_, key, context) => context.setTimer('tidy', 3000, key)),
     // @ts-expect-error: keys are strings unless a collection declares others
     misfile: handler(z.int(), (_, n, { collections }) => collections.rows.put(n, n)),
+    overfill: handler(z.void(), (_, __, { collections }) => {
+      assert.throws(() => {
+        for (let n = 0; ; n++) collections.rows.put(`x${n}`, n)
+      })
+    }),
     close: handler(z.void(), (_, __, context) => context.deleteSelf()),
     first: query(z.int(), (_, limit, { collections }) => collections.rows.range({ limit }).length),
     notes: query(z.void(), (_, __, { collections }) =>
@@ -213,6 +218,7 @@ test('a handler that touches too much, or breaks a rule, changes nothing', async
   await restart(world)
   for (const [name, input, message] of [
     ['fill', [11_000, 14_000], /^a handler may write at most 2048 rows/],
+    ['overfill', undefined, /^a handler may write at most 2048 rows/],
     ['first', 1e9, /^a handler may read at most 10000 rows/],
     ['first', -1, /^a range needs a limit/],
     ['run', [['put', 'x'.repeat(600), 1]], /key has 602 bytes; the limit is 512/],

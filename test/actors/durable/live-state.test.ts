@@ -135,6 +135,7 @@ test('neither a query nor a kept reference can change the state', () => {
   live.rollback()
   const own = { n: 2 }
   const kept = (live.begin(false) as { list: object[] }).list
+  assert.throws(() => Object.freeze(kept), /cannot be frozen/)
   kept.push(own)
   live.endWrites()
   live.check(z.object({}), '')
