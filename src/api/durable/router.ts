@@ -77,7 +77,7 @@ export interface ListRequest extends ListOptions {
   readonly filter?: KeyFilter | undefined
 }
 
-type Kind = KindAccess & { readonly handlers: Readonly<Record<string, object>> }
+type Kind = KindAccess & Record<'handlers' | 'collections', Readonly<Record<string, object>>>
 type Kinds = ReadonlyMap<string, Kind>
 
 const PAGE_ROWS = 1000
@@ -196,6 +196,11 @@ export class DurableRouter {
           if (!value || !rows) return done({ ok: true, value })
           // No collection has the ID 0.
           const { id = 0 } = record.collections.find(({ name }) => name === rows.collection) ?? {}
+          const declared = Object.keys(definition?.collections ?? {})
+          if (definition && id === 0 && !declared.includes(rows.collection)) {
+            const text = `${actor.kind} has no such collection; it has: ${declared.join(', ') || 'none'}`
+            return done({ ok: false, problem: { code: 'not-found', text } })
+          }
           const range = collectionRange(actorRow(actor), id)
           const limit = Math.min(rows.limit || 100, PAGE_ROWS)
           const scan = (from: Bytes): void =>

@@ -264,6 +264,21 @@ test('inspect pages through a collection, and list passes over its rows', async 
   assert.deepEqual(await list('b'), { keys: [], more: false })
 })
 
+test('inspecting tells an empty collection from one that does not exist', async () => {
+  const world = new DurableWorld({ nodes: 1, actors })
+  world.routerKinds = actors
+  await world.call('table/a', 'fill', [0, 3])
+  const inspect = (collection: string) =>
+    world.request<ActorSnapshot | undefined>((router, done) =>
+      router.inspect({ kind: 'table', key: 'a', rows: { collection, after: '', limit: 1 } }, done),
+    )
+  assert.equal(unwrap(await inspect('log'))?.page, '{"rows":[],"more":false}')
+  assert.deepEqual(await inspect('row'), {
+    ok: false,
+    problem: { code: 'not-found', text: 'table has no such collection; it has: rows, log' },
+  })
+})
+
 test('a row is migrated when it is read, and one that does not fit rejects the call', async () => {
   const newer = defineDurableActor({
     kind: 'table',

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
+import { collection, z } from '../../../src/actors/index.ts'
 import type { ActorOutcome } from '../../../src/core/durable/types.ts'
 import { DurableWorld, unwrap } from '../../support/durable-world.ts'
 import { machine } from '../../support/project-actors.ts'
@@ -23,7 +24,10 @@ test('a node without the option cannot reach actors that have it', async () => {
   })
   /** The results of a call, an inspection and a list through a node with these kinds. */
   const through = async (...kinds: DurableActor[]): Promise<string> => {
-    world.routerKinds = kinds
+    world.routerKinds = kinds.map((each) => ({
+      ...each,
+      collections: { log: collection(z.null()) },
+    }))
     const outcomes = [
       await world.send(await newCall('start')),
       await world.request((router, done) =>
