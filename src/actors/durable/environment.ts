@@ -51,10 +51,6 @@ export class HostEnvironment implements Environment {
     return this.#scheduler.fits(0) && batch.hasSpaceFor(queued.actor)
   }
 
-  get hasAppliedMessages(): boolean {
-    return this.#observed.some(([{ source }]) => source === 'message')
-  }
-
   get #running() {
     return must(this.#current, 'handlers run within a job')
   }

@@ -222,7 +222,7 @@ export class Executor implements Runnable {
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
     const fence = { row, version: this.#headerVersion }
-    region.write(writes, fence, environment.hasAppliedMessages, (result) => {
+    region.write(writes, fence, batch.needsNewTimestamp, (result) => {
       if (!result.ok && result.error.reason === 'undetermined') {
         context.mark('durable.commit-undetermined')
         onStale()

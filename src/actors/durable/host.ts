@@ -146,7 +146,10 @@ export class Host {
     const cursor = stored === undefined ? 0 : numberRecord.decode(stored)
     const after = applyMessages(record, cursor, delivery, this.#environment)
     batch.setRecord(actor, after.record)
-    if (after.cursor !== cursor) rows.set(row, numberRecord.encode(after.cursor))
+    if (after.cursor !== cursor) {
+      rows.set(row, numberRecord.encode(after.cursor))
+      batch.needsNewTimestamp = true
+    }
     if (after.overflow !== undefined) {
       rows.set(overflowRow(actor.row, record.overflowTo), overflowRecord.encode(after.overflow))
     }

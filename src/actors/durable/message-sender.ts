@@ -155,8 +155,10 @@ export class MessageSender {
     this.#submit({
       actor,
       bytes: 0,
-      run: (batch, sender) =>
-        batch.setRecord(sender, acknowledge(sender.record, delivery.to, applied)),
+      run(batch, sender) {
+        batch.setRecord(sender, acknowledge(sender.record, delivery.to, applied))
+        batch.needsNewTimestamp = true
+      },
       done: () => this.#release(transfer),
     })
     return true

@@ -94,8 +94,7 @@ export class RegionClient {
 
   /**
    * Writes atomically if the row `fence.row`, which is among `writes`, has that version. The value is
-   * the new version, or undefined if the row has another one. A commit that applies messages needs a new
-   * timestamp, which is above those of their sending.
+   * the new version, or undefined if the row has another one.
    */
   write(
     writes: RowWrites,

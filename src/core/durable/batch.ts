@@ -36,6 +36,8 @@ export class Batch {
   readonly changed = new Map<LoadedActor, number>()
   /** The lowest key that `finish` has added to the index. */
   firstWakeRow: KeyText | undefined
+  /** It applies or acknowledges messages, so a backup may have it only with the commits that led to it. */
+  needsNewTimestamp = false
   readonly #start: KeyText
   readonly #writes: RowWrites = new Map()
   /** The actors whose index entry is used up, and whether they have timers that could not run. */
