@@ -280,7 +280,11 @@ export default {
       dependencyTypesNot: ['type-only'],
     }),
     forbid('no-node-modules', select(WITHOUT_NODE, [CRYPTO]), { dependencyTypes: ['core'] }),
-    forbid('client-only', select(CLIENT_ONLY), select(['src'], ['src/client', ...REAL_CHECKERS])),
+    forbid(
+      'client-only',
+      select(CLIENT_ONLY),
+      select(['src'], ['src/client', 'src/actors/index.ts', ...REAL_CHECKERS]),
+    ),
     // An import by the package's name is not `local`.
     forbid('apps-use-package-exports', select(['apps']), {
       pathNot: pattern(['apps']),
