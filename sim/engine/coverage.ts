@@ -78,6 +78,7 @@ const MERGE_MARKS = [
 ] as const
 
 const ACTOR_MARKS = [
+  'durable.commit-fenced',
   'durable.commit-rejected',
   'durable.deliveries-full',
   'durable.delivery-abandoned',
