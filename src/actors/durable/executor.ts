@@ -93,9 +93,7 @@ export class Executor implements Runnable {
       hasLostRows: false,
     }
     this.#jobs.add(queued)
-    actor.jobs++
-    actor.jobBytes += job.bytes
-    scheduler.jobBytes += job.bytes
+    scheduler.addJob(actor, job.bytes)
     actor.queue.push(queued)
     this.#schedule(actor)
     if (this.#phase === 'idle') scheduler.wake(this)
@@ -197,7 +195,6 @@ export class Executor implements Runnable {
       return
     }
     actor.isScheduled = true
-    this.#options.scheduler.admit(actor)
     this.#ready.push(actor)
   }
 
@@ -311,8 +308,6 @@ export class Executor implements Runnable {
     queued.status = 'finished'
     this.#jobs.delete(queued)
     this.#repeating.delete(queued)
-    actor.jobs--
-    actor.jobBytes -= job.bytes
-    this.#options.scheduler.jobBytes -= job.bytes
+    this.#options.scheduler.removeJob(actor, job.bytes)
   }
 }

@@ -30,6 +30,8 @@ export class Scheduler {
   readonly #runnable = new Set<Runnable>()
   readonly #task: Task
   readonly #nextTurn: Timer
+  /** The number of actors with jobs. */
+  #busyActors = 0
   #virtualUs = 0
   #sliceStartUs = 0
   #sliceHandlers = 0
@@ -57,9 +59,19 @@ export class Scheduler {
     if (!this.#nextTurn.pending) this.#nextTurn.start(0)
   }
 
-  /** An actor that was idle has saved no time. */
-  admit(actor: ActiveActor): void {
+  addJob(actor: ActiveActor, bytes: number): void {
+    this.jobBytes += bytes
+    actor.jobBytes += bytes
+    if (actor.jobs++ > 0) return
+    this.#busyActors++
+    // An actor that was idle has saved no time.
     actor.virtualUs = Math.max(actor.virtualUs, this.#virtualUs)
+  }
+
+  removeJob(actor: ActiveActor, bytes: number): void {
+    this.jobBytes -= bytes
+    actor.jobBytes -= bytes
+    if (--actor.jobs === 0) this.#busyActors--
   }
 
   /** Whether the slice has room for a handler that takes this long. The first always fits. */
@@ -80,7 +92,9 @@ export class Scheduler {
     run()
     if (this.#sliceHandlers === handlers) this.countHandler()
     actor.costUs = Math.max(MIN_JOB_US, this.#context.stopwatchUs() - startUs)
-    this.#virtualUs = Math.max(this.#virtualUs, actor.virtualUs)
+    // It advances by each actor's fair share, or a stream of new actors could hold it back forever.
+    const shareUs = actor.costUs / this.#busyActors
+    this.#virtualUs = Math.max(this.#virtualUs + shareUs, actor.virtualUs)
     actor.virtualUs += actor.costUs
     return actor.costUs
   }

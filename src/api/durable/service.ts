@@ -1,6 +1,6 @@
 /** `plasma.v1.Actors`, the service behind the actor client and `plasma actor`. */
 
-import { createHmac, timingSafeEqual } from 'node:crypto'
+import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { Meter } from '../../base/ports.ts'
@@ -196,17 +196,20 @@ export function actorService(
  * get the ID with a MAC over it and their principal.
  */
 export class SessionSigner {
-  readonly #keys: readonly Bytes[]
+  /** A MAC takes a fifth of the time with a key object. */
+  readonly #keys: readonly KeyObject[]
 
   /** Signs with the first of the cluster secrets, and accepts all. */
   constructor(secrets: readonly string[]) {
-    this.#keys = secrets.map((secret) => deriveKey(keyOfSecret(secret), 'actor sessions'))
+    this.#keys = secrets.map((secret) =>
+      createSecretKey(deriveKey(keyOfSecret(secret), 'actor sessions')),
+    )
   }
 
   sign(session: Timestamp, principal: string): Bytes {
     const id = Buffer.alloc(SESSION_ID_BYTES)
     id.writeBigUInt64BE(session)
-    return Buffer.concat([id, macOf(this.#keys[0] as Bytes, id, principal)])
+    return Buffer.concat([id, macOf(this.#keys[0] as KeyObject, id, principal)])
   }
 
   /** Returns undefined unless the session was signed for this principal. */
@@ -219,7 +222,7 @@ export class SessionSigner {
   }
 }
 
-const macOf = (key: Bytes, id: Bytes, principal: string): Bytes =>
+const macOf = (key: KeyObject, id: Bytes, principal: string): Bytes =>
   createHmac('sha256', key)
     .update(id)
     .update(principal)

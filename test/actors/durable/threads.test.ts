@@ -97,7 +97,8 @@ test('busy actors get equal time, not equal numbers of calls', async () => {
     await callsOf(world, [...times(6, ['a', 8] as const), ...times(40, ['b', 1] as const)]),
   )
   const early = runs.slice(0, 18)
-  assert.equal(early.filter((each) => each === 'a').length, 2, early.join(''))
+  // Two by time, give or take one job. Taking turns by calls would run all six.
+  assert.ok(Math.abs(early.filter((each) => each === 'a').length - 2) <= 1, early.join(''))
 })
 
 test("a full queue rejects only its own actor's calls", async () => {
@@ -150,4 +151,26 @@ test('busy regions on one thread move to an idle one, and then stay', async () =
   for (const [i, each] of keys.entries()) {
     assert.equal(await world.call(`worker/${each}`, 'count'), Number(before[i]) + 100)
   }
+})
+
+test('a stream of new actors does not starve one that has run before', async () => {
+  const { world, runs } = createWorld()
+  const first = await world.newCall('worker/a', 'work', 10)
+  let sequence = 0
+  const outcome = await world.request<void>((router, done) => {
+    let callers = 9
+    const loop = (keyOf: () => string): void => {
+      if (++sequence > 150) {
+        if (--callers === 0) done({ ok: true, value: undefined })
+        return
+      }
+      const actor = { kind: 'worker', key: keyOf() }
+      router.call({ ...first, actor, id: { ...first.id, sequence } }, () => loop(keyOf))
+    }
+    loop(() => 'a')
+    for (let i = 0; i < 8; i++) loop(() => `new-${sequence}`)
+  })
+  unwrap(outcome)
+  const share = runs.filter((each) => each === 'a').length
+  assert.ok(share >= 10, `${share} of ${runs.length} calls`)
 })
