@@ -1,4 +1,4 @@
-/** One short run of every simulator suite. The `.slow` tests run more seeds and longer workloads. */
+/** One short run of every simulator suite. Other tests run more seeds and longer workloads. */
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
