@@ -111,7 +111,11 @@ function generateTimeline(shape: Shape, randomness: Randomness, cluster: Cluster
   // The simplest way to an undetermined call, which is what most clients get wrong.
   if (intensity === 1 && faults.includes('lose-calls')) {
     const fault = { kind: 'lose-calls', requestPpm: 0, replyPpm: 1_000_000 } as const
-    return [{ atUs: SECOND / 2, on, forUs: 5 * SECOND, fault }]
+    // Each outage meets only one call of each client. The second ends while the client handles the error.
+    return [
+      { atUs: SECOND / 2, on, forUs: 5 * SECOND, fault },
+      { atUs: 8 * SECOND, on, forUs: 2.5 * SECOND, fault },
+    ]
   }
   // As in swarm testing, each seed enables a subset of the kinds.
   const steps = [...new Set(faults)].flatMap((kind) => {
