@@ -108,7 +108,8 @@ function changesOf(
     return [...unset, ...itemChanges(parent, field, value, maxDepth)]
   }
   const listOf = (list: Value | undefined) => (list ?? []) as readonly Value[]
-  const blank = field.message ? {} : field.enum ? 0 : ''
+  const isText = field.scalar === ScalarType.STRING || field.scalar === ScalarType.BYTES
+  const blank = field.message ? {} : isText ? '' : 0
   if (field.fieldKind === 'map') {
     const keys = (SCALARS[field.mapKey] ?? []).map((key) =>
       change(`[${formatValue(key)}]`, () => [{ key, value: blank }]),

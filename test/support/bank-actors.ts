@@ -2,6 +2,7 @@
 
 import { z } from 'zod'
 import {
+  collection,
   type DurableContext,
   defineActor,
   defineDurableActor,
@@ -15,6 +16,7 @@ const amount = z.number().int().positive()
 export const bankAccount = defineDurableActor({
   kind: 'account',
   state: z.object({ balance: z.number().default(0) }),
+  collections: { log: collection(z.null(), { key: z.tuple([z.int(), z.string()]) }) },
   timers: { remind() {} },
   handlers: {
     deposit: handler(z.object({ amount }), (state, { amount }) => (state.balance += amount)),
