@@ -27,7 +27,7 @@ export interface Job {
   done(error: RegionWriteError | undefined): void
 }
 
-/** What a handler has seen of time and chance. Each rerun sees the same, so that it needs the same rows. */
+/** The time and random numbers that a handler has seen. Each rerun gets them too, and so needs the same rows. */
 export interface Replay {
   readonly nowMs: number
   readonly random: number[]

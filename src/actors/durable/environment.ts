@@ -22,7 +22,7 @@ const OUTCOME_LABELS = { returned: 'returned', threw: 'threw', rejected: 'postpo
 const TOO_MANY_RUNS: InvocationResult = {
   type: 'threw',
   name: 'RangeError',
-  message: `the handler still needed more rows after ${MAX_RUNS} loads; read fewer rows whose keys depend on other rows, and take time and chance from the context`,
+  message: `the handler still needed more rows after ${MAX_RUNS} loads; read fewer rows whose keys depend on other rows, and use context.nowMs and context.random()`,
 }
 
 export class HostEnvironment implements Environment {

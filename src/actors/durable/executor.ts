@@ -26,6 +26,7 @@ import type { Runnable, Scheduler } from './scheduler.ts'
 const REGION_ROW = ''
 /** Several times what one handler may touch. */
 const MAX_KEPT_BYTES = 32 * 1024 * 1024
+/** While the cache is full, no record is loaded if this many actors are waiting to run. */
 const MAX_READY_WHEN_FULL = 16
 
 export interface ExecutorOptions {

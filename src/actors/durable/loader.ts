@@ -10,6 +10,7 @@ import type { RegionClient } from './region-client.ts'
 
 /** Each reply has up to a megabyte. */
 const MAX_SCANS = 4
+/** One round gets up to this many times `pageRows` keys, so records leave room for other rows. */
 const KEYS_PER_PAGE_ROW = 2
 /** A scan reads at least this many rows, and twice as many each time that its job is repeated. */
 const READ_AHEAD_ROWS = 16
