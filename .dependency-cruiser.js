@@ -94,6 +94,7 @@ const LAYERS = {
     'src/formats',
     'src/api',
     'src/node/config',
+    'src/node/actors/effects.ts',
     'src/node/os/directories.ts',
     'src/client/actors',
   ],

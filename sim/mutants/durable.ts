@@ -16,7 +16,7 @@ export const DURABLE = [
   mutant(
     'actor-message-repeated',
     'a message is applied once',
-    edit('core/durable/apply.ts', 'if (sequence <= applied) {', 'if (sequence < applied) {'),
+    edit('core/durable/apply.ts', 'sequence <= applied) {', 'sequence < applied) {'),
   ),
   mutant(
     'actor-ack-covers-others',
@@ -89,9 +89,9 @@ export const DURABLE = [
     'actor-failed-rows-kept',
     'a handler that fails changes no rows',
     edit(
-      'actors/durable/invoke.ts',
-      'active.usedRows?.rollback()',
-      "if (result.type === 'missed') active.usedRows?.rollback()",
+      'actors/durable/environment.ts',
+      'actor.usedRows?.rollback()',
+      'if (actor.usedRows?.hasMissed) actor.usedRows.rollback()',
     ),
   ),
   mutant(

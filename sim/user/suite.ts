@@ -200,7 +200,7 @@ export class UserSuite<Shared> implements Suite {
     const queries = userActorDeps(this.#options.actors).durableActors.flatMap(
       ({ kind, handlers }) =>
         Object.entries(handlers).flatMap(([name, run]) =>
-          'isQuery' in run ? `${kind}/${name}` : [],
+          run.role === 'query' ? `${kind}/${name}` : [],
         ),
     )
     const isWrite = ({ type, actor }: Pick<RecordedCall, 'type' | 'actor'>): boolean =>

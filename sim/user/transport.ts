@@ -2,6 +2,7 @@
 
 import type { UserActorDeps } from '../../src/actors/user/definitions.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
+import type { Subscription } from '../../src/api/durable/subscriptions.ts'
 import { LocalActorRouter } from '../../src/api/local-actors/router.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import type {
@@ -9,7 +10,14 @@ import type {
   LocalCallRequest,
   TransportOutcome,
 } from '../../src/client/actors/transport.ts'
-import type { ActorCall, ActorId, CallResult, ListOptions } from '../../src/core/durable/types.ts'
+import type {
+  ActorCall,
+  ActorId,
+  CallResult,
+  EventPage,
+  ListOptions,
+  SubscribeRequest,
+} from '../../src/core/durable/types.ts'
 import type { Shard } from '../../src/runtime/shard.ts'
 import type { ShardTarget, Simulation } from '../engine/simulation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
@@ -17,6 +25,7 @@ import type { Tasks } from './tasks.ts'
 
 /** The node's deadline is earlier than the client's, so that its own error can arrive. */
 const REPLY_MARGIN_MS = 20
+const STREAM_IDLE_MS = 15_000
 
 type Done<T> = (outcome: TransportOutcome<T>) => void
 type Send<T> = (target: ShardTarget, timeoutMs: number, done: Done<T>) => void
@@ -87,6 +96,32 @@ export class SimulatedTransport implements ActorTransport {
     return this.#request(timeoutMs, (target, ms, done) =>
       this.#router(target, ms).list(kind, options, done),
     )
+  }
+
+  /** Each page is a request that may be lost. An idle stream breaks after `STREAM_IDLE_MS`. */
+  async *subscribe(request: SubscribeRequest, signal: AbortSignal | undefined) {
+    let stream: { readonly shard: Shard; readonly subscription: Subscription } | undefined
+    let isOpen = true
+    const send: Send<EventPage> = (target, ms, done) => {
+      if (stream?.shard === target.shard) return stream.subscription.read(done)
+      if (stream) return done({ ok: false, problem: { code: 'unavailable', text: 'it has moved' } })
+      this.#router(target, ms).subscribe(request, (opened) => {
+        if (!opened.ok) return done(opened)
+        stream = { shard: target.shard, subscription: opened.value }
+        if (isOpen) opened.value.read(done)
+        else opened.value.close()
+      })
+    }
+    try {
+      while (isOpen && !signal?.aborted) {
+        const page = await this.#request(STREAM_IDLE_MS, send)
+        isOpen = page.ok
+        yield page
+      }
+    } finally {
+      isOpen = false
+      stream?.subscription.close()
+    }
   }
 
   nowMs(): number {

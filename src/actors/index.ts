@@ -7,8 +7,15 @@
 
 export { z } from 'zod'
 export type { Infer, Schema } from '../base/schema.ts'
+export { ApplicationError } from '../core/durable/application-error.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
-export type { ActorIam, ActorId } from '../core/durable/types.ts'
+export type {
+  ActorIam,
+  ActorId,
+  DurableCaller,
+  ResultError,
+  RetryOptions,
+} from '../core/durable/types.ts'
 // Not from the runtime's index, which would load a native addon.
 export {
   type Actor,
@@ -52,16 +59,33 @@ export {
   type Calls,
   type DurableActor,
   type DurableActorOptions,
-  type DurableContext,
   type DurableDeclaration,
   declareDurableActor,
   defineDurableActor,
-  type Handler,
-  handler,
-  type Messages,
-  type Query,
-  type QueryContext,
-  query,
+  type EventOf,
   type StateOf,
 } from './durable/definition.ts'
+export {
+  defineEffect,
+  type Effect,
+  type EffectContext,
+  type EffectOptions,
+} from './durable/effect.ts'
+export {
+  type DeclareHandler,
+  type DurableContext,
+  type Handler,
+  handler,
+  internalHandler,
+  type Messages,
+  type QueryContext,
+  query,
+  type Repeat,
+  type RequestOptions,
+  type Requests,
+  type Result,
+  type ResultOptions,
+  type ResultSource,
+  resultHandler,
+} from './durable/handler.ts'
 export * as field from './fields.ts'

@@ -10,6 +10,7 @@ import { RAFT_DEFAULTS } from '../core/raft/types.ts'
 import type { ActorDefinition } from '../runtime/index.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { DurableActor } from './durable/definition.ts'
+import type { StartAttempt } from './durable/effect-runner.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 
 export interface NodeActorOptions {
@@ -56,6 +57,10 @@ export interface NodeActorDeps {
   readonly localActors?: readonly ActorDefinition[]
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
+  /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */
+  readonly stackOf?: (error: unknown) => string
+  /** Without it, effects wait. */
+  readonly startAttempt?: StartAttempt
 }
 
 export interface GroupLimits {

@@ -154,6 +154,7 @@ export class Endpoints {
   readonly #login: PasswordLogin | undefined
   /** Adds the credential, if there is one. */
   readonly #interceptors: readonly Interceptor[]
+  readonly #closeListeners = new Set<() => void>()
   #current = 0
   #isClosed = false
 
@@ -299,8 +300,15 @@ export class Endpoints {
     }
   }
 
+  /** Closing a connection does not end its streams. Returns a function that removes the listener. */
+  onClose(listener: () => void): () => void {
+    this.#closeListeners.add(listener)
+    return () => void this.#closeListeners.delete(listener)
+  }
+
   close(): void {
     this.#isClosed = true
+    for (const listener of this.#closeListeners) listener()
     for (const connection of this.#clients) connection.close()
   }
 

@@ -2,7 +2,15 @@
 
 export type { ListOptions } from '../core/durable/types.ts'
 export type { Actors, LoadedKind } from './actors/actors.ts'
-export type { ActorClient, CallOptions, InspectedActor, InspectOptions } from './actors/client.ts'
+export type {
+  ActorClient,
+  ActorEvent,
+  ActorTask,
+  CallOptions,
+  InspectedActor,
+  InspectOptions,
+  SubscribeOptions,
+} from './actors/client.ts'
 export { ActorError, type ActorFailureCode } from './actors/error.ts'
 export { type ConnectOptions, connect, PlasmaClient } from './connect.ts'
 export type { ClientTls, CredentialOptions, TokenSource } from './endpoints.ts'

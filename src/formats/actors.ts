@@ -10,10 +10,13 @@ export const SESSION_BYTES = 24
 export const responseOf = (result: CallResult): CallActorResponse =>
   result.type === 'returned'
     ? { reply: result.reply, exception: undefined }
-    : { reply: '', exception: result }
+    : { reply: '', exception: { ...result, code: result.code ?? '', data: result.data ?? '' } }
 
-export const resultOf = ({ reply, exception }: CallActorResponse): CallResult =>
-  exception === undefined ? { type: 'returned', reply } : { type: 'threw', ...exception }
+export function resultOf({ reply, exception }: CallActorResponse): CallResult {
+  if (exception === undefined) return { type: 'returned', reply }
+  const { name, message, code, data } = exception
+  return { type: 'threw', name, message, ...(code && { code, data }) }
+}
 
 export const storedActorOf = (snapshot: ActorSnapshot): StoredActor => ({
   page: '',

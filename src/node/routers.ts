@@ -15,6 +15,7 @@ import {
 import { PolicyCache } from '../api/iam/state/policy-cache.ts'
 import { LocalActorRouter } from '../api/local-actors/router.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
+import { callableHandlers } from '../core/durable/iam.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
@@ -64,10 +65,10 @@ export function actorServiceDeps(
   options: ActorServiceOptions,
 ): ActorServiceDeps {
   const { node, timeoutMs, durableActors, localActors, secrets, roster } = options
-  const describe = (kind: string, durable: boolean, handlers: object) => ({
+  const describe = (kind: string, durable: boolean, handlers: string[]) => ({
     kind,
     durable,
-    handlers: Object.keys(handlers),
+    handlers,
   })
   return {
     durable: options.hasFlare
@@ -75,11 +76,11 @@ export function actorServiceDeps(
       : undefined,
     local: new LocalActorRouter(external, { node, timeoutMs, actors: localActors }),
     kinds: [
-      ...durableActors.map(({ kind, handlers, iam }) => ({
-        ...describe(kind, true, iam?.actions ?? handlers),
-        iam,
+      ...durableActors.map((actor) => ({
+        ...describe(actor.kind, true, callableHandlers(actor)),
+        iam: actor.iam,
       })),
-      ...localActors.map(({ kind, protocol }) => describe(kind, false, protocol)),
+      ...localActors.map(({ kind, protocol }) => describe(kind, false, Object.keys(protocol))),
     ],
     secrets,
     isMember: (name) =>

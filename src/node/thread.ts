@@ -13,7 +13,8 @@ import type { ActivitySlot } from '../runtime/threads/activity-slot.ts'
 import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
-import { type Incident, logStrayErrors, UserCodeGuard } from './actors/guard.ts'
+import { attemptStarter } from './actors/effects.ts'
+import { type Incident, logStrayErrors, stackOf, UserCodeGuard } from './actors/guard.ts'
 import { INCIDENTS } from './actors/incidents.ts'
 import { countingBatches } from './backup/wiring.ts'
 import { CERTIFICATES } from './certificates.ts'
@@ -67,6 +68,7 @@ export function setUpThread(
 ): NodeThread {
   const { tree } = spec
   let store: Store | undefined
+  let external: ReadyShard['external'] | undefined
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   const activity = new NodeActivity(spec.activity, shard)
@@ -82,6 +84,12 @@ export function setUpThread(
     ...rosterAccess,
     ...user.actors,
     runUserCode: guard.run,
+    stackOf,
+    startAttempt: attemptStarter({
+      external: () => external,
+      runUserCode: guard.run,
+      environment: process.env,
+    }),
   })
   if (spec.actorFiles.length > 0) logStrayErrors(log, meter)
   return {
@@ -102,6 +110,7 @@ export function setUpThread(
       return { store, close: opened.close }
     },
     onReady: async (ready) => {
+      external = ready.external
       if (faulty !== undefined) serveDiskFaults(ready, faulty)
       // Workers serve the clients. The main thread does so only if there are no workers.
       const servesClients = shard === 0 ? tree.workers === 0 : shard <= tree.workers

@@ -65,6 +65,8 @@ const CUSTOM_SAMPLES: CustomSamples = {
   'call-actors.error': writeErrors,
   'commit-rows.error': writeErrors,
   'deliver-messages.error': writeErrors,
+  'report-attempts.error': writeErrors,
+  'await-events.error': writeErrors,
   details: [{}, scalars],
   resource: [
     { kind: 'key', id: 'a' },

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { z } from 'zod'
-import { defineDurableActor, handler, query } from '../../src/actors/durable/definition.ts'
+import { defineDurableActor, handler, query } from '../../src/actors/index.ts'
 import { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import { CALL_WINDOW } from '../../src/client/actors/sequencer.ts'
@@ -53,7 +53,11 @@ function scripted(...script: (Step | Promise<Step>)[]) {
         outbox: [],
         failures: [],
         collections: [],
+        tasks: 0,
+        deadLetters: 0,
+        lastEvent: 0,
       }),
+    subscribe: () => assert.fail('not used'),
     list: async (_, { after }) =>
       ok(after ? { keys: ['c'], more: false } : { keys: ['a', 'b'], more: true }),
     nowMs: () => nowMs,

@@ -5,10 +5,15 @@
 
 import { headerRow } from '../../core/durable/keys.ts'
 import { DURABLE_LIMITS } from '../../core/durable/limits.ts'
-import type { RegionDescriptor, RegionId } from '../../core/flaredb/region/types.ts'
+import type {
+  RegionDescriptor,
+  RegionId,
+  RegionWriteError,
+} from '../../core/flaredb/region/types.ts'
 import {
   type Actor,
   type ActorDefinition,
+  type Caller,
   type Context,
   defineActor,
   type Handlers,
@@ -19,6 +24,7 @@ import { DateVerification } from '../flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../flaredb/region-supervisor/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
 import { ActorCache } from './cache.ts'
+import { EffectRunner } from './effect-runner.ts'
 import { Host, type HostServices } from './host.ts'
 import { type HostProtocol, hostActor } from './protocol.ts'
 import { NOT_READY, RegionClient } from './region-client.ts'
@@ -65,21 +71,19 @@ class HostActor implements Actor<HostProtocol> {
       caller.replyNow(isNew)
     },
     close: ({ region }) => this.#close(region),
-    'call-actors': ({ region, calls }, caller) => {
-      const host = this.#regions.get(region)?.host
-      if (host === undefined) caller.rejectNow(NOT_READY)
-      else host.call(calls, caller)
-    },
-    'deliver-messages': ({ region, deliveries }, caller) => {
-      const host = this.#regions.get(region)?.host
-      if (host === undefined) caller.rejectNow(NOT_READY)
-      else host.deliver(deliveries, caller)
-    },
+    'call-actors': ({ region, calls }, caller) => this.#host(region, caller)?.call(calls, caller),
+    'deliver-messages': ({ region, deliveries }, caller) =>
+      this.#host(region, caller)?.deliver(deliveries, caller),
+    'report-attempts': ({ region, reports }, caller) =>
+      this.#host(region, caller)?.report(reports, caller),
+    'await-events': ({ region, after, waitMs }, caller) =>
+      this.#host(region, caller)?.awaitEvents(after, waitMs, caller),
+    'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
     'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
   }
 
   constructor(context: Context, options: NodeActorOptions, deps: NodeActorDeps) {
-    const { durableActors = [], runUserCode = (_, run) => run() } = deps
+    const { durableActors = [], runUserCode = (_, run) => run(), stackOf = () => '' } = deps
     const { node, workers, durable: limits = DURABLE_LIMITS } = options
     const { requestTimeoutMs } = options.limits
     const kinds = new Map(durableActors.map((actor) => [actor.kind, actor]))
@@ -87,7 +91,8 @@ class HostActor implements Actor<HostProtocol> {
     this.#timeoutMs = requestTimeoutMs + TIMEOUT_MARGIN_MS
     this.#meter = new WorkMeter(context, userShards(options))
     this.#services = {
-      code: { kinds, run: runUserCode },
+      code: { kinds, run: runUserCode, stackOf },
+      effects: new EffectRunner(context, limits, deps.startAttempt),
       limits,
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys()),
@@ -102,6 +107,13 @@ class HostActor implements Actor<HostProtocol> {
   inspect(): object {
     const regions = [...this.#regions].map(([id, { host }]) => [id, host?.inspect() ?? {}])
     return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
+  }
+
+  /** Rejects the request if the region has no host. */
+  #host(region: RegionId, caller: Caller<never, RegionWriteError>): Host | undefined {
+    const host = this.#regions.get(region)?.host
+    if (host === undefined) caller.rejectNow(NOT_READY)
+    return host
   }
 
   #open(descriptor: RegionDescriptor, token: number, afterMs: number): void {

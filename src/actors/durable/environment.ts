@@ -1,22 +1,28 @@
 /** Connects the pure logic of durable actors to user code, the clock, logs and metrics. */
 
 import { must } from '../../base/assert.ts'
+import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
+import type { Batch } from '../../core/durable/batch.ts'
+import { type DurableLimits, MAX_RUNS } from '../../core/durable/limits.ts'
+import type { ActorRecord, PendingTimer, Task } from '../../core/durable/record.ts'
 import type {
   CallOutcome,
   Environment,
   Invocation,
   InvocationResult,
-} from '../../core/durable/apply.ts'
-import type { Batch } from '../../core/durable/batch.ts'
-import { type DurableLimits, MAX_RUNS } from '../../core/durable/limits.ts'
-import type { ActorRecord } from '../../core/durable/record.ts'
+} from '../../core/durable/run.ts'
+import { retryDelayMs } from '../../core/durable/tasks.ts'
+import type { ActorId } from '../../core/durable/types.ts'
 import type { Context } from '../../runtime/index.ts'
 import type { QueuedJob } from './active-actor.ts'
+import type { Claims } from './claims.ts'
 import { invoke, type UserCode } from './invoke.ts'
+import { nextDueMs } from './repeat.ts'
 import type { Scheduler } from './scheduler.ts'
 
 const LOG_INTERVAL_MS = 1000
+const UNKNOWN_ZONE_MS = 24 * 60 * 60 * 1000
 const OUTCOME_LABELS = { returned: 'returned', threw: 'threw', rejected: 'postponed' } as const
 
 const TOO_MANY_RUNS: InvocationResult = {
@@ -25,17 +31,28 @@ const TOO_MANY_RUNS: InvocationResult = {
   message: `the handler still needed more rows after ${MAX_RUNS} loads; read fewer rows whose keys depend on other rows, and use context.nowMs and context.random()`,
 }
 
+interface Shared {
+  readonly code: UserCode
+  readonly limits: DurableLimits
+  readonly scheduler: Scheduler
+}
+
+type Observed = CallOutcome | { readonly type: 'dead' }
+
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
   readonly #context: Context
   readonly #code: UserCode
   readonly #scheduler: Scheduler
   /** The messages and timers of the current batch. They count only if it commits. */
-  #observed: (readonly [Invocation, CallOutcome])[] = []
+  #observed: (readonly [Invocation, Observed])[] = []
   #current: { readonly queued: QueuedJob; readonly batch: Batch } | undefined
-  readonly #nextLogMs = { threw: 0, rejected: 0 }
+  readonly #claims: Claims
+  readonly #logged = new Set<string>()
+  #loggedUntilMs = 0
 
-  constructor(context: Context, code: UserCode, limits: DurableLimits, scheduler: Scheduler) {
+  constructor(context: Context, { code, limits, scheduler }: Shared, claims: Claims) {
+    this.#claims = claims
     this.limits = limits
     this.#context = context
     this.#code = code
@@ -49,6 +66,19 @@ export class HostEnvironment implements Environment {
   get hasBudget(): boolean {
     const { queued, batch } = this.#running
     return this.#scheduler.fits(0) && batch.hasSpaceFor(queued.actor)
+  }
+
+  get rows(): Environment['rows'] {
+    const { actor } = this.#running.queued
+    return {
+      actor: actor.row,
+      get: (key) => actor.rows.get(key),
+      set: (key, value) => actor.rows.set(key, value),
+      scan: (scan, visit) => actor.rows.scan(scan, visit),
+      get hasMissed() {
+        return actor.usedRows?.hasMissed === true
+      },
+    }
   }
 
   get #running() {
@@ -87,9 +117,11 @@ export class HostEnvironment implements Environment {
     if (result.type === 'missed') {
       this.mark('durable.rows-missed')
       queued.replay = replay
+    } else if (result.type === 'threw' && result.code === undefined) {
+      this.#log('actor handler threw', invocation, { error: result.message, stack: result.stack })
     } else if (
       result.type === 'returned' &&
-      result.stateVersion > (record.stateVersion || Infinity)
+      result.record.stateVersion > (record.stateVersion || Infinity)
     ) {
       this.mark('durable.migrated')
     }
@@ -109,36 +141,78 @@ export class HostEnvironment implements Environment {
     if (outcome === 'deleted') actor.state = undefined
   }
 
+  keepRows(): void {
+    const { queued, batch } = this.#running
+    queued.actor.rows.commit(batch.write)
+  }
+
+  write(row: KeyText, value: Bytes | undefined): void {
+    this.#running.batch.write(row, value)
+  }
+
   iamVersion(kind: string): number | undefined {
     const definition = this.#code.kinds.get(kind)
     return definition?.iam && definition.version
   }
 
-  observe(invocation: Invocation, outcome: CallOutcome): void {
+  retryDelayMs(kind: string, attempts: number): number | undefined {
+    const { retry } = must(this.#code.kinds.get(kind), 'a handler that threw has a kind')
+    return retryDelayMs(retry, attempts, (bound) => this.#context.random(bound))
+  }
+
+  nextDueMs(timer: PendingTimer): number | undefined {
+    try {
+      return nextDueMs(timer, this.nowMs)
+    } catch {
+      // This node does not know its time zone. Another may.
+      return this.nowMs + UNKNOWN_ZONE_MS
+    }
+  }
+
+  claim(actor: ActorId, task: Task) {
+    return this.#claims.claim(this.#code.kinds.get(actor.kind), actor, task)
+  }
+
+  observe(invocation: Invocation, outcome: Observed): void {
     this.#observed.push([invocation, outcome])
   }
 
   endBatch(isCommitted: boolean): void {
     const observed = this.#observed
     this.#observed = []
+    this.#claims.endBatch(isCommitted)
     if (isCommitted) for (const [invocation, outcome] of observed) this.#report(invocation, outcome)
   }
 
-  #report(invocation: Invocation, outcome: CallOutcome): void {
-    const { log, meter, nowMs } = this.#context
-    const { kind, key, handler, source } = invocation
+  #report(invocation: Invocation, outcome: Observed): void {
+    const { meter } = this.#context
+    const { source, task } = invocation
+    const kind = this.#label(invocation)
+    if (outcome.type === 'dead') {
+      this.mark('durable.dead-letter')
+      meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`)
+      this.#log('actor has a new dead letter', invocation, {})
+      return
+    }
     const label = OUTCOME_LABELS[outcome.type]
-    meter.count(
-      `plasma_actor_${source}s_total{kind="${this.#label(invocation)}",outcome="${label}"}`,
-    )
-    if (outcome.type === 'returned' || source === 'call') return
-    this.mark(`durable.${source}-${OUTCOME_LABELS[outcome.type]}`)
-    if (nowMs < this.#nextLogMs[outcome.type]) return
-    this.#nextLogMs[outcome.type] = nowMs + LOG_INTERVAL_MS
-    const fields = { kind, key, handler, source }
-    if (outcome.type === 'threw')
-      log.warn({ ...fields, error: outcome.message }, 'actor handler threw')
-    else log.warn({ ...fields, reason: outcome.text }, 'actor handler postponed')
+    meter.count(`plasma_actor_${source}s_total{kind="${kind}",outcome="${label}"}`)
+    if (source === 'result' && task !== undefined) this.#claims.onResult(invocation, task)
+    if (outcome.type !== 'returned') this.mark(`durable.handler-${OUTCOME_LABELS[outcome.type]}`)
+    if (outcome.type === 'rejected') {
+      this.#log('actor handler postponed', invocation, { reason: outcome.text })
+    }
+  }
+
+  /** Once per second for each phrase and handler. */
+  #log(phrase: string, invocation: Invocation, fields: object): void {
+    const { log, nowMs } = this.#context
+    const { kind, key, handler, source } = invocation
+    if (nowMs >= this.#loggedUntilMs) this.#logged.clear()
+    if (this.#logged.size === 0) this.#loggedUntilMs = nowMs + LOG_INTERVAL_MS
+    const id = `${phrase} ${kind} ${handler}`
+    if (this.#logged.has(id)) return
+    this.#logged.add(id)
+    log.warn({ kind, key, handler, source, ...fields }, phrase)
   }
 
   /** Callers choose the kind, so unknown ones share a time series. */

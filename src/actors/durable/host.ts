@@ -1,23 +1,29 @@
 /** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { applyCall, applyMessages, type CallOutcome } from '../../core/durable/apply.ts'
+import { applyCall, applyMessages } from '../../core/durable/apply.ts'
 import type { Batch } from '../../core/durable/batch.ts'
-import type { RoutedCall } from '../../core/durable/iam.ts'
+import { type RoutedCall, roleOf } from '../../core/durable/iam.ts'
 import { actorOfRow, actorRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
 import { numberRecord, overflowRecord, snapshotOf } from '../../core/durable/record.ts'
+import type { CallOutcome } from '../../core/durable/run.ts'
+import { type AttemptReport, applyQueue, applyReport } from '../../core/durable/run-tasks.ts'
 import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, ResultRow } from '../../core/flaredb/region/types.ts'
 import type { Caller, Context } from '../../runtime/index.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
 import type { ActorCache } from './cache.ts'
 import { Chores } from './chores.ts'
+import { Claims } from './claims.ts'
+import type { EffectRunner } from './effect-runner.ts'
 import { HostEnvironment } from './environment.ts'
+import { EventNotices } from './event-notices.ts'
 import { Executor } from './executor.ts'
-import { isQuery, type UserCode } from './invoke.ts'
+import type { UserCode } from './invoke.ts'
 import { MessageSender } from './message-sender.ts'
+import type { NoticePosition, NoticeReply } from './protocol.ts'
 import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
 import type { Scheduler } from './scheduler.ts'
 import { WakeIndex } from './wake-index.ts'
@@ -40,6 +46,7 @@ export interface HostServices {
   readonly limits: DurableLimits
   readonly scheduler: Scheduler
   readonly cache: ActorCache
+  readonly effects: EffectRunner
   /** A call that has not started after this long is withdrawn, because its caller has given up. */
   readonly waitMs: number
 }
@@ -53,7 +60,7 @@ export interface HostOptions extends HostServices {
   onStale(): void
 }
 
-/** One call or delivery of a request. */
+/** One call, delivery or report of a request. */
 interface Item<Result> {
   readonly actor: KeyText
   readonly bytes: number
@@ -70,10 +77,21 @@ export class Host {
   readonly #index: WakeIndex
   readonly #sender: MessageSender
   readonly #chores: Chores
+  readonly #claims: Claims
+  readonly #notices: EventNotices
 
   constructor(options: HostOptions) {
-    const { context, region, header, code, limits, scheduler } = options
-    const environment = new HostEnvironment(context, code, limits, scheduler)
+    const { context, region, header, limits, effects } = options
+    this.#claims = new Claims(effects, (actor, queue, done) =>
+      executor.submit({
+        actor: actorRow(actor),
+        bytes: 0,
+        run: (batch, loaded) =>
+          batch.setRecord(loaded, applyQueue(loaded.record, actor, queue, environment)),
+        done,
+      }),
+    )
+    const environment = new HostEnvironment(context, options, this.#claims)
     const executor = new Executor({
       ...options,
       environment,
@@ -89,13 +107,15 @@ export class Host {
     this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit })
     this.#sender = new MessageSender(context, limits, submit)
     this.#chores = new Chores(environment, submit)
+    this.#notices = new EventNotices(context, submit)
     this.#index.start()
   }
 
   call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
     const items = calls.map((call): Item<CallOutcome | undefined> => {
       const row = actorRow(call.actor)
-      const asksOnly = isQuery(this.#options.code, call.actor.kind, call.handler)
+      const asksOnly =
+        roleOf(this.#options.code.kinds.get(call.actor.kind), call.handler) === 'query'
       return {
         actor: row,
         bytes: ITEM_BYTES + row.length + call.input.length,
@@ -122,9 +142,34 @@ export class Host {
     this.#serve(caller, items, undefined, () => true)
   }
 
+  report(reports: readonly AttemptReport[], caller: RequestCaller<boolean>): void {
+    const items = reports.map(
+      (report): Item<boolean | undefined> => ({
+        actor: actorRow(report.actor),
+        bytes: ITEM_BYTES + report.text.length,
+        run: (batch, actor) => {
+          const after = applyReport(actor.record, report, this.#environment)
+          if (after !== undefined) batch.setRecord(actor, after.record)
+          return after?.isWanted
+        },
+      }),
+    )
+    this.#serve(caller, items, undefined, () => true)
+  }
+
+  awaitEvents(
+    after: NoticePosition | undefined,
+    waitMs: number,
+    caller: Caller<NoticeReply, RegionWriteError>,
+  ): void {
+    this.#notices.poll(after, Math.min(waitMs, this.#options.waitMs), caller)
+  }
+
   /** Fails the pending requests. The context must be closed too. */
   close(): void {
+    this.#claims.close()
     this.#executor.close()
+    this.#notices.close()
   }
 
   inspect(): object {
@@ -226,7 +271,8 @@ export class Host {
     return own >= limits.actorQueueBytes || scheduler.jobBytes >= shared
   }
 
-  #onCommitted({ changed, firstWakeRow }: Batch): void {
+  #onCommitted({ changed, emitters, firstWakeRow }: Batch): void {
+    this.#notices.add(emitters)
     this.#index.onAdded(firstWakeRow)
     for (const actor of changed.keys()) {
       this.#sender.offer(actor.row, actor.record.outbox)

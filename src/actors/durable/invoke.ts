@@ -3,29 +3,28 @@
  * host's data.
  */
 
-import type { Invocation, InvocationResult } from '../../core/durable/apply.ts'
 import { checkAccess, checkStoredIam } from '../../core/durable/iam.ts'
-import { abbreviate, MAX_NAME_LENGTH, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
-import type { ActorRecord } from '../../core/durable/record.ts'
+import { abbreviate, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
+import type { ActorRecord, PendingTimer } from '../../core/durable/record.ts'
+import type { Invocation, InvocationResult } from '../../core/durable/run.ts'
 import type { ActorErrorCode, RunUserCode } from '../../core/durable/types.ts'
 import type { ActiveActor } from './active-actor.ts'
 import type { DurableActor } from './definition.ts'
-import { HandlerContext, type HandlerServices } from './handler-context.ts'
+import { exceptionOf } from './exception.ts'
+import { HandlerContext, type HandlerServices, UNSCHEDULED } from './handler-context.ts'
 import { LiveState } from './live-state.ts'
+import { nextDueMs } from './repeat.ts'
 import { loadValue } from './state.ts'
 import { boundedJson, parseInput, rejectPromise } from './values.ts'
 
 export interface UserCode {
   readonly kinds: ReadonlyMap<string, DurableActor>
   readonly run: RunUserCode
+  /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
+  stackOf(error: unknown): string
 }
 
-export function isQuery({ kinds }: UserCode, kind: string, handler: string): boolean {
-  const handlers = kinds.get(kind)?.handlers ?? {}
-  return Object.hasOwn(handlers, handler) && 'isQuery' in (handlers[handler] as object)
-}
-
-/** Never throws. Unless the handler has returned, the state and the rows of `active` are unchanged. */
+/** Never throws. The caller must keep or undo the changes to the state and the rows of `active`. */
 export function invoke(
   code: UserCode,
   invocation: Invocation,
@@ -62,15 +61,14 @@ export function invoke(
     result = code.run({ kind, key, handler, input }, () =>
       run(actor, invocation, { record, active }, services, code.kinds),
     )
+    if (result.type === 'returned') {
+      result = { ...result, record: scheduleTimers(result.record, services.nowMs) }
+    }
   } catch (error) {
-    result = { type: 'threw', ...describeError(error) }
+    result = { type: 'threw', ...exceptionOf(error), stack: code.stackOf(error) }
   }
   // Whatever it did after a miss was based on a wrong answer.
-  if (active.usedRows?.hasMissed) result = { type: 'missed' }
-  if (result.type === 'returned') return result
-  active.state?.rollback()
-  active.usedRows?.rollback()
-  return result
+  return active.usedRows?.hasMissed ? { type: 'missed' } : result
 }
 
 function run(
@@ -90,11 +88,11 @@ function run(
   try {
     active.state ??= loadState(actor, record)
   } catch (error) {
-    const { message } = describeError(error)
+    const { message } = exceptionOf(error)
     return rejected('incompatible', `the state of ${kind}/${key} cannot be loaded: ${message}`)
   }
   const { state } = active
-  const isQuery = method !== undefined && 'isQuery' in method
+  const isQuery = method?.role === 'query'
   const context = new HandlerContext(
     actor,
     invocation,
@@ -108,19 +106,19 @@ function run(
     const result = code?.(state.begin(isQuery) as never, input.value as never, context)
     rejectPromise(name, result)
     state.endWrites()
-    if (source === 'call') reply = boundedJson(result, 'reply', MAX_REPLY_BYTES)
+    if (source === 'call' || source === 'request')
+      reply = boundedJson(result, 'reply', MAX_REPLY_BYTES)
   } catch (error) {
     if (context.close().incompatibility === undefined) throw error
   }
-  const { sends, timers, collections, incompatibility, excess } = context.close()
+  const { incompatibility, excess, ...changes } = context.close()
   if (incompatibility !== undefined) {
     return rejected('incompatible', `in ${kind}/${key}, ${incompatibility}`)
   }
   if (excess !== undefined) throw excess
-  const effects = { type: 'returned', reply, sends, collections } as const
-  if (context.isDeleted) return { ...effects, stateVersion: 0, timers: [] }
-  state.check(actor.state, `${name} left an invalid state`)
-  return { ...effects, stateVersion: actor.version, timers }
+  if (isQuery) return { type: 'answered', reply }
+  if (changes.record.stateVersion > 0) state.check(actor.state, `${name} left an invalid state`)
+  return { type: 'returned', reply, ...changes }
 }
 
 function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {
@@ -129,13 +127,17 @@ function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): L
   return new LiveState(loadValue(format, state || '{}', stateVersion || version), state)
 }
 
-function describeError(error: unknown): { name: string; message: string } {
-  try {
-    const { name, message } = error instanceof Error ? error : { name: 'Error', message: error }
-    return { name: abbreviate(String(name), MAX_NAME_LENGTH), message: abbreviate(String(message)) }
-  } catch {
-    return { name: 'Error', message: 'the thrown value cannot be converted to a string' }
-  }
+/** Cron reads the real clock, though only to ignore it, so this is not part of the user's code. */
+function scheduleTimers(record: ActorRecord, nowMs: number): ActorRecord {
+  const isNew = ({ repeat, dueMs }: PendingTimer) => repeat !== '' && dueMs === UNSCHEDULED
+  if (!record.timers.some(isNew)) return record
+  const timers = record.timers.map((timer) => {
+    if (!isNew(timer)) return timer
+    const dueMs = nextDueMs({ ...timer, dueMs: nowMs }, nowMs)
+    if (dueMs !== undefined) return { ...timer, dueMs }
+    throw new RangeError(`timer ${timer.name} would never run; check its cron expression`)
+  })
+  return { ...record, timers }
 }
 
 const rejected = (code: ActorErrorCode, text: string): InvocationResult => ({

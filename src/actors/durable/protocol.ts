@@ -6,6 +6,7 @@
 import {
   bool,
   count,
+  type Infer,
   list,
   oneOf,
   optional,
@@ -14,16 +15,26 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
-import type { CallOutcome } from '../../core/durable/apply.ts'
 import { MAX_PERMISSION_LENGTH, type RoutedCall } from '../../core/durable/iam.ts'
 import {
   MAX_CALLS_PER_REQUEST,
   MAX_DELIVERIES_PER_REQUEST,
   MAX_MESSAGES_PER_DELIVERY,
-  MAX_REPLY_BYTES,
+  MAX_PRINCIPAL_BYTES,
 } from '../../core/durable/limits.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
-import { actorIdSchema, errorSchema, inputSchema, nameSchema } from '../../core/durable/record.ts'
+import {
+  actorIdSchema,
+  callResultSchema,
+  callResults,
+  errorSchema,
+  inputSchema,
+  messageFields,
+  nameSchema,
+  resultSchema,
+} from '../../core/durable/record.ts'
+import type { CallOutcome } from '../../core/durable/run.ts'
+import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import type { ActorErrorCode } from '../../core/durable/types.ts'
 import {
   commandResult,
@@ -47,6 +58,8 @@ const call = struct<RoutedCall>({
   input: inputSchema,
   id: struct({ session: timestamp, sequence: count, ackedBelow: count }),
   access: optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool })),
+  principal: optional(text(MAX_PRINCIPAL_BYTES)),
+  once: optional(struct({ hash: nameSchema, checksum: nameSchema })),
 })
 
 const errorCode: Schema<ActorErrorCode> = oneOf(
@@ -55,22 +68,41 @@ const errorCode: Schema<ActorErrorCode> = oneOf(
   'invalid',
   'incompatible',
   'session-expired',
+  'key-reused',
 )
 
 const callOutcome: Schema<CallOutcome> = union('type', {
-  returned: struct({ reply: text(MAX_REPLY_BYTES) }),
-  threw: struct({ name: nameSchema, message: errorSchema }),
+  ...callResults,
   rejected: struct({ code: errorCode, text: errorSchema }),
 })
 
 const delivery = struct<Delivery>({
   from: actorIdSchema,
   to: actorIdSchema,
-  messages: list(
-    struct({ sequence: count, handler: nameSchema, input: inputSchema }),
-    MAX_MESSAGES_PER_DELIVERY,
-  ),
+  messages: list(struct({ sequence: count, ...messageFields }), MAX_MESSAGES_PER_DELIVERY),
 })
+
+const report = struct<AttemptReport>({
+  actor: actorIdSchema,
+  task: count,
+  attempt: count,
+  afterMs: optional(count),
+  text: resultSchema,
+})
+
+/** The notices that a host keeps. */
+export const MAX_NOTICES = 1024
+
+/** A place in the notices of one host. */
+const noticePosition = struct({ host: count, position: count })
+export type NoticePosition = Infer<typeof noticePosition>
+
+const noticeReply = struct({
+  next: noticePosition,
+  /** Undefined if some may have been missed. */
+  notices: optional(list(struct({ actor: text(1024), lastEvent: count }), MAX_NOTICES)),
+})
+export type NoticeReply = Infer<typeof noticeReply>
 
 /** The actors in one report of work. */
 export const MAX_SAMPLED_KEYS = 64
@@ -82,11 +114,20 @@ const outcomes = { reply: list(optional(callOutcome), MAX_CALLS_PER_REQUEST), er
 /** For each delivery, the last sequence number that its receiver has applied, if that is known yet. */
 const cursors = { reply: list(optional(count), MAX_DELIVERIES_PER_REQUEST), error: writeError }
 
+const reports = list(report, MAX_DELIVERIES_PER_REQUEST)
+/** For each report, whether its effect still had no outcome. Undefined if the report must be sent again. */
+const wanted = { reply: list(optional(bool), MAX_DELIVERIES_PER_REQUEST), error: writeError }
+const poll = { after: optional(noticePosition), waitMs: count }
+const notices = { reply: noticeReply, error: writeError }
+
 /** What durable actors add to the protocol of a region. */
 export const linkProtocol = {
-  /** Both are idempotent, and are answered once their effects are committed. */
+  /** These are idempotent, and are answered once their changes are committed. */
   'call-actors': request({ epoch, calls }, outcomes),
   'deliver-messages': request({ epoch, deliveries }, cursors),
+  'report-attempts': request({ epoch, reports }, wanted),
+  /** A long poll for the actors that have emitted events. */
+  'await-events': request({ epoch, ...poll }, notices),
   /** The others come from the region's host. See `CoprocessedRegion`. */
   'load-rows': request(
     { epoch, query: regionQuery, linearizable: bool },
@@ -111,6 +152,10 @@ const hostProtocol = {
   close: message({ region }),
   'call-actors': request({ region, calls }, outcomes),
   'deliver-messages': request({ region, deliveries }, cursors),
+  'report-attempts': request({ region, reports }, wanted),
+  'await-events': request({ region, ...poll }, notices),
+  /** From `StartAttempt`. */
+  'attempt-ended': message({ token: count, result: callResultSchema }),
   /** From the node's other user threads: their milliseconds of work per second. */
   'thread-load': message({ busyMs: count }),
 }

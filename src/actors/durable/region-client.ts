@@ -2,6 +2,8 @@
 
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import type { RowWrites } from '../../core/durable/batch.ts'
+import { expires } from '../../core/durable/keys.ts'
+import { RETENTION_MS } from '../../core/durable/limits.ts'
 import type { RowScan } from '../../core/durable/row-cache.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type {
@@ -154,6 +156,6 @@ const writeOp = (
   key: keyBytes(row),
   action: value === undefined ? 'delete' : 'put',
   value: value ?? EMPTY,
-  ttlMs: 0,
+  ttlMs: value !== undefined && expires(row) ? RETENTION_MS : 0,
   expect,
 })

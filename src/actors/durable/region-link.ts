@@ -27,7 +27,10 @@ const RETRY_MS = 200
 const MAX_PENDING_BYTES = 16 * 1024 * 1024
 const ITEM_BYTES = 256
 
-type Forwarded = MessageOf<HostProtocol, 'call-actors' | 'deliver-messages'>
+type Forwarded = MessageOf<
+  HostProtocol,
+  'call-actors' | 'deliver-messages' | 'report-attempts' | 'await-events'
+>
 type AnyCaller = Caller<never, RegionWriteError>
 
 export const durableCoprocessor = (options: NodeActorOptions): Coprocessor => ({
@@ -57,6 +60,12 @@ class RegionLink implements AttachedCoprocessor {
       const messages = deliveries.flatMap(({ messages }) => messages)
       this.#forward({ kind, region: this.#id, deliveries }, epoch, messages, caller)
     },
+    'report-attempts': ({ kind, epoch, reports }, caller) => {
+      const items = reports.map(({ text }) => ({ input: text }))
+      this.#forward({ kind, region: this.#id, reports }, epoch, items, caller)
+    },
+    'await-events': ({ epoch, ...poll }, caller) =>
+      this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
     'load-rows': ({ epoch, query, linearizable }, caller) =>
       this.#region.read({ epoch, query }, linearizable, caller),
     'commit-rows': ({ epoch, ops, needsNewTimestamp }, caller) => {

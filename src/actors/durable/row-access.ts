@@ -1,4 +1,4 @@
-/** The collections of one handler. It checks what the handler passes, and limits how much it touches. */
+/** The rows of one handler. It checks what the handler passes, and limits how much it touches. */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import {
@@ -11,6 +11,7 @@ import { type CollectionTable, dropCollections } from '../../core/durable/collec
 import { collectionRange } from '../../core/durable/keys.ts'
 import { MAX_COLLECTIONS, MAX_ROW_BYTES, ROW_LIMITS } from '../../core/durable/limits.ts'
 import { rowRecord } from '../../core/durable/record.ts'
+import type { TaskRows } from '../../core/durable/tasks.ts'
 import type { ActiveActor } from './active-actor.ts'
 import type { Collection, CollectionDefinition, RangeOptions } from './collection.ts'
 import type { DurableActor } from './definition.ts'
@@ -55,6 +56,23 @@ export class RowAccess {
     }
   }
 
+  /** For the handler's effects and requests. */
+  get tasks(): TaskRows {
+    const { row, rows } = this.#options.actor
+    return {
+      actor: row,
+      get: (key) => {
+        const value = rows.get(key)
+        this.charge('read', key, value)
+        return value
+      },
+      set: (key, value) => {
+        this.charge('write', key, value)
+        rows.set(key, value)
+      },
+    }
+  }
+
   #find(name: string, isWrite: boolean) {
     this.#options.check(isWrite)
     return this.table.collections.find((each) => each.name === name)
@@ -64,7 +82,7 @@ export class RowAccess {
     const stored = this.#find(name, false)
     const text = encodeRowKey(key)
     const value = stored && this.#options.actor.rows.get(this.#start(stored.id) + text)
-    this.#charge('read', text, value)
+    this.charge('read', text, value)
     return value && this.#decode(name, text, value)
   }
 
@@ -72,7 +90,7 @@ export class RowAccess {
     const stored = this.#find(name, false)
     const { from, to } = boundsOf(options)
     const found: { key: RowKey; value: unknown }[] = []
-    this.#charge('read', from, undefined)
+    this.charge('read', from, undefined)
     if (stored === undefined) return found
     const start = this.#start(stored.id)
     // Beyond the limit of a handler, one more row is enough to fail it.
@@ -81,7 +99,7 @@ export class RowAccess {
     this.#options.actor.rows.scan(scan, (row, value) => {
       const text = row.slice(start.length)
       // The first row was paid for above.
-      this.#charge('read', text, value, found.length === 0 ? 0 : 1)
+      this.charge('read', text, value, found.length === 0 ? 0 : 1)
       found.push({ key: decodeRowKey(text), value: this.#decode(name, text, value) })
     })
     return found
@@ -94,10 +112,10 @@ export class RowAccess {
     if (stored === undefined) return false
     const { rows } = this.#options.actor
     const row = this.#start(stored.id) + text
-    this.#charge('write', row, value)
+    this.charge('write', row, value)
     const old = rows.get(row)
     // The host loads the old value in order to count the rows.
-    this.#charge('read', '', old, 0)
+    this.charge('read', '', old, 0)
     if (old === undefined && value === undefined) return false
     rows.set(row, value)
     const count = stored.count + Number(value !== undefined) - Number(old !== undefined)
@@ -154,7 +172,8 @@ export class RowAccess {
     }
   }
 
-  #charge(access: 'read' | 'write', key: KeyText, value: Bytes | undefined, rows = 1): void {
+  /** Throws a `RangeError` once the handler has touched too much. */
+  charge(access: 'read' | 'write', key: KeyText, value: Bytes | undefined, rows = 1): void {
     const used = this.#used[access]
     const limit = ROW_LIMITS[access]
     used.rows += rows

@@ -31,6 +31,20 @@ export function parseInput(
   return { error: `the input of ${name} is invalid: ${describeIssues('input', parsed.error)}` }
 }
 
+/** Returns a value's JSON text, and what the schema makes of that. `role` is what the value is for `owner`. */
+export function checkedJson(
+  value: unknown,
+  schema: z.ZodType,
+  role: string,
+  owner: string,
+  maxBytes: number,
+): { readonly text: string; readonly value: unknown } {
+  const text = boundedJson(value, role, maxBytes)
+  const parsed = schema.safeParse(text === '' ? undefined : JSON.parse(text))
+  if (parsed.success) return { text, value: parsed.data }
+  throw new TypeError(`the ${role} of ${owner} is invalid: ${describeIssues(role, parsed.error)}`)
+}
+
 /** Lists the first problems with their paths, which begin with `root`. */
 export const describeIssues = (root: string, { issues }: z.ZodError): string =>
   issues
@@ -45,6 +59,6 @@ export function rejectPromise(name: string, result: unknown): void {
   // An unhandled rejection would end the thread.
   promise.then(undefined, () => {})
   throw new TypeError(
-    `${name} returned a promise, but must be synchronous; use a message or a timer for later work`,
+    `${name} returned a promise, but must be synchronous; use an effect, a message or a timer for later work`,
   )
 }

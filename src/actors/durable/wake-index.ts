@@ -1,5 +1,5 @@
 /**
- * Wakes the actors whose timers are due or whose messages need another attempt. It reads the region's
+ * Wakes the actors whose timers or tasks are due, or whose messages need another attempt. It reads the region's
  * wake-up index, which is sorted by time, and keeps only its position in memory.
  *
  * The index is stored at the region's start key. After a split or merge it is therefore rebuilt from the
@@ -11,7 +11,7 @@ import { applyEviction, applyTimers } from '../../core/durable/apply.ts'
 import type { Batch, RowWrites } from '../../core/durable/batch.ts'
 import {
   actorOfRow,
-  afterCollections,
+  afterType,
   dueOf,
   headerRow,
   parseRow,
@@ -19,6 +19,7 @@ import {
   wakeRow,
 } from '../../core/durable/keys.ts'
 import { actorRecord, numberRecord } from '../../core/durable/record.ts'
+import { applyQueue } from '../../core/durable/run-tasks.ts'
 import type { ResultRow } from '../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../runtime/index.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
@@ -135,8 +136,14 @@ export class WakeIndex {
   #wake(batch: Batch, actor: ActiveActor, dueMs: number): void {
     const { environment } = this.#options
     const before = applyEviction(actor.record, environment.nowMs)
-    const after = applyTimers(before, actorOfRow(actor.row), environment)
+    const id = actorOfRow(actor.row)
+    const after = applyTimers(before, id, environment)
     batch.setRecord(actor, after)
+    const due = after.queues.filter(({ wakeMs }) => wakeMs <= environment.nowMs)
+    for (const { name } of due.sort((a, b) => a.wakeMs - b.wakeMs)) {
+      if (!batch.hasSpaceFor(actor)) break
+      batch.setRecord(actor, applyQueue(actor.record, id, name, environment))
+    }
     if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
   }
 
@@ -159,7 +166,7 @@ export class WakeIndex {
         bytes += this.#repair(row, writes)
       }
       this.#write(writes, () =>
-        next === undefined ? this.#endRebuild() : this.#rebuild(skipCollections(next)),
+        next === undefined ? this.#endRebuild() : this.#rebuild(skipRows(next)),
       )
     })
   }
@@ -212,7 +219,8 @@ export class WakeIndex {
   }
 }
 
-function skipCollections(key: KeyText): KeyText {
+/** An actor can have very many rows of one type. */
+function skipRows(key: KeyText): KeyText {
   const row = parseRow(keyBytes(key))
-  return row.type === 'row' ? afterCollections(row.actor) : key
+  return row.type === 'record' || 'start' in row ? key : afterType(key)
 }

@@ -1,9 +1,9 @@
 /** Combines the calls that a thread's clients make to one region before the shard's next turn. */
 
 import { hostedRegion } from '../../actors/durable/protocol.ts'
-import type { CallOutcome } from '../../core/durable/apply.ts'
 import type { RoutedCall } from '../../core/durable/iam.ts'
 import { MAX_CALLS_PER_REQUEST, REQUEST_BYTES } from '../../core/durable/limits.ts'
+import type { CallOutcome } from '../../core/durable/run.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import type { Clients } from '../flaredb/router/clients.ts'
 import type { OnResponse } from '../flaredb/router/region-sender.ts'

@@ -3,15 +3,16 @@
  * deadline. Like FlareDB's router, it belongs to one shard, holds only caches, and never throws.
  */
 
-import { type Bytes, keyBytes, keyText } from '../../base/bytes.ts'
+import { keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import { decodeRowKey, encodeRowKey } from '../../core/durable/collection-keys.ts'
 import {
   checkCallable,
   checkProjectKey,
   checkStoredIam,
+  isRepair,
   type KindAccess,
   permissionOf,
+  roleOf,
 } from '../../core/durable/iam.ts'
 import {
   actorOfRow,
@@ -19,15 +20,19 @@ import {
   afterActor,
   checkActorKey,
   checkKind,
-  collectionRange,
   listRange,
   parseRow,
 } from '../../core/durable/keys.ts'
-import { checkSize, MAX_INPUT_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
-import { actorRecord, rowRecord, snapshotOf } from '../../core/durable/record.ts'
+import {
+  checkSize,
+  MAX_IDEMPOTENCY_KEY_BYTES,
+  MAX_INPUT_BYTES,
+  MAX_NAME_LENGTH,
+  MAX_PRINCIPAL_BYTES,
+} from '../../core/durable/limits.ts'
+import { actorRecord, exists, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
 import type {
   ActorCall,
-  ActorErrorCode,
   ActorId,
   ActorOutcome,
   ActorPage,
@@ -35,27 +40,25 @@ import type {
   CallResult,
   InspectRequest,
   ListOptions,
+  SubscribeRequest,
 } from '../../core/durable/types.ts'
 import {
   ACTORS_NAMESPACE,
   ACTORS_NAMESPACE_ID,
 } from '../../core/flaredb/region/actors-namespace.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
-import type { Timestamp } from '../../core/flaredb/region/types.ts'
+import type { ResultRow, Timestamp } from '../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
 import { type Clients, createClients } from '../flaredb/router/clients.ts'
-import {
-  andThen,
-  errorOutcome,
-  type OnFailure,
-  type ProblemReason,
-} from '../flaredb/router/outcome.ts'
-import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
+import { andThen, errorOutcome } from '../flaredb/router/outcome.ts'
+import { Reader } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { CallBatcher } from './call-batcher.ts'
-
-type Done<T> = (outcome: ActorOutcome<T>) => void
+import { onceOf } from './idempotency.ts'
+import { type Done, failWith, problem } from './outcome.ts'
+import { readPage, selectRows } from './pages.ts'
+import { type Subscription, Subscriptions } from './subscriptions.ts'
 
 export interface DurableRouterOptions {
   readonly node: NodeName
@@ -68,6 +71,7 @@ export interface DurableRouterOptions {
 export interface ClientCall extends ActorCall {
   /** For a kind with the `iam` option: the key's project does not exist. */
   readonly lacksProject?: boolean
+  readonly principal?: string | undefined
 }
 
 /** Whether a list shows a key. Undefined if that cannot be decided at present, which fails the list. */
@@ -77,51 +81,51 @@ export interface ListRequest extends ListOptions {
   readonly filter?: KeyFilter | undefined
 }
 
-type Kind = KindAccess & Record<'handlers' | 'collections', Readonly<Record<string, object>>>
+type Kind = KindAccess & { readonly collections: object }
 type Kinds = ReadonlyMap<string, Kind>
 
+/** What the views of a router share. */
+interface Shared {
+  readonly clients: Clients
+  readonly kinds: Kinds
+  readonly batcher: CallBatcher
+  readonly subscriptions: Subscriptions
+}
+
+const MAX_POLL_MS = 10_000
 const PAGE_ROWS = 1000
 const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
 const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
 
-/** All others are `unavailable`. */
-const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
-  overloaded: 'overloaded',
-  'no-space': 'no-space',
-  quota: 'no-space',
-  invalid: 'invalid',
-}
-
 export class DurableRouter {
   readonly #clients: Clients
-  readonly #batcher: CallBatcher
   readonly #kinds: Kinds
+  readonly #shared: Shared
   readonly #timeoutMs: number
 
-  private constructor(clients: Clients, batcher: CallBatcher, kinds: Kinds, timeoutMs: number) {
-    this.#kinds = kinds
-    this.#clients = clients
-    this.#batcher = batcher
+  private constructor(shared: Shared, timeoutMs: number) {
+    this.#clients = shared.clients
+    this.#kinds = shared.kinds
+    this.#shared = shared
     this.#timeoutMs = timeoutMs
   }
 
-  static create(
-    external: ExternalCaller,
-    { node, timeoutMs, kinds }: DurableRouterOptions,
-  ): DurableRouter {
+  static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
+    const { node, timeoutMs } = options
     const clients = createClients(external, node)
-    const byName = new Map(kinds.map((each) => [each.kind, each]))
-    return new DurableRouter(clients, new CallBatcher(clients), byName, timeoutMs)
+    const kinds = new Map(options.kinds.map((each) => [each.kind, each]))
+    const subscriptions = new Subscriptions(
+      clients,
+      Math.min(timeoutMs, MAX_POLL_MS),
+      (kind, record) => checkStoredIam(kind, kinds.get(kind), record),
+    )
+    const batcher = new CallBatcher(clients)
+    return new DurableRouter({ clients, kinds, batcher, subscriptions }, timeoutMs)
   }
 
   /** Returns a view of this router whose requests take at most `timeoutMs`. */
   within(timeoutMs: number): DurableRouter {
-    return new DurableRouter(
-      this.#clients,
-      this.#batcher,
-      this.#kinds,
-      Math.min(timeoutMs, this.#timeoutMs),
-    )
+    return new DurableRouter(this.#shared, Math.min(timeoutMs, this.#timeoutMs))
   }
 
   openSession(done: Done<Timestamp>): void {
@@ -133,9 +137,9 @@ export class DurableRouter {
 
   /** After any problem but `undetermined`, this request has not applied the call. */
   call(request: ClientCall, done: Done<CallResult>): void {
-    const { actor, handler, input, id, lacksProject = false } = request
+    const { actor, handler, input, id, principal, lacksProject = false } = request
     const definition = this.#kinds.get(actor.kind)
-    const rejection = checkCallable(definition, request)
+    const rejection = isRepair(handler) ? undefined : checkCallable(definition, request)
     if (rejection !== undefined) {
       done({ ok: false, problem: rejection })
       return
@@ -143,9 +147,9 @@ export class DurableRouter {
     // The node that runs the call compares this with its own definition.
     const permission = definition && permissionOf(definition, handler)
     const access = permission === undefined ? undefined : { permission, lacksProject }
-    const call = { actor, handler, input, id, access }
+    const call = { actor, handler, input, id, access, principal, once: onceOf(request, principal) }
     const { cache, timestamps } = this.#clients
-    const isQuery = 'isQuery' in Object(definition?.handlers[handler])
+    const isQuery = roleOf(definition, handler) === 'query'
     let mayBeApplied = false
     let apart = false
     const finish: Done<CallResult> = (outcome) => {
@@ -153,14 +157,14 @@ export class DurableRouter {
       else done(problem('undetermined', `the call may have been applied: ${outcome.problem.text}`))
     }
     const fail = failWith(finish)
-    this.#begin(checkCall(call), finish, (backoff) => {
+    this.#begin(checkCall(request), finish, (backoff) => {
       const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(actorRow(call.actor)) }
       const attempt = (): void =>
         cache.locate(
           position,
           backoff,
           andThen(fail, (region) =>
-            this.#batcher.send(region, call, { backoff, apart }, (response) => {
+            this.#shared.batcher.send(region, call, { backoff, apart }, (response) => {
               if (response.type === 'failed') fail(response.failure)
               else if (response.type === 'retry') {
                 mayBeApplied ||= response.maybeApplied
@@ -182,43 +186,43 @@ export class DurableRouter {
   /** A linearizable read that runs no user code. The value is undefined if there is no such actor. */
   inspect({ rows, ...actor }: InspectRequest, done: Done<ActorSnapshot | undefined>): void {
     const definition = this.#kinds.get(actor.kind)
-    const error =
-      checkProjectKey(definition, actor.key) ?? checkActor(actor) ?? checkAfter(rows?.after)
-    this.#begin(error, done, (backoff) =>
-      this.#reader(backoff).get(
-        [keyBytes(actorRow(actor))],
-        undefined,
-        andThen(failWith(done), ([row]) => {
-          const record = row && actorRecord.decode(row.value)
-          const problem = record && checkStoredIam(actor.kind, definition, record)
-          const value = record && snapshotOf(record)
-          if (problem) return done({ ok: false, problem })
-          if (!value || !rows) return done({ ok: true, value })
-          // No collection has the ID 0.
-          const { id = 0 } = record.collections.find(({ name }) => name === rows.collection) ?? {}
-          const declared = Object.keys(definition?.collections ?? {})
-          if (definition && id === 0 && !declared.includes(rows.collection)) {
-            const text = `${actor.kind} has no such collection; it has: ${declared.join(', ') || 'none'}`
-            return done({ ok: false, problem: { code: 'not-found', text } })
-          }
-          const range = collectionRange(actorRow(actor), id)
-          const limit = Math.min(rows.limit || 100, PAGE_ROWS)
-          const scan = (from: Bytes): void =>
-            this.#reader(backoff).scan(
-              { ...SCAN, from, to: keyBytes(range.to), limit },
-              andThen(failWith(done), (page) => {
-                if (page.rows.count === 0 && page.next !== undefined) scan(page.next)
-                else done({ ok: true, value: { ...value, page: rowPageOf(page, range.from) } })
-              }),
-            )
-          scan(keyBytes(range.from + keyAfter(rows.after)))
-        }),
-      ),
+    const declared = definition && Object.keys(definition.collections)
+    const fail = failWith(done)
+    this.#begin(this.#checkRead(actor), done, (backoff) => {
+      const reader = this.#reader(backoff)
+      const onRecord = ([row]: readonly ResultRow[]): void => {
+        const record = row ? actorRecord.decode(row.value) : NEW_RECORD
+        const rejection = checkStoredIam(actor.kind, definition, record)
+        const selection = rows && selectRows(actorRow(actor), record, rows, declared)
+        const value = snapshotOf(record)
+        if (rejection) done({ ok: false, problem: rejection })
+        else if (selection?.ok === false) done(selection)
+        else if (!value || !selection) done({ ok: true, value })
+        else
+          readPage(reader, selection.value, fail, (page) =>
+            done({ ok: true, value: { ...value, page } }),
+          )
+      }
+      reader.get([keyBytes(actorRow(actor))], undefined, andThen(fail, onRecord))
+    })
+  }
+
+  /** The caller must close the subscription. */
+  subscribe({ after, ...actor }: SubscribeRequest, done: Done<Subscription>): void {
+    const isValid = after === undefined || (Number.isSafeInteger(after) && after >= 0)
+    const error = isValid ? this.#checkRead(actor) : '"after" must be the number of an event, or 0'
+    if (error === undefined && !this.#kinds.has(actor.kind)) {
+      done(problem('not-found', `there is no actor kind ${actor.kind}`))
+      return
+    }
+    this.#begin(error, done, () =>
+      done({ ok: true, value: this.#shared.subscriptions.open(actor, after) }),
     )
   }
 
   /** Lists keys in the order of their UTF-8 bytes. Only the last page can be empty. */
-  list(kind: string, { prefix = '', after, filter }: ListRequest, done: Done<ActorPage>): void {
+  list(kind: string, request: ListRequest, done: Done<ActorPage>): void {
+    const { prefix = '', after } = request
     const error =
       checkKind(kind) ??
       (prefix === '' ? undefined : checkActorKey(prefix)) ??
@@ -233,7 +237,7 @@ export class DurableRouter {
         this.#reader(backoff).scan(
           { from: keyBytes(from), to: keyBytes(range.to), ...SCAN },
           andThen(failWith(done), ({ rows, next }) => {
-            const keys = this.#keysIn(kind, unpackRows(rows), filter)
+            const keys = this.#keysIn(kind, unpackRows(rows), request)
             if (!keys.ok || keys.value.length > 0 || next === undefined) {
               done(
                 keys.ok
@@ -255,14 +259,14 @@ export class DurableRouter {
   #keysIn(
     kind: string,
     rows: ReturnType<typeof unpackRows>,
-    filter: KeyFilter = () => true,
+    { filter = () => true, withDeadLetters }: ListRequest,
   ): ActorOutcome<string[]> {
     const keys: string[] = []
     for (const { key: rowKey, value } of rows) {
       const row = parseRow(rowKey)
       if (row.type !== 'record') continue
       const record = actorRecord.decode(value)
-      if (snapshotOf(record) === undefined) continue
+      if (withDeadLetters ? record.deadLetters === 0 : !exists(record)) continue
       const rejection = checkStoredIam(kind, this.#kinds.get(kind), record)
       if (rejection !== undefined) return { ok: false, problem: rejection }
       const { key } = actorOfRow(row.actor)
@@ -272,6 +276,10 @@ export class DurableRouter {
       if (isShown) keys.push(key)
     }
     return { ok: true, value: keys }
+  }
+
+  #checkRead(actor: ActorId): string | undefined {
+    return checkProjectKey(this.#kinds.get(actor.kind), actor.key) ?? checkActor(actor)
   }
 
   #createBackoff(): TracedBackoff {
@@ -298,39 +306,11 @@ export class DurableRouter {
   }
 }
 
-const problem = (code: ActorErrorCode, text: string): ActorOutcome<never> => ({
-  ok: false,
-  problem: { code, text },
-})
-
-const failWith =
-  (done: Done<never>): OnFailure =>
-  ({ problem: { reason, text } }) =>
-    done(problem(CODES[reason] ?? 'unavailable', text))
-
 const checkActor = ({ kind, key }: ActorId): string | undefined =>
   checkKind(kind) ?? checkActorKey(key)
 
-const keyAfter = (json: string): string => json && `${encodeRowKey(JSON.parse(json))}\0`
-
-function checkAfter(after = ''): string | undefined {
-  try {
-    return void keyAfter(after)
-  } catch (error) {
-    return `"after" is not the key of a row: ${(error as Error).message}`
-  }
-}
-
-function rowPageOf(page: ScanPage, start: string): string {
-  const rows = unpackRows(page.rows).map((row) => {
-    const { json, version } = rowRecord.decode(row.value)
-    const key = decodeRowKey(keyText(row.key).slice(start.length))
-    return { key, value: JSON.parse(json), version }
-  })
-  return JSON.stringify({ rows, more: page.next !== undefined })
-}
-
-function checkCall({ actor, handler, input, id }: ActorCall): string | undefined {
+function checkCall(call: ClientCall): string | undefined {
+  const { actor, handler, input, id, idempotencyKey, principal = '' } = call
   const { session, sequence, ackedBelow } = id
   if (handler === '' || handler.length > MAX_NAME_LENGTH) {
     return `a handler's name has 1 to ${MAX_NAME_LENGTH} characters`
@@ -341,5 +321,11 @@ function checkCall({ actor, handler, input, id }: ActorCall): string | undefined
   if (!isValid || ackedBelow < 0 || ackedBelow > sequence) {
     return 'the sequence number must be below 2^53 - 1, and must not be acknowledged already'
   }
-  return checkActor(actor) ?? checkSize('the input', input, MAX_INPUT_BYTES)
+  if (idempotencyKey === '') return 'the idempotency key is empty'
+  return (
+    checkActor(actor) ??
+    checkSize('the input', input, MAX_INPUT_BYTES) ??
+    checkSize('the idempotency key', idempotencyKey ?? '', MAX_IDEMPOTENCY_KEY_BYTES) ??
+    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
+  )
 }

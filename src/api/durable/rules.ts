@@ -3,13 +3,13 @@
  * option.
  */
 
-import { actionOf, type KindAccess, parseProjectKey } from '../../core/durable/iam.ts'
+import { actionOf, isRepair, type KindAccess, parseProjectKey } from '../../core/durable/iam.ts'
 import type { ActorIam, ActorId } from '../../core/durable/types.ts'
 import { afterPrefix } from '../../core/iam/pattern.ts'
 import { idPrefixOf } from '../../core/iam/policy/records.ts'
 import type { ResourceRef } from '../../core/iam/types.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
-import { AUTHENTICATED, type RequiredAccess, rulesFor } from '../access/rule.ts'
+import { AUTHENTICATED, type RequiredAccess, rulesFor, SYSTEM_RESOURCE } from '../access/rule.ts'
 
 const ACTOR = 'actor'
 const READ = 'actor:durable:read'
@@ -57,11 +57,22 @@ function inScope(action: string, resource: ResourceRef): RequiredAccess {
  */
 export function actorRules(kinds: readonly KindAccess[]) {
   const options = new Map(kinds.map(({ kind, iam }) => [kind, iam]))
+  const reading = (action: string) => (actor: ActorId) => {
+    const iam = options.get(actor.kind)
+    if (iam === undefined) return [{ action, resource: actorResource(actor) }]
+    const resource = projectResource(iam, actor)
+    return resource === undefined ? [] : [inScope(iam.read, resource)]
+  }
   return rulesFor(ActorsDefinition, {
     openSession: AUTHENTICATED,
     call(request) {
       const { kind, handler } = request
       const iam = options.get(kind)
+      if (isRepair(handler)) {
+        // A project's patterns must not reach the actors of other projects.
+        const resource = iam === undefined ? actorResource(request) : SYSTEM_RESOURCE
+        return [{ action: 'actor:durable:repair', resource, unsampled: true }]
+      }
       if (iam === undefined) {
         const resource = withHandler(actorResource(request), handler)
         return [{ action: 'actor:durable:call', resource }]
@@ -77,12 +88,8 @@ export function actorRules(kinds: readonly KindAccess[]) {
         resource: withHandler(actorResource(request), request.handler),
       },
     ],
-    inspect(request) {
-      const iam = options.get(request.kind)
-      if (iam === undefined) return [{ action: READ, resource: actorResource(request) }]
-      const resource = projectResource(iam, request)
-      return resource === undefined ? [] : [inScope(iam.read, resource)]
-    },
+    inspect: reading(READ),
+    subscribe: reading('actor:durable:subscribe'),
     list({ kind, prefix }) {
       const iam = options.get(kind)
       if (iam !== undefined) return [inScope(iam.read, prefixResource(iam, kind, prefix))]

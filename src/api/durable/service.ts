@@ -5,18 +5,13 @@ import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { Meter } from '../../base/ports.ts'
 import { actionOf, missingProject, parseProjectKey } from '../../core/durable/iam.ts'
-import type {
-  ActorErrorCode,
-  ActorIam,
-  ActorOutcome,
-  CallResult,
-} from '../../core/durable/types.ts'
+import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/types.ts'
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
 import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../../formats/actors.ts'
 import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
-import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
+import { Status } from '../../rpc/grpc/status.ts'
 import { type ActorKind, ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Authorizer } from '../access/gate.ts'
 import { callerOf } from '../access/gate.ts'
@@ -24,8 +19,10 @@ import { budgetMsOf } from '../flaredb/calls.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
 import type { LocalActorRouter } from '../local-actors/router.ts'
+import { eventStreams } from './event-streams.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
 import { projectResource } from './rules.ts'
+import { statusOf } from './status.ts'
 
 export interface ActorServiceDeps {
   /** Undefined if FlareDB is disabled. */
@@ -36,26 +33,6 @@ export interface ActorServiceDeps {
   /** The cluster secrets, the current one first. */
   readonly secrets: readonly string[]
   isMember(node: string): boolean
-}
-
-const CODES: Readonly<Record<ActorErrorCode | 'disabled', CodeNumber>> = {
-  unavailable: Code.UNAVAILABLE,
-  undetermined: Code.UNKNOWN,
-  overloaded: Code.RESOURCE_EXHAUSTED,
-  'no-space': Code.RESOURCE_EXHAUSTED,
-  'not-found': Code.NOT_FOUND,
-  invalid: Code.INVALID_ARGUMENT,
-  incompatible: Code.FAILED_PRECONDITION,
-  'session-expired': Code.FAILED_PRECONDITION,
-  disabled: Code.FAILED_PRECONDITION,
-}
-
-/** A text may quote the request, and clients accept only 8 KiB of metadata, percent-encoded. */
-const MAX_TEXT_LENGTH = 600
-
-function statusOf(code: keyof typeof CODES, text: string): Status {
-  const short = text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}…` : text
-  return new Status(CODES[code], `actor: ${code}: ${short.toWellFormed()}`)
 }
 
 const DISABLED = statusOf(
@@ -107,14 +84,19 @@ export function actorService(
   }
 
   /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
-  function routerFor(call: Call, kind: string): DurableRouter | Status {
+  function routerOf(kind: string): DurableRouter | Status {
     if (kinds.get(kind)?.durable === false) {
       return statusOf(
         'invalid',
         `${kind} is node-local; it has no stored state, and a call must name its node`,
       )
     }
-    return deps.durable?.within(budgetMsOf(call)) ?? DISABLED
+    return deps.durable ?? DISABLED
+  }
+
+  function routerFor(call: Call, kind: string): DurableRouter | Status {
+    const router = routerOf(kind)
+    return router instanceof Status ? router : router.within(budgetMsOf(call))
   }
 
   function respondToCall(kind: string, start: Start<CallResult>) {
@@ -141,7 +123,8 @@ export function actorService(
     async call({ kind, key, handler, input, ...request }, call) {
       const router = routerFor(call, kind)
       if (router instanceof Status) return router
-      const session = signer.verify(request.session, principalOf(call))
+      const principal = principalOf(call)
+      const session = signer.verify(request.session, principal)
       if (session === undefined) return FOREIGN_SESSION
       const sequence = toNumber(request.sequence)
       const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
@@ -149,7 +132,15 @@ export function actorService(
       const iam = kinds.get(kind)?.iam
       const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(key)
       const lacksProject = !!isAuthorized && !!(await projects?.lacksProject(key))
-      const actorCall = { actor: { kind, key }, handler, input, id, lacksProject }
+      const actorCall = {
+        actor: { kind, key },
+        handler,
+        input,
+        id,
+        lacksProject,
+        principal: principal || undefined,
+        idempotencyKey: request.idempotencyKey || undefined,
+      }
       return respondToCall(kind, (done) => router.call(actorCall, done))
     },
 
@@ -170,13 +161,14 @@ export function actorService(
       }))
     },
 
-    async list({ kind, prefix, after }, call) {
+    async list({ kind, ...options }, call) {
       const router = routerFor(call, kind)
       if (router instanceof Status) return router
       const iam = kinds.get(kind)?.iam
+      const { prefix, after, withDeadLetters } = options
       const filter = iam && projects?.readableKeys(call, kind, iam)
       const page = await respond(
-        router.list.bind(router, kind, { prefix, after, filter }),
+        router.list.bind(router, kind, { prefix, after, withDeadLetters, filter }),
         (page) => page,
       )
       // The actors of a deleted project can still be listed.
@@ -185,6 +177,8 @@ export function actorService(
       const { code, text } = missingProject(prefix)
       return statusOf(code, text)
     },
+
+    subscribe: eventStreams(routerOf, meter),
 
     listKinds: async () => ({ kinds: deps.kinds }),
   })

@@ -1,11 +1,18 @@
 /** The actors of a real cluster: the typed client, with its transport over gRPC. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ActorCall, InspectRequest, ListOptions } from '../../core/durable/types.ts'
+import type { ServiceError } from '@grpc/grpc-js'
+import type {
+  ActorCall,
+  EventPage,
+  InspectRequest,
+  ListOptions,
+  SubscribeRequest,
+} from '../../core/durable/types.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
 import { resultOf, SESSION_BYTES, snapshotOf } from '../../formats/actors.ts'
 import { ActorsDefinition, type CallLocalActorRequest } from '../../rpc/proto/plasma/v1/actors.ts'
-import type { Endpoints, UnaryMethod } from '../endpoints.ts'
+import { type Endpoints, responsesOf, StreamSilent, type UnaryMethod } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'
 import { ActorClient, notApplied, withRetries } from './client.ts'
 import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
@@ -42,6 +49,10 @@ export class Actors extends ActorClient {
 
 const { fullName, methods } = ActorsDefinition
 
+/** A node responds every 15 s. */
+const SILENT_MS = 35_000
+const CLOSED = { ok: false, problem: { code: 'invalid', text: 'the client is closed' } } as const
+
 /** The session that the client sees is the signed session of the server, as one number. */
 class GrpcActorTransport implements ActorTransport {
   readonly #endpoints: Endpoints
@@ -56,10 +67,10 @@ class GrpcActorTransport implements ActorTransport {
     )
   }
 
-  call({ actor, handler, input, id }: ActorCall, timeoutMs: number) {
+  call({ actor, handler, input, id, idempotencyKey = '' }: ActorCall, timeoutMs: number) {
     const session = Buffer.from(id.session.toString(16).padStart(2 * SESSION_BYTES, '0'), 'hex')
     const numbers = { sequence: BigInt(id.sequence), ackedBelow: BigInt(id.ackedBelow) }
-    const request = { ...actor, handler, input, session, ...numbers }
+    const request = { ...actor, handler, input, session, idempotencyKey, ...numbers }
     return this.#attempt(methods.call, request, timeoutMs, resultOf)
   }
 
@@ -77,8 +88,38 @@ class GrpcActorTransport implements ActorTransport {
     )
   }
 
-  list(kind: string, { prefix = '', after }: ListOptions, timeoutMs: number) {
-    return this.#attempt(methods.list, { kind, prefix, after }, timeoutMs, (page) => page)
+  list(kind: string, options: ListOptions, timeoutMs: number) {
+    const { prefix = '', after, withDeadLetters = false } = options
+    const request = { kind, prefix, after, withDeadLetters }
+    return this.#attempt(methods.list, request, timeoutMs, (page) => page)
+  }
+
+  async *subscribe(
+    request: SubscribeRequest,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<TransportOutcome<EventPage>, void, void> {
+    if (this.#endpoints.isClosed) return yield CLOSED
+    const needsNewLogin = this.#endpoints.loginCheck()
+    const { stream, failOver, failure } = this.#endpoints.stream(
+      fullName,
+      methods.subscribe,
+      request,
+    )
+    const cancel = (): void => stream.cancel()
+    const unwatch = this.#endpoints.onClose(cancel)
+    signal?.addEventListener('abort', cancel)
+    try {
+      for await (const value of responsesOf(stream, SILENT_MS)) yield { ok: true, value } as const
+    } catch (error) {
+      if (signal?.aborted) return
+      if (this.#endpoints.isClosed) return yield CLOSED
+      const failed = error instanceof StreamSilent ? undefined : failure(error as ServiceError)
+      if (failed?.outcome !== 'refused') failOver()
+      if (failed && !needsNewLogin(failed)) yield { ok: false, problem: problemOf(failed) } as const
+    } finally {
+      unwatch()
+      signal?.removeEventListener('abort', cancel)
+    }
   }
 
   listKinds(timeoutMs: number) {

@@ -3,11 +3,19 @@
  * the same code as programs do.
  */
 
-import type { Calls, DurableActor, StateOf } from '../../actors/durable/definition.ts'
+import type { Calls, DurableActor, EventOf, StateOf } from '../../actors/durable/definition.ts'
 import type { LocalActor, LocalCalls } from '../../actors/user/definition.ts'
 import { strictJson } from '../../base/json.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
-import type { ActorCall, ActorSnapshot, CallResult, ListOptions } from '../../core/durable/types.ts'
+import { DISCARD, REPLAY } from '../../core/durable/iam.ts'
+import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
+import type {
+  ActorCall,
+  ActorId,
+  ActorSnapshot,
+  CallResult,
+  ListOptions,
+} from '../../core/durable/types.ts'
 import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { ActorError } from './error.ts'
 import { type CallNumber, Sequencer } from './sequencer.ts'
@@ -19,6 +27,11 @@ export interface ActorClientOptions {
 }
 
 export interface CallOptions {
+  /**
+   * Up to 256 bytes, such as the ID of a webhook. For 24 hours, this principal's calls to the actor with the same
+   * key are applied once, and get the same result. Another handler or input fails with `key-reused`.
+   */
+  readonly idempotencyKey?: string | undefined
   /**
    * The `callId` of an `undetermined` error, to repeat that call with the same actor, handler and
    * input. Any client of the same principal may do so.
@@ -45,6 +58,40 @@ export interface InspectedActor<State = unknown> extends Omit<ActorSnapshot, 'st
   readonly page?: { rows: { key: RowKey; value: unknown; version: number }[]; more: boolean }
 }
 
+export interface SubscribeOptions {
+  /** The number of the last event that you have, or a handler's `lastEvent`. Default: only new events. */
+  readonly after?: number | undefined
+  /** Ends the iteration. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface ActorEvent {
+  readonly number: number
+  readonly name: string
+  readonly data: unknown
+}
+
+/** An effect or request without a result, a handler that waits for a retry, or a dead letter. */
+export interface ActorTask {
+  readonly id: number
+  readonly type: 'effect' | 'request' | 'result' | 'message' | 'timer'
+  /** The handler that will run, or has failed. */
+  readonly handler: string
+  /** Of the effect, or else of the handler. */
+  readonly input?: unknown
+  /** What was attached to the effect or the request. */
+  readonly data?: unknown
+  /** The sender of a message, or the receiver of a request. */
+  readonly peer?: ActorId
+  readonly attempts: number
+  /** Why the last attempt failed, or empty. */
+  readonly error: string
+  /** In Unix milliseconds, like `dueMs`. */
+  readonly createdMs: number
+  /** The next attempt, or the timeout. */
+  readonly dueMs?: number
+}
+
 type Request = Omit<ActorCall, 'id'>
 
 /** Every method rejects with `ActorError`. */
@@ -61,10 +108,14 @@ export class ActorClient {
   }
 
   /** Returns an actor's handlers as methods, without a request. Concurrent calls are not ordered. */
-  actor<A extends DurableActor>(definition: A, key: string): Calls<A> {
+  actor<A extends DurableActor>(
+    definition: A,
+    key: string,
+    options?: Pick<CallOptions, 'idempotencyKey'>,
+  ): Calls<A> {
     return methodsFor(definition.handlers, (handler, input) => {
-      const isQuery = 'isQuery' in Object(definition.handlers[handler])
-      return this.call(definition.kind, key, handler, input, { isQuery })
+      const isQuery = definition.handlers[handler]?.role === 'query'
+      return this.call(definition.kind, key, handler, input, { ...options, isQuery })
     }) as Calls<A>
   }
 
@@ -74,9 +125,13 @@ export class ActorClient {
     key: string,
     handler: string,
     input?: unknown,
-    { callId, isQuery = false }: CallOptions = {},
+    { callId, idempotencyKey, isQuery = false }: CallOptions = {},
   ): Promise<unknown> {
-    const request = { actor: { kind, key: checkKey(key) }, handler, input: encodeInput(input) }
+    const actor = { kind, key: checkKey(key) }
+    const once = idempotencyKey !== undefined && {
+      idempotencyKey: checkIdempotencyKey(idempotencyKey),
+    }
+    const request = { actor, handler, input: encodeInput(input), ...once }
     if (callId !== undefined) return this.#repeat(request, parseCallId(callId))
     const deadlineMs = this.#deadlineMs()
     return this.#sequencer.run(request.actor, (number) =>
@@ -138,10 +193,77 @@ export class ActorClient {
   ): AsyncGenerator<string, void, void> {
     const prefix = checkKey(options.prefix ?? '')
     for (let { after } = options, more = true; more; ) {
-      const page = await this.#read((ms) => this.#transport.list(kindOf(of), { prefix, after }, ms))
+      const page = await this.#read((ms) =>
+        this.#transport.list(kindOf(of), { ...options, prefix, after }, ms),
+      )
       yield* page.keys
       after = page.keys.at(-1) ?? after
       more = page.more
+    }
+  }
+
+  /**
+   * Yields an actor's events in order, each once. It reconnects for as long as the cluster is unavailable, and fails
+   * with `fell-behind` if the next event is no longer kept.
+   */
+  subscribe<A extends DurableActor>(
+    definition: A,
+    key: string,
+    options?: SubscribeOptions,
+  ): AsyncGenerator<EventOf<A>, void, void>
+  subscribe(
+    kind: string,
+    key: string,
+    options?: SubscribeOptions,
+  ): AsyncGenerator<ActorEvent, void, void>
+  async *subscribe(
+    of: DurableActor | string,
+    key: string,
+    { after, signal }: SubscribeOptions = {},
+  ) {
+    const actor = { kind: kindOf(of), key: checkKey(key) }
+    for (let backoffMs = FIRST_BACKOFF_MS; !signal?.aborted; ) {
+      for await (const page of this.#transport.subscribe({ ...actor, after }, signal)) {
+        if (!page.ok && !isTransient(page.problem)) throw notApplied(page.problem)
+        if (!page.ok) break
+        for (const event of page.value.events) {
+          if (signal?.aborted) return
+          yield { ...event, data: decodeJson(event.data) }
+        }
+        after = page.value.last
+        backoffMs = FIRST_BACKOFF_MS
+      }
+      if (!signal?.aborted) await this.#transport.sleep(backoffMs)
+      backoffMs = Math.min(2 * backoffMs, MAX_RESUBSCRIBE_MS)
+    }
+  }
+
+  /** Yields an actor's tasks, oldest first. */
+  tasks(of: DurableActor | string, key: string): AsyncGenerator<ActorTask, void, void> {
+    return this.#tasks(kindOf(of), key, TASKS)
+  }
+
+  /** Yields an actor's dead letters, oldest first. `list` finds the actors that have some. */
+  deadLetters(of: DurableActor | string, key: string): AsyncGenerator<ActorTask, void, void> {
+    return this.#tasks(kindOf(of), key, DEAD_LETTERS)
+  }
+
+  /** Gives a dead letter new attempts, the first one right away. Returns false if there is no such dead letter. */
+  async replay(of: DurableActor | string, key: string, id: number): Promise<boolean> {
+    return (await this.call(kindOf(of), key, REPLAY, id)) === true
+  }
+
+  /** Deletes a dead letter. Returns false if there is no such dead letter. */
+  async discard(of: DurableActor | string, key: string, id: number): Promise<boolean> {
+    return (await this.call(kindOf(of), key, DISCARD, id)) === true
+  }
+
+  async *#tasks(kind: string, key: string, collection: string) {
+    for (let after: RowKey | undefined, more = true; more; ) {
+      const { page } = (await this.inspect(kind, key, { collection, after })) ?? {}
+      for (const { value } of page?.rows ?? []) yield value as ActorTask
+      after = page?.rows.at(-1)?.key
+      more = page?.more === true
     }
   }
 
@@ -251,6 +373,11 @@ function checkKey(key: string): string {
   throw new ActorError('invalid', "an actor's key must be a string of valid Unicode")
 }
 
+function checkIdempotencyKey(key: string): string {
+  if (typeof key === 'string' && key !== '' && !/\p{Surrogate}/u.test(key)) return key
+  throw new ActorError('invalid', 'an idempotency key must be a non-empty string of valid Unicode')
+}
+
 const formatCallId = ({ session, sequence }: IdempotencyKey): string =>
   `${session.toString(16)}-${sequence}`
 
@@ -273,15 +400,19 @@ function encodeInput(input: unknown): string {
 
 /** Returns the handler's reply, or throws its exception as an `ActorError`. */
 function decodeResult(result: CallResult): unknown {
-  if (result.type === 'returned') return result.reply === '' ? undefined : JSON.parse(result.reply)
-  const { name, message } = result
-  throw new ActorError('threw', message, { thrown: { name, message } })
+  if (result.type === 'returned') return decodeJson(result.reply)
+  const { name, message, code, data = '' } = result
+  const thrown = { name, message, ...(code && { code, data: decodeJson(data) }) }
+  throw new ActorError('threw', message, { thrown })
 }
+
+const decodeJson = (text: string): unknown => (text === '' ? undefined : JSON.parse(text))
 
 /** Fails over from a node that is paused or partitioned. */
 const ATTEMPT_TIMEOUT_MS = 4000
 const FIRST_BACKOFF_MS = 25
 const MAX_BACKOFF_MS = 400
+const MAX_RESUBSCRIBE_MS = 2000
 /** With less time left, another attempt would only hide why the last one failed. */
 const MIN_ATTEMPT_MS = 100
 

@@ -6,7 +6,13 @@ import type { TransportProblem } from './transport.ts'
 export type ActorFailureCode = Exclude<TransportProblem['code'], 'session-expired'> | 'threw'
 
 interface Details {
-  readonly thrown?: { readonly name: string; readonly message: string }
+  readonly thrown?: {
+    readonly name: string
+    readonly message: string
+    /** Only of an `ApplicationError`. */
+    readonly code?: string
+    readonly data?: unknown
+  }
   readonly callId?: string
   readonly retry?: () => Promise<unknown>
 }

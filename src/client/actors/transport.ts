@@ -7,8 +7,10 @@ import type {
   ActorPage,
   ActorSnapshot,
   CallResult,
+  EventPage,
   InspectRequest,
   ListOptions,
+  SubscribeRequest,
 } from '../../core/durable/types.ts'
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
 
@@ -42,6 +44,11 @@ export interface ActorTransport {
   ): Promise<TransportOutcome<ActorSnapshot | undefined>>
   /** Lists one page of keys, in order. */
   list(kind: string, options: ListOptions, timeoutMs: number): Promise<TransportOutcome<ActorPage>>
+  /** Yields the pages of one stream. It ends after a problem, or when the signal aborts. */
+  subscribe(
+    request: SubscribeRequest,
+    signal: AbortSignal | undefined,
+  ): AsyncIterable<TransportOutcome<EventPage>>
   nowMs(): number
   sleep(ms: number): Promise<void>
 }

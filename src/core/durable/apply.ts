@@ -1,72 +1,25 @@
-/** Applies calls, messages and timers to an actor's record. User code runs behind `Environment`. */
+/** Applies calls, messages and timers to an actor's record. */
 
-import { must } from '../../base/assert.ts'
-import type { Mark } from '../../base/marks.ts'
-import { type CollectionTable, dropCollections } from './collections.ts'
-import type { CallAccess, RoutedCall } from './iam.ts'
-import { actorRow } from './keys.ts'
-import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
-import { addOverflow, type Delivery, enqueue, placeSends } from './outbox.ts'
-import type { ActorRecord, PendingTimer, Send } from './record.ts'
+import { DISCARD, isRepair, type RoutedCall } from './iam.ts'
+import { keyRow } from './keys.ts'
+import { RETENTION_MS } from './limits.ts'
+import { type Delivery, nextSequence } from './outbox.ts'
+import { type ActorRecord, keyRecord, type PendingTimer } from './record.ts'
+import {
+  type Applied,
+  type Environment,
+  type Invocation,
+  nextEvictMs,
+  outcomeFor,
+  type Rejected,
+  run,
+} from './run.ts'
+import { applyOutcome, consume, setAside } from './run-tasks.ts'
 import { addResult, evictAll, lookUpResult } from './sessions.ts'
-import type { ActorId, ActorProblem, CallResult, UserCodeLabel } from './types.ts'
+import { addTask, NEW_TASK, takeDeadLetter } from './tasks.ts'
+import type { ActorId, CallResult } from './types.ts'
 
-/** One run of a handler or timer. */
-export interface Invocation extends UserCodeLabel {
-  readonly input: string
-  readonly source: 'call' | 'message' | 'timer'
-  readonly sender: ActorId | undefined
-  readonly access?: CallAccess | undefined
-  /** Of a timer. */
-  readonly dueMs?: number
-}
-
-type Threw = Extract<CallResult, { type: 'threw' }>
-/** The code did not run, or must be treated as if it had not. */
-type Rejected = { readonly type: 'rejected' } & ActorProblem
-
-/** The code needs rows that are not in memory, and must be run again once they are. */
-type Missed = { readonly type: 'missed' }
-
-export type CallOutcome = CallResult | Rejected
-
-export type InvocationResult =
-  | {
-      readonly type: 'returned'
-      readonly reply: string
-      /** 0 if the handler has deleted its actor. */
-      readonly stateVersion: number
-      /** All pending timers. */
-      readonly timers: readonly PendingTimer[]
-      readonly sends: readonly Send[]
-      readonly collections: CollectionTable
-    }
-  | Threw
-  | Rejected
-  | Missed
-
-export interface Environment {
-  /** Cluster time in Unix milliseconds. */
-  readonly nowMs: number
-  readonly limits: DurableLimits
-  /** False once the current input has done its share of work. */
-  readonly hasBudget: boolean
-  /** The state and the rows are changed in place. If the handler has returned, `settle` must follow. */
-  invoke(invocation: Invocation, record: ActorRecord): InvocationResult
-  settle(outcome: 'kept' | 'deleted' | 'undone'): void
-  /** The version of the kind's definition, if it has the `iam` option. */
-  iamVersion(kind: string): number | undefined
-  /** Reports what became of a message or timer. */
-  observe(invocation: Invocation, outcome: CallOutcome): void
-  mark(name: Mark): void
-}
-
-interface Applied {
-  readonly record: ActorRecord
-  readonly outcome: CallOutcome | Missed
-  /** The messages for the record's last overflow row, which is new. */
-  readonly overflow?: readonly Send[]
-}
+const MISSED = { type: 'missed' } as const
 
 const SESSION_EXPIRED: Rejected = {
   type: 'rejected',
@@ -74,19 +27,16 @@ const SESSION_EXPIRED: Rejected = {
   text: 'the actor no longer has the results of this session; open a new session',
 }
 
-const OUTBOX_FULL: Rejected = {
+const KEY_REUSED: Rejected = {
   type: 'rejected',
-  code: 'overloaded',
-  text: "the actor's outbox is full; retry later, or inspect the actor to see which receiver is behind",
+  code: 'key-reused',
+  text: 'this idempotency key was used for another handler or input; use a new key for each operation',
 }
 
-function overflowFull({ outbox }: ActorRecord, { overflowBytes }: DurableLimits): Threw {
-  const oldest = must(outbox[0], 'a stalled outbox has a message')
-  const receiver = `${oldest.to.kind}/${abbreviate(oldest.to.key, 100)}`
-  const message =
-    `the actor's unsent messages have reached the limit of ${overflowBytes} bytes, and ${receiver} ` +
-    `does not accept ${oldest.handler}; check that it can run that handler, and that no cycle of actors multiplies its messages`
-  return { type: 'threw', name: 'RangeError', message }
+const NO_ID: Rejected = {
+  type: 'rejected',
+  code: 'invalid',
+  text: 'the input must be the ID of a dead letter',
 }
 
 /**
@@ -99,29 +49,63 @@ export function applyCall(
   isQuery: boolean,
   environment: Environment,
 ): Applied {
-  const known = isQuery ? 'new' : lookUpResult(before, call.id)
+  const { actor, handler, input, access, principal, once } = call
+  const { kind, key } = actor
+  const caller = { principal }
+  const invocation = { kind, key, handler, input, source: 'call', caller, access } as const
+  if (isQuery) {
+    const result = environment.invoke(invocation, before)
+    environment.settle('undone')
+    return { record: before, outcome: outcomeFor(result, invocation) }
+  }
+  const known = lookUpResult(before, call.id)
   if (known !== 'new') {
     environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
   }
-  const { actor, handler, input, access } = call
-  const { kind, key } = actor
-  const invocation = {
-    kind,
-    key,
-    handler,
-    input,
-    source: 'call',
-    sender: undefined,
-    access,
-  } as const
-  if (isQuery) return { record: before, outcome: ask(before, invocation, environment) }
-  const applied = run(before, invocation, environment)
+  const earlier = once && lookUpKey(once, environment)
+  if (earlier !== undefined) return { record: before, outcome: earlier }
+  const applied = (isRepair(handler) ? repair : run)(before, invocation, environment)
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return applied
+  if (once !== undefined) storeKey(once, outcome, environment)
   const { sessions, evicted } = addResult(record, call.id, outcome, environment.limits)
   const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
   return { record: { ...record, sessions, evicted, evictMs }, outcome }
+}
+
+type Once = NonNullable<RoutedCall['once']>
+
+function lookUpKey({ hash, checksum }: Once, environment: Environment) {
+  const { rows, nowMs } = environment
+  const value = rows.get(keyRow(rows.actor, hash))
+  if (rows.hasMissed) return MISSED
+  const stored = value && keyRecord.decode(value)
+  if (stored === undefined || stored.atMs + RETENTION_MS <= nowMs) return undefined
+  environment.mark('durable.duplicate-key')
+  return stored.checksum === checksum ? stored.result : KEY_REUSED
+}
+
+function storeKey({ hash, checksum }: Once, result: CallResult, environment: Environment): void {
+  // A webhook that has met a bug is sent again, and should work once that is fixed.
+  if (result.type === 'threw' && result.code === undefined) return
+  const { rows, nowMs: atMs } = environment
+  rows.set(keyRow(rows.actor, hash), keyRecord.encode({ checksum, result, atMs }))
+  environment.keepRows()
+}
+
+/** Replays or discards a dead letter. */
+function repair(before: ActorRecord, call: Invocation, environment: Environment): Applied {
+  const { rows, nowMs } = environment
+  if (!/^\d{1,16}$/.test(call.input)) return { record: before, outcome: NO_ID }
+  const taken = takeDeadLetter(before, rows, Number(call.input))
+  if (rows.hasMissed) return { record: before, outcome: MISSED }
+  const outcome = { type: 'returned', reply: `${taken !== undefined}` } as const
+  if (taken === undefined) return { record: before, outcome }
+  const task = { ...taken.task, attempts: 0, dueMs: nowMs }
+  const record = call.handler === DISCARD ? taken.record : addTask(taken.record, rows, task)
+  environment.keepRows()
+  return { record, outcome }
 }
 
 /**
@@ -131,26 +115,62 @@ export function applyCall(
 export function applyMessages(
   before: ActorRecord,
   cursor: number,
-  { from, to, messages }: Delivery,
+  delivery: Delivery,
   environment: Environment,
 ): Omit<Applied, 'outcome'> & { readonly cursor: number } {
   let record = before
   let applied = cursor
-  for (const { sequence, handler, input } of messages) {
-    if (sequence <= applied) {
+  for (const message of delivery.messages) {
+    if (message.sequence <= applied) {
       environment.mark('durable.duplicate-message')
       continue
     }
-    const invocation = { ...to, handler, input, source: 'message', sender: from } as const
-    const next = consume(record, invocation, environment)
-    if (typeof next === 'string') break
+    const next = applyMessage(record, delivery, message, environment)
+    if (next === undefined) break
     record = next.record
-    applied = sequence
+    applied = message.sequence
     if (next.overflow !== undefined) return { record, cursor: applied, overflow: next.overflow }
     if (!environment.hasBudget) break
   }
   return { record, cursor: applied }
 }
+
+/** Returns undefined if the message must be delivered again. */
+function applyMessage(
+  before: ActorRecord,
+  { from, to }: Delivery,
+  { handler, input, task }: Delivery['messages'][number],
+  environment: Environment,
+): Omit<Applied, 'outcome'> | undefined {
+  if (handler === '') {
+    const record = applyOutcome(before, to, task, input, environment)
+    return record && { record }
+  }
+  const kind =
+    task === 0 ? ({ source: 'message' } as const) : ({ source: 'request', task } as const)
+  const invocation = { ...to, handler, input, caller: { actor: from }, ...kind }
+  const applied = consume(before, invocation, environment)
+  const { record, outcome } = applied
+  if (outcome.type === 'rejected' || outcome.type === 'missed') return undefined
+  // The exception of a request is its reply.
+  if (outcome.type === 'returned' || task !== 0) return applied
+  if (record.taskBytes >= environment.limits.taskBytes) return undefined
+  const failed = {
+    ...newTask(record, environment),
+    type: 'message',
+    handler,
+    input,
+    peer: from,
+  } as const
+  return { record: setAside(record, invocation, failed, outcome, environment) }
+}
+
+const newTask = (record: ActorRecord, { nowMs }: Environment) => ({
+  ...NEW_TASK,
+  id: nextSequence(record, nowMs),
+  createdMs: nowMs,
+  dueMs: undefined,
+})
 
 /** Runs the timers that are due, earliest first. Returns `before` itself if none could run. */
 export function applyTimers(
@@ -161,104 +181,47 @@ export function applyTimers(
   const due = before.timers.filter(({ dueMs }) => dueMs <= environment.nowMs)
   let record = before
   for (const timer of due.sort((a, b) => a.dueMs - b.dueMs)) {
-    const timers = record.timers.filter((other) => other !== timer)
     // An earlier timer has cancelled or replaced it.
-    if (timers.length === record.timers.length) continue
-    const next = consume(
-      { ...record, timers },
-      {
-        ...actor,
-        handler: timer.name,
-        input: timer.id,
-        source: 'timer',
-        sender: undefined,
-        dueMs: timer.dueMs,
-      },
-      environment,
-    )
+    if (!record.timers.includes(timer)) continue
+    const next = applyTimer(record, actor, timer, environment)
     if (next === 'overloaded' || next === 'missed') break
     if (typeof next === 'string') continue
-    record = next.record
+    record = next
     if (!environment.hasBudget) break
   }
   return record
 }
 
-const nextEvictMs = ({ nowMs, limits }: Environment): number => nowMs + limits.deletedResultsMs
+/** Returns a reason if the timer must wait. Until its last attempt it stays a timer, so it can be cancelled. */
+function applyTimer(
+  before: ActorRecord,
+  actor: ActorId,
+  timer: PendingTimer,
+  environment: Environment,
+): ActorRecord | Rejected['code'] | 'missed' {
+  const { name: handler, id: input, dueMs } = timer
+  const others = before.timers.filter((other) => other !== timer)
+  const nextMs = timer.repeat === '' ? undefined : environment.nextDueMs(timer)
+  const timers =
+    nextMs === undefined ? others : [...others, { ...timer, dueMs: nextMs, attempts: 0 }]
+  const invocation = { ...actor, handler, input, source: 'timer', caller: {}, dueMs } as const
+  const { record, outcome } = consume({ ...before, timers }, invocation, environment)
+  if (outcome.type === 'rejected') return outcome.code
+  if (outcome.type === 'missed') return 'missed'
+  if (outcome.type === 'returned') return record
+  const attempts = timer.attempts + 1
+  const delayMs = outcome.code ? undefined : environment.retryDelayMs(actor.kind, attempts)
+  if (delayMs !== undefined) {
+    const retry = { ...timer, attempts, dueMs: environment.nowMs + delayMs }
+    return { ...record, timers: [...others, retry] }
+  }
+  if (record.taskBytes >= environment.limits.taskBytes) return 'no-space'
+  const failed = { ...newTask(record, environment), type: 'timer', handler, input } as const
+  return setAside(record, invocation, { ...failed, attempts: timer.attempts }, outcome, environment)
+}
 
 /** Evicts the sessions of a deleted actor, if that is due. */
 export const applyEviction = (record: ActorRecord, nowMs: number): ActorRecord =>
   record.evictMs !== undefined && record.evictMs <= nowMs
     ? { ...record, ...evictAll(record), evictMs: undefined }
     : record
-
-/** Runs a message or timer. Returns an error code if it must be tried again later. */
-function consume(
-  before: ActorRecord,
-  invocation: Invocation,
-  environment: Environment,
-): Applied | ActorProblem['code'] | 'missed' {
-  const applied = run(before, invocation, environment)
-  if (applied.outcome.type === 'missed') return 'missed'
-  // The sender's schema accepted an input that the receiver's does not. Waiting would not help.
-  const outcome: CallOutcome =
-    applied.outcome.type === 'rejected' && applied.outcome.code === 'invalid'
-      ? { type: 'threw', name: 'TypeError', message: applied.outcome.text }
-      : applied.outcome
-  environment.observe(invocation, outcome)
-  if (outcome.type === 'rejected') return outcome.code
-  if (outcome.type === 'returned') return applied
-  const failure = {
-    handler: invocation.handler,
-    input: abbreviate(invocation.input),
-    message: outcome.message,
-    atMs: environment.nowMs,
-  }
-  const failures = [...before.failures, failure].slice(-MAX_FAILURES)
-  const iamVersion = environment.iamVersion(invocation.kind)
-  return { record: { ...before, failures, iamVersion }, outcome }
-}
-
-function ask(record: ActorRecord, invocation: Invocation, environment: Environment) {
-  const result = environment.invoke(invocation, record)
-  if (result.type !== 'returned') return result
-  environment.settle('undone')
-  return { type: result.type, reply: result.reply }
-}
-
-function run(record: ActorRecord, invocation: Invocation, environment: Environment): Applied {
-  const result = environment.invoke(invocation, record)
-  if (result.type !== 'returned') return { record, outcome: result }
-  const { reply, stateVersion, timers, sends } = result
-  const isDeleted = stateVersion === 0
-  const place = placeSends(record, sends, invocation.source === 'message', environment)
-  if (place === 'wait' || place === 'fail') environment.settle('undone')
-  else environment.settle(isDeleted ? 'deleted' : 'kept')
-  if (place === 'wait') {
-    environment.mark('durable.outbox-full')
-    return { record, outcome: OUTBOX_FULL }
-  }
-  if (place === 'fail') return { record, outcome: overflowFull(record, environment.limits) }
-  // A deletion keeps the sessions and the outbox, so that calls and messages are still applied once.
-  const state = isDeleted ? '' : record.state
-  const collections = isDeleted
-    ? dropCollections(actorRow(invocation), result.collections)
-    : result.collections
-  const failures = isDeleted ? [] : record.failures
-  const evictMs = isDeleted ? nextEvictMs(environment) : undefined
-  const iamVersion = environment.iamVersion(invocation.kind)
-  const changed = {
-    ...record,
-    ...collections,
-    state,
-    stateVersion,
-    timers,
-    failures,
-    evictMs,
-    iamVersion,
-  }
-  const outcome = { type: 'returned', reply } as const
-  if (place === 'outbox') return { record: enqueue(changed, sends, environment.nowMs), outcome }
-  environment.mark('durable.outbox-overflow')
-  return { record: addOverflow(changed, sends), outcome, overflow: sends }
-}

@@ -38,6 +38,8 @@ export class Batch {
   firstWakeRow: KeyText | undefined
   /** It applies or acknowledges messages, so a backup may have it only with the commits that led to it. */
   needsNewTimestamp = false
+  /** The actors that have emitted events. */
+  readonly emitters = new Set<LoadedActor>()
   readonly #start: KeyText
   readonly #writes: RowWrites = new Map()
   /** The actors whose index entry is used up, and whether they have timers that could not run. */
@@ -62,6 +64,7 @@ export class Batch {
     const bytes = recordBytes(record) + stateBytes + keyBytes
     this.#bytes += bytes - (this.changed.get(actor) ?? 0)
     this.changed.set(actor, bytes)
+    if (record.lastEvent !== actor.record.lastEvent) this.emitters.add(actor)
     actor.record = record
   }
 
@@ -118,5 +121,6 @@ function nextWakeMs(
   for (const { dueMs } of record.timers) {
     wakeMs = Math.min(wakeMs, isStalled && dueMs <= nowMs ? retryAt(dueMs) : dueMs)
   }
+  for (const queue of record.queues) wakeMs = Math.min(wakeMs, queue.wakeMs)
   return Math.min(wakeMs, record.evictMs ?? wakeMs)
 }

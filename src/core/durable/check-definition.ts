@@ -3,6 +3,7 @@
 import { strictJson } from '../../base/json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
 import { RECORD_KINDS } from '../iam/policy/records.ts'
+import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
 import { MAX_COLLECTIONS, MAX_NAME_LENGTH } from './limits.ts'
 
@@ -18,13 +19,28 @@ const OPTIONS = [
   'kind',
   'state',
   'collections',
+  'events',
   'version',
   'migrations',
   'timers',
   'handlers',
+  'retry',
   'iam',
 ] as const
 type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
+
+const EFFECT_OPTIONS = [
+  'name',
+  'input',
+  'output',
+  'timeoutMs',
+  'retry',
+  'concurrency',
+  'secrets',
+  'run',
+]
+const DAY_MS = 24 * 60 * 60 * 1000
+const RETRY_LIMITS = { attempts: Infinity, backoffMs: 30 * DAY_MS, maxBackoffMs: 30 * DAY_MS }
 
 const NAME = /^[A-Za-z][\w-]*$/
 /** JavaScript calls these methods of a client's actor object by itself. */
@@ -37,28 +53,73 @@ const OWN_RESOURCES = ['actor', 'key', 'lease', 'namespace', 'system', 'federate
 
 /** Returns an error message if an option is invalid. */
 export function checkDefinition(options: Options): string | undefined {
-  const unknown = Object.keys(options).find((name) => !OPTIONS.some((known) => known === name))
-  if (unknown !== undefined) return `there is no option ${unknown}; use ${OPTIONS.join(', ')}`
   return (
+    checkKnown(options, OPTIONS) ??
     checkKind(options.kind) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??
     checkCollections(options.collections, options.version as number) ??
+    checkSchemas('events', options.events) ??
+    checkRetry(options.retry as object) ??
     checkFunctions('timers', options.timers) ??
     checkFunctions('handlers', options.handlers) ??
-    checkIam(options.iam, options.kind, Object.keys(options.handlers as object))
+    checkIam(options.iam, options.kind, options.handlers as KindAccess['handlers'])
   )
 }
 
 /** Returns an error message if an argument of `declareDurableActor` is invalid. */
 export function checkDeclaration(kind: unknown, inputs: unknown): string | undefined {
-  if (!isObject(inputs)) return 'inputs must be an object of schemas, like { ping: z.void() }'
-  for (const [name, schema] of Object.entries(inputs)) {
-    const error = checkName('inputs', name)
-    if (error !== undefined) return error
-    if (!isSchema(schema)) return `inputs.${name} must be a schema; use z.void() for no input`
+  return checkSchemas('inputs', inputs) ?? checkKind(kind)
+}
+
+/** Returns an error message if an option of `defineEffect` is invalid. */
+export function checkEffect(options: Readonly<Record<string, unknown>>): string | undefined {
+  const { name, input, output, secrets, run } = options
+  if (typeof name !== 'string' || name.length > MAX_NAME_LENGTH || !NAME.test(name)) {
+    return `name must be a letter and up to ${MAX_NAME_LENGTH - 1} more letters, digits, hyphens or underscores`
   }
-  return checkKind(kind)
+  if (!isSchema(input) || !isSchema(output)) {
+    return 'input and output must be schemas; use z.void() for none'
+  }
+  if (!Array.isArray(secrets) || !secrets.every((each) => typeof each === 'string')) {
+    return "secrets must be names of environment variables, like ['API_KEY']"
+  }
+  if (typeof run !== 'function') return 'run must be an async function'
+  return (
+    checkKnown(options, EFFECT_OPTIONS) ??
+    checkInteger('timeoutMs', options.timeoutMs, DAY_MS) ??
+    checkInteger('concurrency', options.concurrency, 1000) ??
+    checkRetry(options.retry as object)
+  )
+}
+
+function checkKnown(options: object, known: readonly string[], path = ''): string | undefined {
+  const unknown = Object.keys(options).find((name) => !known.includes(name))
+  return unknown && `there is no option ${path}${unknown}; use ${known.join(', ')}`
+}
+
+function checkInteger(option: string, value: unknown, max: number): string | undefined {
+  if (value === max || (Number.isInteger(value) && Number(value) >= 1 && Number(value) < max))
+    return undefined
+  return `${option} must be an integer from 1 to ${max}`
+}
+
+function checkRetry(retry: object): string | undefined {
+  let error = checkKnown(retry, Object.keys(RETRY_LIMITS), 'retry.')
+  for (const [name, max] of Object.entries(RETRY_LIMITS)) {
+    error ??= checkInteger(`retry.${name}`, Reflect.get(retry, name), max)
+  }
+  return error
+}
+
+function checkSchemas(option: string, schemas: unknown): string | undefined {
+  if (!isObject(schemas)) return `${option} must be an object of schemas, like { ping: z.void() }`
+  for (const [name, schema] of Object.entries(schemas)) {
+    const error = checkName(option, name)
+    if (error !== undefined) return error
+    if (!isSchema(schema)) return `${option}.${name} must be a schema; use z.void() for no input`
+  }
+  return undefined
 }
 
 function checkState(schema: Partial<StateSchema> | undefined): string | undefined {
@@ -129,6 +190,9 @@ function checkFunctions(option: 'timers' | 'handlers', functions: unknown): stri
       return `handlers.${name} has no input schema; wrap it in handler(schema, …)`
     }
     if (typeof run !== 'function') return `timers.${name} must be a function`
+    if (('isAsync' in run && run.isAsync) || run.constructor.name === 'AsyncFunction') {
+      return `${option}.${name} is async, but must be synchronous; move that work to an effect`
+    }
   }
   return undefined
 }
@@ -142,12 +206,12 @@ function checkName(option: string, name: string): string | undefined {
   return undefined
 }
 
-function checkIam(iam: unknown, kind: unknown, handlers: readonly string[]): string | undefined {
+function checkIam(iam: unknown, kind: unknown, all: KindAccess['handlers']): string | undefined {
   if (iam === undefined) return undefined
   if (!isObject(iam)) return "iam must be an object, like { read: 'compute:vm:get', actions: {} }"
-  const unknown = Object.keys(iam).find((name) => !IAM_OPTIONS.includes(name))
-  if (unknown !== undefined)
-    return `there is no option iam.${unknown}; use ${IAM_OPTIONS.join(', ')}`
+  const unknown = checkKnown(iam, IAM_OPTIONS, 'iam.')
+  if (unknown !== undefined) return unknown
+  const handlers = Object.keys(all).filter((name) => /call|query/.test(all[name]?.role ?? ''))
   const { resource = kind, read, actions } = iam
   if (typeof resource !== 'string' || !isKind(resource)) {
     return 'iam.resource must have 1 to 64 lowercase letters, digits, dots, hyphens or underscores'
@@ -159,7 +223,7 @@ function checkIam(iam: unknown, kind: unknown, handlers: readonly string[]): str
   for (const [name, action] of Object.entries(actions)) {
     const error = handlers.includes(name)
       ? checkAction(`iam.actions.${name}`, action)
-      : `iam.actions.${name} is not a handler; the handlers are: ${handlers.join(', ') || 'none'}`
+      : `iam.actions.${name} is not a handler that clients can call; those are: ${handlers.join(', ') || 'none'}`
     if (error !== undefined) return error
   }
   return checkAction('iam.read', read)

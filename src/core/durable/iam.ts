@@ -1,13 +1,14 @@
 /** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
 
 import type { ActorRecord } from './record.ts'
-import type { ActorCall, ActorIam, ActorProblem } from './types.ts'
+import type { ActorCall, ActorIam, ActorProblem, HandlerRole } from './types.ts'
 
 /** The part of a definition that decides how its actors are authorized. */
 export interface KindAccess {
   readonly kind: string
   readonly version: number
   readonly iam?: ActorIam | undefined
+  readonly handlers: Readonly<Record<string, { readonly role: HandlerRole }>>
 }
 
 export interface ProjectKey {
@@ -24,7 +25,10 @@ export interface CallAccess {
   readonly lacksProject: boolean
 }
 
-export interface RoutedCall extends ActorCall {
+export interface RoutedCall extends Omit<ActorCall, 'idempotencyKey'> {
+  readonly principal?: string | undefined
+  /** Hashes of the principal with its idempotency key, and of the handler with its input. */
+  readonly once?: { readonly hash: string; readonly checksum: string } | undefined
   /** Undefined if that node has no `iam` option for the kind. */
   readonly access?: CallAccess | undefined
 }
@@ -56,6 +60,25 @@ export function permissionOf({ kind, iam }: KindAccess, handler: string): string
   return action && `${action} ${iam?.resource ?? kind}`
 }
 
+/** The handlers that every actor has for its dead letters. */
+export const REPLAY = '$replay'
+export const DISCARD = '$discard'
+export const isRepair = (handler: string): boolean => handler === REPLAY || handler === DISCARD
+
+export const roleOf = (definition: KindAccess | undefined, handler: string) =>
+  definition && Object.hasOwn(definition.handlers, handler)
+    ? definition.handlers[handler]?.role
+    : undefined
+
+function isCallable(definition: KindAccess, handler: string): boolean {
+  const role = roleOf(definition, handler)
+  if (role !== 'call' && role !== 'query') return false
+  return definition.iam === undefined || actionOf(definition.iam, handler) !== undefined
+}
+
+export const callableHandlers = (definition: KindAccess): string[] =>
+  Object.keys(definition.handlers).filter((name) => isCallable(definition, name))
+
 /** Returns why no client can make this call. */
 export function checkCallable(
   definition: KindAccess | undefined,
@@ -63,9 +86,8 @@ export function checkCallable(
 ): ActorProblem | undefined {
   const error = checkProjectKey(definition, actor.key)
   if (error !== undefined) return { code: 'invalid', text: error }
-  const iam = definition?.iam
-  if (iam === undefined || actionOf(iam, handler) !== undefined) return undefined
-  const known = Object.keys(iam.actions).join(', ') || 'none'
+  if (definition === undefined || isCallable(definition, handler)) return undefined
+  const known = callableHandlers(definition).join(', ') || 'none'
   const text = `${actor.kind} has no handler ${handler} that clients can call; it has: ${known}`
   return { code: 'not-found', text }
 }

@@ -3,8 +3,13 @@
  *
  *     kind/key                       an actor's record
  *     kind/key \0 c sender           the last message from that sender that the actor has applied
+ *     kind/key \0 d id               a dead letter
+ *     kind/key \0 e number           an event
+ *     kind/key \0 k hash             the result of a call with an idempotency key
  *     kind/key \0 o number           messages that did not fit in the actor's outbox
+ *     kind/key \0 q name \0 due id   an entry of a queue of tasks
  *     kind/key \0 r id key           a row of one of the actor's collections
+ *     kind/key \0 t id               a task
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 w due kind/key        an entry of that region's wake-up index
  *
@@ -17,6 +22,16 @@ import { checkSize, MAX_ACTOR_KEY_BYTES, MAX_NAME_LENGTH, utf8Length } from './l
 import type { ActorId } from './types.ts'
 
 const NUMBER_DIGITS = 14
+const TYPES = {
+  c: 'cursor',
+  d: 'dead-letter',
+  e: 'event',
+  k: 'key',
+  o: 'overflow',
+  q: 'queue',
+  r: 'row',
+  t: 'task',
+} as const
 const KIND = /^[a-z][a-z0-9-]*$/
 
 /** Returns an error message if `kind` is not a valid kind. */
@@ -52,19 +67,46 @@ export const cursorRow = (receiver: KeyText, sender: ActorId): KeyText =>
 
 export const overflowRow = (actor: KeyText, number: number): KeyText => `${actor}\0o${number}`
 
+const hex = (number: number): string => number.toString(16).padStart(NUMBER_DIGITS, '0')
+
+export const deadLetterRow = (actor: KeyText, id: number): KeyText => `${actor}\0d${hex(id)}`
+
+export const eventRow = (actor: KeyText, number: number): KeyText => `${actor}\0e${hex(number)}`
+
+export const keyRow = (actor: KeyText, hash: string): KeyText => `${actor}\0k${hash}`
+
+export const taskRow = (actor: KeyText, id: number): KeyText => `${actor}\0t${hex(id)}`
+
+export const queueRow = (actor: KeyText, name: string, dueMs: number, id: number): KeyText =>
+  `${actor}\0q${name}\0${hex(dueMs)}${hex(id)}`
+
+export const parseQueueRow = (row: KeyText) => ({
+  dueMs: Number.parseInt(row.slice(-2 * NUMBER_DIGITS, -NUMBER_DIGITS), 16),
+  id: Number.parseInt(row.slice(-NUMBER_DIGITS), 16),
+})
+
+/** Events and the results under idempotency keys, which FlareDB deletes after their retention. */
+export function expires(row: KeyText): boolean {
+  const end = row.indexOf('\0')
+  return end >= 0 && (row[end + 1] === 'e' || row[end + 1] === 'k')
+}
+
 /** The rows of one collection. Their keys continue `from`. */
 export function collectionRange(actor: KeyText, id: number) {
-  const from = `${actor}\0r${id.toString(16).padStart(NUMBER_DIGITS, '0')}`
+  const from = `${actor}\0r${hex(id)}`
   return { from, to: `${from}\xff` }
 }
 
-/** The lowest key above the rows of all collections of an actor. */
-export const afterCollections = (actor: KeyText): KeyText => `${actor}\0s`
+/** The lowest key above an actor's rows of the same type as this one, which is not its record. */
+export function afterType(row: KeyText): KeyText {
+  const tag = row.indexOf('\0') + 1
+  return row.slice(0, tag) + String.fromCharCode(row.charCodeAt(tag) + 1)
+}
 
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
-  `${start}\0w${dueMs.toString(16).padStart(NUMBER_DIGITS, '0')}${actor}`
+  `${start}\0w${hex(dueMs)}${actor}`
 
 export const wakeRange = (start: KeyText) => ({ from: wakeRow(start, 0, ''), to: `${start}\0x` })
 
@@ -75,7 +117,7 @@ export function actorOfRow(row: KeyText): ActorId {
 
 /** `actor` is the row of an actor's record, and `start` the start key of a region. */
 export type ParsedRow =
-  | { readonly type: 'record' | 'cursor' | 'overflow' | 'row'; readonly actor: KeyText }
+  | { readonly type: 'record' | (typeof TYPES)[keyof typeof TYPES]; readonly actor: KeyText }
   | { readonly type: 'header'; readonly start: KeyText }
   | {
       readonly type: 'wake'
@@ -89,9 +131,8 @@ export function parseRow(key: Bytes): ParsedRow {
   const end = row.indexOf('\0')
   if (end < 0) return { type: 'record', actor: row }
   const start = row.slice(0, end)
-  if (row[end + 1] === 'c') return { type: 'cursor', actor: start }
-  if (row[end + 1] === 'o') return { type: 'overflow', actor: start }
-  if (row[end + 1] === 'r') return { type: 'row', actor: start }
+  const type = TYPES[row[end + 1] as keyof typeof TYPES] as (typeof TYPES)['c'] | undefined
+  if (type !== undefined) return { type, actor: start }
   if (row[end + 1] === 'h') return { type: 'header', start }
   return {
     type: 'wake',

@@ -9,10 +9,19 @@ export const MAX_ACTOR_KEY_BYTES = 512
 /** As JSON text. */
 export const MAX_INPUT_BYTES = 64 * KIB
 export const MAX_REPLY_BYTES = 64 * KIB
+/** What a handler attaches to an effect or a request, and the data of an `ApplicationError`. */
+export const MAX_DATA_BYTES = 16 * KIB
+/** A reply or an error, with that data. */
+export const MAX_RESULT_BYTES = 96 * KIB
+export const MAX_EVENT_BYTES = 64 * KIB
+export const MAX_IDEMPOTENCY_KEY_BYTES = 256
+export const MAX_PRINCIPAL_BYTES = 2048
 export const MAX_STATE_BYTES = 256 * KIB
 /** Pending timers per actor. */
 export const MAX_TIMERS = 256
 export const MAX_TIMER_ID_BYTES = 256
+/** A time zone and a cron expression. */
+export const MAX_REPEAT_BYTES = 128
 /** 100 years. */
 export const MAX_TIMER_DELAY_MS = 100 * 365 * 24 * 60 * 60 * 1000
 /** The messages that one handler may send, which is half of an outbox. */
@@ -21,13 +30,18 @@ export const MAX_SEND_BYTES = 192 * KIB
 /** The failures that an actor keeps, and the characters of their inputs and of error messages. */
 export const MAX_FAILURES = 8
 export const MAX_ERROR_LENGTH = 500
+export const MAX_STACK_BYTES = 1500
+/** The result handlers of one actor that have effects, and one queue for its other tasks. */
+export const MAX_QUEUES = 64
+/** How long events, and the results of calls with an idempotency key, are kept. */
+export const RETENTION_MS = 24 * 60 * 60 * 1000
 
 /** Per actor. */
 export const MAX_COLLECTIONS = 32
 export const MAX_ROW_KEY_BYTES = 512
 /** A row's value as JSON text. */
 export const MAX_ROW_BYTES = 64 * KIB
-/** What one handler may touch in its collections. Keys count as bytes too. */
+/** What one handler may touch in its collections, tasks and events. Keys count as bytes too. */
 export const ROW_LIMITS = {
   read: { rows: 10_000, bytes: 4 * MIB },
   write: { rows: 2048, bytes: 256 * KIB },
@@ -72,6 +86,12 @@ export interface DurableLimits {
   readonly outboxMessages: number
   /** The overflow rows of one actor. */
   readonly overflowBytes: number
+  /** While an actor's tasks and dead letters exceed this, its messages and timers that throw must wait. */
+  readonly taskBytes: number
+  /** The latest events of one actor. */
+  readonly keptEvents: number
+  /** An effect is started again if its thread has not reported on it for this long. */
+  readonly leaseMs: number
   /** The delay before an actor tries its messages and timers again. It grows to ten times as much. */
   readonly retryMs: number
 }
@@ -90,6 +110,9 @@ export const DURABLE_LIMITS: DurableLimits = {
   deletedResultsMs: 60 * 60 * 1000,
   outboxMessages: MAX_SENDS,
   overflowBytes: 64 * MIB,
+  taskBytes: 64 * MIB,
+  keptEvents: 10_000,
+  leaseMs: 10_000,
   retryMs: 1000,
 }
 

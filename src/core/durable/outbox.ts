@@ -20,10 +20,10 @@ import type { ActorId } from './types.ts'
 export interface Delivery {
   readonly from: ActorId
   readonly to: ActorId
-  readonly messages: readonly Pick<OutboxMessage, 'sequence' | 'handler' | 'input'>[]
+  readonly messages: readonly Pick<OutboxMessage, 'sequence' | 'handler' | 'input' | 'task'>[]
 }
 
-const MESSAGE_OVERHEAD_BYTES = 48
+const MESSAGE_OVERHEAD_BYTES = 56
 /** More than one actor can send for long. The numbers stay below 2^53 for two thousand years. */
 const SEQUENCES_PER_MS = 128
 /** An outbox counts as stalled when its oldest message has waited for this many times `retryMs`. */
@@ -33,9 +33,9 @@ const DEADLOCK_RETRIES = 60
 /** More than the longest key of an overflow row. */
 const OVERFLOW_KEY_BYTES = 640
 
-export function newSend(to: ActorId, handler: string, input: string): Send {
+export function newSend(to: ActorId, handler: string, input: string, task = 0): Send {
   const textBytes = to.kind.length + utf8Length(to.key) + handler.length + utf8Length(input)
-  return { to, handler, input, bytes: textBytes + MESSAGE_OVERHEAD_BYTES }
+  return { to, handler, input, task, bytes: textBytes + MESSAGE_OVERHEAD_BYTES }
 }
 
 export const hasOverflow = (record: ActorRecord): boolean => record.overflowFrom < record.overflowTo
@@ -90,10 +90,16 @@ export function refill(record: ActorRecord, sends: readonly Send[], nowMs: numbe
   return enqueue({ ...record, overflowFrom: record.overflowFrom + 1, overflowBytes }, sends, nowMs)
 }
 
+/**
+ * The number of the next message or task. A forced recovery or a restore can roll an actor back. If it used a
+ * number again, a receiver would ignore the message, and an API the effect.
+ */
+export const nextSequence = ({ lastSequence }: ActorRecord, nowMs: number): number =>
+  Math.max(lastSequence, nowMs * SEQUENCES_PER_MS) + 1
+
 export function enqueue(record: ActorRecord, sends: readonly Send[], sentMs: number): ActorRecord {
   if (sends.length === 0) return record
-  // A forced recovery can roll a sender back. Its receivers would ignore numbers that it used again.
-  let lastSequence = Math.max(record.lastSequence, sentMs * SEQUENCES_PER_MS)
+  let lastSequence = nextSequence(record, sentMs) - 1
   const added = sends.map((send) => ({ ...send, sequence: ++lastSequence, sentMs }))
   return { ...record, outbox: [...record.outbox, ...added], lastSequence }
 }

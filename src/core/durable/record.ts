@@ -6,6 +6,7 @@ import {
   extensible,
   type Infer,
   list,
+  oneOf,
   optional,
   type Schema,
   struct,
@@ -17,20 +18,26 @@ import { timestampSchema } from '../flaredb/region/types.ts'
 import {
   MAX_ACTOR_KEY_BYTES,
   MAX_COLLECTIONS,
+  MAX_DATA_BYTES,
   MAX_ERROR_LENGTH,
+  MAX_EVENT_BYTES,
   MAX_FAILURES,
   MAX_INPUT_BYTES,
   MAX_NAME_LENGTH,
+  MAX_QUEUES,
+  MAX_REPEAT_BYTES,
   MAX_REPLY_BYTES,
+  MAX_RESULT_BYTES,
   MAX_RESULTS,
   MAX_ROW_BYTES,
   MAX_SENDS,
   MAX_SESSION_RESULTS,
+  MAX_STACK_BYTES,
   MAX_STATE_BYTES,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
 } from './limits.ts'
-import type { ActorId, ActorSnapshot, CallResult } from './types.ts'
+import type { ActorId, ActorSnapshot, CallResult, Exception } from './types.ts'
 
 export type PendingTimer = ActorSnapshot['timers'][number]
 
@@ -41,15 +48,29 @@ export const actorIdSchema: Schema<ActorId> = struct({
   kind: nameSchema,
   key: text(MAX_ACTOR_KEY_BYTES),
 })
-const callResultSchema: Schema<CallResult> = union('type', {
+export const resultSchema = text(MAX_RESULT_BYTES)
+export const callResults = {
   returned: struct({ reply: text(MAX_REPLY_BYTES) }),
-  threw: struct({ name: nameSchema, message: errorSchema }),
-})
+  threw: struct<Exception>({
+    name: nameSchema,
+    message: errorSchema,
+    code: optional(nameSchema),
+    data: optional(text(MAX_DATA_BYTES)),
+  }),
+}
+export const callResultSchema: Schema<CallResult> = union('type', callResults)
+
+export const messageFields = {
+  /** Empty for a reply. Its input is then the outcome of the request. */
+  handler: nameSchema,
+  input: resultSchema,
+  /** Of a request and its reply: the ID of the requester's task. Otherwise 0. */
+  task: count,
+}
 
 const send = {
   to: actorIdSchema,
-  handler: nameSchema,
-  input: inputSchema,
+  ...messageFields,
   /** An upper bound on its stored size. */
   bytes: count,
 }
@@ -87,10 +108,17 @@ export const actorRecord = recordCodec(
       state: text(MAX_STATE_BYTES),
       stateVersion: count,
       timers: list(
-        struct({ name: nameSchema, id: text(MAX_TIMER_ID_BYTES), dueMs: count }),
+        struct({
+          name: nameSchema,
+          id: text(MAX_TIMER_ID_BYTES),
+          dueMs: count,
+          repeat: text(MAX_REPEAT_BYTES),
+          attempts: count,
+        }),
         MAX_TIMERS,
       ),
       outbox: list(outboxMessage, 2 * MAX_SENDS),
+      /** The last number that a message or a task has got. */
       lastSequence: count,
       /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
       overflowFrom: count,
@@ -98,7 +126,13 @@ export const actorRecord = recordCodec(
       /** An upper bound on the size of those rows. */
       overflowBytes: count,
       failures: list(
-        struct({ handler: nameSchema, input: errorSchema, message: errorSchema, atMs: count }),
+        struct({
+          handler: nameSchema,
+          input: errorSchema,
+          message: errorSchema,
+          stack: text(MAX_STACK_BYTES),
+          atMs: count,
+        }),
         MAX_FAILURES,
       ),
       /** When a deleted actor evicts its sessions. */
@@ -115,6 +149,13 @@ export const actorRecord = recordCodec(
       lastCollectionId: count,
       /** No row of a dropped collection is below this key. Undefined if none is left. */
       sweepFrom: optional(text(4096)),
+      /** The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. */
+      queues: list(struct({ name: nameSchema, count, firstMs: count, wakeMs: count }), MAX_QUEUES),
+      tasks: count,
+      deadLetters: count,
+      /** An estimate of the size of both. */
+      taskBytes: count,
+      lastEvent: count,
     }),
   ),
 )
@@ -139,7 +180,44 @@ export const NEW_RECORD: ActorRecord = {
   collections: [],
   lastCollectionId: 0,
   sweepFrom: undefined,
+  queues: [],
+  tasks: 0,
+  deadLetters: 0,
+  taskBytes: 0,
+  lastEvent: 0,
 }
+
+/** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */
+export interface Task extends Infer<typeof taskRecord> {}
+export const taskRecord = recordCodec(
+  struct({
+    id: count,
+    /** An `effect` or a `request` waits for its outcome, and then becomes a `result`. */
+    type: oneOf('effect', 'request', 'result', 'message', 'timer'),
+    /** The handler that will run. That of an effect also names the effect. */
+    handler: nameSchema,
+    /** Of the effect, or else of the handler. */
+    input: resultSchema,
+    /** What the result handler gets besides the outcome. */
+    data: text(MAX_DATA_BYTES),
+    /** The sender of a message, or the receiver of a request. */
+    peer: optional(actorIdSchema),
+    /** The attempts of the effect that were started, or the runs of the handler that threw. */
+    attempts: count,
+    /** Why the last attempt failed. */
+    error: errorSchema,
+    createdMs: count,
+    /** The next attempt, or the timeout. */
+    dueMs: optional(count),
+  }),
+)
+
+export const eventRecord = recordCodec(struct({ name: nameSchema, data: text(MAX_EVENT_BYTES) }))
+
+/** The result of the call with an idempotency key. `checksum` covers its handler and input. */
+export const keyRecord = recordCodec(
+  struct({ checksum: nameSchema, result: callResultSchema, atMs: count }),
+)
 
 /** A row of a collection: its value as JSON text, and the version of the definition that wrote it. */
 export const rowRecord = recordCodec(struct({ version: count, json: text(MAX_ROW_BYTES) }))
@@ -155,20 +233,25 @@ export const sumBytes = (items: readonly { readonly bytes: number }[]): number =
 
 /** An upper bound on the size of a record without its state, both encoded and in memory. */
 export function recordBytes(record: ActorRecord): number {
-  const { timers, outbox, failures, sessions, collections, sweepFrom = '' } = record
-  let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length)
+  const { timers, outbox, failures, sessions, collections, queues, sweepFrom = '' } = record
+  let bytes = 256 + sumBytes(outbox) + 128 * (outbox.length + collections.length + queues.length)
   bytes += 2 * sweepFrom.length
-  bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH)
-  for (const { id } of timers) bytes += 128 + 3 * id.length
+  bytes += failures.length * (256 + 6 * MAX_ERROR_LENGTH + MAX_STACK_BYTES)
+  for (const { id, repeat } of timers) bytes += 128 + 3 * id.length + repeat.length
   for (const { results } of sessions) bytes += 128 * (1 + results.length) + sumBytes(results)
   return bytes
 }
 
-/** Returns undefined for an actor that is deleted, or has only recorded failed calls. */
+/** False for an actor that is deleted and has no work left, or has only recorded failed calls. */
+export const exists = ({ state, outbox, tasks, deadLetters }: ActorRecord): boolean =>
+  state !== '' || outbox.length + tasks + deadLetters > 0
+
+/** Returns undefined unless the actor exists or has an exception to show. */
 export function snapshotOf(record: ActorRecord): ActorSnapshot | undefined {
-  const { state, stateVersion, timers, outbox, failures } = record
-  if (state === '' && failures.length === 0 && outbox.length === 0) return undefined
+  const { state, stateVersion, timers, outbox, failures, tasks, deadLetters, lastEvent } = record
+  if (!exists(record) && failures.length === 0) return undefined
   const messages = outbox.map(({ to, handler }) => ({ to, handler }))
   const collections = record.collections.map(({ name, count }) => ({ name, count }))
-  return { state: state || '{}', stateVersion, timers, outbox: messages, failures, collections }
+  const lists = { timers, outbox: messages, failures, collections }
+  return { state: state || '{}', stateVersion, ...lists, tasks, deadLetters, lastEvent }
 }

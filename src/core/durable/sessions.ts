@@ -51,7 +51,7 @@ function addToSession(
   key: IdempotencyKey,
   result: CallResult,
 ): Session {
-  const bytes = utf8Length(result.type === 'returned' ? result.reply : result.name + result.message)
+  const bytes = utf8Length(textOf(result))
   const all = [...(known?.results ?? []), { sequence: key.sequence, result, bytes }]
   let ackedBelow = Math.max(known?.ackedBelow ?? 0, key.ackedBelow)
   if (all.length > MAX_SESSION_RESULTS) {
@@ -60,6 +60,11 @@ function addToSession(
   const results = all.filter(({ sequence }) => sequence >= ackedBelow)
   return { id: key.session, ackedBelow, results }
 }
+
+const textOf = (result: CallResult): string =>
+  result.type === 'returned'
+    ? result.reply
+    : result.name + result.message + (result.code ?? '') + (result.data ?? '')
 
 /** Drops the oldest replies but keeps their sequence numbers, so that other calls are unaffected. */
 function dropReplies(sessions: readonly Session[], maxBytes: number): readonly Session[] {

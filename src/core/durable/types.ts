@@ -14,6 +14,43 @@ export interface ActorCall {
   readonly input: string
   /** Calls to one actor with the same session and sequence number are applied once. */
   readonly id: IdempotencyKey
+  /** Chosen by the caller. Calls with the same key are applied once, also in different sessions. */
+  readonly idempotencyKey?: string | undefined
+}
+
+/** Who has caused a handler to run. Both are undefined for a timer and for an effect's result. */
+export interface DurableCaller {
+  /** The authenticated client, such as `user/ada`. Undefined with `access: open`. */
+  readonly principal?: string | undefined
+  /** The actor that has sent the message, the request or the reply. */
+  readonly actor?: ActorId | undefined
+}
+
+/** The delay doubles with each attempt. A random part of it, up to half, is left out. */
+export interface RetryOptions {
+  /** Including the first. */
+  readonly attempts?: number
+  readonly backoffMs?: number
+  readonly maxBackoffMs?: number
+}
+
+export interface Exception {
+  readonly name: string
+  readonly message: string
+  /** Only of an `ApplicationError`. */
+  readonly code?: string | undefined
+  readonly data?: string | undefined
+}
+
+/** Why an effect or a request has no value. */
+export interface ResultError {
+  readonly reason: 'threw' | 'timeout' | 'cancelled'
+  readonly message: string
+  /** Only of an `ApplicationError`. */
+  readonly code?: string
+  readonly data?: unknown
+  /** The work may have been done, or may still be done. A timeout does not prove otherwise. */
+  readonly isUndetermined: boolean
 }
 
 /** What a handler did with a call. A retry gets the same result. */
@@ -21,7 +58,7 @@ export type CallResult =
   /** `reply` is empty if the handler returned nothing. */
   | { readonly type: 'returned'; readonly reply: string }
   /** The handler threw, or left a state that does not match its schema. Nothing has changed. */
-  | { readonly type: 'threw'; readonly name: string; readonly message: string }
+  | ({ readonly type: 'threw' } & Exception)
 
 /** Why a call has no result. It may have been applied only after `undetermined`. */
 export type ActorErrorCode =
@@ -39,6 +76,10 @@ export type ActorErrorCode =
   | 'incompatible'
   /** The actor has evicted this session's results. This attempt was not applied; an earlier one may have been. */
   | 'session-expired'
+  /** The idempotency key was used for another handler or input. */
+  | 'key-reused'
+  /** The event that a subscriber needs next is no longer kept. */
+  | 'fell-behind'
 
 export interface ActorProblem {
   readonly code: ActorErrorCode
@@ -54,16 +95,30 @@ export type ActorOutcome<T> =
 export interface ActorSnapshot {
   readonly state: string
   readonly stateVersion: number
-  readonly timers: readonly { readonly name: string; readonly id: string; readonly dueMs: number }[]
+  readonly timers: readonly {
+    readonly name: string
+    readonly id: string
+    readonly dueMs: number
+    /** Empty, or an interval in milliseconds, or a time zone and a cron expression. */
+    readonly repeat: string
+    /** The runs that have thrown. */
+    readonly attempts: number
+  }[]
   /** Messages that are not known to have been applied, oldest first. */
   readonly outbox: readonly { readonly to: ActorId; readonly handler: string }[]
-  /** The latest messages and timers whose handler threw, oldest first. */
+  /** The latest unexpected exception of each handler, oldest first. That of a call has no input. */
   readonly failures: readonly {
     readonly handler: string
     readonly input: string
     readonly message: string
+    readonly stack: string
     readonly atMs: number
   }[]
+  /** The number of effects and requests without a result, and of handlers that wait for a retry. */
+  readonly tasks: number
+  readonly deadLetters: number
+  /** The number of the last event, or 0. */
+  readonly lastEvent: number
   /** The collections that have had rows, with their present number. */
   readonly collections: readonly { readonly name: string; readonly count: number }[]
   /** The selected rows, if any. */
@@ -75,23 +130,43 @@ export interface InspectRequest extends ActorId {
   readonly rows?: { collection: string; after: string; limit: number } | undefined
 }
 
+export interface SubscribeRequest extends ActorId {
+  /** Default: the actor's last event. */
+  readonly after?: number | undefined
+}
+
+/** Consecutive events of one actor. */
+export interface EventPage {
+  readonly events: readonly {
+    readonly number: number
+    readonly name: string
+    readonly data: string
+  }[]
+  /** The `after` with which to continue. */
+  readonly last: number
+}
+
 /** Selects among the keys of a kind. */
 export interface ListOptions {
   /** Only keys that start with this. */
   readonly prefix?: string | undefined
   /** Only keys above this one. */
   readonly after?: string | undefined
+  readonly withDeadLetters?: boolean | undefined
 }
 
 /** How IAM guards a kind of actor whose keys are `ORG/PROJECT/NAME`. */
 export interface ActorIam<HandlerName extends string = string> {
   /** An actor is the resource `RESOURCE/NAME` in its project. Default: the kind. */
   readonly resource?: string
-  /** The action that `inspect` and `list` require, such as `compute:vm:get`. */
+  /** The action that `inspect`, `list` and `subscribe` require, such as `compute:vm:get`. */
   readonly read: string
   /** The action that a call of each handler requires. The other handlers accept only messages. */
   readonly actions: { readonly [Name in HandlerName]?: string }
 }
+
+/** Who can run a handler. Actors can send to `call` and `internal`, and clients can call `call` and `query`. */
+export type HandlerRole = 'call' | 'query' | 'internal' | 'result'
 
 export interface ActorPage {
   readonly keys: readonly string[]

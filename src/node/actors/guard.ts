@@ -3,6 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { crc32 } from 'node:zlib'
 import type { Log, Meter } from '../../base/ports.ts'
+import { abbreviate, MAX_STACK_BYTES, utf8Length } from '../../core/durable/limits.ts'
 import type { RunUserCode, UserCodeLabel } from '../../core/durable/types.ts'
 import type { Activity, ActivitySlot } from '../../runtime/threads/activity-slot.ts'
 
@@ -57,6 +58,18 @@ export class UserCodeGuard {
       this.#slot?.end()
     }
   }
+}
+
+/** The frames of an exception, down to where the node has called users' code. */
+export function stackOf(error: unknown): string {
+  const stack = error instanceof Error && typeof error.stack === 'string' ? error.stack : ''
+  const frames = stack.split('\n').filter((line) => /^ {4}at /.test(line))
+  const end = frames.findIndex((line) => line.includes('AsyncLocalStorage.run'))
+  const text = frames.slice(0, end < 0 ? undefined : end).join('\n')
+  return abbreviate(
+    text,
+    utf8Length(text) === text.length ? MAX_STACK_BYTES - 2 : MAX_STACK_BYTES / 3,
+  )
 }
 
 type Origin = UserCodeLabel | { readonly file: string }

@@ -6,7 +6,7 @@ import {
   declareDurableActor,
   defineDurableActor,
   handler,
-} from '../../../src/actors/durable/definition.ts'
+} from '../../../src/actors/index.ts'
 
 const amount = z.number().positive()
 
@@ -97,7 +97,7 @@ test('the iam option is checked', () => {
   assert.throws(
     // @ts-expect-error: unknown handler
     () => defineDurableActor({ ...base, iam: { read, actions: { pong: read } } }),
-    /iam\.actions\.pong is not a handler; the handlers are: ping/,
+    /iam\.actions\.pong is not a handler that clients can call; those are: ping/,
   )
 })
 

@@ -1,12 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
-import {
-  type DurableActor,
-  defineDurableActor,
-  handler,
-} from '../../../src/actors/durable/definition.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
+import { type DurableActor, defineDurableActor, handler } from '../../../src/actors/index.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { ActorOutcome, ActorPage } from '../../../src/core/durable/types.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/flaredb/region/actors-namespace.ts'
@@ -231,8 +227,8 @@ test('messages and timers wait for their code, and a full outbox rejects calls',
   assert.deepEqual((await world.snapshot('relay/r'))?.outbox, waiting)
   const call = await world.newCall('relay/r', 'send', { b: numbers(3) })
   assert.equal(codeOf(await world.send(call)), 'overloaded')
-  const postponed = world.cluster.marks.get('durable.timer-postponed') ?? 0
-  assert.ok(postponed > 0 && postponed < 10, `${postponed} attempts`)
+  const postponed = world.cluster.marks.get('durable.handler-postponed') ?? 0
+  assert.ok(postponed > 0 && postponed < 40, `${postponed} attempts`)
   deployed = actors
   await restartAll(world)
   await world.cluster.world.advance(12_000)
@@ -264,16 +260,15 @@ test('actors whose full outboxes wait for each other continue, also after a cras
   assert.deepEqual(read.op === 'get' && read.rows, [])
 })
 
-test('actors that also fill their overflow rows fail messages instead of waiting forever', async () => {
+test('actors that also fill their overflow rows set messages aside instead of waiting forever', async () => {
   const durable = { overflowBytes: 100_000, retryMs: 100 }
   const world = new DurableWorld({ nodes: 1, actors: [peer], durable })
   await world.call('peer/self', 'start', 'self')
   await world.cluster.world.advance(30_000)
-  const { state, outbox, failures } = (await world.snapshot('peer/self')) ?? assert.fail()
+  const { state, outbox, tasks } = (await world.snapshot('peer/self')) ?? assert.fail()
   const { answers } = JSON.parse(state) as { answers: number[] }
-  assert.deepEqual([outbox, answers], [[], answers.toSorted((a, b) => a - b)])
-  assert.ok(answers.length > 0 && answers.length < 40, `${answers.length} answers`)
-  assert.match(failures[0]?.message ?? '', /limit of 100000 bytes/)
+  assert.deepEqual([outbox, tasks, new Set(answers).size, answers.length], [[], 0, 40, 40])
+  assert.ok(world.cluster.marks.has('durable.handler-threw'))
   assert.equal(codeOf(await world.send(await world.newCall('peer/self', 'start', 'b'))), 'ok')
 })
 
@@ -281,7 +276,7 @@ test('a deleted actor loses its state and timers, but applies no call or message
   const world = new DurableWorld({ nodes: 1, actors })
   const add = await world.newCall('log/a', 'add', 'x')
   await world.send(add)
-  await world.call('relay/r', 'send', { a: ['bad', 'y'] })
+  await world.call('relay/r', 'send', { a: ['y'] })
   await world.call('log/a', 'later', { id: 'timer', ms: 5000 })
   await world.send(await world.newCall('log/a', 'close', 'bad'))
   await world.cluster.world.advance(500)

@@ -2,14 +2,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
 import { ActiveActor } from '../../../src/actors/durable/active-actor.ts'
+import { invoke } from '../../../src/actors/durable/invoke.ts'
 import {
   type DurableActor,
   type DurableContext,
   declareDurableActor,
   defineDurableActor,
   handler,
-} from '../../../src/actors/durable/definition.ts'
-import { invoke } from '../../../src/actors/durable/invoke.ts'
+} from '../../../src/actors/index.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
 import type { RunUserCode } from '../../../src/core/durable/types.ts'
 import { machine } from '../../support/project-actors.ts'
@@ -41,15 +41,24 @@ function call(actor: DurableActor, record: Partial<ActorRecord> = {}, run?: RunU
     {
       kinds: new Map([actor, machine].map((each) => [each.kind, each])),
       run: run ?? ((_, code) => code()),
+      stackOf: () => '',
     },
-    { kind: 'a', key: 'k', handler: 'run', input: '', source: 'call', sender: undefined },
+    { kind: 'a', key: 'k', handler: 'run', input: '', source: 'call', caller: {} },
     { ...NEW_RECORD, ...record },
     active,
     { nowMs: 1000, random: (bound) => bound - 1 },
   )
-  assert.ok(result.type !== 'missed')
-  if (result.type !== 'returned') return result
-  const { collections: _, ...rest } = result
+  assert.ok(result.type !== 'missed' && result.type !== 'answered')
+  if (result.type === 'rejected') return result
+  if (result.type === 'threw')
+    return { type: result.type, name: result.name, message: result.message }
+  const {
+    type,
+    reply,
+    sends,
+    record: { stateVersion, timers },
+  } = result
+  const rest = { type, reply, sends, stateVersion, timers }
   active.state?.commit()
   return { ...rest, state: active.state?.takeText() ?? record.state ?? '' }
 }
@@ -69,15 +78,15 @@ test('a handler returns its reply, state, timers and messages', () => {
       send(sink, 's').take('x')
       return [self.key, random() < 1]
     }),
-    { timers: [{ name: 'ring', id: 'old', dueMs: 1 }] },
+    { timers: [{ name: 'ring', id: 'old', dueMs: 1, repeat: '', attempts: 0 }] },
   )
   assert.deepEqual(result, {
     type: 'returned',
     reply: '["k",true]',
     state: '{"count":1,"any":null}',
     stateVersion: 1,
-    timers: [{ name: 'ring', id: 'replaced', dueMs: 1001 }],
-    sends: [{ to: { kind: 'sink', key: 's' }, handler: 'take', input: '"x"', bytes: 60 }],
+    timers: [{ name: 'ring', id: 'replaced', dueMs: 1001, repeat: '', attempts: 0 }],
+    sends: [{ to: { kind: 'sink', key: 's' }, handler: 'take', input: '"x"', bytes: 68, task: 0 }],
   })
 })
 
@@ -108,7 +117,7 @@ test('a handler that breaks a rule fails with a message that names the rule', ()
       () => {
         throw Object.create(null)
       },
-      /cannot be converted/,
+      /thrown value is invalid/,
     ],
   ]
   for (const [body, message] of cases) {

@@ -1,15 +1,10 @@
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
-import {
-  applyCall,
-  applyMessages,
-  applyTimers,
-  type Environment,
-  type InvocationResult,
-} from '../../../src/core/durable/apply.ts'
+import { applyCall, applyMessages, applyTimers } from '../../../src/core/durable/apply.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend, refill } from '../../../src/core/durable/outbox.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
+import type { Environment, InvocationResult } from '../../../src/core/durable/run.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
 const actor = { kind: 'a', key: 'k' }
@@ -32,6 +27,12 @@ const environment: Environment = {
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
   iamVersion: () => undefined,
+  rows: { actor: 'a/k', hasMissed: false, get: () => undefined, set() {}, scan() {} },
+  write() {},
+  keepRows() {},
+  retryDelayMs: () => undefined,
+  nextDueMs: () => undefined,
+  claim: () => 'blocked',
   observe() {},
   mark() {},
   settle(outcome) {
@@ -47,9 +48,8 @@ const environment: Environment = {
     return {
       type: 'returned',
       reply: '',
-      collections: { collections: [], lastCollectionId: 0, sweepFrom: undefined },
-      stateVersion: 1,
-      timers: handler === 'cancel' ? [] : record.timers,
+      record: { ...record, stateVersion: 1, timers: handler === 'cancel' ? [] : record.timers },
+      events: [],
       sends: handler === 'send' ? [newSend(actor, 'add', input)] : [],
     }
   },
@@ -61,7 +61,12 @@ function call(record: ActorRecord, handler: string, sequence: number) {
 }
 
 function deliver(record: ActorRecord, cursor: number, handlers: readonly string[]) {
-  const messages = handlers.map((handler, i) => ({ sequence: i + 1, handler, input: `${i + 1}` }))
+  const messages = handlers.map((handler, i) => ({
+    sequence: i + 1,
+    handler,
+    input: `${i + 1}`,
+    task: 0,
+  }))
   return applyMessages(record, cursor, { from: actor, to: actor, messages }, environment)
 }
 
@@ -70,7 +75,7 @@ test('a delayed attempt of a call that threw does not run', () => {
   assert.deepEqual(call(first.record, 'add', 1), first)
 })
 
-test('a delivery skips applied messages, consumes failed ones, and stops at one that must wait', () => {
+test('a delivery skips applied messages, sets failed ones aside, and stops at one that must wait', () => {
   const handlers = ['add', 'add', 'throw', 'invalid', 'add', 'not-found', 'add']
   const { record, cursor } = deliver(NEW_RECORD, 1, handlers)
   assert.deepEqual([takeInputs(), cursor], ['25', 5])
@@ -79,7 +84,8 @@ test('a delivery skips applied messages, consumes failed ones, and stops at one 
     record.failures.map(({ message }) => message),
     ['3', '4'],
   )
-  assert.equal(deliver(NEW_RECORD, 0, Array(20).fill('throw')).record.failures.length, 8)
+  const { failures, deadLetters } = deliver(NEW_RECORD, 0, Array(20).fill('throw')).record
+  assert.deepEqual([failures.length, deadLetters], [1, 20])
 })
 
 test('a sender whose record was lost in a recovery can still send new messages', () => {
@@ -110,7 +116,7 @@ test('a stalled outbox overflows for messages, and nothing overtakes the overflo
   assert.equal(deliver(drained, 0, ['add', 'send']).cursor, 1)
 })
 
-test('with full overflow rows, a message waits for a minute and then fails', () => {
+test('with full overflow rows, a message waits for a minute and is then set aside', () => {
   const sends = [newSend(actor, 'add', 'x'), newSend(actor, 'add', 'y')]
   const fullFor = (ms: number) =>
     deliver(enqueue(NEW_RECORD, sends, environment.nowMs - ms), 0, ['send'])
@@ -120,13 +126,19 @@ test('with full overflow rows, a message waits for a minute and then fails', () 
   const full = fullFor(60_000)
   const { record, ...rest } = deliver(full.record, 1, ['send', 'send', 'add'])
   assert.deepEqual([takeInputs(), record.overflowTo, rest], ['13', 1, { cursor: 3 }])
-  assert.match(record.failures[0]?.message ?? '', /1000 bytes, and a\/k does not accept add/)
+  assert.equal(record.deadLetters, 1)
   assert.equal(refill(record, full.overflow ?? [], 0).overflowBytes, 0)
 })
 
 test('due timers run earliest first, unless they are cancelled or unknown', () => {
   const run = (...timers: (readonly [name: string, dueMs: number])[]) => {
-    const pending = timers.map(([name, dueMs]) => ({ name, id: `${dueMs} `, dueMs }))
+    const pending = timers.map(([name, dueMs]) => ({
+      name,
+      id: `${dueMs} `,
+      dueMs,
+      repeat: '',
+      attempts: 0,
+    }))
     const record = applyTimers({ ...NEW_RECORD, timers: pending }, actor, environment)
     return [takeInputs(), record.timers.map(({ dueMs }) => dueMs)]
   }

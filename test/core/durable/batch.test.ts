@@ -31,14 +31,22 @@ function largestRecord(): ActorRecord {
   let record: ActorRecord = {
     ...NEW_RECORD,
     state: 's'.repeat(limits.MAX_STATE_BYTES),
-    timers: fill(limits.MAX_TIMERS, () => ({ name, id, dueMs: NOW })),
+    timers: fill(limits.MAX_TIMERS, () => ({
+      name,
+      id,
+      dueMs: NOW,
+      repeat: 'r'.repeat(limits.MAX_REPEAT_BYTES),
+      attempts: NOW,
+    })),
     failures: fill(limits.MAX_FAILURES, () => ({
       handler: name,
       input: error,
       message: error,
+      stack: 's'.repeat(limits.MAX_STACK_BYTES),
       atMs: NOW,
     })),
     lastSequence: NOW,
+    queues: fill(limits.MAX_QUEUES, () => ({ name, count: NOW, firstMs: NOW, wakeMs: NOW })),
     collections: fill(limits.MAX_COLLECTIONS, () => ({ name, id: NOW, count: NOW })),
     sweepFrom: '\xff'.repeat(1200),
   }
@@ -77,7 +85,10 @@ test('an index entry moves only to an earlier time, or when it is used up', () =
   const entries = (dueMs: number, wake?: { isStalled: boolean }) => {
     const actor = loaded('a/k', { ...NEW_RECORD, wakeMs: 50 })
     const batch = new Batch('')
-    batch.setRecord(actor, { ...actor.record, timers: [{ name: 't', id: '', dueMs }] })
+    batch.setRecord(actor, {
+      ...actor.record,
+      timers: [{ name: 't', id: '', dueMs, repeat: '', attempts: 0 }],
+    })
     if (wake) batch.wake(actor, 50, wake.isStalled)
     const writes = [...batch.finish(60, 1000)].filter(([row]) => row !== 'a/k')
     return writes.map(([row, value]) => [row, value !== undefined])

@@ -6,6 +6,7 @@ import { ROSTER_KEY, rosterRecord } from '../../../src/actors/membership/rows.ts
 import { createHashLock, PasswordHasher } from '../../../src/api/chainfire/auth/hasher.ts'
 import * as auth from '../../../src/api/chainfire/auth/records.ts'
 import { creatorOf, ownerOf } from '../../../src/api/chainfire/lease-access.ts'
+import { onceOf } from '../../../src/api/durable/idempotency.ts'
 import { recordKey } from '../../../src/api/iam/state/policy-rows.ts'
 import { hashOfBootstrap } from '../../../src/api/iam/tokens/bootstrap.ts'
 import { newApiKey, parseApiKey } from '../../../src/api/iam/tokens/opaque-tokens.ts'
@@ -21,9 +22,12 @@ import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
 import {
   actorRecord,
+  eventRecord,
+  keyRecord,
   numberRecord,
   overflowRecord,
   rowRecord,
+  taskRecord,
 } from '../../../src/core/durable/record.ts'
 import type { StateChange } from '../../../src/core/flaredb/placement/records.ts'
 import {
@@ -33,6 +37,7 @@ import {
 import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
 import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'
+import { idempotencyKeyOf } from '../../../src/node/actors/effects.ts'
 import { Section } from '../section.ts'
 import { counting, secret, value } from './values.ts'
 
@@ -152,10 +157,19 @@ row(
   durableKeys.collectionRange(actor, 12).from + encodeRowKey(['é\0', -1.5, 2]),
   rowRecord,
 )
+row('durable actor: task', durableKeys.taskRow(actor, 12), taskRecord)
+row('durable actor: event', durableKeys.eventRow(actor, 12), eventRecord)
+row('durable actor: idempotency key', durableKeys.keyRow(actor, 'hash'), keyRecord)
+records.output('durable actor: idempotency', () => ({
+  call: onceOf({ handler: 'pay', input: '{"b": 1, "a": 2}', idempotencyKey: 'é' }, 'user/ada'),
+  effect: idempotencyKeyOf({ kind: 'kind', key: 'ké' }, 12),
+}))
 records.sample('durable actor: number', 300, numberRecord.encode, numberRecord.decode)
 records.output('durable actor: other keys', () => ({
   namespace: [ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID],
   cursor: durableKeys.cursorRow(actor, { kind: 'sender', key: 'b' }),
+  deadLetter: durableKeys.deadLetterRow(actor, 12),
+  queue: durableKeys.queueRow(actor, 'name', 300, 12),
   header: durableKeys.headerRow('start'),
   wake: durableKeys.wakeRow('start', 300, actor),
 }))

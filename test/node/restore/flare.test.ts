@@ -5,13 +5,9 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { z } from 'zod'
 import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
-import {
-  type DurableActor,
-  defineDurableActor,
-  handler,
-} from '../../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS, type FlareOptions } from '../../../src/actors/flaredb/options.ts'
 import { WINDOW_KEY, windowRecord } from '../../../src/actors/flaredb/system-records.ts'
+import { type DurableActor, defineDurableActor, handler } from '../../../src/actors/index.ts'
 import { estimateFlareBytes, flareRecords } from '../../../src/api/backup/flare-section.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { nodeName } from '../../../src/base/ids.ts'

@@ -27,6 +27,8 @@ export interface CallActorRequest {
   readonly sequence: bigint;
   /** The caller will not repeat calls to this actor with a lower sequence number, so it may drop their results. */
   readonly ackedBelow: bigint;
+  /** Up to 256 bytes. For 24 hours, calls to this actor by the same principal with the same key are applied once. */
+  readonly idempotencyKey: string;
 }
 
 export interface CallLocalActorRequest {
@@ -46,6 +48,29 @@ export interface CallActorResponse {
 export interface ActorException {
   readonly name: string;
   readonly message: string;
+  /** Of an ApplicationError. Empty for an unexpected exception. */
+  readonly code: string;
+  readonly data: string;
+}
+
+export interface SubscribeActorRequest {
+  readonly kind: string;
+  readonly key: string;
+  /** The number of the last event that the subscriber has. Default: the actor's last event. */
+  readonly after?: number | undefined;
+}
+
+export interface SubscribeActorResponse {
+  readonly events: readonly ActorEvent[];
+  /** The `after` with which to resume. */
+  readonly last: number;
+}
+
+export interface ActorEvent {
+  /** An actor's events are numbered from 1, without gaps. */
+  readonly number: number;
+  readonly name: string;
+  readonly data: string;
 }
 
 export interface InspectActorRequest {
@@ -56,6 +81,7 @@ export interface InspectActorRequest {
 }
 
 export interface ActorRowSelection {
+  /** Or `$tasks` or `$dead-letters`, whose keys are IDs. */
   readonly collection: string;
   /** A key as JSON. Selects only greater keys. */
   readonly after: string;
@@ -74,12 +100,16 @@ export interface StoredActor {
   readonly timers: readonly ActorTimer[];
   /** Messages that are not known to have been applied, oldest first. */
   readonly outbox: readonly ActorMessage[];
-  /** The latest messages and timers whose handler threw, oldest first. */
+  /** The latest unexpected exception of each handler, oldest first. */
   readonly failures: readonly ActorFailure[];
   /** The collections that have had rows. */
   readonly collections: readonly ActorCollection[];
   /** If the request selects rows: {"rows": [{"key": K, "value": V, "version": N}], "more": BOOL}. */
   readonly page: string;
+  /** The number of effects and requests without a result, and of handlers that wait for a retry. */
+  readonly tasks: number;
+  readonly deadLetters: number;
+  readonly lastEvent: number;
 }
 
 export interface ActorCollection {
@@ -93,6 +123,10 @@ export interface ActorTimer {
   readonly id: string;
   /** Unix milliseconds. */
   readonly dueMs: number;
+  /** Empty, or an interval in milliseconds, or a time zone and a cron expression. */
+  readonly repeat: string;
+  /** The runs that have thrown. */
+  readonly attempts: number;
 }
 
 export interface ActorMessage {
@@ -108,6 +142,7 @@ export interface ActorFailure {
   readonly message: string;
   /** Unix milliseconds. */
   readonly atMs: number;
+  readonly stack: string;
 }
 
 export interface ListActorsRequest {
@@ -118,6 +153,8 @@ export interface ListActorsRequest {
     | undefined;
   /** Lists only keys that start with this. */
   readonly prefix: string;
+  /** Lists only actors that have dead letters. */
+  readonly withDeadLetters: boolean;
 }
 
 export interface ListActorsResponse {
@@ -221,7 +258,16 @@ export const OpenActorSessionResponse: MessageFns<OpenActorSessionResponse> = {
 };
 
 function createBaseCallActorRequest(): CallActorRequest {
-  return { kind: "", key: "", handler: "", input: "", session: NO_BYTES, sequence: 0n, ackedBelow: 0n };
+  return {
+    kind: "",
+    key: "",
+    handler: "",
+    input: "",
+    session: NO_BYTES,
+    sequence: 0n,
+    ackedBelow: 0n,
+    idempotencyKey: "",
+  };
 }
 
 export const CallActorRequest: MessageFns<CallActorRequest> = {
@@ -252,6 +298,9 @@ export const CallActorRequest: MessageFns<CallActorRequest> = {
         throw new globalThis.Error("value provided for field message.ackedBelow of type uint64 too large");
       }
       writer.uint32(56).uint64(message.ackedBelow);
+    }
+    if (message.idempotencyKey !== "") {
+      writer.uint32(66).string(message.idempotencyKey);
     }
     return writer;
   },
@@ -323,6 +372,14 @@ export const CallActorRequest: MessageFns<CallActorRequest> = {
             }
 
             message.ackedBelow = reader.uint64() as bigint;
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.idempotencyKey = reader.string();
             continue;
           }
         }
@@ -486,7 +543,7 @@ export const CallActorResponse: MessageFns<CallActorResponse> = {
 };
 
 function createBaseActorException(): ActorException {
-  return { name: "", message: "" };
+  return { name: "", message: "", code: "", data: "" };
 }
 
 export const ActorException: MessageFns<ActorException> = {
@@ -496,6 +553,12 @@ export const ActorException: MessageFns<ActorException> = {
     }
     if (message.message !== "") {
       writer.uint32(18).string(message.message);
+    }
+    if (message.code !== "") {
+      writer.uint32(26).string(message.code);
+    }
+    if (message.data !== "") {
+      writer.uint32(34).string(message.data);
     }
     return writer;
   },
@@ -527,6 +590,215 @@ export const ActorException: MessageFns<ActorException> = {
             }
 
             message.message = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.code = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.data = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSubscribeActorRequest(): SubscribeActorRequest {
+  return { kind: "", key: "", after: undefined };
+}
+
+export const SubscribeActorRequest: MessageFns<SubscribeActorRequest> = {
+  encode(message: SubscribeActorRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.key !== "") {
+      writer.uint32(18).string(message.key);
+    }
+    if (message.after !== undefined) {
+      writer.uint32(25).double(message.after);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SubscribeActorRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSubscribeActorRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 25) {
+              break;
+            }
+
+            message.after = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseSubscribeActorResponse(): SubscribeActorResponse {
+  return { events: [], last: 0 };
+}
+
+export const SubscribeActorResponse: MessageFns<SubscribeActorResponse> = {
+  encode(message: SubscribeActorResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.events) {
+      ActorEvent.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.last !== 0) {
+      writer.uint32(17).double(message.last);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SubscribeActorResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSubscribeActorResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.events.push(ActorEvent.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.last = reader.double();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseActorEvent(): ActorEvent {
+  return { number: 0, name: "", data: "" };
+}
+
+export const ActorEvent: MessageFns<ActorEvent> = {
+  encode(message: ActorEvent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.number !== 0) {
+      writer.uint32(9).double(message.number);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.data !== "") {
+      writer.uint32(26).string(message.data);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ActorEvent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseActorEvent() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.number = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.data = reader.string();
             continue;
           }
         }
@@ -725,7 +997,18 @@ export const InspectActorResponse: MessageFns<InspectActorResponse> = {
 };
 
 function createBaseStoredActor(): StoredActor {
-  return { state: "", stateVersion: 0, timers: [], outbox: [], failures: [], collections: [], page: "" };
+  return {
+    state: "",
+    stateVersion: 0,
+    timers: [],
+    outbox: [],
+    failures: [],
+    collections: [],
+    page: "",
+    tasks: 0,
+    deadLetters: 0,
+    lastEvent: 0,
+  };
 }
 
 export const StoredActor: MessageFns<StoredActor> = {
@@ -750,6 +1033,15 @@ export const StoredActor: MessageFns<StoredActor> = {
     }
     if (message.page !== "") {
       writer.uint32(58).string(message.page);
+    }
+    if (message.tasks !== 0) {
+      writer.uint32(65).double(message.tasks);
+    }
+    if (message.deadLetters !== 0) {
+      writer.uint32(73).double(message.deadLetters);
+    }
+    if (message.lastEvent !== 0) {
+      writer.uint32(81).double(message.lastEvent);
     }
     return writer;
   },
@@ -823,6 +1115,30 @@ export const StoredActor: MessageFns<StoredActor> = {
             message.page = reader.string();
             continue;
           }
+          case 8: {
+            if (tag !== 65) {
+              break;
+            }
+
+            message.tasks = reader.double();
+            continue;
+          }
+          case 9: {
+            if (tag !== 73) {
+              break;
+            }
+
+            message.deadLetters = reader.double();
+            continue;
+          }
+          case 10: {
+            if (tag !== 81) {
+              break;
+            }
+
+            message.lastEvent = reader.double();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -894,7 +1210,7 @@ export const ActorCollection: MessageFns<ActorCollection> = {
 };
 
 function createBaseActorTimer(): ActorTimer {
-  return { name: "", id: "", dueMs: 0 };
+  return { name: "", id: "", dueMs: 0, repeat: "", attempts: 0 };
 }
 
 export const ActorTimer: MessageFns<ActorTimer> = {
@@ -907,6 +1223,12 @@ export const ActorTimer: MessageFns<ActorTimer> = {
     }
     if (message.dueMs !== 0) {
       writer.uint32(25).double(message.dueMs);
+    }
+    if (message.repeat !== "") {
+      writer.uint32(34).string(message.repeat);
+    }
+    if (message.attempts !== 0) {
+      writer.uint32(40).uint32(message.attempts);
     }
     return writer;
   },
@@ -946,6 +1268,22 @@ export const ActorTimer: MessageFns<ActorTimer> = {
             }
 
             message.dueMs = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.repeat = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.attempts = reader.uint32();
             continue;
           }
         }
@@ -1030,7 +1368,7 @@ export const ActorMessage: MessageFns<ActorMessage> = {
 };
 
 function createBaseActorFailure(): ActorFailure {
-  return { handler: "", input: "", message: "", atMs: 0 };
+  return { handler: "", input: "", message: "", atMs: 0, stack: "" };
 }
 
 export const ActorFailure: MessageFns<ActorFailure> = {
@@ -1046,6 +1384,9 @@ export const ActorFailure: MessageFns<ActorFailure> = {
     }
     if (message.atMs !== 0) {
       writer.uint32(33).double(message.atMs);
+    }
+    if (message.stack !== "") {
+      writer.uint32(42).string(message.stack);
     }
     return writer;
   },
@@ -1095,6 +1436,14 @@ export const ActorFailure: MessageFns<ActorFailure> = {
             message.atMs = reader.double();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.stack = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1109,7 +1458,7 @@ export const ActorFailure: MessageFns<ActorFailure> = {
 };
 
 function createBaseListActorsRequest(): ListActorsRequest {
-  return { kind: "", after: undefined, prefix: "" };
+  return { kind: "", after: undefined, prefix: "", withDeadLetters: false };
 }
 
 export const ListActorsRequest: MessageFns<ListActorsRequest> = {
@@ -1122,6 +1471,9 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
     }
     if (message.prefix !== "") {
       writer.uint32(26).string(message.prefix);
+    }
+    if (message.withDeadLetters !== false) {
+      writer.uint32(32).bool(message.withDeadLetters);
     }
     return writer;
   },
@@ -1161,6 +1513,14 @@ export const ListActorsRequest: MessageFns<ListActorsRequest> = {
             }
 
             message.prefix = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.withDeadLetters = reader.bool();
             continue;
           }
         }
@@ -1396,7 +1756,10 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Calls a durable actor, and responds after its effects are committed. */
+    /**
+     * Calls a durable actor, and responds after its changes are committed. Every actor also has the handlers
+     * `$replay` and `$discard`, which take the ID of a dead letter, and reply whether there was one.
+     */
     call: {
       name: "Call",
       requestType: CallActorRequest as typeof CallActorRequest,
@@ -1421,6 +1784,18 @@ export const ActorsDefinition = {
       requestStream: false,
       responseType: InspectActorResponse as typeof InspectActorResponse,
       responseStream: false,
+      options: {},
+    },
+    /**
+     * Streams the events of a durable actor in order. The first response is sent at once, and an idle stream gets
+     * an empty one every 15 s. It ends with `fell-behind` if the next event is no longer kept.
+     */
+    subscribe: {
+      name: "Subscribe",
+      requestType: SubscribeActorRequest as typeof SubscribeActorRequest,
+      requestStream: false,
+      responseType: SubscribeActorResponse as typeof SubscribeActorResponse,
+      responseStream: true,
       options: {},
     },
     /** Lists one page of the keys of a durable kind, in order. */

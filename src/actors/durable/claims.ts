@@ -1,0 +1,69 @@
+/** The attempts of effects that one host's batch has claimed. They start only if it commits. */
+
+import type { Task } from '../../core/durable/record.ts'
+import type { ActorId } from '../../core/durable/types.ts'
+import type { DurableActor } from './definition.ts'
+import type { Claim, EffectRunner } from './effect-runner.ts'
+
+/** An attempt that ends with its thread is repeated even after the last one, but it may be what ends the threads. */
+const MAX_LOST_ATTEMPTS = 10
+
+/** Submits a job that handles one queue of an actor. */
+type Submit = (actor: ActorId, queue: string, done: () => void) => unknown
+
+export class Claims {
+  readonly #runner: EffectRunner
+  /** Undefined once the host is closed, so that the runner's queues do not keep it in memory. */
+  #submit: Submit | undefined
+  readonly #claims: Claim[] = []
+  /** The queues whose turn it is. */
+  readonly #resumed = new Set<string>()
+
+  constructor(runner: EffectRunner, submit: Submit) {
+    this.#runner = runner
+    this.#submit = submit
+  }
+
+  /** See `Environment.claim`. */
+  claim(definition: DurableActor | undefined, actor: ActorId, task: Task) {
+    const { handler } = task
+    const effect = definition?.handlers[handler]?.effect
+    // Another node may have the code.
+    if (effect === undefined) return 'blocked'
+    if (task.attempts > effect.retry.attempts + MAX_LOST_ATTEMPTS) return 'exhausted'
+    const id = `${actor.kind}/${actor.key}/${handler}`
+    if (this.#runner.acquire(effect, this.#resumed.has(id))) {
+      this.#claims.push({ effect, actor, task })
+      return 'claimed'
+    }
+    this.#wait({ effect, actor }, handler, id)
+    return 'blocked'
+  }
+
+  onResult(actor: ActorId, task: number): void {
+    this.#runner.onResult(actor, task)
+  }
+
+  endBatch(isCommitted: boolean): void {
+    for (const claim of this.#claims.splice(0)) {
+      if (isCommitted) this.#runner.start(claim)
+      else this.#runner.release(claim.effect)
+    }
+  }
+
+  close(): void {
+    this.#submit = undefined
+    this.endBatch(false)
+  }
+
+  #wait({ effect, actor }: Omit<Claim, 'task'>, queue: string, id: string): void {
+    this.#runner.wait(effect, id, (done) => {
+      if (this.#submit === undefined) return done()
+      this.#resumed.add(id)
+      this.#submit(actor, queue, () => {
+        this.#resumed.delete(id)
+        done()
+      })
+    })
+  }
+}

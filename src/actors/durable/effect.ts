@@ -1,0 +1,61 @@
+/** Effects: the asynchronous work of durable actors, such as calls of other services. */
+
+import type { z } from 'zod'
+import { checkEffect } from '../../core/durable/check-definition.ts'
+import type { ActorId, RetryOptions } from '../../core/durable/types.ts'
+
+/** What an attempt of an effect gets besides its input. */
+export interface EffectContext<Secret extends string = never> {
+  /** A UUID that is the same in every attempt. Pass it to the API, so that it does the work once. */
+  readonly idempotencyKey: string
+  /** Aborts at the timeout, and when the effect was cancelled or has its result. */
+  readonly signal: AbortSignal
+  /** From 1. */
+  readonly attempt: number
+  /** The actor that has started the effect. */
+  readonly actor: ActorId
+  readonly secrets: Readonly<Record<Secret, string>>
+}
+
+export interface EffectOptions<
+  Input extends z.ZodType,
+  Output extends z.ZodType,
+  Secret extends string,
+> {
+  /** Shown in logs and metrics, and names its fake in a simulation. */
+  readonly name: string
+  readonly input: Input
+  /** Only what this schema returns is stored. */
+  readonly output: Output
+  /** Per attempt. Default: 30 000. */
+  readonly timeoutMs?: number
+  /** Default: 8 attempts, with delays from 500 to 60 000 ms. */
+  readonly retry?: RetryOptions
+  /** The most attempts at a time on one user thread, up to 1000. Default: 100. */
+  readonly concurrency?: number
+  /** Variables of the node's environment that `run` gets. Their values are removed from its errors and its output. */
+  readonly secrets?: readonly Secret[]
+  /** Returns a JSON value or nothing. It is retried if it throws anything but an `ApplicationError`. */
+  run(input: z.output<Input>, context: EffectContext<NoInfer<Secret>>): Promise<z.input<Output>>
+}
+
+/** The result of `defineEffect`. */
+export interface Effect<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType>
+  extends Required<Omit<EffectOptions<Input, Output, string>, 'retry'>> {
+  readonly isEffect: true
+  readonly retry: Required<RetryOptions>
+}
+
+/** Defines an effect, which a handler starts with `context.run`. Throws a `TypeError` if an option is invalid. */
+export function defineEffect<
+  Input extends z.ZodType,
+  Output extends z.ZodType,
+  Secret extends string = never,
+>(options: EffectOptions<Input, Output, Secret>): Effect<Input, Output> {
+  const { timeoutMs = 30_000, concurrency = 100, secrets = [] } = options
+  const retry = { attempts: 8, backoffMs: 500, maxBackoffMs: 60_000, ...options.retry }
+  const effect = { ...options, timeoutMs, concurrency, secrets, retry }
+  const error = checkEffect(effect)
+  if (error !== undefined) throw new TypeError(`effect ${effect.name}: ${error}`)
+  return { ...effect, isEffect: true }
+}

@@ -1,0 +1,28 @@
+/** Copies what users' code has thrown into plain data. */
+
+import type { ApplicationError } from '../../core/durable/application-error.ts'
+import { abbreviate, MAX_DATA_BYTES, MAX_NAME_LENGTH } from '../../core/durable/limits.ts'
+import type { Exception } from '../../core/durable/types.ts'
+import { boundedJson } from './values.ts'
+
+const CODE = /^[\w.-]{1,63}$/
+
+/** Never throws. An invalid `ApplicationError` becomes an unexpected exception. */
+export function exceptionOf(error: unknown): Exception {
+  try {
+    const { name, message } = error instanceof Error ? error : { name: 'Error', message: error }
+    const plain = {
+      name: abbreviate(String(name), MAX_NAME_LENGTH),
+      message: abbreviate(String(message)),
+    }
+    const { isApplicationError, code, data } = Object(error) as ApplicationError
+    if (isApplicationError !== true) return plain
+    if (typeof code !== 'string' || !CODE.test(code)) {
+      throw new TypeError("an ApplicationError's code is a short name, such as out-of-stock")
+    }
+    return { ...plain, code, data: boundedJson(data, "error's data", MAX_DATA_BYTES) }
+  } catch (problem) {
+    const message = problem instanceof Error ? problem.message : 'it is not an Error'
+    return { name: 'TypeError', message: abbreviate(`the thrown value is invalid: ${message}`) }
+  }
+}

@@ -1,0 +1,283 @@
+/** The handlers of durable actors, and what they may use. */
+
+import { z } from 'zod'
+import type { ActorId, DurableCaller, HandlerRole, ResultError } from '../../core/durable/types.ts'
+import type {
+  CollectionDefinitions,
+  Collections,
+  Immutable,
+  ReadonlyCollections,
+} from './collection.ts'
+import type { Effect } from './effect.ts'
+
+export type None = Record<never, never>
+export type Schemas = Readonly<Record<string, z.ZodType>>
+
+/** What a query may use besides its state. */
+export interface QueryContext<C extends CollectionDefinitions = None> {
+  /** The actor that runs the handler. */
+  readonly self: ActorId
+  readonly caller: DurableCaller
+  /** Cluster time in Unix milliseconds. Use it instead of `Date.now()`. It is not monotonic. */
+  readonly nowMs: number
+  /** Returns a number in [0, 1). Use it instead of `Math.random()`. Not for secrets. */
+  random(): number
+  readonly collections: ReadonlyCollections<C>
+  /** The number of the actor's last event, or 0. Return it, so that the caller can subscribe after it. */
+  readonly lastEvent: number
+}
+
+/** Names the handler that gets the result of an effect or a request. */
+export interface ResultOptions {
+  /** One of this actor's handlers, declared with `resultHandler`. */
+  readonly onResult: string
+  /** A JSON value of up to 16 KiB, which that handler gets with the result. */
+  readonly data?: unknown
+}
+
+export interface RequestOptions extends ResultOptions {
+  /** Default: the request waits for its reply however long that takes. */
+  readonly timeoutMs?: number
+}
+
+/** A timer that runs until it is cancelled. Runs that were missed are not made up. */
+export type Repeat =
+  | { readonly everyMs: number }
+  /** Five fields, or six with seconds first. `timeZone` is an IANA name. Default: UTC. */
+  | { readonly cron: string; readonly timeZone?: string }
+
+/** What a handler may use besides its state. Everything that it does is committed together with the state. */
+export interface DurableContext<
+  Timer extends string = string,
+  C extends CollectionDefinitions = None,
+  E extends Schemas = None,
+> extends Omit<QueryContext, 'collections'> {
+  /** Short for `caller.actor`. */
+  readonly sender: ActorId | undefined
+  readonly collections: Collections<C>
+  /**
+   * Sends a one-way message, as in `context.send(account, 'bob').deposit({ amount })`. It is applied
+   * once, after the earlier messages from this actor to that one.
+   */
+  send<A extends Receiver>(actor: A, key: string): Messages<A>
+  /**
+   * Like `send`, but a result handler gets the reply or the exception. Each method returns the ID of its request.
+   */
+  request<A extends Receiver>(actor: A, key: string, options: RequestOptions): Requests<A>
+  /** Starts an effect after the commit, and returns its ID. */
+  run<Input extends z.ZodType>(
+    effect: Effect<Input>,
+    input: z.input<Input>,
+    options: ResultOptions,
+  ): number
+  /**
+   * Stops an effect, or stops waiting for a reply. Its result handler then gets the reason `cancelled`. Does
+   * nothing if it has a result already.
+   */
+  cancel(id: number): void
+  /** Publishes an event to the actor's subscribers after the commit. */
+  emit<Name extends keyof E & string>(name: Name, ...data: Arguments<E[Name]>): void
+  /**
+   * Runs the timer `name` once, at least so many milliseconds from now, or repeatedly. It replaces a pending timer
+   * with the same name and `id`.
+   */
+  setTimer(name: Timer, when: number | Repeat, id?: string): void
+  /** Does nothing if no such timer is pending. */
+  cancelTimer(name: Timer, id?: string): void
+  /**
+   * Deletes this actor's state, collections, timers and failures when the handler returns. Its reply, messages,
+   * effects and events still take place. The next call, message or result starts with a new state.
+   */
+  deleteSelf(): void
+}
+
+/** A function with the schema of its input. */
+export interface Handler<
+  State,
+  Timer extends string,
+  Input,
+  Reply,
+  C extends CollectionDefinitions = None,
+  E extends Schemas = None,
+  Role extends HandlerRole = HandlerRole,
+> {
+  (state: State, input: never, context: DurableContext<Timer, C, E>): Reply
+  readonly input: z.ZodType<unknown, Input>
+  readonly role: Role
+  /** Of a result handler. */
+  readonly effect?: Effect | undefined
+}
+
+/** Makes an `async` handler a compile error. */
+type Synchronous<Reply> =
+  Reply extends PromiseLike<unknown> ? 'a handler must not be async; use an effect' : Reply
+
+/** Anything but a promise. */
+// biome-ignore lint/suspicious/noConfusingVoidType: a function without a return statement must fit
+export type Ignored = void | null | string | number | boolean | (object & { then?: never })
+
+/** The type of `handler` and `internalHandler`. */
+export type DeclareHandler<Role extends HandlerRole> = <
+  State,
+  Timer extends string,
+  Input extends z.ZodType,
+  Reply,
+  C extends CollectionDefinitions = None,
+  E extends Schemas = None,
+>(
+  input: Input,
+  run: (
+    state: State,
+    input: z.output<Input>,
+    context: DurableContext<Timer, C, E>,
+  ) => Synchronous<Reply>,
+) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role>
+
+/**
+ * Declares a handler. `run` is synchronous, changes `state` in place, and returns a JSON value or
+ * nothing. If it throws, the call fails and nothing changes.
+ */
+export const handler: DeclareHandler<'call'> = (input, run) => declare('call', input, run)
+
+/** Like `handler`, but only actors can send to it. */
+export const internalHandler: DeclareHandler<'internal'> = (input, run) =>
+  declare('internal', input, run)
+
+/**
+ * Declares a handler that only reads. It sees the changes of every call that has returned, and writes
+ * nothing, so it also works when the disk is full. It cannot be sent as a one-way message.
+ */
+export function query<
+  State,
+  Timer extends string,
+  Input extends z.ZodType,
+  Reply,
+  C extends CollectionDefinitions = None,
+  E extends Schemas = None,
+>(
+  input: Input,
+  run: (
+    state: Immutable<State>,
+    input: z.output<Input>,
+    context: QueryContext<C>,
+  ) => Synchronous<Reply>,
+): Handler<State, Timer, z.input<Input>, Reply, C, E, 'query'> {
+  return declare('query', input, run)
+}
+
+/** What became of an effect or a request. `id` is what `run` or `request` has returned. */
+export type Result<Value, Data = undefined> = { readonly id: number; readonly data: Data } & (
+  | { readonly ok: true; readonly value: Value }
+  | { readonly ok: false; readonly error: ResultError }
+)
+
+/** An effect, another actor's handler such as `stock.handlers.reserve`, or the schema of a reply. */
+export type ResultSource = Effect | z.ZodType | ((...args: never) => unknown)
+
+type ValueOf<Source> = Source extends Effect
+  ? z.output<Source['output']>
+  : Source extends z.ZodType
+    ? z.output<Source>
+    : ReplyOf<Source>
+
+/** Declares a handler that runs once for each effect or request that names it in `onResult`. Nothing else can run it. */
+export function resultHandler<
+  State,
+  Timer extends string,
+  Source extends ResultSource,
+  C extends CollectionDefinitions = None,
+  E extends Schemas = None,
+>(
+  source: Source,
+  run: (
+    state: State,
+    result: Result<ValueOf<Source>>,
+    context: DurableContext<Timer, C, E>,
+  ) => Ignored,
+): Handler<State, Timer, unknown, unknown, C, E, 'result'>
+/** The same, with the schema of the `data` that is attached. */
+export function resultHandler<
+  State,
+  Timer extends string,
+  Source extends ResultSource,
+  Data extends z.ZodType,
+  C extends CollectionDefinitions = None,
+  E extends Schemas = None,
+>(
+  source: Source,
+  data: Data,
+  run: (
+    state: State,
+    result: Result<ValueOf<Source>, z.output<Data>>,
+    context: DurableContext<Timer, C, E>,
+  ) => Ignored,
+): Handler<State, Timer, unknown, unknown, C, E, 'result'>
+export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown {
+  const [data, run] = (rest.length > 1 ? rest : [z.void(), ...rest]) as [z.ZodType, Run]
+  const effect = (source as Effect | undefined)?.isEffect ? (source as Effect) : undefined
+  const isSource = effect !== undefined || isSchema(source) || typeof source === 'function'
+  if (!isSource || !isSchema(data) || typeof run !== 'function') {
+    throw new TypeError(
+      "use resultHandler(source, (state, result, context) => …), where the source is an effect, another actor's handler or a schema",
+    )
+  }
+  // The output of an effect was parsed before it was stored.
+  const value = isSchema(source) ? source : z.unknown()
+  const result = z.discriminatedUnion('ok', [
+    z.object({ ok: z.literal(true), id: z.number(), data, value }),
+    z.object({ ok: z.literal(false), id: z.number(), data, error: z.unknown() }),
+  ])
+  const input = z.preprocess(
+    (json) => ({ data: undefined, value: undefined, ...Object(json) }),
+    result,
+  )
+  return Object.assign(declare('result', input, run), { effect, data })
+}
+
+type Run = (...args: never[]) => unknown
+
+const isSchema = (value: unknown): value is z.ZodType =>
+  typeof (value as z.ZodType | undefined)?.safeParse === 'function'
+
+function declare(role: HandlerRole, input: z.ZodType, run: Run): never {
+  if (!isSchema(input) || typeof run !== 'function') {
+    const name = role === 'query' ? role : 'handler'
+    throw new TypeError(
+      `use ${name}(schema, (state, input, context) => …), with z.void() for no input`,
+    )
+  }
+  // The definition rejects it, by its name.
+  const isAsync = run.constructor.name === 'AsyncFunction'
+  return Object.assign((...args: never[]) => run(...args), { input, role, isAsync }) as never
+}
+
+/** The input may be omitted if the schema accepts `undefined`. */
+export type Arguments<Input extends z.ZodType> =
+  undefined extends z.input<Input> ? [input?: z.input<Input>] : [input: z.input<Input>]
+
+/** `ReturnType` would be `any`, because a handler's input has the type `never`. */
+export type ReplyOf<H> = H extends (...args: never) => infer Reply ? Reply : never
+
+type Signature = { readonly input: z.ZodType; readonly role: HandlerRole }
+
+/** The result of `defineDurableActor` or `declareDurableActor`. */
+export type Receiver = { readonly kind: string } & (
+  | { readonly handlers: Readonly<Record<string, Signature>> }
+  | { readonly inputs: Schemas }
+)
+
+type Methods<A, Role extends HandlerRole, Returned> = A extends { inputs: infer I extends Schemas }
+  ? { readonly [Name in keyof I]: (...input: Arguments<I[Name]>) => Returned }
+  : A extends { handlers: infer H extends Readonly<Record<string, Signature>> }
+    ? {
+        readonly [Name in keyof H as H[Name]['role'] & Role extends never ? never : Name]: (
+          ...input: Arguments<H[Name]['input']>
+        ) => Returned
+      }
+    : never
+
+/** An actor's handlers as one-way messages. */
+export type Messages<A extends Receiver> = Methods<A, 'call' | 'internal', void>
+
+/** An actor's handlers and queries as requests. */
+export type Requests<A extends Receiver> = Methods<A, 'call' | 'internal' | 'query', number>

@@ -1,0 +1,24 @@
+/** The outcomes of requests for durable actors. */
+
+import type { ActorErrorCode, ActorOutcome } from '../../core/durable/types.ts'
+import type { OnFailure, ProblemReason } from '../flaredb/router/outcome.ts'
+
+export type Done<T> = (outcome: ActorOutcome<T>) => void
+
+/** All others are `unavailable`. */
+const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
+  overloaded: 'overloaded',
+  'no-space': 'no-space',
+  quota: 'no-space',
+  invalid: 'invalid',
+}
+
+export const problem = (code: ActorErrorCode, text: string): ActorOutcome<never> => ({
+  ok: false,
+  problem: { code, text },
+})
+
+export const failWith =
+  (done: Done<never>): OnFailure =>
+  ({ problem: { reason, text } }) =>
+    done(problem(CODES[reason] ?? 'unavailable', text))

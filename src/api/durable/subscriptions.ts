@@ -1,0 +1,320 @@
+/**
+ * The subscriptions of one thread. For each region in which it has one, a long poll tells it the number of each
+ * actor's last event. The events are then read like any row, once for all subscribers at the same position.
+ */
+
+import {
+  hostedRegion,
+  type NoticePosition,
+  type NoticeReply,
+} from '../../actors/durable/protocol.ts'
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
+import { actorRow, eventRow } from '../../core/durable/keys.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  eventRecord,
+  NEW_RECORD,
+} from '../../core/durable/record.ts'
+import type { ActorId, ActorProblem, EventPage } from '../../core/durable/types.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
+import type { RegionDescriptor } from '../../core/flaredb/region/types.ts'
+import { Backoff } from '../backoff.ts'
+import type { Clients } from '../flaredb/router/clients.ts'
+import { andThen, type Failure } from '../flaredb/router/outcome.ts'
+import { Reader } from '../flaredb/router/reader.ts'
+import { handleResponse } from '../flaredb/router/region-sender.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import { type Done, failWith, problem } from './outcome.ts'
+
+/** A page ends with the event that reaches either limit. */
+const PAGE_EVENTS = 64
+const PAGE_BYTES = 64 * 1024
+/** Of one read, which keeps it below the limit of a get. A record can be as large as 16 events. */
+const READ_EVENTS = 240
+const EVENTS_PER_RECORD = 16
+const READS_PER_REGION = 2
+
+export interface Subscription {
+  /**
+   * Waits for the events after the last page. Subscribers share pages. Only the first may be empty, and none
+   * follows a problem.
+   */
+  read(done: Done<EventPage>): void
+  /** A read in progress then never ends. */
+  close(): void
+}
+
+interface Subscriber {
+  after: number | undefined
+  /** `new`: its position must be checked by a read that has not begun. */
+  status: 'new' | 'checking' | 'checked' | 'fetching'
+  hasPage: boolean
+  /** Set while it reads. */
+  done: Done<EventPage> | undefined
+}
+
+/** The subscribers of one actor. */
+interface Feed {
+  readonly kind: string
+  readonly row: KeyText
+  readonly subscribers: Set<Subscriber>
+  /** The highest number that it has heard of since its watch last missed notices. */
+  lastEvent: number
+  watch: Watch | 'locating' | undefined
+}
+
+/** The feeds in one region, while that has the same range. */
+interface Watch {
+  readonly id: string
+  readonly descriptor: RegionDescriptor
+  readonly feeds: Map<KeyText, Feed>
+  /** The feeds that may have subscribers to serve. */
+  readonly due: Set<Feed>
+  /** Undefined until the first reply. Reads begin only then, so that no event falls between a read and a notice. */
+  position: NoticePosition | undefined
+  reads: number
+}
+
+/** The rows that some subscribers of a feed need: its record, or the events after `after`. */
+interface Fetch {
+  readonly feed: Feed
+  readonly subscribers: readonly Subscriber[]
+  readonly after: number | undefined
+  readonly rows: readonly KeyText[]
+}
+
+export class Subscriptions {
+  readonly #clients: Clients
+  readonly #timeoutMs: number
+  readonly #check: (kind: string, record: ActorRecord) => ActorProblem | undefined
+  readonly #feeds = new Map<KeyText, Feed>()
+  readonly #watches = new Map<string, Watch>()
+
+  /** `check` tells why this node may not show an actor. */
+  constructor(
+    clients: Clients,
+    timeoutMs: number,
+    check: (kind: string, record: ActorRecord) => ActorProblem | undefined,
+  ) {
+    this.#clients = clients
+    this.#timeoutMs = timeoutMs
+    this.#check = check
+  }
+
+  open(actor: ActorId, after: number | undefined): Subscription {
+    const row = actorRow(actor)
+    const empty = { kind: actor.kind, row, lastEvent: 0, watch: undefined }
+    const feed = this.#feeds.get(row) ?? { ...empty, subscribers: new Set() }
+    const subscriber: Subscriber = { after, status: 'new', hasPage: false, done: undefined }
+    this.#feeds.set(row, feed)
+    feed.subscribers.add(subscriber)
+    return {
+      read: (done) => {
+        subscriber.done = done
+        const { watch } = feed
+        if (watch === undefined) this.#locate(feed)
+        else if (watch !== 'locating' && isDue(subscriber, feed)) this.#serve(watch, [feed])
+      },
+      close: () => {
+        subscriber.done = undefined
+        if (!feed.subscribers.delete(subscriber) || feed.subscribers.size > 0) return
+        this.#feeds.delete(row)
+        if (typeof feed.watch === 'object') feed.watch.feeds.delete(row)
+      },
+    }
+  }
+
+  #backoff(): TracedBackoff {
+    return new Backoff(this.#clients.external, this.#timeoutMs)
+  }
+
+  #locate(feed: Feed): void {
+    feed.watch = 'locating'
+    const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(feed.row) }
+    this.#clients.cache.locate(position, this.#backoff(), (region) => {
+      feed.watch = undefined
+      if (!region.ok) return fail([...feed.subscribers], region)
+      if (feed.subscribers.size === 0) return
+      const { descriptor } = region.value
+      const id = idOf(descriptor)
+      const known = this.#watches.get(id)
+      const fresh = { id, descriptor, position: undefined, reads: 0 }
+      const watch = known ?? { ...fresh, feeds: new Map(), due: new Set() }
+      this.#watches.set(id, watch)
+      watch.feeds.set(feed.row, feed)
+      feed.watch = watch
+      forget(feed)
+      if (known === undefined) this.#poll(watch, this.#backoff())
+      this.#serve(watch, [feed])
+    })
+  }
+
+  #poll(watch: Watch, backoff: TracedBackoff): void {
+    const { cache, sender } = this.#clients
+    const end = (failure?: Failure): void => this.#end(watch, failure)
+    if (watch.feeds.size === 0) {
+      end()
+      return
+    }
+    const waitMs = Math.floor(this.#timeoutMs / 2)
+    const onReply = (reply: NoticeReply): void => {
+      this.#onNotices(watch, reply)
+      this.#poll(watch, this.#backoff())
+    }
+    const position = { namespace: ACTORS_NAMESPACE_ID, key: watch.descriptor.from }
+    cache.locate(
+      position,
+      backoff,
+      andThen(end, (region) => {
+        if (idOf(region.descriptor) !== watch.id) return end()
+        const { epoch } = region.descriptor
+        sender.sendTo(
+          hostedRegion,
+          region,
+          { kind: 'await-events', epoch, after: watch.position, waitMs },
+          { backoff, idempotent: true, waitMs: watch.position ? waitMs : 0 },
+          handleResponse(backoff, () => this.#poll(watch, backoff), end, onReply),
+        )
+      }),
+    )
+  }
+
+  /** Without a failure, the feeds move to the regions that have them now. */
+  #end(watch: Watch, failure: Failure | undefined): void {
+    const feeds = [...watch.feeds.values()]
+    this.#watches.delete(watch.id)
+    watch.feeds.clear()
+    for (const feed of feeds) feed.watch = undefined
+    for (const feed of feeds) {
+      if (failure !== undefined) fail([...feed.subscribers], failure)
+      else if (feed.watch === undefined) this.#locate(feed)
+    }
+  }
+
+  #onNotices(watch: Watch, { next, notices }: NoticeReply): void {
+    watch.position = next
+    const feeds = notices === undefined ? [...watch.feeds.values()] : []
+    for (const feed of feeds) forget(feed)
+    for (const { actor, lastEvent } of notices ?? []) {
+      const feed = watch.feeds.get(actor)
+      if (feed === undefined) continue
+      feed.lastEvent = Math.max(feed.lastEvent, lastEvent)
+      feeds.push(feed)
+    }
+    this.#serve(watch, feeds)
+  }
+
+  /** Starts the reads that the subscribers of these feeds need, as far as the region's limit allows. */
+  #serve(watch: Watch, feeds: readonly Feed[]): void {
+    for (const feed of feeds) watch.due.add(feed)
+    while (watch.position !== undefined && watch.reads < READS_PER_REGION) {
+      const fetches = takeFetches(watch)
+      if (fetches.length === 0) return
+      const keys = [...new Set(fetches.flatMap(({ rows }) => rows))].map(keyBytes)
+      const reader = new Reader(this.#clients, ACTORS_NAMESPACE_ID, 'strong', this.#backoff())
+      watch.reads++
+      reader.get(keys, undefined, (found) => {
+        const rows = found.ok ? found.value : []
+        const values = new Map(rows.map(({ key, value }) => [keyText(key), value]))
+        for (const fetch of fetches) {
+          if (!found.ok) fail(fetch.subscribers, found)
+          else if (fetch.after === undefined) this.#onRecord(fetch, values)
+          else onEvents(fetch, fetch.after, values)
+        }
+        watch.reads--
+        // Some feeds may have moved meanwhile.
+        for (const { feed } of fetches) {
+          if (typeof feed.watch === 'object') this.#serve(feed.watch, [feed])
+        }
+        this.#serve(watch, [])
+      })
+    }
+  }
+
+  #onRecord({ feed, subscribers }: Fetch, values: Values): void {
+    const value = values.get(feed.row)
+    const record = value === undefined ? NEW_RECORD : actorRecord.decode(value)
+    const rejection = this.#check(feed.kind, record)
+    feed.lastEvent = Math.max(feed.lastEvent, record.lastEvent)
+    for (const subscriber of subscribers) {
+      if (subscriber.status !== 'checking') continue
+      const { after = record.lastEvent } = subscriber
+      Object.assign(subscriber, { after, status: 'checked' })
+      if (rejection !== undefined) answer(subscriber, { ok: false, problem: rejection })
+      else if (after > record.lastEvent) {
+        const text = `the actor's last event is ${record.lastEvent}, not ${after}; it may have been restored, so ${START_AGAIN}`
+        answer(subscriber, problem('fell-behind', text))
+      } else if (!subscriber.hasPage && after === feed.lastEvent) {
+        answer(subscriber, { ok: true, value: { events: [], last: after } })
+      }
+    }
+  }
+}
+
+type Values = ReadonlyMap<KeyText, Uint8Array>
+
+const START_AGAIN = 'query its state again, and subscribe after the lastEvent of that'
+
+const idOf = ({ id, epoch }: RegionDescriptor): string => `${id} ${epoch.version}`
+
+const isDue = ({ done, status, after = 0 }: Subscriber, { lastEvent }: Feed): boolean =>
+  done !== undefined && (status === 'new' || (status === 'checked' && after < lastEvent))
+
+/** The feed may have missed notices. What is being read for it is then ignored. */
+function forget(feed: Feed): void {
+  feed.lastEvent = 0
+  for (const subscriber of feed.subscribers) subscriber.status = 'new'
+}
+
+/** Takes as much of a region's work as fits in one read. */
+function takeFetches(watch: Watch): Fetch[] {
+  const fetches: Fetch[] = []
+  let room = READ_EVENTS
+  for (const feed of watch.due) {
+    const due = feed.watch === watch ? [...feed.subscribers].filter((s) => isDue(s, feed)) : []
+    const groups = Map.groupBy(due, ({ status, after }) => (status === 'new' ? undefined : after))
+    for (const [after, subscribers] of groups) {
+      const length = after === undefined ? 0 : Math.min(PAGE_EVENTS, feed.lastEvent - after)
+      room -= length || EVENTS_PER_RECORD
+      if (room < 0) return fetches
+      const events = Array.from({ length }, (_, i) => eventRow(feed.row, Number(after) + 1 + i))
+      fetches.push({ feed, subscribers, after, rows: after === undefined ? [feed.row] : events })
+      for (const each of subscribers) each.status = after === undefined ? 'checking' : 'fetching'
+    }
+    watch.due.delete(feed)
+  }
+  return fetches
+}
+
+function onEvents({ subscribers, rows }: Fetch, after: number, values: Values): void {
+  const events: EventPage['events'][number][] = []
+  let bytes = 0
+  for (const row of rows) {
+    const value = values.get(row)
+    if (value === undefined || bytes >= PAGE_BYTES) break
+    events.push({ number: after + 1 + events.length, ...eventRecord.decode(value) })
+    bytes += value.length
+  }
+  const last = after + events.length
+  const outcome =
+    events.length > 0
+      ? ({ ok: true, value: { events, last } } as const)
+      : problem('fell-behind', `event ${after + 1} is no longer kept; ${START_AGAIN}`)
+  for (const subscriber of subscribers) {
+    if (subscriber.status !== 'fetching' || subscriber.after !== after) continue
+    Object.assign(subscriber, { after: last, status: 'checked' })
+    answer(subscriber, outcome)
+  }
+}
+
+function answer(subscriber: Subscriber, outcome: Parameters<Done<EventPage>>[0]): void {
+  const { done } = subscriber
+  subscriber.done = undefined
+  subscriber.hasPage = true
+  done?.(outcome)
+}
+
+function fail(subscribers: readonly Subscriber[], failure: Failure): void {
+  for (const subscriber of subscribers) failWith((outcome) => answer(subscriber, outcome))(failure)
+}

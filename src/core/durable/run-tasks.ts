@@ -1,0 +1,201 @@
+/** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
+
+import { parseQueueRow, queueRow } from './keys.ts'
+import type { ActorRecord, Task } from './record.ts'
+import { type Applied, type Environment, type Invocation, run, type Threw } from './run.ts'
+import {
+  addDeadLetter,
+  addTask,
+  awaitsOutcome,
+  failedOutcome,
+  findQueue,
+  readTask,
+  removeTask,
+  replaceTask,
+  resultOf,
+} from './tasks.ts'
+import type { ActorId } from './types.ts'
+
+/** What the thread that runs an attempt of an effect knows about it. */
+export interface AttemptReport {
+  readonly actor: ActorId
+  readonly task: number
+  readonly attempt: number
+  /** When the next attempt is due: after the lease, or the backoff. Undefined if `text` is the effect's outcome. */
+  readonly afterMs: number | undefined
+  /** Otherwise why the attempt has failed, or empty while it runs. */
+  readonly text: string
+}
+
+/** The tasks of one queue that one job handles. */
+const QUEUE_STEPS = 16
+/** A task that cannot proceed is tried again after as long as it has waited, up to this many times `retryMs`. */
+const MAX_WAIT_FACTOR = 30
+
+const REQUEST_TIMEOUT = failedOutcome({
+  reason: 'timeout',
+  message: 'no reply arrived in time; the request may have been applied, or may still be',
+  isUndetermined: true,
+})
+
+const ATTEMPTS_LOST = failedOutcome({
+  reason: 'timeout',
+  message: 'every attempt ended with its thread or node; the effect may have taken place',
+  isUndetermined: true,
+})
+
+/** Runs a handler for which no client waits. */
+export function consume(
+  before: ActorRecord,
+  invocation: Invocation,
+  environment: Environment,
+): Applied {
+  const applied = run(before, invocation, environment)
+  if (applied.outcome.type !== 'missed') environment.observe(invocation, applied.outcome)
+  return applied
+}
+
+/** Keeps the input of a handler that threw: as a task, or after its last attempt as a dead letter. */
+export function setAside(
+  record: ActorRecord,
+  invocation: Invocation,
+  task: Task,
+  { code, message }: Threw,
+  environment: Environment,
+): ActorRecord {
+  const { rows, nowMs } = environment
+  const failed = { ...task, attempts: task.attempts + 1, error: message }
+  const delayMs = code ? undefined : environment.retryDelayMs(invocation.kind, failed.attempts)
+  if (delayMs === undefined) environment.observe(invocation, { type: 'dead' })
+  const after =
+    delayMs === undefined
+      ? addDeadLetter(record, rows, failed)
+      : addTask(record, rows, { ...failed, dueMs: nowMs + delayMs })
+  environment.keepRows()
+  return after
+}
+
+/** Only the first outcome of a task counts. Returns undefined if rows were missed. */
+export function applyOutcome(
+  record: ActorRecord,
+  actor: ActorId,
+  id: number,
+  outcome: string,
+  environment: Environment,
+): ActorRecord | undefined {
+  const task = readTask(environment.rows, id)
+  if (environment.rows.hasMissed) return undefined
+  if (awaitsOutcome(task)) return runTask(record, actor, task, outcome, environment)
+  environment.mark('durable.late-outcome')
+  return record
+}
+
+/** `isWanted`: the effect had no outcome yet. Returns undefined if rows were missed. */
+export function applyReport(
+  before: ActorRecord,
+  { actor, task: id, attempt, afterMs, text }: AttemptReport,
+  environment: Environment,
+): { readonly record: ActorRecord; readonly isWanted: boolean } | undefined {
+  const { rows, nowMs } = environment
+  const task = readTask(rows, id)
+  const isWanted = awaitsOutcome(task)
+  if (afterMs === undefined || rows.hasMissed) {
+    const record = applyOutcome(before, actor, id, text, environment)
+    return record && { record, isWanted }
+  }
+  if (!isWanted || task.attempts !== attempt) return { record: before, isWanted }
+  const next = { ...task, dueMs: nowMs + afterMs, error: text || task.error }
+  const record = replaceTask(before, rows, task, next)
+  environment.keepRows()
+  return { record, isWanted }
+}
+
+/** Handles the first tasks of a queue that are due. */
+export function applyQueue(
+  before: ActorRecord,
+  actor: ActorId,
+  name: string,
+  environment: Environment,
+): ActorRecord {
+  const { rows, nowMs } = environment
+  const first = (record: ActorRecord, limit: number) => {
+    const entries: ReturnType<typeof parseQueueRow>[] = []
+    const queue = findQueue(record, name)
+    if (queue === undefined) return entries
+    const from = queueRow(rows.actor, name, queue.firstMs, 0)
+    const to = queueRow(rows.actor, name, Number.MAX_SAFE_INTEGER, 0)
+    const scan = { from, to, limit: Math.min(limit, queue.count), reverse: false }
+    rows.scan(scan, (row) => entries.push(parseQueueRow(row)))
+    return entries
+  }
+  // What is missed here is loaded together.
+  for (const { id, dueMs } of first(before, QUEUE_STEPS + 1)) if (dueMs <= nowMs) readTask(rows, id)
+  let record = before
+  for (let steps = 0; ; steps++) {
+    const [entry] = first(record, 1)
+    if (entry === undefined || rows.hasMissed) return record
+    const { id, dueMs } = entry
+    record = setQueue(record, name, dueMs, dueMs)
+    if (dueMs > nowMs || steps === QUEUE_STEPS || (steps > 0 && !environment.hasBudget))
+      return record
+    const task = readTask(rows, id)
+    const next = task && applyDue(record, actor, task, environment)
+    if (next === undefined) return record
+    if (next === 'blocked') return setQueue(record, name, dueMs, waitUntilMs(dueMs, environment))
+    record = next
+  }
+}
+
+const setQueue = (record: ActorRecord, name: string, firstMs: number, wakeMs: number) => ({
+  ...record,
+  queues: record.queues.map((each) => (each.name === name ? { ...each, firstMs, wakeMs } : each)),
+})
+
+const waitUntilMs = (sinceMs: number, { nowMs, limits: { retryMs } }: Environment): number =>
+  nowMs + Math.min(MAX_WAIT_FACTOR * retryMs, Math.max(retryMs, nowMs - sinceMs))
+
+function applyDue(
+  record: ActorRecord,
+  actor: ActorId,
+  task: Task,
+  environment: Environment,
+): ActorRecord | 'blocked' | undefined {
+  if (task.type === 'request') environment.mark('durable.request-timeout')
+  if (task.type !== 'effect') {
+    const outcome = task.type === 'request' ? REQUEST_TIMEOUT : undefined
+    return runTask(record, actor, task, outcome, environment)
+  }
+  // If the thread is lost, the end of this lease starts the next attempt.
+  const dueMs = environment.nowMs + environment.limits.leaseMs
+  const claimed = { ...task, attempts: task.attempts + 1, dueMs }
+  const claim = environment.claim(actor, claimed)
+  if (claim === 'blocked') return claim
+  if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
+  const after = replaceTask(record, environment.rows, task, claimed)
+  environment.keepRows()
+  return after
+}
+
+/** Runs the handler of a task, with its outcome if it waited for one. Returns undefined if rows were missed. */
+function runTask(
+  before: ActorRecord,
+  actor: ActorId,
+  stored: Task,
+  taskOutcome: string | undefined,
+  environment: Environment,
+): ActorRecord | undefined {
+  const { rows, nowMs } = environment
+  const task = taskOutcome === undefined ? stored : resultOf(stored, taskOutcome, nowMs)
+  const { id, handler, input, peer } = task
+  const source = task.type as 'result' | 'message' | 'timer'
+  const invocation = { ...actor, handler, input, source, caller: { actor: peer }, task: id }
+  const { record, outcome } = consume(removeTask(before, rows, stored), invocation, environment)
+  if (outcome.type === 'returned') return record
+  if (outcome.type === 'missed') return undefined
+  // The removal was undone with the handler's changes, but only in the rows.
+  removeTask(before, rows, stored)
+  if (outcome.type === 'threw') return setAside(record, invocation, task, outcome, environment)
+  const after = addTask(record, rows, { ...task, dueMs: waitUntilMs(task.createdMs, environment) })
+  environment.keepRows()
+  return after
+}

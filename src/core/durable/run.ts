@@ -1,0 +1,197 @@
+/** Runs one handler, and adds what it has done to its actor's record. User code is behind `Environment`. */
+
+import { must } from '../../base/assert.ts'
+import type { Bytes, KeyText } from '../../base/bytes.ts'
+import type { Mark } from '../../base/marks.ts'
+import { dropCollections } from './collections.ts'
+import type { CallAccess } from './iam.ts'
+import { actorRow, eventRow } from './keys.ts'
+import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
+import { addOverflow, enqueue, newSend, placeSends } from './outbox.ts'
+import type { ActorRecord, PendingTimer, Send, Task } from './record.ts'
+import type { RowCache } from './row-cache.ts'
+import { outcomeOf, type TaskRows } from './tasks.ts'
+import type { ActorId, ActorProblem, CallResult, DurableCaller, UserCodeLabel } from './types.ts'
+
+/** One run of a handler or timer. */
+export interface Invocation extends UserCodeLabel {
+  readonly input: string
+  readonly source: 'call' | 'message' | 'request' | 'timer' | 'result'
+  readonly caller: DurableCaller
+  readonly access?: CallAccess | undefined
+  /** Of a timer. */
+  readonly dueMs?: number | undefined
+  /** The ID of the task that runs, or of the requester's task. */
+  readonly task?: number | undefined
+}
+
+export type Threw = Extract<CallResult, { type: 'threw' }>
+/** The code did not run, or must be treated as if it had not. */
+export type Rejected = { readonly type: 'rejected' } & ActorProblem
+/** The code needs rows that are not in memory, and must be run again once they are. */
+export type Missed = { readonly type: 'missed' }
+
+export type CallOutcome = CallResult | Rejected
+
+export type InvocationResult =
+  | {
+      readonly type: 'returned'
+      readonly reply: string
+      /** With the handler's timers, collections and tasks. Its version is 0 if the handler has deleted its actor. */
+      readonly record: ActorRecord
+      readonly sends: readonly Send[]
+      readonly events: readonly Bytes[]
+    }
+  | { readonly type: 'answered'; readonly reply: string }
+  | (Threw & { readonly stack?: string })
+  | Rejected
+  | Missed
+
+export interface Environment {
+  /** Cluster time in Unix milliseconds. */
+  readonly nowMs: number
+  readonly limits: DurableLimits
+  /** False once the current input has done its share of work. */
+  readonly hasBudget: boolean
+  /** The actor's rows. `settle` or `keepRows` must follow their changes. */
+  readonly rows: TaskRows & Pick<RowCache, 'scan' | 'hasMissed'>
+  /** Writes a row that the actor never reads. */
+  write(row: KeyText, value: Bytes | undefined): void
+  /** The state and the rows are changed in place, so `settle` must follow. A query has `answered`. */
+  invoke(invocation: Invocation, record: ActorRecord): InvocationResult
+  settle(outcome: 'kept' | 'deleted' | 'undone'): void
+  /** Like `settle`, for rows that were changed without a handler. */
+  keepRows(): void
+  /** The version of the kind's definition, if it has the `iam` option. */
+  iamVersion(kind: string): number | undefined
+  /** When a handler of the kind that has thrown so many times runs again. Undefined if it does not. */
+  retryDelayMs(kind: string, attempts: number): number | undefined
+  /** When a repeating timer runs next. Undefined if its schedule has ended. */
+  nextDueMs(timer: PendingTimer): number | undefined
+  /**
+   * Reserves the next attempt of an effect, which starts after the commit. `blocked`: it cannot start now.
+   * `exhausted`: too many attempts were lost.
+   */
+  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'exhausted'
+  /** Reports what became of a handler that no client waits for. */
+  observe(invocation: Invocation, outcome: CallOutcome | { readonly type: 'dead' }): void
+  mark(name: Mark): void
+}
+
+export interface Applied {
+  readonly record: ActorRecord
+  readonly outcome: CallOutcome | Missed
+  /** The messages for the record's last overflow row, which is new. */
+  readonly overflow?: readonly Send[]
+}
+
+const OUTBOX_FULL: Rejected = {
+  type: 'rejected',
+  code: 'overloaded',
+  text: "the actor's outbox is full; retry later, or inspect the actor to see which receiver is behind",
+}
+
+export const nextEvictMs = ({ nowMs, limits }: Environment): number =>
+  nowMs + limits.deletedResultsMs
+
+/**
+ * Unless the handler has returned, the rows are as they were after the last `settle`, and the record has at most
+ * gained the exception and the reply to a request.
+ */
+export function run(
+  before: ActorRecord,
+  invocation: Invocation,
+  environment: Environment,
+): Applied {
+  const result = environment.invoke(invocation, before)
+  const { source, caller, task } = invocation
+  const outcome = outcomeFor(result, invocation)
+  if (outcome.type === 'rejected' || outcome.type === 'missed') {
+    environment.settle('undone')
+    return { record: before, outcome }
+  }
+  const sends = result.type === 'returned' ? [...result.sends] : []
+  if (source === 'request') {
+    const requester = must(caller.actor, 'a request has a sender')
+    sends.push(newSend(requester, '', outcomeOf(outcome, 'request'), task))
+  }
+  // A task can wait without keeping its sender's later messages out.
+  const isIncoming = source === 'request' || (source === 'message' && task === undefined)
+  const place = placeSends(before, sends, isIncoming, environment)
+  if (place === 'wait' || place === 'fail') {
+    environment.settle('undone')
+    environment.mark('durable.outbox-full')
+    // A request cannot fail without a reply.
+    if (place === 'wait' || source === 'request') return { record: before, outcome: OUTBOX_FULL }
+    return { record: before, outcome: overflowFull(before, environment.limits) }
+  }
+  let record = before
+  if (result.type === 'returned') record = keep(result, invocation, environment)
+  else environment.settle('undone')
+  if (outcome.type === 'threw' && outcome.code === undefined) {
+    const stack = ('stack' in result && result.stack) || ''
+    record = addFailure(record, invocation, { message: outcome.message, stack }, environment)
+  }
+  if (place === 'outbox') return { record: enqueue(record, sends, environment.nowMs), outcome }
+  environment.mark('durable.outbox-overflow')
+  return { record: addOverflow(record, sends), outcome, overflow: sends }
+}
+
+export function outcomeFor(result: InvocationResult, { source }: Invocation): Applied['outcome'] {
+  if (result.type === 'returned' || result.type === 'answered') {
+    return { type: 'returned', reply: result.reply }
+  }
+  if (result.type === 'threw') {
+    const { stack: _, ...exception } = result
+    return exception
+  }
+  // The sender's schema accepted an input that the receiver's does not. Waiting would stop its later messages.
+  const isMismatch = result.type === 'rejected' && result.code === 'invalid' && source !== 'call'
+  return isMismatch ? { type: 'threw', name: 'TypeError', message: result.text } : result
+}
+
+function keep(
+  { record, events }: Extract<InvocationResult, { type: 'returned' }>,
+  invocation: Invocation,
+  environment: Environment,
+): ActorRecord {
+  const isDeleted = record.stateVersion === 0
+  environment.settle(isDeleted ? 'deleted' : 'kept')
+  let { lastEvent } = record
+  for (const event of events) {
+    const { actor } = environment.rows
+    const oldest = ++lastEvent - environment.limits.keptEvents
+    environment.write(eventRow(actor, lastEvent), event)
+    if (oldest > 0) environment.write(eventRow(actor, oldest), undefined)
+  }
+  const iamVersion = environment.iamVersion(invocation.kind)
+  const kept = { ...record, lastEvent, iamVersion, evictMs: undefined }
+  if (!isDeleted) return kept
+  // A deletion keeps the sessions, the outbox and the tasks, so that all of those are still applied once.
+  const collections = dropCollections(actorRow(invocation), record)
+  const evictMs = nextEvictMs(environment)
+  return { ...kept, ...collections, state: '', timers: [], failures: [], evictMs }
+}
+
+function addFailure(
+  record: ActorRecord,
+  { kind, handler, input, source }: Invocation,
+  exception: { readonly message: string; readonly stack: string },
+  environment: Environment,
+): ActorRecord {
+  // A client's input may hold a secret, which the handler would not have stored.
+  const shown = source === 'call' ? '' : abbreviate(input)
+  const failure = { handler, input: shown, ...exception, atMs: environment.nowMs }
+  const others = record.failures.filter((each) => each.handler !== handler)
+  const failures = [...others, failure].slice(-MAX_FAILURES)
+  return { ...record, failures, iamVersion: environment.iamVersion(kind) }
+}
+
+function overflowFull({ outbox }: ActorRecord, { overflowBytes }: DurableLimits): Threw {
+  const oldest = must(outbox[0], 'a stalled outbox has a message')
+  const receiver = `${oldest.to.kind}/${abbreviate(oldest.to.key, 100)}`
+  const message =
+    `the actor's unsent messages have reached the limit of ${overflowBytes} bytes, and ${receiver} ` +
+    `does not accept ${oldest.handler || 'a reply'}; check that it can run that handler, and that no cycle of actors multiplies its messages`
+  return { type: 'threw', name: 'RangeError', message }
+}

@@ -1,0 +1,134 @@
+/**
+ * An actor's tasks: its effects and requests that have no result yet, and the handlers that wait for a retry. Each
+ * is a row, so their number has no limit. One that is due at some time also has an entry in a queue, sorted by that
+ * time. The effects of each result handler have their own queue, so that one API's backlog delays nothing else.
+ */
+
+import type { Bytes, KeyText } from '../../base/bytes.ts'
+import { deadLetterRow, queueRow, taskRow } from './keys.ts'
+import { type ActorRecord, type Task, taskRecord } from './record.ts'
+import type { CallResult, ResultError, RetryOptions } from './types.ts'
+
+/** The rows of one actor. */
+export interface TaskRows {
+  readonly actor: KeyText
+  get(key: KeyText): Bytes | undefined
+  set(key: KeyText, value: Bytes | undefined): void
+}
+
+/** The names under which `inspect` shows these rows. */
+export const TASKS = '$tasks'
+export const DEAD_LETTERS = '$dead-letters'
+
+/** The queue of all tasks other than effects. */
+export const HANDLER_QUEUE = ''
+
+const TASK_BYTES = 256
+
+export const NEW_TASK = { input: '', data: '', peer: undefined, attempts: 0, error: '' } as const
+
+const queueOf = ({ type, handler }: Task): string => (type === 'effect' ? handler : HANDLER_QUEUE)
+
+const bytesOf = ({ input, data }: Task): number => TASK_BYTES + input.length + data.length
+
+export function readTask(rows: TaskRows, id: number): Task | undefined {
+  const value = rows.get(taskRow(rows.actor, id))
+  return value && taskRecord.decode(value)
+}
+
+export function addTask(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
+  const { id, dueMs } = task
+  rows.set(taskRow(rows.actor, id), taskRecord.encode(task))
+  let { queues } = record
+  if (dueMs !== undefined) {
+    const name = queueOf(task)
+    rows.set(queueRow(rows.actor, name, dueMs, id), new Uint8Array(0))
+    const { count = 0, firstMs = dueMs, wakeMs = dueMs } = findQueue(record, name) ?? {}
+    const times = { firstMs: Math.min(firstMs, dueMs), wakeMs: Math.min(wakeMs, dueMs) }
+    queues = [...queues.filter((each) => each.name !== name), { name, count: count + 1, ...times }]
+  }
+  return {
+    ...record,
+    queues,
+    tasks: record.tasks + 1,
+    taskBytes: record.taskBytes + bytesOf(task),
+    lastSequence: Math.max(record.lastSequence, id),
+  }
+}
+
+export function removeTask(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
+  const { id, dueMs } = task
+  rows.set(taskRow(rows.actor, id), undefined)
+  let { queues } = record
+  if (dueMs !== undefined) {
+    const name = queueOf(task)
+    rows.set(queueRow(rows.actor, name, dueMs, id), undefined)
+    queues = queues
+      .map((each) => (each.name === name ? { ...each, count: each.count - 1 } : each))
+      .filter(({ count }) => count > 0)
+  }
+  const taskBytes = record.taskBytes - bytesOf(task)
+  return { ...record, queues, tasks: record.tasks - 1, taskBytes }
+}
+
+export const replaceTask = (record: ActorRecord, rows: TaskRows, old: Task, task: Task) =>
+  addTask(removeTask(record, rows, old), rows, task)
+
+export const findQueue = ({ queues }: ActorRecord, name: string) =>
+  queues.find((each) => each.name === name)
+
+export function addDeadLetter(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
+  rows.set(deadLetterRow(rows.actor, task.id), taskRecord.encode({ ...task, dueMs: undefined }))
+  return {
+    ...record,
+    deadLetters: record.deadLetters + 1,
+    taskBytes: record.taskBytes + bytesOf(task),
+    lastSequence: Math.max(record.lastSequence, task.id),
+  }
+}
+
+/** Returns undefined if there is no such dead letter. */
+export function takeDeadLetter(record: ActorRecord, rows: TaskRows, id: number) {
+  const row = deadLetterRow(rows.actor, id)
+  const value = rows.get(row)
+  if (value === undefined) return undefined
+  const task = taskRecord.decode(value)
+  rows.set(row, undefined)
+  const taskBytes = record.taskBytes - bytesOf(task)
+  return { task, record: { ...record, deadLetters: record.deadLetters - 1, taskBytes } }
+}
+
+export const awaitsOutcome = (task: Task | undefined): task is Task =>
+  task?.type === 'effect' || task?.type === 'request'
+
+/** An *outcome* is the JSON text of `{ ok, value }` or `{ ok, error }`. */
+export const failedOutcome = (error: ResultError): string => JSON.stringify({ ok: false, error })
+
+/** An effect that threw unexpectedly may have done part of its work. A handler has done none. */
+export function outcomeOf(result: CallResult, of: 'effect' | 'request'): string {
+  if (result.type === 'returned') return `{"ok":true${member('value', result.reply)}}`
+  const { message, code, data } = result
+  const isUndetermined = of === 'effect' && code === undefined
+  const error = JSON.stringify({ reason: 'threw', message, code, isUndetermined })
+  return `{"ok":false,"error":${error.slice(0, -1)}${member('data', data ?? '')}}}`
+}
+
+const member = (name: string, json: string): string => json && `,"${name}":${json}`
+
+/** The task that runs the result handler of an effect or a request. */
+export function resultOf(task: Task, outcome: string, nowMs: number): Task {
+  const input = `{"id":${task.id}${member('data', task.data)},${outcome.slice(1)}`
+  const { id, handler, peer } = task
+  return { ...NEW_TASK, type: 'result', id, handler, input, peer, createdMs: nowMs, dueMs: nowMs }
+}
+
+/** The delay after so many attempts, or undefined after the last. `random` returns an integer below its bound. */
+export function retryDelayMs(
+  { attempts, backoffMs, maxBackoffMs }: Required<RetryOptions>,
+  made: number,
+  random: (bound: number) => number,
+): number | undefined {
+  if (made >= attempts) return undefined
+  const delayMs = Math.min(maxBackoffMs, backoffMs * 2 ** Math.min(made - 1, 40))
+  return delayMs - random(Math.floor(delayMs / 2) + 1)
+}
