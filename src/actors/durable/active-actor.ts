@@ -56,8 +56,9 @@ export class ActiveActor implements LoadedActor {
   isScheduled = false
   /** When its next job may start, in the scheduler's virtual time. */
   virtualUs = 0
-  /** How long its last job took. */
+  /** How long its last job took, and the longest of its recent ones. */
   costUs = 0
+  peakUs = 0
   state: LiveState | undefined
   #record: ActorRecord | undefined
   #rows: RowCache | undefined

@@ -11,6 +11,9 @@ import type { ActiveActor } from './active-actor.ts'
 const SLICE_US = 10_000
 /** A job counts as at least this long, so that time also advances in the simulator. */
 const MIN_JOB_US = 10
+/** A job is charged at most this much more than the longest of its actor's recent jobs took. */
+const UNPROVEN_US = 1000
+const PEAK_DECAY = 0.95
 
 /** The executor of one region. */
 export interface Runnable {
@@ -95,7 +98,9 @@ export class Scheduler {
     // It advances by each actor's fair share, or a stream of new actors could hold it back forever.
     const shareUs = actor.costUs / this.#busyActors
     this.#virtualUs = Math.max(this.#virtualUs + shareUs, actor.virtualUs)
-    actor.virtualUs += actor.costUs
+    // One slow job may have met a garbage collection. Among many actors, paying for that would take seconds.
+    actor.virtualUs += Math.min(actor.costUs, actor.peakUs + UNPROVEN_US)
+    actor.peakUs = Math.max(actor.costUs, PEAK_DECAY * actor.peakUs)
     return actor.costUs
   }
 

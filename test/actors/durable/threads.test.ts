@@ -174,3 +174,10 @@ test('a stream of new actors does not starve one that has run before', async () 
   const share = runs.filter((each) => each === 'a').length
   assert.ok(share >= 10, `${share} of ${runs.length} calls`)
 })
+
+test('one slow job, as in a garbage collection, does not put its actor behind all others', async () => {
+  const { world, runs } = createWorld()
+  const busy = Array.from({ length: 20 }, (_, i) => times(15, [`b${i}`, 1] as const)).flat()
+  await world.sendAll(await callsOf(world, [['a', 50], ['a', 1], ...busy]))
+  assert.ok(runs.lastIndexOf('a') < 100, `it ran after ${runs.lastIndexOf('a')} others`)
+})
