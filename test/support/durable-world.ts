@@ -6,33 +6,46 @@ import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import type { NodeName } from '../../src/base/ids.ts'
+import type { ActorTask } from '../../src/client/index.ts'
 import type {
   ActorCall,
   ActorOutcome,
   ActorSnapshot,
   CallResult,
+  RunUserCode,
 } from '../../src/core/durable/types.ts'
 import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import type { RegionId, RoutedRegion } from '../../src/core/flaredb/region/types.ts'
+import { attemptStarter } from '../../src/node/actors/effects.ts'
 import { FlareWorld } from './flare-world.ts'
 import type { RegionClusterOptions } from './region-cluster.ts'
 
 export interface DurableWorldOptions extends Partial<RegionClusterOptions> {
   readonly actors: readonly DurableActor[] | (() => readonly DurableActor[])
+  /** The variables that effects get. */
+  readonly environment?: Readonly<Record<string, string>>
 }
 
 export class DurableWorld extends FlareWorld {
   /** The definitions on the node that receives requests. */
   routerKinds: readonly DurableActor[] = []
 
-  constructor({ actors, region, ...options }: DurableWorldOptions) {
+  constructor({ actors, region, environment = {}, ...options }: DurableWorldOptions) {
     super({
       flare: {
         ...FLARE_OPTIONS,
         region: { ...FLARE_OPTIONS.region, ...region },
       },
-      userActors: () => ({ durableActors: typeof actors === 'function' ? actors() : actors }),
+      userActors: (name) => ({
+        durableActors: typeof actors === 'function' ? actors() : actors,
+        startAttempt: (...args) => {
+          // That of a node which has crashed meanwhile sends nothing.
+          const external = this?.cluster.node(name).external(1)
+          const runUserCode: RunUserCode = (_, run) => run()
+          return attemptStarter({ external: () => external, runUserCode, environment })(...args)
+        },
+      }),
       ...options,
     })
   }
@@ -95,6 +108,31 @@ export class DurableWorld extends FlareWorld {
   /** Reads the state without involving the host. */
   async state(actor: string, node?: NodeName): Promise<unknown> {
     return JSON.parse((await this.snapshot(actor, node))?.state ?? 'null')
+  }
+
+  /** The first page of an actor's tasks or dead letters. */
+  async tasks(actor: string, collection: '$tasks' | '$dead-letters'): Promise<ActorTask[]> {
+    const [kind = '', key = ''] = actor.split('/')
+    const request = { kind, key, rows: { collection, after: '', limit: 1000 } }
+    const snapshot = unwrap<ActorSnapshot | undefined>(
+      await this.request((router, done) => router.inspect(request, done)),
+    )
+    const { rows = [] } = JSON.parse(snapshot?.page ?? '{}')
+    return rows.map(({ value }: { value: ActorTask }) => value)
+  }
+
+  /** Splits the last region at an actor. */
+  async splitAt(actor: string): Promise<void> {
+    const regions = await this.cluster.routes(ACTORS_NAMESPACE_ID)
+    const { id } = regions.at(-1)?.descriptor ?? assert.fail()
+    await this.operate(id, { action: 'split', keys: [Buffer.from(actor)] })
+    await this.regions(regions.length + 1)
+  }
+
+  /** The node that leads the last region. */
+  async leader(): Promise<NodeName> {
+    const regions = await this.cluster.routes(ACTORS_NAMESPACE_ID)
+    return this.cluster.waitForServing(regions.at(-1)?.descriptor.id ?? assert.fail())
   }
 
   /** Waits until the actors' namespace has this many regions, all with leaders. */

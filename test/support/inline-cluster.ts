@@ -65,7 +65,7 @@ export interface ClusterOptions {
   /** Called at each start of a node. */
   readonly userActors?: (
     name: NodeName,
-  ) => Pick<NodeActorDeps, 'durableActors' | 'localActors' | 'runUserCode'>
+  ) => Pick<NodeActorDeps, 'durableActors' | 'localActors' | 'runUserCode' | 'startAttempt'>
   /** How messages pass between actors on one shard. Default: `encode`. */
   readonly local?: ShardProgram['local']
   /** Wraps each actor definition, to observe or disturb its actors. */

@@ -175,7 +175,7 @@ export class EffectRunner {
   }
 
   #startTimer({ timer, deadlineMs }: Attempt): void {
-    const renewalMs = this.#limits.leaseMs / RENEWALS_PER_LEASE
+    const renewalMs = Math.ceil(this.#limits.leaseMs / RENEWALS_PER_LEASE)
     timer.start(Math.min(renewalMs, deadlineMs - this.#context.nowMs))
   }
 

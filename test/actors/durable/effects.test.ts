@@ -1,0 +1,285 @@
+/** Effects, and requests between actors. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  ApplicationError,
+  declareDurableActor,
+  defineDurableActor,
+  defineEffect,
+  type EffectContext,
+  type EffectOptions,
+  handler,
+  internalHandler,
+  query,
+  resultHandler,
+  z,
+} from '../../../src/actors/index.ts'
+import { DurableWorld, unwrap } from '../../support/durable-world.ts'
+
+interface Attempt extends EffectContext<string>, PromiseWithResolvers<unknown> {
+  readonly input: string
+}
+
+const state = z.object({ results: z.array(z.any()).default([]) })
+
+/** The test decides how each attempt ends. */
+function setUp(options: Partial<EffectOptions<z.ZodString, z.ZodAny, string>> = {}, nodes = 1) {
+  const attempts: Attempt[] = []
+  const effectNamed = (name: string) =>
+    defineEffect({
+      name,
+      input: z.string(),
+      output: z.any(),
+      run(input, context) {
+        const attempt = { input, ...context, ...Promise.withResolvers<unknown>() }
+        attempts.push(attempt)
+        return attempt.promise
+      },
+      ...options,
+    })
+  const [api, other] = [effectNamed('api'), effectNamed('other')]
+  const worker = defineDurableActor({
+    kind: 'worker',
+    state,
+    handlers: {
+      start: handler(z.array(z.string()), (_, inputs, { run }) => {
+        const ids = inputs.map((data) => run(api, data, { onResult: 'done', data }))
+        if (inputs.includes('throw')) throw new Error('after the start')
+        return ids
+      }),
+      startOther: handler(z.void(), (_, __, { run }) => run(other, 'other', { onResult: 'also' })),
+      misdirect: handler(z.void(), (_, __, { run }) => run(other, '', { onResult: 'done' })),
+      cancel: handler(z.number(), (_, id, { cancel }) => cancel(id)),
+      close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
+      done: resultHandler(api, z.string(), (state, { id: _, ...result }) => {
+        state.results.push(result)
+      }),
+      also: resultHandler(other, () => {}),
+    },
+  })
+  const environment = { TOKEN: 's3cret/key' }
+  const world = new DurableWorld({ nodes, actors: [worker], environment })
+  const advance = (ms: number) => world.cluster.world.advance(ms)
+  const start = async (actor: string, ...inputs: string[]) => {
+    const ids = (await world.call(actor, 'start', inputs)) as number[]
+    await advance(100)
+    return ids
+  }
+  const results = async (actor = 'worker/a') => {
+    await advance(100)
+    return ((await world.state(actor)) as z.output<typeof state>).results
+  }
+  return { world, attempts, advance, start, results }
+}
+
+test('an effect runs after the commit, and is retried with one key until it returns', async () => {
+  const { world, attempts, advance, start, results } = setUp({ retry: { backoffMs: 1000 } })
+  await world.send(await world.newCall('worker/a', 'start', ['throw']))
+  await start('worker/a', 'x', 'y')
+  assert.deepEqual(
+    attempts.map(({ input }) => input),
+    ['x', 'y'],
+  )
+  attempts[0]?.reject(new Error('fetch failed', { cause: new Error('reset') }))
+  await advance(400)
+  const [task] = await world.tasks('worker/a', '$tasks')
+  assert.deepEqual([attempts.length, task?.attempts, task?.error], [2, 1, 'fetch failed: reset'])
+  await advance(700)
+  const [first, second, again] = attempts
+  assert.deepEqual([again?.attempt, again?.idempotencyKey], [2, first?.idempotencyKey])
+  assert.notEqual(second?.idempotencyKey, first?.idempotencyKey)
+  again?.resolve({ id: 7 })
+  assert.deepEqual(await results(), [{ ok: true, value: { id: 7 }, data: 'x' }])
+  assert.equal((await world.snapshot('worker/a'))?.tasks, 1)
+})
+
+test('an error tells whether the effect may have taken place', async () => {
+  const { attempts, advance, start, results } = setUp({ timeoutMs: 500, retry: { attempts: 1 } })
+  await start('worker/a', 'refused', 'broken', 'slow')
+  attempts[0]?.reject(new ApplicationError('declined', 'no funds', { left: 3 }))
+  attempts[1]?.reject(new Error('reset'))
+  await advance(500)
+  attempts[2]?.resolve('too late')
+  const errors = (await results()).map(({ error: { message: _, ...error } }) => error)
+  assert.deepEqual(errors, [
+    { reason: 'threw', code: 'declined', data: { left: 3 }, isUndetermined: false },
+    { reason: 'threw', isUndetermined: true },
+    { reason: 'timeout', isUndetermined: true },
+  ])
+  assert.equal(attempts[2]?.signal.reason.name, 'TimeoutError')
+})
+
+test('an effect at its limit delays no other, and its actors take turns', async () => {
+  const { world, attempts, advance, start, results } = setUp({ concurrency: 2 })
+  await start('worker/a', ...Array.from({ length: 40 }, (_, i) => `a${i}`))
+  await start('worker/b', 'b')
+  await world.call('worker/a', 'startOther')
+  await advance(5000)
+  assert.deepEqual(
+    attempts.map(({ input }) => input),
+    ['a0', 'a1', 'other'],
+  )
+  attempts.pop()
+  for (let ended = 0; ended < 41; ended++) {
+    assert.equal(attempts.length, Math.min(41, ended + 2))
+    attempts[ended]?.resolve(1)
+    await advance(100)
+  }
+  assert.ok(attempts.findIndex(({ input }) => input === 'b') < 5)
+  assert.equal((await results()).length, 40)
+})
+
+test('a long attempt outlasts its lease and a split, and is repeated only after a crash', async () => {
+  const { world, attempts, advance, start, results } = setUp({ timeoutMs: 600_000 }, 3)
+  await start('worker/a', 'x', 'y')
+  await world.splitAt('worker/a')
+  await advance(25_000)
+  attempts[0]?.resolve(1)
+  assert.deepEqual([(await results()).length, attempts.length], [1, 2])
+  for (const name of world.cluster.names) world.cluster.crash(name)
+  await advance(100)
+  for (const name of world.cluster.names) world.cluster.start(name)
+  await advance(12_000)
+  assert.deepEqual(
+    attempts.slice(2).map(({ input, attempt }) => [input, attempt]),
+    [['y', 2]],
+  )
+  attempts[1]?.resolve('lost')
+  attempts[2]?.resolve(2)
+  assert.deepEqual(
+    (await results()).map(({ value }) => value),
+    [1, 2],
+  )
+})
+
+test('a cancelled effect is aborted, and gets one result', async () => {
+  const { world, attempts, start, results } = setUp({ concurrency: 1 })
+  const [running, waiting] = await start('worker/a', 'x', 'y')
+  for (const id of [waiting, running, running]) await world.call('worker/a', 'cancel', id)
+  assert.equal((await results()).length, 2)
+  assert.deepEqual([attempts.length, attempts[0]?.signal.aborted], [1, true])
+  attempts[0]?.resolve(1)
+  assert.deepEqual(
+    (await results()).map(({ data, error }) => [data, error.reason, error.isUndetermined]),
+    [
+      ['y', 'cancelled', false],
+      ['x', 'cancelled', true],
+    ],
+  )
+})
+
+test('a deleted actor still gets its results', async () => {
+  const { world, attempts, start, results } = setUp()
+  await start('worker/a', 'x')
+  await world.call('worker/a', 'close')
+  attempts[0]?.resolve(undefined)
+  assert.deepEqual(await results(), [{ ok: true, data: 'x' }])
+})
+
+test('secrets reach the effect, but not what is stored', async () => {
+  const { attempts, start, results } = setUp({ secrets: ['TOKEN'], retry: { attempts: 1 } })
+  await start('worker/a', 'x', 'y', 'z')
+  const { TOKEN = '' } = attempts[0]?.secrets ?? {}
+  assert.equal(TOKEN, 's3cret/key')
+  attempts[0]?.resolve({ echo: `Bearer ${TOKEN}` })
+  attempts[1]?.reject(new Error(`${'.'.repeat(495)}${encodeURIComponent(TOKEN)}`))
+  attempts[2]?.reject(new ApplicationError('denied', TOKEN, [TOKEN]))
+  const stored = JSON.stringify(await results())
+  assert.deepEqual([stored.match(/\[TOK/g)?.length, stored.includes('s3c')], [4, false])
+
+  const unset = setUp({ secrets: ['UNSET'], retry: { attempts: 1 } })
+  await unset.start('worker/a', 'x')
+  assert.match((await unset.results())[0].error.message, /UNSET is not set/)
+})
+
+test('only its own effect reaches a result handler', async () => {
+  const { world } = setUp()
+  const result = unwrap(await world.send(await world.newCall('worker/a', 'misdirect')))
+  assert.match(JSON.stringify(result), /must name a resultHandler for other; worker has: also/)
+  const forged = await world.send(await world.newCall('worker/a', 'also', { ok: true, id: 1 }))
+  assert.equal(!forged.ok && forged.problem.code, 'not-found')
+})
+
+const stock = defineDurableActor({
+  kind: 'stock',
+  state: z.object({ left: z.int().default(2) }),
+  handlers: {
+    take: internalHandler(z.int(), (state, count, { caller }) => {
+      state.left -= count
+      if (state.left < 0) throw new ApplicationError('short', 'too few', { short: -state.left })
+      return { left: state.left, for: caller.actor?.key }
+    }),
+    left: query(z.void(), (state) => state.left),
+  },
+})
+const absent = declareDurableActor('absent', { ping: z.void() })
+const buyer = defineDurableActor({
+  kind: 'buyer',
+  state,
+  handlers: {
+    buy: handler(z.void(), (_, __, { request }) => {
+      const { take, left } = request(stock, 's', { onResult: 'answered' })
+      request(absent, 'x', { onResult: 'answered', timeoutMs: 1000 }).ping()
+      return [take(1), take(5), left()]
+    }),
+    answered: resultHandler(z.unknown(), (state, result, { caller }) => {
+      state.results.push([caller.actor?.kind, result.ok ? result.value : result.error])
+    }),
+  },
+})
+
+test('a request gets its reply, its exception or its timeout', async () => {
+  const world = new DurableWorld({ nodes: 1, actors: [stock, buyer] })
+  await world.call('buyer/b', 'buy')
+  await world.cluster.world.advance(2000)
+  const { results } = (await world.state('buyer/b')) as z.output<typeof state>
+  const short = { message: 'too few', code: 'short', data: { short: 4 } }
+  assert.deepEqual(results.slice(0, 3), [
+    ['stock', { left: 1, for: 'b' }],
+    ['stock', { reason: 'threw', ...short, isUndetermined: false }],
+    ['stock', 1],
+  ])
+  const [kind, { reason, isUndetermined }] = results[3]
+  assert.deepEqual([results.length, kind, reason, isUndetermined], [4, 'absent', 'timeout', true])
+  assert.equal((await world.snapshot('stock/s'))?.deadLetters, 0)
+  const direct = await world.send(await world.newCall('stock/s', 'take', 1))
+  assert.match(
+    direct.ok ? '' : direct.problem.text,
+    /no handler take that clients can call; it has: left/,
+  )
+})
+
+test('an async handler is a type error, and is rejected before it can run', () => {
+  const define = (options: object) => () =>
+    defineDurableActor({ kind: 'a', state, handlers: {}, ...options })
+  // @ts-expect-error
+  const call = handler(z.void(), async () => 1)
+  // @ts-expect-error
+  const ask = query(z.void(), () => Promise.resolve(1))
+  // @ts-expect-error
+  const done = resultHandler(z.void(), async () => {})
+  assert.equal(ask.role, 'query')
+  assert.throws(define({ handlers: { call } }), /handlers.call is async/)
+  assert.throws(define({ handlers: { done } }), /handlers.done is async/)
+  assert.throws(
+    // @ts-expect-error
+    () => defineDurableActor({ kind: 'a', state, handlers: {}, timers: { async ring() {} } }),
+    /timers.ring is async/,
+  )
+})
+
+test("an effect's options are checked", () => {
+  const valid = { name: 'a', input: z.void(), output: z.void(), run: async () => {} }
+  const cases = [
+    [{ name: 'a b' }, /name must be/],
+    [{ output: undefined }, /must be schemas/],
+    [{ timeout: 5 }, /no option timeout/],
+    [{ concurrency: 0 }, /concurrency must be an integer from 1 to 1000/],
+    [{ retry: { tries: 1 } }, /no option retry.tries/],
+    [{ retry: { backoffMs: Number.NaN } }, /retry.backoffMs must be/],
+  ] as const
+  for (const [options, error] of cases) {
+    assert.throws(() => defineEffect({ ...valid, ...options } as never), error)
+  }
+})

@@ -1,0 +1,139 @@
+/** Events, and the subscriptions of a router. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
+import { DurableRouter } from '../../../src/api/durable/router.ts'
+import type { NodeName } from '../../../src/base/ids.ts'
+import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
+
+const room = defineDurableActor({
+  kind: 'room',
+  state: z.object({}),
+  events: { said: z.object({ n: z.int() }) },
+  handlers: {
+    say: handler(z.int(), (_, count, context) => {
+      for (let i = 0; i < Math.abs(count); i++) {
+        const data = { n: context.lastEvent + 1, unpublished: true }
+        context.emit('said', data)
+      }
+      if (count < 0) throw new Error('after the events')
+    }),
+    close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
+    join: query(z.void(), (_, __, { lastEvent }) => lastEvent),
+  },
+})
+
+const range = (from: number, to: number) =>
+  Array.from({ length: to - from + 1 }, (_, i) => from + i)
+
+function setUp(options: Partial<DurableWorldOptions> = {}) {
+  const world = new DurableWorld({ nodes: 1, actors: [room], ...options })
+  const routerOf = (node = world.cluster.names[0] as NodeName) =>
+    DurableRouter.create(world.cluster.node(node).external(1), {
+      node,
+      timeoutMs: 15_000,
+      kinds: [room],
+    })
+  /** It stops reading after `pages`, until `read` is called. */
+  function subscribe(router: DurableRouter, key: string, after?: number, pages = Infinity) {
+    const seen = { numbers: [] as number[], problem: '', read() {}, close() {} }
+    router.subscribe({ kind: 'room', key, after }, (opened) => {
+      assert.ok(opened.ok)
+      seen.close = opened.value.close
+      seen.read = () =>
+        opened.value.read((page) => {
+          if (!page.ok) seen.problem = page.problem.code
+          for (const { number, data } of page.ok ? page.value.events : []) {
+            seen.numbers.push(data === `{"n":${number}}` ? number : -1)
+          }
+          if (page.ok && --pages !== 0) seen.read()
+        })
+      seen.read()
+    })
+    return seen
+  }
+  return { world, routerOf, subscribe, advance: (ms: number) => world.cluster.world.advance(ms) }
+}
+
+test('subscribers get the committed events after their position', async () => {
+  const { world, routerOf, subscribe, advance } = setUp()
+  await world.call('room/a', 'say', 100)
+  const router = routerOf()
+  const joined = (await world.call('room/a', 'join')) as number
+  await world.call('room/a', 'say', 1)
+  const subscribers = [0, joined, undefined, 102].map((after) => subscribe(router, 'a', after))
+  const elsewhere = subscribe(router, 'b')
+  await advance(100)
+  await world.send(await world.newCall('room/a', 'say', -3))
+  await world.call('room/a', 'close')
+  await world.call('room/a', 'say', 2)
+  await advance(100)
+  assert.deepEqual(
+    [...subscribers, elsewhere].map(({ numbers, problem }) => problem || numbers),
+    [range(1, 103), range(101, 103), [102, 103], 'fell-behind', []],
+  )
+})
+
+test('a subscription continues through a split and a failover', async () => {
+  const { world, routerOf, subscribe, advance } = setUp({ nodes: 3 })
+  await world.call('room/a', 'say', 0)
+  const leader = await world.leader()
+  const other = world.cluster.names.find((name) => name !== leader)
+  const router = routerOf(other)
+  const subscribers = ['a', 'z'].map((key) => subscribe(router, key, 0))
+  const sayInBoth = async () => {
+    for (const actor of ['room/a', 'room/z']) await world.call(actor, 'say', 2)
+  }
+  await sayInBoth()
+  await world.splitAt('room/m')
+  await sayInBoth()
+  world.cluster.crash(leader)
+  await advance(100)
+  world.cluster.start(leader)
+  await sayInBoth()
+  await advance(1000)
+  for (const { numbers, problem } of subscribers) assert.deepEqual(problem || numbers, range(1, 6))
+})
+
+test('a subscriber that does not read delays nobody, and is told that it fell behind', async () => {
+  const { world, routerOf, subscribe, advance } = setUp({ durable: { keptEvents: 10 } })
+  await world.call('room/a', 'say', 1)
+  const router = routerOf()
+  const [slow, fast] = [subscribe(router, 'a', 0, 1), subscribe(router, 'a', 0)]
+  for (let i = 0; i < 3; i++) {
+    await advance(100)
+    await world.call('room/a', 'say', 5)
+  }
+  slow.read()
+  const oldest = subscribe(router, 'a', 6)
+  await advance(100)
+  assert.deepEqual([slow.numbers, slow.problem], [[1], 'fell-behind'])
+  assert.deepEqual([fast.numbers, oldest.numbers], [range(1, 16), range(7, 16)])
+})
+
+test('idle subscribers share one long poll, which ends with the last of them', async () => {
+  const requests: string[] = []
+  const { world, subscribe, advance } = setUp()
+  await world.call('room/a', 'say', 1)
+  const [node = assert.fail()] = world.cluster.names
+  const external = world.cluster.node(node).external(1)
+  const { ask } = external
+  external.ask = (to, message, ...rest) => {
+    requests.push(message.kind)
+    ask.call(external, to, message as never, rest[0], rest[1] as never)
+  }
+  const router = DurableRouter.create(external, { node, timeoutMs: 10_000, kinds: [room] })
+  const subscribers = range(1, 500).map((key) => subscribe(router, `${key}`))
+  await advance(1000)
+  requests.length = 0
+  await advance(20_000)
+  assert.deepEqual(requests.splice(0), Array(4).fill('await-events'))
+  await world.call('room/500', 'say', 1)
+  await advance(50)
+  assert.deepEqual(subscribers.at(-1)?.numbers, [1])
+  for (const { close } of subscribers) close()
+  requests.length = 0
+  await advance(20_000)
+  assert.deepEqual(requests, [])
+})
