@@ -2,6 +2,7 @@
 
 import type { Calls, DurableActor } from '../actors/durable/definition.ts'
 import { Actors } from './actors/actors.ts'
+import type { CallOptions } from './actors/client.ts'
 import { type BackupChunk, type BackupOptions, downloadBackup } from './backup.ts'
 import { Cluster } from './chainfire/cluster.ts'
 import { Kv } from './chainfire/kv.ts'
@@ -54,8 +55,12 @@ export class PlasmaClient {
   }
 
   /** Returns a durable actor's handlers as methods, which reject with `ActorError`. */
-  actor<A extends DurableActor>(definition: A, key: string): Calls<A> {
-    return this.actors.actor(definition, key)
+  actor<A extends DurableActor>(
+    definition: A,
+    key: string,
+    options?: Pick<CallOptions, 'idempotencyKey'>,
+  ): Calls<A> {
+    return this.actors.actor(definition, key, options)
   }
 
   /** Watches a key or range until `signal` aborts or the caller stops iterating. */
