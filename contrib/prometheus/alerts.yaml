@@ -130,6 +130,13 @@ groups:
           summary: FlareDB has not collected old versions for two hours
           description: Look for a region without a leader, with plasma flare regions.
 
+      - alert: PlasmaDeadLetters
+        expr: sum by (job, kind) (increase(plasma_actor_dead_letters_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Actors of kind {{ $labels.kind }} have new dead letters"
+          description: List them with plasma actor dead-letters. Fix the cause, and replay or discard them.
+
       - alert: PlasmaAuditChainDamaged
         # The counter is absent until its first event, which increase() would miss.
         expr: plasma_audit_changes_damaged_total > 0

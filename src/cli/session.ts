@@ -66,6 +66,8 @@ export const withSession =
 /** Other codes are rejections. */
 const EXIT_CODES: Partial<Record<ActorFailureCode, number>> = {
   threw: EXIT.mismatch,
+  'key-reused': EXIT.mismatch,
+  'fell-behind': EXIT.notFound,
   undetermined: EXIT.undetermined,
   unavailable: EXIT.unavailable,
   overloaded: EXIT.unavailable,
@@ -96,10 +98,13 @@ export function printActorError(
   { code, message, thrown, callId }: ActorError,
 ): void {
   if (json) {
-    console.error(jsonOf({ error: { reason: code, text: message, name: thrown?.name, callId } }))
+    const { message: _, ...exception } = thrown ?? {}
+    console.error(jsonOf({ error: { reason: code, text: message, ...exception, callId } }))
     return
   }
-  const text = thrown ? `the handler threw ${thrown.name}: ${message}` : message
+  const data = thrown?.data === undefined ? '' : `\ndata: ${JSON.stringify(thrown.data)}`
+  const verb = thrown?.code ? `refused with ${thrown.code}` : `threw ${thrown?.name}`
+  const text = thrown ? `the handler ${verb}: ${message}${data}` : message
   for (const line of text.split('\n')) console.error(`plasma: ${escapeBytes(Buffer.from(line))}`)
 }
 

@@ -9,17 +9,19 @@ import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { auditRecords } from '../../src/client/iam/client.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { bankAccount } from '../support/bank-actors.ts'
-import { runProgram } from '../support/child.ts'
+import { Child, runProgram } from '../support/child.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
 import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { inbox } from '../support/inbox-actors.ts'
 import { account, org, project } from '../support/policy-requests.ts'
 import { PLASMA } from '../support/program.ts'
 import { machine } from '../support/project-actors.ts'
 
-const ACTORS = ['bank', 'project'].map((name) =>
+const ACTORS = ['bank', 'project', 'inbox'].map((name) =>
   join(import.meta.dirname, `../support/${name}-actors.ts`),
 )
+const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true']
 const OWNERS = ['ada', 'bob', 'cy', 'di']
 
 /** Forwards connections to a node. After `mute`, requests still arrive, but responses are lost. */
@@ -56,14 +58,22 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
     await cluster?.stop()
   })
 
-  function actorCommand(args: readonly string[], token = cluster.token) {
-    const env = { PLASMA_ENDPOINTS: cluster.endpoints.join(','), PLASMA_TOKEN: token }
-    return runProgram(process.execPath, [PLASMA, 'actor', ...args], { env })
+  const commandOptions = () => ({
+    env: { PLASMA_ENDPOINTS: cluster.endpoints.join(','), PLASMA_TOKEN: cluster.token },
+  })
+
+  type Case = [args: string, code: number, output: RegExp, nodeFlags?: string[]]
+
+  async function check([args, expected, output, nodeFlags = []]: Case): Promise<void> {
+    const argv = [...nodeFlags, PLASMA, 'actor', ...args.split(' ')]
+    const { code, stdout, stderr } = await runProgram(process.execPath, argv, commandOptions())
+    assert.equal(code, expected, `${args}: ${stderr}`)
+    assert.match(code === 0 ? stdout : stderr, output)
   }
 
   it('plasma actor calls, lists and inspects, and has an exit code for each failure', async () => {
     assert.equal(await client.actor(bankAccount, 'cli').deposit({ amount: 2 }), 2)
-    const cases: [args: string, code: number, output: RegExp][] = [
+    const cases: Case[] = [
       ['call account other deposit {"amount":5}', 0, /^5\n$/],
       ['call greeter x greet {"name":"ada"} --node n2', 0, /^"n2 greets ada"\n$/],
       ['list', 0, /^{"kind":"account","durable":true,"handlers":\["deposit",/],
@@ -71,16 +81,52 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
       ['list account --prefix x', 0, /^$/],
       ['inspect account cli', 0, /"state":{"balance":2}/],
       ['inspect account absent', 2, /account\/absent has no stored state/],
-      ['list acount', 1, /no kind acount; loaded: account, machine, greeter/],
+      ['list acount', 1, /no kind acount; loaded: account, machine, inbox, greeter/],
       ['call account cli transfer {"to":"x","amount":9}', 3, /threw RangeError: insufficient/],
       ['call account cli deposit {"amount":9007199254740993}', 1, /would be rounded/],
     ]
-    const check = async ([args, expected, output]: (typeof cases)[number]) => {
-      const { code, stdout, stderr } = await actorCommand(args.split(' '))
-      assert.equal(code, expected, `${args}: ${stderr}`)
-      assert.match(code === 0 ? stdout : stderr, output)
-    }
     await Promise.all(cases.map(check))
+  })
+
+  it('plasma actor lists, replays and discards dead letters, and follows events', async (t) => {
+    const letters = (key: string) => collect(client.actors.deadLetters(inbox, key))
+    const untilLetters = (...counts: number[]) =>
+      until(
+        30_000,
+        () => `the numbers of dead letters are not ${counts}`,
+        async () => `${[(await letters('a')).length, (await letters('b')).length]}` === `${counts}`,
+      )
+    await client.actor(inbox, 'sender').post(['x', '\u009by'])
+    await untilLetters(2, 2)
+    await client.actor(inbox, 'a', { idempotencyKey: 'k' }).open()
+    await assert.rejects(client.actor(inbox, 'a').crash())
+    await until(
+      30_000,
+      () => 'the effect has not failed',
+      async () => !!(await collect(client.actors.tasks(inbox, 'a')))[0]?.error,
+    )
+    const inspected =
+      /sweep .*every 600000 ms.*effect +notified +1 .*the API is down.*DEAD LETTER.*cannot take \\u\{9b\}y.*crash\(\) threw at .*: a \\u001b\[2J bug\n {4}at .*inbox-actors/s
+    const cases: Case[] = [
+      ['dead-letters', 0, /^({"kind":"inbox","key":"[ab]",.*"handler":"receive".*\n){4}$/],
+      ['dead-letters inbox b', 0, /^inbox\/b:\n.*"\\u\{9b\}y" +inbox\/sender/s, AS_TERMINAL],
+      ['inspect inbox a', 0, inspected, AS_TERMINAL],
+      ['discard inbox a', 1, /or --all/],
+      ['call inbox b receive "z"', 3, /with closed: cannot take z\nplasma: data: {"text":"z"}/],
+      ['call inbox a crash --idempotency-key k --json', 3, /"reason":"key-reused"/],
+      ['subscribe inbox a --after 7', 2, /event/],
+    ]
+    await Promise.all(cases.map(check))
+
+    // Those of b die again.
+    await check(['replay inbox --all', 0, /^({"kind":"inbox","key":"[ab]","replayed":\d+}\n){4}$/])
+    await untilLetters(0, 2)
+    const argv = [PLASMA, ...'actor subscribe inbox a --after 0'.split(' ')]
+    const subscriber = new Child(process.execPath, argv, commandOptions())
+    t.after(() => subscriber.stop())
+    await check([`discard inbox b 999 ${(await letters('b'))[0]?.id}`, 2, /no dead letter 999\n$/])
+    await untilLetters(0, 1)
+    await subscriber.waitForLine(/^{"number":1,"name":"received","data":"x"}$/, 30_000)
   })
 
   it('IAM denies a call without permission', async () => {

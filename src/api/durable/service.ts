@@ -81,6 +81,8 @@ export function actorService(
   const counters = new Map(deps.kinds.map(({ kind }) => [kind, countersOf(kind)]))
   for (const { kind, durable } of deps.kinds) {
     meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="${durable ? 'durable' : 'local'}"}`, 1)
+    // Prometheus's increase() would miss the first one.
+    if (durable) meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
   }
 
   /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */

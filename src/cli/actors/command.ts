@@ -1,59 +1,25 @@
-/** `plasma actor`: calls, lists and inspects the actors that the nodes have loaded. */
+/** `plasma actor`: calls, lists, inspects and follows the actors that the nodes have loaded. */
 
 import { type Command, Option } from 'commander'
-import { ActorError, type Actors, type InspectedActor } from '../../client/index.ts'
+import { ActorError, type ActorTask, type InspectedActor } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
-import { MAX_TIMEOUT_SECONDS, parseCount, parseDurationMs, withConnectionFlags } from '../flags.ts'
+import { parseCount, withConnectionFlags } from '../flags.ts'
 import { chunksOf } from '../flaredb/input.ts'
 import { useLocalNode } from '../local-node.ts'
-import { decodeUtf8, EXIT, type Output, printNotice } from '../output.ts'
+import { decodeUtf8, EXIT, escapeText, type Output, printNotice } from '../output.ts'
+import { printActorError } from '../session.ts'
 import {
-  type ClusterFlags,
-  connectOptionsOf,
-  exitCodeOf,
-  printActorError,
-  withSession,
-} from '../session.ts'
+  checkLoaded,
+  printTable,
+  type Session,
+  TERMINAL_LIMIT,
+  timeOf,
+  withActors,
+} from './session.ts'
+import { defineDeadLetterCommands, printTasks } from './tasks.ts'
 
-/** A terminal gets a table, which is built in memory. */
-const TERMINAL_LIMIT = 100
-
-interface Options extends ClusterFlags {
-  readonly timeout: string
-  readonly node?: string
-  readonly callId?: string
-  readonly prefix?: string
-  readonly after?: string
-  readonly limit?: string
-  readonly collection?: string
-}
-
-interface Session {
-  readonly actors: Actors
-  readonly out: Output
-  readonly options: Options
-}
-
-/** Wraps a command as a commander action. The command returns its exit code. */
-const withActors = (run: (session: Session, ...args: string[]) => Promise<number>) =>
-  withSession<Options>(
-    async ({ client, out }, options, ...args) => {
-      try {
-        process.exitCode = await run({ actors: client.actors, out, options }, ...args)
-      } catch (error) {
-        if (error instanceof NodeError) throw new ActorError('invalid', error.message)
-        if (!(error instanceof ActorError) || error.callId === undefined || options.json)
-          throw error
-        printActorError(options, error)
-        console.error(`plasma: to apply it once, repeat the command with --call-id ${error.callId}`)
-        process.exitCode = exitCodeOf(error)
-      }
-    },
-    async (options) => ({
-      timeoutMs: parseDurationMs('--timeout', options.timeout, MAX_TIMEOUT_SECONDS),
-      ...(await connectOptionsOf(options)),
-    }),
-  )
+/** The tasks, and the dead letters, that `inspect` shows. */
+const INSPECTED_TASKS = 20
 
 export function defineCommand(actor: Command): void {
   withConnectionFlags(actor)
@@ -73,6 +39,9 @@ export function defineCommand(actor: Command): void {
         'node',
       ),
     )
+    .addOption(
+      new Option('--idempotency-key <key>', 'apply the calls with this key once').conflicts('node'),
+    )
     .action(withActors(call))
   actor
     .command('list')
@@ -84,20 +53,29 @@ export function defineCommand(actor: Command): void {
     .action(withActors(list))
   actor
     .command('inspect')
-    .description("Show a durable actor's state, collections, timers, unsent messages and failures")
+    .description("Show a durable actor's state, collections, pending work and failures")
     .argument('<kind>')
     .argument('<key>')
     .option('--collection <name>', 'show a page of the rows of this collection instead')
     .option('--after <key>', 'show only rows with greater keys, as JSON')
     .option('--limit <rows>', 'maximum number of rows, up to 1000 (default: 100)')
     .action(withActors(inspect))
+  actor
+    .command('subscribe')
+    .description("Print a durable actor's events until interrupted")
+    .argument('<kind>')
+    .argument('<key>')
+    .option('--after <number>', 'start after this event (default: the last one)')
+    .action(withActors(subscribe))
+  defineDeadLetterCommands(actor)
 }
 
 async function call(session: Session, kind: string, key: string, handler: string, text?: string) {
   const { actors, out, options } = session
   const input = await readInput(text)
+  const { callId, idempotencyKey } = options
   const reply = await (options.node === undefined
-    ? actors.call(kind, key, handler, input, { callId: options.callId })
+    ? actors.call(kind, key, handler, input, { callId, idempotencyKey })
     : actors.callLocal(options.node, kind, key, handler, input))
   if (out.json) console.log(JSON.stringify(reply ?? null))
   else console.log(reply === undefined ? 'ok' : indentedJson(reply))
@@ -162,20 +140,35 @@ async function inspect(session: Session, kind: string, key: string) {
     )
     return EXIT.notFound
   }
-  if (actor.page !== undefined) printRows(session.out, actor.page)
-  else if (session.out.json) session.out.line({ kind, key, ...actor })
-  else printActor(session.out, actor)
+  const { actors, out } = session
+  if (actor.page !== undefined) {
+    printRows(out, actor.page)
+    return EXIT.ok
+  }
+  const oldestTasks = await oldest(actor.tasks, actors.tasks(kind, key))
+  const oldestDeadLetters = await oldest(actor.deadLetters, actors.deadLetters(kind, key))
+  if (out.json) out.line({ kind, key, ...actor, oldestTasks, oldestDeadLetters })
+  else printActor(out, actor, oldestTasks, oldestDeadLetters)
   return EXIT.ok
 }
 
-/** Reads accept any kind, since its actors outlive its code. If they find none, it may be misspelled. */
-async function checkLoaded({ actors }: Session, kind: string): Promise<void> {
-  const loaded = (await actors.kinds()).map((each) => each.kind)
-  if (loaded.includes(kind)) return
-  throw new ActorError(
-    'not-found',
-    `there is no kind ${kind}; loaded: ${loaded.join(', ') || 'none'}`,
-  )
+async function oldest(count: number, all: AsyncIterable<ActorTask>): Promise<ActorTask[]> {
+  const tasks: ActorTask[] = []
+  if (count > 0) for await (const task of all) if (tasks.push(task) === INSPECTED_TASKS) break
+  return tasks
+}
+
+async function subscribe(session: Session, kind: string, key: string) {
+  const { actors, out, options } = session
+  const given = options.after
+  const after = given === undefined ? undefined : given === '0' ? 0 : parseCount('--after', given)
+  // The subscription itself would wait for a misspelled kind, and for a cluster that is down.
+  await checkLoaded(session, kind)
+  for await (const event of actors.subscribe(kind, key, { after })) {
+    const data = JSON.stringify(event.data) ?? ''
+    out.result(event, escapeText(`${event.number} ${event.name} ${data}`.trimEnd()))
+  }
+  return EXIT.ok
 }
 
 function printRows(out: Output, { rows, more }: Required<InspectedActor>['page']): void {
@@ -186,10 +179,15 @@ function printRows(out: Output, { rows, more }: Required<InspectedActor>['page']
   if (more) printNotice('more rows available; pass the last key to --after')
 }
 
-function printActor(out: Output, actor: InspectedActor): void {
+function printActor(
+  out: Output,
+  actor: InspectedActor,
+  tasks: ActorTask[],
+  dead: ActorTask[],
+): void {
   const { state, stateVersion, collections, timers, outbox, failures } = actor
-  const time = (ms: number): string => new Date(ms).toJSON() ?? String(ms)
   console.log(`state, version ${stateVersion}:\n${indentedJson(state)}`)
+  if (actor.lastEvent > 0) console.log(`last event: ${actor.lastEvent}`)
   printTable(
     out,
     ['collection', 'rows'],
@@ -197,28 +195,29 @@ function printActor(out: Output, actor: InspectedActor): void {
   )
   printTable(
     out,
-    ['timer', 'id', 'due'],
-    timers.map(({ name, id, dueMs }) => [name, id, time(dueMs)]),
+    ['timer', 'id', 'due', 'repeats'],
+    timers.map(({ name, id, dueMs, repeat }) => [
+      name,
+      id,
+      timeOf(dueMs),
+      repeat.replace(/^\d+$/, 'every $& ms'),
+    ]),
   )
   printTable(
     out,
     ['unsent message', 'to'],
     outbox.map(({ handler, to }) => [handler, `${to.kind}/${to.key}`]),
   )
-  printTable(
-    out,
-    ['failed handler', 'input', 'error', 'time'],
-    failures.map(({ handler, input, message, atMs }) => [handler, input, message, time(atMs)]),
-  )
-}
-
-/** Prints nothing if there are no rows. */
-function printTable(out: Output, titles: readonly string[], rows: readonly string[][]): void {
-  if (rows.length === 0) return
-  out.table(
-    titles,
-    rows.map((row) => row.map((cell) => out.format(Buffer.from(cell)))),
-  )
+  printTasks(out, 'task', tasks)
+  if (actor.tasks > INSPECTED_TASKS) printNotice(`${actor.tasks} tasks; see --collection '$tasks'`)
+  printTasks(out, 'dead letter', dead)
+  if (actor.deadLetters > INSPECTED_TASKS) {
+    printNotice(`${actor.deadLetters} dead letters; see plasma actor dead-letters`)
+  }
+  for (const { handler, input, message, stack, atMs } of failures) {
+    console.log(escapeText(`${handler}(${input}) threw at ${timeOf(atMs)}: ${message}`))
+    if (stack !== '') console.log(stack.split('\n').map(escapeText).join('\n'))
+  }
 }
 
 /** Also escapes the control characters that JSON allows, which a terminal would interpret. */

@@ -17,6 +17,7 @@ const DATA_READ = [
   'flare:*:read',
   'flare:*:watch',
   'actor:*:read',
+  'actor:*:subscribe',
 ]
 const DATA = [
   'chainfire:kv:*',
