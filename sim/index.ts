@@ -8,10 +8,12 @@ export { SimulationFailure, simulate } from './user/simulate.ts'
 export type {
   CheckContext,
   ClientContext,
+  FakeContext,
   FaultKind,
   InvariantContext,
   SeedOptions,
   SimulatedRandom,
+  SimulatedServices,
   SimulationOptions,
   SimulationResult,
   TimelineStep,

@@ -56,7 +56,7 @@ const total = { passed: 0, failed: 0, skipped: 0 }
 const failures: string[] = []
 
 if (words.length === 0 ? !flags.full : words.includes('check')) await report('check', check)
-const allFiles = globSync('test/**/*.test.ts', { cwd: ROOT }).sort()
+const allFiles = globSync('{examples,test}/**/*.test.ts', { cwd: ROOT }).sort()
 for (const part of PARTS) {
   const files = allFiles.filter((file) => partOf(file) === part && isSelected(file, part))
   if (files.length > 0) await report(part.name, () => runPart(part, files))

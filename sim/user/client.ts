@@ -6,6 +6,7 @@ import {
   ActorClient,
   type CallOptions,
   type InspectOptions,
+  type SubscribeOptions,
 } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
 import type { Scheduler } from '../engine/world/scheduler.ts'
@@ -44,9 +45,15 @@ interface ClientSetup {
 
 type Request = Pick<RecordedCall, 'type' | 'actor' | 'on' | 'input' | 'retryOf'>
 
+/** A subscriber that has neither called nor slept for this long is taken to listen forever. */
+const LISTENING_US = 10_000_000
+
 export class RecordingClient extends ActorClient {
+  /** The open ones, each with the number of its last event if that is known. */
+  readonly subscriptions = new Set<{ readonly actor: string; last: number | undefined }>()
   readonly #setup: ClientSetup
   #calls = 0
+  #activeUs = 0
   #thinking = Promise.resolve()
 
   constructor(setup: ClientSetup) {
@@ -56,6 +63,30 @@ export class RecordingClient extends ActorClient {
 
   get isBusy(): boolean {
     return this.#calls > 0
+  }
+
+  get isListening(): boolean {
+    const quietUs = this.#setup.scheduler.nowUs - this.#activeUs
+    return this.subscriptions.size > 0 && !this.isBusy && quietUs >= LISTENING_US
+  }
+
+  stayActive(untilUs: number): void {
+    this.#activeUs = Math.max(this.#activeUs, untilUs)
+  }
+
+  override async *subscribe(of: DurableActor | string, key: string, options?: SubscribeOptions) {
+    const kind = typeof of === 'string' ? of : of.kind
+    const open = { actor: `${kind}/${key}`, last: options?.after }
+    this.subscriptions.add(open)
+    this.stayActive(this.#setup.scheduler.nowUs)
+    try {
+      for await (const event of super.subscribe(kind, key, options)) {
+        yield event as never
+        open.last = event.number
+      }
+    } finally {
+      this.subscriptions.delete(open)
+    }
   }
 
   override call(
@@ -76,7 +107,7 @@ export class RecordingClient extends ActorClient {
     return this.#record(
       request,
       () => super.call(kind, key, handler, input, options),
-      (callId) => this.call(kind, key, handler, input, { callId }),
+      (callId) => this.call(kind, key, handler, input, { ...options, callId }),
     )
   }
 
@@ -148,6 +179,7 @@ export class RecordingClient extends ActorClient {
       call.node = transport.node
       call.returnUs = scheduler.nowUs
       this.#calls--
+      this.stayActive(scheduler.nowUs)
     }
   }
 }

@@ -5,9 +5,10 @@ import type { Simulation } from '../engine/simulation.ts'
 import { type CallId, idsOf } from '../engine/violation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { type RecordedCall, RecordingClient } from './client.ts'
+import { simulatedServices } from './services.ts'
 import type { Tasks } from './tasks.ts'
 import { SimulatedTransport } from './transport.ts'
-import type { ClientContext, SimulatedRandom } from './types.ts'
+import type { ClientContext } from './types.ts'
 
 const MAX_SUSPECTS = 3
 const POLL_US = 100_000
@@ -46,18 +47,8 @@ export class Clients {
       think: () => this.#think(pauses, thinkTimeUs),
     })
     this.#clients.set(name, cluster)
-    return {
-      cluster,
-      random: simulatedRandom(randomness.stream('client', name)),
-      nowMs: () => scheduler.nowUs / 1000,
-      sleep: (ms) => {
-        if (!(typeof ms === 'number' && ms >= 0 && ms < 1e12)) {
-          throw new RangeError(`sleep() takes a number of milliseconds, not ${String(ms)}`)
-        }
-        // Time must pass, or a loop around `sleep(0)` would never reach a deadline.
-        return this.#tasks.sleep(Math.ceil(Math.max(ms, 1) * 1000), 'sleep')
-      },
-    }
+    const onSleep = (untilUs: number): void => cluster.stayActive(untilUs)
+    return { cluster, ...simulatedServices(this.#sim.world, this.#tasks, name, onSleep) }
   }
 
   /** Returns the latest calls of a client, or else those that most likely explain a wrong result. */
@@ -72,6 +63,20 @@ export class Clients {
   /** Returns the names of the clients that have unfinished calls. */
   busy(): string[] {
     return [...this.#clients].flatMap(([name, client]) => (client.isBusy ? [name] : []))
+  }
+
+  /** Returns the names of the clients that only wait for events. */
+  listening(): string[] {
+    return [...this.#clients].flatMap(([name, client]) => (client.isListening ? [name] : []))
+  }
+
+  /** Describes the open subscriptions that lack a committed event. */
+  behind(lastEventOf: (actor: string) => number): string[] {
+    return [...this.#clients].flatMap(([name, { subscriptions }]) =>
+      [...subscriptions]
+        .filter(({ actor, last = Infinity }) => last < lastEventOf(actor))
+        .map(({ actor, last = 0 }) => `${name} still lacked event ${last + 1} of ${actor}`),
+    )
   }
 
   nodesWithCalls(): string[] {
@@ -96,21 +101,4 @@ export class Clients {
     await this.#tasks.sleep(Math.max(pauseUs, 100), 'think')
     while (this.#sim.isIdle) await this.#tasks.sleep(POLL_US, 'poll')
   }
-}
-
-function simulatedRandom(stream: RandomStream): SimulatedRandom {
-  const between = (low: number, high: number): number => {
-    if (![low, high].every(Number.isSafeInteger) || high < low || high - low >= 2 ** 32) {
-      throw new RangeError(`cannot choose an integer from ${low} to ${high}`)
-    }
-    return stream.between(low, high)
-  }
-  return Object.assign(() => stream.uint32() / 2 ** 32, {
-    between,
-    below: (bound: number) => between(0, bound - 1),
-    pick<T>(list: readonly T[]): T {
-      if (list.length === 0) throw new RangeError('cannot pick from an empty list')
-      return list[stream.below(list.length)] as T
-    },
-  })
 }

@@ -5,6 +5,7 @@ import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
+import { effectNames } from './fakes.ts'
 import { asCustom, generateActorSchedule } from './generate.ts'
 import {
   FAULT_KINDS,
@@ -28,6 +29,10 @@ const integer = (low: number, high: number): Rule => [
   `an integer from ${low} to ${high}`,
 ]
 const FUNCTION: Rule = [isFunction, 'a function']
+const FUNCTIONS: Rule = [
+  (value) => isMapping(value) && Object.values(value).every(isFunction),
+  'an object of functions',
+]
 const PATH: Rule = [(value) => typeof value === 'string' && value !== '', 'a path']
 
 const RULES: Readonly<Record<keyof Options, Rule>> = {
@@ -46,10 +51,8 @@ const RULES: Readonly<Record<keyof Options, Rule>> = {
   stageLimitMs: integer(10_000, 86_400_000),
   setup: FUNCTION,
   workload: FUNCTION,
-  invariants: [
-    (value) => isMapping(value) && Object.values(value).every(isFunction),
-    'an object of functions',
-  ],
+  effects: FUNCTIONS,
+  invariants: FUNCTIONS,
   check: FUNCTION,
   seeds: integer(1, 1_000_000),
   seed: integer(0, Number.MAX_SAFE_INTEGER),
@@ -87,6 +90,11 @@ export function checkOptions<T extends Options>(given: T): T {
     userActorDeps(options.actors)
   } catch (error) {
     throw invalidOptions((error as Error).message)
+  }
+  const effects = [...new Set(effectNames(options.actors))]
+  for (const name of Object.keys(options.effects ?? {}).filter((each) => !effects.includes(each))) {
+    const advice = effects.length > 0 ? suggest(name, effects) : 'no resultHandler names an effect'
+    throw invalidOptions(`unknown effect ${name}; ${advice}`)
   }
   return options
 }

@@ -21,7 +21,7 @@ import { Vacuity } from './vacuity.ts'
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure'
   /**
-   * What failed: `invariant.NAME`; `setup`, `workload` or `check`, with the line that threw;
+   * What failed: `invariant.NAME`; `setup`, `workload`, `effect.NAME` or `check`, with the line that threw;
    * `determinism`; `trace-hash`, if a repeat differs; `liveness`; or one of Plasma's own checks.
    */
   declare readonly violation: string

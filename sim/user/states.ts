@@ -10,7 +10,7 @@ import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'
 import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
 import { keyText } from '../../src/base/bytes.ts'
 import { actorOfRow, parseRow } from '../../src/core/durable/keys.ts'
-import { actorRecord } from '../../src/core/durable/record.ts'
+import { actorRecord, type PendingTimer } from '../../src/core/durable/record.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
@@ -26,6 +26,11 @@ interface Committed {
   readonly timers: number
   /** 1 while the rows of dropped collections are being deleted. */
   readonly sweeps: number
+  /** Includes the timers that wait for a retry. */
+  readonly tasks: number
+  readonly deadLetters: number
+  readonly lastEvent: number
+  readonly repeating: readonly PendingTimer[]
 }
 
 /** The rows of an actor's collections by their stored keys, including the deleted ones. */
@@ -70,13 +75,19 @@ export class CommittedStates {
     return new Map(actors.flatMap(([key, { state }]) => (state ? [[key, state] as const] : [])))
   }
 
+  /** `name` is `kind/key`. */
+  get(name: string): Committed | undefined {
+    const slash = name.indexOf('/')
+    return this.#kinds.get(name.slice(0, slash))?.get(name.slice(slash + 1))
+  }
+
   /** Includes the rows of dropped collections. `name` is `kind/key`. */
   countRows(name: string): number {
     return [...(this.#rows.get(name)?.values() ?? [])].filter(({ exists }) => exists).length
   }
 
   /** Returns `kind/key` for all actors, or for those with some pending work. */
-  names(having?: 'messages' | 'timers' | 'sweeps'): string[] {
+  names(having?: 'messages' | 'timers' | 'sweeps' | 'tasks' | 'deadLetters'): string[] {
     return [...this.#kinds].flatMap(([kind, actors]) =>
       [...actors].flatMap(([key, actor]) => (!having || actor[having] > 0 ? `${kind}/${key}` : [])),
     )
@@ -111,7 +122,11 @@ export class CommittedStates {
     const hasChanged = text !== (known?.text ?? '')
     const state = hasChanged ? parseState(text) : known?.state
     const sweeps = Number(record.sweepFrom !== undefined)
-    actors.set(key, { commitTs, text, state, messages, timers: timers.length, sweeps })
+    const { deadLetters, lastEvent } = record
+    const tasks = record.tasks + timers.filter(({ attempts }) => attempts > 0).length
+    const repeating = timers.filter(({ repeat, attempts }) => repeat !== '' && attempts === 0)
+    const work = { messages, timers: timers.length, sweeps, tasks, deadLetters, repeating }
+    actors.set(key, { commitTs, text, state, lastEvent, ...work })
     this.#kinds.set(kind, actors)
     if (!hasChanged) return undefined
     if (state !== undefined) this.onVersion(key, commitTs, state)

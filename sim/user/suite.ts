@@ -6,6 +6,7 @@ import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.t
 import { defineActors } from '../../src/actors/tree.ts'
 import { type UserActor, userActorDeps } from '../../src/actors/user/definitions.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
+import type { Rejected } from '../../src/core/durable/run.ts'
 import type { RunUserCode } from '../../src/core/durable/types.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { FaultOf, Step } from '../engine/faults/schedule.ts'
@@ -18,6 +19,7 @@ import type { RandomStream } from '../engine/world/random.ts'
 import { Operator } from '../flaredb/workload/operator.ts'
 import type { RecordedCall } from './client.ts'
 import { Clients } from './clients.ts'
+import { Fakes } from './fakes.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
 import { runGuarded } from './guards.ts'
 import { CommittedStates } from './states.ts'
@@ -31,10 +33,16 @@ const MAX_OPERATIONS_AT_ONCE = 1_000_000
 const SLOW_HANDLERS = 50
 /** The errors that do not come from an outage. */
 const ANSWERS = ['threw', 'invalid', 'not-found', 'incompatible']
+/** In place of a handler's result, it makes the host try again later. */
+const POSTPONED: Rejected = { type: 'rejected', code: 'unavailable', text: 'the run is settling' }
+
+const workloadOf = (client: string): string => `the workload of ${client}`
 
 export class UserSuite<Shared> implements Suite {
   /** A user's states and messages may be larger than the simulator's tiny slices. */
   readonly boundsWork: boolean = false
+  /** Repeating timers pause while the run settles, or their work might never let it. */
+  protected readonly pausesTimers: boolean = true
   protected readonly sim: Simulation
   protected readonly clients: Clients
   protected readonly committed: CommittedStates = new CommittedStates((actors) => {
@@ -44,6 +52,7 @@ export class UserSuite<Shared> implements Suite {
   })
   readonly #options: SimulationOptions<Shared>
   readonly #tasks: Tasks
+  readonly #fakes: Fakes<Shared>
   readonly #operator: Operator
   readonly #random: RandomStream
   readonly #limitMs: number
@@ -51,6 +60,7 @@ export class UserSuite<Shared> implements Suite {
   /** Set once the setup has returned. */
   #setup: { readonly shared: Shared } | undefined
   #started = false
+  #isSettling = false
   /** When the latest workload returned. */
   #returnedUs = 0
 
@@ -60,6 +70,7 @@ export class UserSuite<Shared> implements Suite {
     this.#limitMs = options.stageLimitMs ?? 60_000
     this.#handlerTimes = sim.world.randomness.stream('run', 'handlers')
     this.#tasks = new Tasks(sim.world)
+    this.#fakes = new Fakes(sim.world, this.#tasks, options.effects)
     this.clients = new Clients(sim, this.#tasks, userActorDeps(options.actors))
     this.#random = sim.world.randomness.stream('run', '')
     this.#operator = new Operator(
@@ -83,7 +94,10 @@ export class UserSuite<Shared> implements Suite {
     const userDeps = userActorDeps(actors)
     const report = (message: string): void => this.sim.world.reportViolation('determinism', message)
     const { handlerTimeUs } = this.sim.schedule.workload
-    const runUserCode: RunUserCode = ({ kind, key, handler }, run) => {
+    const runUserCode: RunUserCode = ({ kind, key, handler, input }, run) => {
+      const paused = this.#isSettling ? this.committed.get(`${kind}/${key}`)?.repeating : undefined
+      if (paused?.some(({ name, id }) => name === handler && id === input))
+        return POSTPONED as never
       if (handlerTimeUs) {
         const random = this.#handlerTimes
         const factor = random.below(SLOW_HANDLERS) === 0 ? SLOW_HANDLERS : 1
@@ -92,8 +106,9 @@ export class UserSuite<Shared> implements Suite {
       const type = userDeps.durableActors.some((actor) => actor.kind === kind) ? 'durable' : 'local'
       return runGuarded({ type, name: `handler ${handler} of ${kind}/${key}`, report }, run)
     }
-    return defineActors(options, { ...deps, ...userDeps, runUserCode }).map((definition) =>
-      this.committed.observe(definition),
+    const { startAttempt } = this.#fakes
+    return defineActors(options, { ...deps, ...userDeps, runUserCode, startAttempt }).map(
+      (definition) => this.committed.observe(definition),
     )
   }
 
@@ -106,6 +121,7 @@ export class UserSuite<Shared> implements Suite {
     const evidence = () => ({ calls: this.clients.suspects('setup') })
     this.#tasks.start({ invariant: 'setup', name: 'setup', evidence }, async () => {
       this.#setup = { shared: (await this.#options.setup?.(context)) as Shared }
+      this.#fakes.open(this.#setup.shared)
     })
     yield this.#returned()
   }
@@ -129,13 +145,10 @@ export class UserSuite<Shared> implements Suite {
       const name = `c${client}`
       const context = this.clients.create(name, timeoutMs, sim.schedule.workload.thinkTimeUs)
       const evidence = () => ({ calls: this.clients.suspects(name) })
-      this.#tasks.start(
-        { invariant: 'workload', name: `the workload of ${name}`, evidence },
-        async () => {
-          await workload({ ...context, client, shared, running })
-          this.#returnedUs = sim.world.scheduler.nowUs
-        },
-      )
+      this.#tasks.start({ invariant: 'workload', name: workloadOf(name), evidence }, async () => {
+        await workload({ ...context, client, shared, running })
+        this.#returnedUs = sim.world.scheduler.nowUs
+      })
     }
   }
 
@@ -144,7 +157,7 @@ export class UserSuite<Shared> implements Suite {
   }
 
   get finished(): boolean {
-    return !this.#started || this.#tasks.unfinished.length === 0 || this.#tasks.isIdle
+    return !this.#started || this.#unreturned().length === 0 || this.#tasks.isIdle
   }
 
   stop(): void {
@@ -155,11 +168,27 @@ export class UserSuite<Shared> implements Suite {
     try {
       if (this.#setup === undefined) return
       yield this.#returned()
+      this.#isSettling = this.pausesTimers
       yield this.#phase(() => this.unmet())
+      // An effect may be retried for ever, which is no failure.
+      const remaining = (): string[] => [
+        ...this.unsettled(),
+        ...this.unmet(),
+        ...this.#unreturned(),
+      ]
+      yield Object.assign(this.#phase(remaining), { violations: () => [] })
+      this.#isSettling = false
+      const [pending] = this.unsettled()
+      const note = pending
+        ? `\n  When check began, ${pending}; to wait longer, raise stageLimitMs.`
+        : ''
       const { shared } = this.#setup
       const context = this.clients.create('check', this.#limitMs, 0)
       const read = new Set<DurableActor>()
-      const evidence = () => ({ calls: this.clients.suspects(), details: this.#describe(read) })
+      const evidence = () => ({
+        calls: this.clients.suspects(),
+        details: note + this.#describe(read),
+      })
       const step = { invariant: 'check', name: 'check', evidence }
       this.#tasks.start(step, async () => {
         const result = await this.#options.check?.({ ...context, ...this.#view(shared, read) })
@@ -179,6 +208,17 @@ export class UserSuite<Shared> implements Suite {
       ...this.sim.unmetMembership(),
       ...this.clients.busy().map((name) => `${name} has a call in flight`),
       ...senders.map((name) => `${name} has messages that are not delivered`),
+    ]
+  }
+
+  /** Returns what the check waits for, but only up to the limit. */
+  protected unsettled(): string[] {
+    const { committed } = this
+    const waiting = committed.names('tasks').slice(0, 5)
+    return [
+      ...waiting.map((name) => `${name} still waited for an effect, a reply or a retry`),
+      ...(this.#fakes.isSleeping ? ['a fake was still sleeping'] : []),
+      ...this.clients.behind((actor) => committed.get(actor)?.lastEvent ?? 0),
     ]
   }
 
@@ -267,15 +307,21 @@ export class UserSuite<Shared> implements Suite {
     }
   }
 
+  /** Leaves out the workloads that only wait for events. */
+  #unreturned(): string[] {
+    const listening = this.clients.listening().map(workloadOf)
+    return this.#tasks.unfinished.filter((name) => !listening.includes(name))
+  }
+
   /** Waits for all tasks. */
   #returned(): Phase {
     const tasks = this.#tasks
     const describe = (name: string): string =>
       tasks.isIdle
         ? `${name} awaits a promise that the simulation cannot settle; await only cluster and sleep()`
-        : `${name} has not returned`
+        : `${name}${this.#fakes.isHeld ? ', which fakes wait for,' : ''} has not returned`
     return this.#phase(
-      () => tasks.unfinished.map(describe),
+      () => this.#unreturned().map(describe),
       () => tasks.isIdle,
     )
   }

@@ -25,7 +25,7 @@ import type { Tasks } from './tasks.ts'
 
 /** The node's deadline is earlier than the client's, so that its own error can arrive. */
 const REPLY_MARGIN_MS = 20
-const STREAM_IDLE_MS = 15_000
+const HEARTBEAT_MS = 15_000
 
 type Done<T> = (outcome: TransportOutcome<T>) => void
 type Send<T> = (target: ShardTarget, timeoutMs: number, done: Done<T>) => void
@@ -98,23 +98,27 @@ export class SimulatedTransport implements ActorTransport {
     )
   }
 
-  /** Each page is a request that may be lost. An idle stream breaks after `STREAM_IDLE_MS`. */
+  /** Each page is a request that may be lost. An idle stream lasts while its node could send heartbeats. */
   async *subscribe(request: SubscribeRequest, signal: AbortSignal | undefined) {
-    let stream: { readonly shard: Shard; readonly subscription: Subscription } | undefined
+    let stream: { readonly target: ShardTarget; readonly subscription: Subscription } | undefined
     let isOpen = true
     const send: Send<EventPage> = (target, ms, done) => {
-      if (stream?.shard === target.shard) return stream.subscription.read(done)
-      if (stream) return done({ ok: false, problem: { code: 'unavailable', text: 'it has moved' } })
+      if (!isOpen) return
+      if (stream) return stream.subscription.read(done)
       this.#router(target, ms).subscribe(request, (opened) => {
         if (!opened.ok) return done(opened)
-        stream = { shard: target.shard, subscription: opened.value }
+        stream = { target, subscription: opened.value }
         if (isOpen) opened.value.read(done)
         else opened.value.close()
       })
     }
     try {
       while (isOpen && !signal?.aborted) {
-        const page = await this.#request(STREAM_IDLE_MS, send)
+        const page = await this.#request(HEARTBEAT_MS, send, 'unavailable', {
+          signal,
+          target: stream?.target,
+        })
+        if (signal?.aborted) return
         isOpen = page.ok
         yield page
       }
@@ -155,9 +159,10 @@ export class SimulatedTransport implements ActorTransport {
     timeoutMs: number,
     send: Send<T>,
     code: 'unavailable' | 'undetermined' = 'unavailable',
+    stream?: { readonly signal: AbortSignal | undefined; readonly target: ShardTarget | undefined },
   ): Promise<TransportOutcome<T>> {
     const { scheduler, recorder } = this.#sim.world
-    const target = this.#connect()
+    const target = stream?.target ?? this.#connect()
     return this.#tasks.wait((resolve) => {
       if (target === undefined) {
         const problem = { code: 'unavailable', text: 'no node accepts connections' } as const
@@ -167,7 +172,8 @@ export class SimulatedTransport implements ActorTransport {
       const finish: Done<T> = (outcome) => {
         if (!this.#attempts.delete(attempt)) return
         scheduler.cancel(timer)
-        if (!outcome.ok) this.#target = undefined
+        stream?.signal?.removeEventListener('abort', onAbort)
+        if (!outcome.ok && !stream?.signal?.aborted) this.#target = undefined
         resolve(outcome)
       }
       const attempt: Attempt = {
@@ -175,14 +181,23 @@ export class SimulatedTransport implements ActorTransport {
         fail: (text) => finish({ ok: false, problem: { code, text } }),
       }
       const label = { node: this.#name, kind: 'call.timeout' }
-      const timer = scheduler.after(Math.ceil(timeoutMs * 1000), label, () =>
-        attempt.fail(`${target.node} did not reply in time`),
-      )
+      let isAtNode = false
+      const startTimer = () =>
+        scheduler.after(Math.ceil(timeoutMs * 1000), label, (): void => {
+          const isAlive = this.#isRunning(target) && !this.#sim.world.node(target.node).paused
+          if (stream && isAtNode && isAlive) timer = startTimer()
+          else attempt.fail(`${target.node} did not reply in time`)
+        })
+      let timer = startTimer()
+      const onAbort = (): void => attempt.fail('the subscription was aborted')
+      stream?.signal?.addEventListener('abort', onAbort)
       this.#attempts.add(attempt)
       this.#deliver('request', attempt, () => {
         if (!this.#isRunning(target)) return attempt.fail(`${target.node} closed the connection`)
         recorder?.onTransfer('request', this.#name, target.node)
+        isAtNode = true
         send(target, Math.max(1, Math.floor(timeoutMs) - REPLY_MARGIN_MS), (outcome) => {
+          isAtNode = false
           recorder?.onTransfer('reply', this.#name, target.node)
           this.#deliver('reply', attempt, () => finish(outcome))
         })

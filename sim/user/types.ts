@@ -1,6 +1,7 @@
 /** The types of a user's simulation. All durations are milliseconds of virtual time. */
 
 import type { DurableActor, StateOf } from '../../src/actors/durable/definition.ts'
+import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import type { UserActor } from '../../src/actors/user/definitions.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
 
@@ -37,15 +38,24 @@ export interface SimulatedRandom {
   pick<T>(list: readonly T[]): T
 }
 
-/** What simulated client code uses instead of real connections, clocks and randomness. */
-export interface ClientContext {
-  /** The same client as in production, on a simulated network. */
-  readonly cluster: ActorClient
+/** What simulated code uses instead of real clocks and randomness. */
+export interface SimulatedServices {
   readonly random: SimulatedRandom
   /** Waits in virtual time. */
   sleep(ms: number): Promise<void>
   /** Returns the virtual time since the start of the run. */
   nowMs(): number
+}
+
+export interface ClientContext extends SimulatedServices {
+  /** The same client as in production, on a simulated network. */
+  readonly cluster: ActorClient
+}
+
+/** The secrets are made up. `sleep` ignores the signal, as a remote API would. */
+export interface FakeContext<Shared> extends EffectContext<string>, SimulatedServices {
+  /** What `setup` returned in this run. */
+  readonly shared: Shared
 }
 
 export interface WorkloadContext<Shared> extends ClientContext {
@@ -89,21 +99,29 @@ export interface SimulationOptions<Shared = undefined> {
   /** The timeout of the workload's calls. It is short, so that faults outlast it. Default: 2000. */
   readonly timeoutMs?: number
   /**
-   * The limit for each stage: `setup`, the faults, the end of the workloads, the delivery of the
-   * remaining messages, and `check`. Default: 60 000.
+   * The limit for each stage: `setup`, the faults, the end of the workloads, the remaining
+   * messages, the remaining effects and retries, and `check`. Default: 60 000.
    */
   readonly stageLimitMs?: number
   /** Runs once, before the generated faults. It returns the value of `shared`. */
   setup?(context: ClientContext): Shared | Promise<Shared>
   /** Runs once per client, during the faults. If it throws, the run fails. */
   workload(context: WorkloadContext<NoInfer<Shared>>): Promise<unknown>
+  /**
+   * By name, what runs instead of each effect's `run`, once `setup` has returned. A fake throws to fail its attempt,
+   * but an `AssertionError` fails the run. So does an effect without a fake.
+   */
+  readonly effects?: Readonly<
+    // biome-ignore lint/suspicious/noExplicitAny: a name does not tell the type of the input
+    Record<string, (input: any, context: FakeContext<NoInfer<Shared>>) => unknown>
+  >
   /** Checked after `setup`, whenever a state changes. One fails if it throws or returns false. */
   readonly invariants?: Readonly<
     Record<string, (context: InvariantContext<NoInfer<Shared>>) => unknown>
   >
   /**
-   * Runs when the faults are healed, the workloads have returned and all messages are delivered.
-   * Timers may still be pending. It fails if it throws or returns false.
+   * Runs when the faults are healed, the workloads have returned, and messages, effects, requests, retries
+   * and events have settled. Timers may still be pending. It fails if it throws or returns false.
    */
   check?(context: CheckContext<NoInfer<Shared>>): unknown
 }

@@ -1,0 +1,53 @@
+/** Simulates a chat room under faults. Two clients read, and two write. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ActorError, simulate } from 'plasma/sim'
+import { room } from './chat.ts'
+
+/** Returns undefined if a fault has made the call fail. */
+const unlessFault = <T>(call: Promise<T>) =>
+  call.catch((error) => {
+    const codes = ['unavailable', 'overloaded', 'undetermined']
+    if (!(error instanceof ActorError && codes.includes(error.code))) throw error
+  })
+
+test('a reader sees every message after those it has joined with, once and in order', async () => {
+  await simulate({
+    actors: [room],
+    seeds: 3,
+    clients: 4,
+    operations: 30,
+    setup: () => ({
+      acknowledged: [] as string[],
+      pages: [] as { from: number; texts: string[] }[],
+    }),
+    async workload({ cluster, client, random, running, shared, sleep }) {
+      const lobby = cluster.actor(room, 'lobby')
+      if (client >= 2) {
+        for (let i = 0; running(); i++) {
+          const text = `${client}-${i}`
+          const said = lobby.say({ name: `user ${client}`, text })
+          await unlessFault(said.then(() => shared.acknowledged.push(text)))
+        }
+        return
+      }
+      await sleep(random.below(3000))
+      let joined = await unlessFault(lobby.join())
+      while (!joined) joined = await unlessFault(lobby.join())
+      const texts = joined.messages.map(({ text }) => text)
+      shared.pages.push({ from: joined.lastEvent - texts.length, texts })
+      for await (const { data } of cluster.subscribe(room, 'lobby', { after: joined.lastEvent })) {
+        texts.push(data.text)
+      }
+    },
+    async check({ cluster, shared }) {
+      const stored = await cluster.inspect(room, 'lobby', { collection: 'history' })
+      const history = stored?.page?.rows.map(({ value }) => (value as { text: string }).text) ?? []
+      assert.equal(new Set(history).size, history.length)
+      for (const text of shared.acknowledged) assert.ok(history.includes(text), `${text} is lost`)
+      assert.equal(shared.pages.length, 2)
+      for (const { from, texts } of shared.pages) assert.deepEqual(texts, history.slice(from))
+    },
+  })
+})
