@@ -88,7 +88,9 @@ export class Batch {
     for (const actor of this.changed.keys()) {
       const state = actor.state?.takeText()
       if (state !== undefined) actor.record = { ...actor.record, state }
-      const wakeMs = nextWakeMs(actor.record, nowMs, retryMs, this.#woken.get(actor) === true)
+      const dueMs = nextWakeMs(actor.record, nowMs, retryMs, this.#woken.get(actor) === true)
+      // An entry in the past would make the host scan again all that were deleted since.
+      const wakeMs = Math.max(nowMs, dueMs)
       if (wakeMs < (actor.record.wakeMs ?? Number.POSITIVE_INFINITY)) this.#index(actor, wakeMs)
       this.#writes.set(actor.row, actorRecord.encode(actor.record))
     }

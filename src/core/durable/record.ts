@@ -149,8 +149,14 @@ export const actorRecord = recordCodec(
       lastCollectionId: count,
       /** No row of a dropped collection is below this key. Undefined if none is left. */
       sweepFrom: optional(text(4096)),
-      /** The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. */
-      queues: list(struct({ name: nameSchema, count, firstMs: count, wakeMs: count }), MAX_QUEUES),
+      /**
+       * The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. `firstId` is the
+       * task that is due then, or 0 if that takes a scan to find.
+       */
+      queues: list(
+        struct({ name: nameSchema, count, firstMs: count, firstId: count, wakeMs: count }),
+        MAX_QUEUES,
+      ),
       tasks: count,
       deadLetters: count,
       /** An estimate of the size of both. */

@@ -122,9 +122,11 @@ export function applyQueue(
     const entries: ReturnType<typeof parseQueueRow>[] = []
     const queue = findQueue(record, name)
     if (queue === undefined) return entries
-    const from = queueRow(rows.actor, name, queue.firstMs, 0)
+    const { firstMs: dueMs, firstId: id, count } = queue
+    if (id !== 0 && Math.min(limit, count) === 1) return [{ dueMs, id }]
+    const from = queueRow(rows.actor, name, dueMs, 0)
     const to = queueRow(rows.actor, name, Number.MAX_SAFE_INTEGER, 0)
-    const scan = { from, to, limit: Math.min(limit, queue.count), reverse: false }
+    const scan = { from, to, limit: Math.min(limit, count), reverse: false }
     rows.scan(scan, (row) => entries.push(parseQueueRow(row)))
     return entries
   }
@@ -135,20 +137,25 @@ export function applyQueue(
     const [entry] = first(record, 1)
     if (entry === undefined || rows.hasMissed) return record
     const { id, dueMs } = entry
-    record = setQueue(record, name, dueMs, dueMs)
+    record = setQueue(record, name, { firstMs: dueMs, firstId: id, wakeMs: dueMs })
     if (dueMs > nowMs || steps === QUEUE_STEPS || (steps > 0 && !environment.hasBudget))
       return record
     const task = readTask(rows, id)
     const next = task && applyDue(record, actor, task, environment)
     if (next === undefined) return record
-    if (next === 'blocked') return setQueue(record, name, dueMs, waitUntilMs(dueMs, environment))
+    if (next === 'blocked')
+      return setQueue(record, name, { wakeMs: waitUntilMs(dueMs, environment) })
     record = next
   }
 }
 
-const setQueue = (record: ActorRecord, name: string, firstMs: number, wakeMs: number) => ({
+const setQueue = (
+  record: ActorRecord,
+  name: string,
+  change: Partial<ActorRecord['queues'][number]>,
+) => ({
   ...record,
-  queues: record.queues.map((each) => (each.name === name ? { ...each, firstMs, wakeMs } : each)),
+  queues: record.queues.map((each) => (each.name === name ? { ...each, ...change } : each)),
 })
 
 const waitUntilMs = (sinceMs: number, { nowMs, limits: { retryMs } }: Environment): number =>

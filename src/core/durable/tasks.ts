@@ -43,9 +43,11 @@ export function addTask(record: ActorRecord, rows: TaskRows, task: Task): ActorR
   if (dueMs !== undefined) {
     const name = queueOf(task)
     rows.set(queueRow(rows.actor, name, dueMs, id), new Uint8Array(0))
-    const { count = 0, firstMs = dueMs, wakeMs = dueMs } = findQueue(record, name) ?? {}
-    const times = { firstMs: Math.min(firstMs, dueMs), wakeMs: Math.min(wakeMs, dueMs) }
-    queues = [...queues.filter((each) => each.name !== name), { name, count: count + 1, ...times }]
+    const old = findQueue(record, name)
+    const first = old && old.firstMs <= dueMs ? old : { firstMs: dueMs, firstId: id }
+    const wakeMs = Math.min(old?.wakeMs ?? dueMs, dueMs)
+    const queue = { ...first, name, count: (old?.count ?? 0) + 1, wakeMs }
+    queues = [...queues.filter((each) => each !== old), queue]
   }
   return {
     ...record,
@@ -65,6 +67,7 @@ export function removeTask(record: ActorRecord, rows: TaskRows, task: Task): Act
     rows.set(queueRow(rows.actor, name, dueMs, id), undefined)
     queues = queues
       .map((each) => (each.name === name ? { ...each, count: each.count - 1 } : each))
+      .map((each) => (each.firstId === id ? { ...each, firstId: 0 } : each))
       .filter(({ count }) => count > 0)
   }
   const taskBytes = record.taskBytes - bytesOf(task)

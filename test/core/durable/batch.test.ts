@@ -46,7 +46,13 @@ function largestRecord(): ActorRecord {
       atMs: NOW,
     })),
     lastSequence: NOW,
-    queues: fill(limits.MAX_QUEUES, () => ({ name, count: NOW, firstMs: NOW, wakeMs: NOW })),
+    queues: fill(limits.MAX_QUEUES, () => ({
+      name,
+      count: NOW,
+      firstMs: NOW,
+      firstId: NOW,
+      wakeMs: NOW,
+    })),
     collections: fill(limits.MAX_COLLECTIONS, () => ({ name, id: NOW, count: NOW })),
     sweepFrom: '\xff'.repeat(1200),
   }
@@ -81,9 +87,9 @@ test("the largest record and the largest batch are within FlareDB's limits", () 
   assert.ok(bytes > MAX_VALUE_BYTES && bytes <= MAX_WRITE_BYTES, `${bytes} bytes`)
 })
 
-test('an index entry moves only to an earlier time, or when it is used up', () => {
-  const entries = (dueMs: number, wake?: { isStalled: boolean }) => {
-    const actor = loaded('a/k', { ...NEW_RECORD, wakeMs: 50 })
+test('an index entry moves only to an earlier time or when it is used up, and never into the past', () => {
+  const entries = (dueMs: number, wake?: { isStalled: boolean }, wakeMs = 50) => {
+    const actor = loaded('a/k', { ...NEW_RECORD, wakeMs })
     const batch = new Batch('')
     batch.setRecord(actor, {
       ...actor.record,
@@ -98,8 +104,12 @@ test('an index entry moves only to an earlier time, or when it is used up', () =
     [wakeRow('', dueMs, 'a/k'), true],
   ]
   assert.deepEqual(entries(70), [])
-  assert.deepEqual(entries(40), moved(40))
+  assert.deepEqual(entries(40), [])
   assert.deepEqual(entries(70, { isStalled: false }), moved(70))
-  assert.deepEqual(entries(50, { isStalled: false }), [[wakeRow('', 50, 'a/k'), true]])
+  assert.deepEqual(entries(40, { isStalled: false }), moved(60))
+  assert.deepEqual(entries(70, undefined, 80), [
+    [wakeRow('', 80, 'a/k'), false],
+    [wakeRow('', 70, 'a/k'), true],
+  ])
   assert.deepEqual(entries(50, { isStalled: true }), moved(1060))
 })

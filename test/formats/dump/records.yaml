@@ -293,8 +293,8 @@ formats:
       (value): |-
         0x01dc0016a27431029195a27433a2743405a2743607919792a27438a27439a3743130a37431310c0d
         0e0f101112139195a3743230a3743231a3743232a374323318191a9193d3000000000000001b1c91
-        931d9200a37433301fd30000000000000020219193a3743334232425a37433389194a37433392829
-        2a2b2c2d2e
+        931d9200a37433301fd30000000000000020219193a3743334232425a37433389195a37433392829
+        2a2b2c2d2e2f
     (schemas):
       - (extensible):
           state: text 262144
@@ -352,7 +352,12 @@ formats:
           lastCollectionId: count
           sweepFrom: { (optional): text 4096 }
           queues:
-            (list 64): { name: text 63, count: count, firstMs: count, wakeMs: count }
+            (list 64):
+              name: text 63
+              count: count
+              firstMs: count
+              firstId: count
+              wakeMs: count
           tasks: count
           deadLetters: count
           taskBytes: count
