@@ -47,8 +47,8 @@ export interface Subscription {
 
 interface Subscriber {
   after: number | undefined
-  /** `new`: its position must be checked by a read that has not begun. */
-  status: 'new' | 'checking' | 'checked' | 'fetching'
+  /** `new`: its position must be checked by a read that has not begun. Only its latest fetch counts. */
+  status: 'new' | 'checked' | Fetch
   hasPage: boolean
   /** Set while it reads. */
   done: Done<EventPage> | undefined
@@ -232,13 +232,14 @@ export class Subscriptions {
     }
   }
 
-  #onRecord({ feed, subscribers }: Fetch, values: Values): void {
+  #onRecord(fetch: Fetch, values: Values): void {
+    const { feed, subscribers } = fetch
     const value = values.get(feed.row)
     const record = value === undefined ? NEW_RECORD : actorRecord.decode(value)
     const rejection = this.#check(feed.kind, record)
     feed.lastEvent = Math.max(feed.lastEvent, record.lastEvent)
     for (const subscriber of subscribers) {
-      if (subscriber.status !== 'checking') continue
+      if (subscriber.status !== fetch) continue
       const { after = record.lastEvent } = subscriber
       Object.assign(subscriber, { after, status: 'checked' })
       if (rejection !== undefined) answer(subscriber, { ok: false, problem: rejection })
@@ -279,15 +280,17 @@ function takeFetches(watch: Watch): Fetch[] {
       room -= length || EVENTS_PER_RECORD
       if (room < 0) return fetches
       const events = Array.from({ length }, (_, i) => eventRow(feed.row, Number(after) + 1 + i))
-      fetches.push({ feed, subscribers, after, rows: after === undefined ? [feed.row] : events })
-      for (const each of subscribers) each.status = after === undefined ? 'checking' : 'fetching'
+      const fetch = { feed, subscribers, after, rows: after === undefined ? [feed.row] : events }
+      fetches.push(fetch)
+      for (const each of subscribers) each.status = fetch
     }
     watch.due.delete(feed)
   }
   return fetches
 }
 
-function onEvents({ subscribers, rows }: Fetch, after: number, values: Values): void {
+function onEvents(fetch: Fetch, after: number, values: Values): void {
+  const { subscribers, rows } = fetch
   const events: EventPage['events'][number][] = []
   let bytes = 0
   for (const row of rows) {
@@ -302,7 +305,7 @@ function onEvents({ subscribers, rows }: Fetch, after: number, values: Values): 
       ? ({ ok: true, value: { events, last } } as const)
       : problem('fell-behind', `event ${after + 1} is no longer kept; ${START_AGAIN}`)
   for (const subscriber of subscribers) {
-    if (subscriber.status !== 'fetching' || subscriber.after !== after) continue
+    if (subscriber.status !== fetch) continue
     Object.assign(subscriber, { after: last, status: 'checked' })
     answer(subscriber, outcome)
   }

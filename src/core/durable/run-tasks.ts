@@ -72,7 +72,7 @@ export function setAside(
       ? addDeadLetter(record, rows, failed)
       : addTask(record, rows, { ...failed, dueMs: nowMs + delayMs })
   environment.keepRows()
-  return after
+  return { ...after, iamVersion: environment.iamVersion(invocation.kind) }
 }
 
 /** Only the first outcome of a task counts. Returns undefined if rows were missed. */

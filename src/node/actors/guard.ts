@@ -62,7 +62,12 @@ export class UserCodeGuard {
 
 /** The frames of an exception, down to where the node has called users' code. */
 export function stackOf(error: unknown): string {
-  const stack = error instanceof Error && typeof error.stack === 'string' ? error.stack : ''
+  let stack = ''
+  try {
+    if (error instanceof Error) stack = String(error.stack)
+  } catch {
+    // A getter of the user has thrown.
+  }
   const frames = stack.split('\n').filter((line) => /^ {4}at /.test(line))
   const end = frames.findIndex((line) => line.includes('AsyncLocalStorage.run'))
   const text = frames.slice(0, end < 0 ? undefined : end).join('\n')
