@@ -3,7 +3,15 @@
  * the `registry`, which belongs to the system, and the two exchange messages.
  */
 
-import { type DurableContext, defineDurableActor, handler, z } from 'plasma/actors'
+import {
+  ApplicationError,
+  type DurableContext,
+  defineDurableActor,
+  handler,
+  internalHandler,
+  query,
+  z,
+} from 'plasma/actors'
 import { CLUSTER_RESOURCE, MAX_PLANES, parseKey, REGISTRY_KEY, REGISTRY_KIND } from './names.ts'
 
 const CLUSTER_KIND = 'k8s-cluster'
@@ -12,6 +20,8 @@ const SERVER_TIMEOUT_MS = 30_000
 /** No limit counts rejected control planes, so they must not accumulate. */
 export const REJECTED_TTL_MS = 300_000
 const NO_SERVER = 'k8shost-server is not running or cannot reach Plasma'
+/** A retry would come after later messages, and undo them. */
+const NO_RETRY = { attempts: 1 }
 
 const status = z.object({
   phase: z.enum(['pending', 'rejected', 'starting', 'ready', 'degraded', 'unknown', 'deleting']),
@@ -39,6 +49,7 @@ export const cluster = defineDurableActor({
     read: 'k8s:cluster:get',
     actions: { create: 'k8s:cluster:create', delete: 'k8s:cluster:delete' },
   },
+  retry: NO_RETRY,
   state: z.object({ status: status.nullable().default(null) }),
   timers: {
     expire(state, _, context) {
@@ -48,7 +59,8 @@ export const cluster = defineDurableActor({
   handlers: {
     /** Returns false if it exists. After a rejection, it tries again. */
     create: handler(z.void(), (state, _, context) => {
-      if (parseKey(context.self.key) === undefined) throw new Error('the name is invalid')
+      if (parseKey(context.self.key) === undefined)
+        throw new ApplicationError('invalid-name', 'the name is invalid')
       if (state.status !== null && state.status.phase !== 'rejected') return false
       state.status = { phase: 'pending', error: '' }
       tellRegistry(context, 'add')
@@ -64,13 +76,13 @@ export const cluster = defineDurableActor({
       state.status = { ...state.status, phase: 'deleting' }
       return true
     }),
-    observed: handler(status, (state, next, context) => {
+    observed: internalHandler(status, (state, next, context) => {
       requireRegistry(context)
       const isDeleting = state.status?.phase === 'deleting'
       state.status = { ...state.status, ...next, ...(isDeleting && { phase: 'deleting' }) }
       if (state.status.phase === 'rejected') context.setTimer('expire', REJECTED_TTL_MS)
     }),
-    removed: handler(z.void(), (_state, _, context) => {
+    removed: internalHandler(z.void(), (_state, _, context) => {
       requireRegistry(context)
       context.deleteSelf()
     }),
@@ -88,12 +100,23 @@ const registryState = z.object({
 })
 type RegistryState = z.infer<typeof registryState>
 
+/** Tells the server to call `get`. */
+const events = { changed: z.void() }
+
 export const registry = defineDurableActor({
   kind: REGISTRY_KIND,
   state: registryState,
+  retry: NO_RETRY,
+  events,
   timers: { timeout: (state, _, context) => loseServer(state, context) },
   handlers: {
-    add: handler(z.void(), (state, _, context) => {
+    get: query(z.void(), ({ planes, epoch, online }, _, { lastEvent }) => ({
+      planes,
+      epoch,
+      online,
+      lastEvent,
+    })),
+    add: internalHandler(z.void(), (state, _, context) => {
       const key = senderKey(context)
       const error = rejectionOf(state, key)
       if (error !== undefined) return tellCluster(context, key, { phase: 'rejected', error })
@@ -101,16 +124,19 @@ export const registry = defineDurableActor({
       state.lastId = Math.max(state.lastId + 1, Math.floor(context.nowMs))
       const id = state.lastId.toString(36)
       state.planes.push({ id, key, deleting: false })
+      context.emit('changed')
       tellCluster(context, key, { phase: 'pending', id, error: state.online ? '' : NO_SERVER })
     }),
-    remove: handler(z.void(), (state, _, context) => {
+    remove: internalHandler(z.void(), (state, _, context) => {
       const key = senderKey(context)
       const plane = state.planes.find((each) => each.key === key)
-      if (plane === undefined) tellCluster(context, key, 'removed')
-      else plane.deleting = true
+      if (plane === undefined) return tellCluster(context, key, 'removed')
+      plane.deleting = true
+      context.emit('changed')
     }),
     heartbeat: handler(limits, (state, given, context) => {
       state.limits = given
+      if (!state.online) context.emit('changed')
       state.online = true
       context.setTimer('timeout', SERVER_TIMEOUT_MS)
     }),
@@ -127,6 +153,7 @@ export const registry = defineDurableActor({
       const plane = state.planes.find((each) => each.id === id && each.deleting)
       if (plane === undefined) return
       state.planes = state.planes.filter((each) => each.id !== id)
+      context.emit('changed')
       tellCluster(context, plane.key, 'removed')
     }),
   },
@@ -143,9 +170,13 @@ function rejectionOf({ limits, planes }: RegistryState, key: string): string | u
   return `the server has reached its limit of ${limits.total} control planes; ${fix} limits.total`
 }
 
-function loseServer(state: RegistryState, context: DurableContext<never>): void {
+function loseServer(
+  state: RegistryState,
+  context: DurableContext<never, Record<never, never>, typeof events>,
+): void {
   state.online = false
   state.epoch++
+  context.emit('changed')
   for (const { key } of state.planes) {
     tellCluster(context, key, { phase: 'unknown', error: NO_SERVER })
   }
@@ -153,12 +184,12 @@ function loseServer(state: RegistryState, context: DurableContext<never>): void 
 
 function requireRegistry({ sender }: DurableContext<never>): void {
   if (sender?.kind === REGISTRY_KIND && sender.key === REGISTRY_KEY) return
-  throw new Error('only the registry may send this message')
+  throw new ApplicationError('wrong-sender', 'only the registry may send this message')
 }
 
 function senderKey({ sender }: DurableContext<never>): string {
   if (sender?.kind === CLUSTER_KIND) return sender.key
-  throw new Error('only a cluster may send this message')
+  throw new ApplicationError('wrong-sender', 'only a cluster may send this message')
 }
 
 function tellRegistry(context: DurableContext<never>, message: 'add' | 'remove'): void {

@@ -15,7 +15,7 @@ export const SERVER_PERMISSIONS = [
   allow(`key/${ROOT}*`, 'chainfire:kv:*'),
   allow('*', 'chainfire:lease:grant', 'chainfire:lease:keep-alive', 'chainfire:lease:revoke'),
   allow('*', 'chainfire:member:read'),
-  allow(`actor/${REGISTRY_KIND}/${REGISTRY_KEY}`, 'actor:durable:call', 'actor:durable:read'),
+  allow(`actor/${REGISTRY_KIND}/${REGISTRY_KEY}`, 'actor:durable:call', 'actor:durable:subscribe'),
   allow(`${API_RESOURCE}/*`, 'iam:decision:ask'),
   ...['service-account', 'role', 'binding'].map((kind) =>
     allow(`${kind}/${ACCOUNT_PREFIX}*`, `iam:${kind}:create`, `iam:${kind}:delete`),

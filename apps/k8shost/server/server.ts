@@ -4,6 +4,7 @@ import { readdir, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { Calls } from 'plasma/actors'
 import { CallFailed, type PlasmaClient, textOf } from 'plasma/chainfire'
 import { CommandError, type Log, makeDirectory } from 'plasma/cli'
 import { connect } from 'plasma/client'
@@ -13,7 +14,8 @@ import type { ServerConfig } from './config.ts'
 import { type Deps, planesDirectory } from './instance.ts'
 import { Reconciler } from './reconciler.ts'
 
-const POLL_MS = 1000
+/** How often it renews its lock and checks the components. */
+const STEP_MS = 1000
 const HEARTBEAT_MS = 10_000
 /** Short enough to renew the lock after a request that got no response. */
 const REQUEST_TIMEOUT_MS = 5000
@@ -28,11 +30,12 @@ export async function runServer(config: ServerConfig, log: Log, signal: AbortSig
     throw new CommandError(`cannot create the data directory: ${(error as Error).message}`)
   }
   const client = connect({ ...config.cluster, timeoutMs: REQUEST_TIMEOUT_MS })
-  const server = new Server({ config, client, log })
+  const server = new Server({ config, client, log }, signal)
   try {
     while (!signal.aborted) {
-      await server.poll()
-      await sleep(POLL_MS, undefined, { signal }).catch(() => {})
+      const changed = server.nextChange()
+      await server.step()
+      await Promise.race([changed, pause(signal)])
     }
   } finally {
     await server.stop()
@@ -40,8 +43,11 @@ export async function runServer(config: ServerConfig, log: Log, signal: AbortSig
   }
 }
 
+const pause = (signal: AbortSignal) => sleep(STEP_MS, undefined, { signal }).catch(() => {})
+
 class Server {
   readonly #deps: Deps
+  readonly #signal: AbortSignal
   readonly #lock: ServerLock
   readonly #planes = new Map<string, Reconciler>()
   #role: 'unchecked' | 'checked' | 'waiting' | 'active' = 'unchecked'
@@ -49,14 +55,23 @@ class Server {
   /** Each kind of failure is logged when it begins, so that an outage cannot hide a revoked key. */
   #failure: 'refused' | 'other' | undefined
   #heartbeatMs = 0
+  /** Undefined if it may have changed. */
+  #registry: ReturnType<Calls<typeof registry>['get']> | undefined
+  #following: Promise<void> | undefined
+  #wake = () => {}
 
-  constructor(deps: Deps) {
+  constructor(deps: Deps, signal: AbortSignal) {
     this.#deps = deps
-    this.#lock = new ServerLock(deps.client)
+    this.#signal = signal
+    this.#lock = new ServerLock(deps.client, () => (this.#registry = undefined))
+  }
+
+  nextChange(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve))
   }
 
   /** If Plasma fails, the components keep running. */
-  async poll(): Promise<void> {
+  async step(): Promise<void> {
     const { log } = this.#deps
     try {
       if (this.#role === 'unchecked') await this.#checkCluster()
@@ -66,6 +81,7 @@ class Server {
       this.#failure = undefined
     } catch (error) {
       if (error instanceof CommandError) throw error
+      this.#registry = undefined
       const failure = isRefusal(error) ? 'refused' : 'other'
       if (failure !== this.#failure)
         log.warn({ error: String(error) }, 'a request to Plasma failed; retrying')
@@ -115,15 +131,38 @@ class Server {
     await this.#stopPlanes([...this.#planes.keys()])
   }
 
+  /** After a failure, such as `fell-behind`, it starts again from the last event. */
+  async #follow(): Promise<void> {
+    const { client, log } = this.#deps
+    const signal = this.#signal
+    const onChange = () => {
+      this.#registry = undefined
+      this.#wake()
+    }
+    for (let logged = ''; !signal.aborted; await pause(signal)) {
+      try {
+        const { lastEvent: after } = await client.actor(registry, REGISTRY_KEY).get()
+        onChange()
+        for await (const _ of client.actors.subscribe(registry, REGISTRY_KEY, { after, signal }))
+          onChange()
+      } catch (thrown) {
+        const error = String(thrown)
+        if (error !== logged && !signal.aborted) log.warn({ error }, 'cannot subscribe; retrying')
+        logged = error
+      }
+    }
+  }
+
   async #lead(): Promise<void> {
     const { client, config, log } = this.#deps
-    const state = (await client.actors.inspect(registry, REGISTRY_KEY))?.state
+    this.#following ??= this.#follow()
+    this.#registry ??= client.actor(registry, REGISTRY_KEY).get()
+    const { planes, epoch, online } = await this.#registry
     const isNew = this.#role !== 'active'
-    if (isNew || !state?.online || performance.now() - this.#heartbeatMs > HEARTBEAT_MS) {
+    if (isNew || !online || performance.now() - this.#heartbeatMs > HEARTBEAT_MS) {
       await client.actor(registry, REGISTRY_KEY).heartbeat(config.limits)
       this.#heartbeatMs = performance.now()
     }
-    const { planes = [], epoch = 0 } = state ?? {}
     const isUnlisted = (id: string): boolean => !planes.some((entry) => entry.id === id)
     await this.#stopPlanes([...this.#planes.keys()].filter(isUnlisted))
     if (isNew) {
@@ -174,10 +213,13 @@ const LOCK_TTL_SECONDS = 10
 /** The Chainfire lock that makes one server the active one. */
 class ServerLock {
   readonly #client: PlasmaClient
+  readonly #onTake: () => void
   #lease: bigint | undefined
 
-  constructor(client: PlasmaClient) {
+  /** `onTake` runs before each attempt to take the lock, which another server may have held. */
+  constructor(client: PlasmaClient, onTake: () => void) {
     this.#client = client
+    this.#onTake = onTake
   }
 
   /** Takes or renews the lock. Returns the other server's name if that holds it. Rejects if Plasma fails. */
@@ -188,6 +230,7 @@ class ServerLock {
     for (const key = LOCK_KEY; ; ) {
       const [held] = (await kv.get(key)).kvs
       if (held !== undefined) return held.lease === this.#lease ? undefined : textOf(held.value)
+      this.#onTake()
       const value = `${hostname()}, process ${process.pid}`
       await kv.txn({
         compare: [{ key, target: 'version', is: '=', to: 0 }],

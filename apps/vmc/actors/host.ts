@@ -5,7 +5,14 @@
  * agent says so, no agent was ever told of it, or the host was fenced. A lease that expires proves nothing.
  */
 
-import { type DurableContext, defineDurableActor, handler, z } from 'plasma/actors'
+import {
+  type DurableContext,
+  defineDurableActor,
+  handler,
+  internalHandler,
+  query,
+  z,
+} from 'plasma/actors'
 import {
   type Assignment,
   assignment,
@@ -14,6 +21,7 @@ import {
   type Ended,
   errorText,
   id,
+  NO_RETRY,
   type StopMode,
   senderKey,
   stopMode,
@@ -40,8 +48,6 @@ const state = z.object({
   machine: id.nullable().default(null),
   /** Raised by each `attach`, so that a late report of an earlier agent is rejected. */
   session: count.default(0),
-  /** Raised when there is news for the agent, which polls it without a write. */
-  version: count.default(0),
   up: z.boolean().default(false),
   runs: z.array(run).default([]),
   input: z.array(consoleData).default([]),
@@ -62,10 +68,9 @@ const report = z.object({
 export type Report = z.output<typeof report>
 
 export interface Orders {
-  readonly version: number
   /** All runs of the host. Any other process must be killed. */
   readonly runs: readonly { readonly runId: string; readonly stop: StopMode | null }[]
-  /** Runs that the agent does not know yet. If there are more, `version` changes. */
+  /** Runs that the agent does not know yet. If there are more, an event follows. */
   readonly assignments: readonly Assignment[]
   readonly input: State['input']
 }
@@ -73,13 +78,18 @@ export interface Orders {
 export const host = defineDurableActor({
   kind: 'vm-host',
   state,
+  retry: NO_RETRY,
+  /** Tells the agent to call `sync`. */
+  events: { changed: z.void() },
   handlers: {
+    lastEvent: query(z.void(), (_state, _input, context) => context.lastEvent),
+
     /** Begins an agent's session. Returns null if another machine owns the name. */
-    attach: handler(z.object({ machine: id }), (state, { machine }) => {
+    attach: handler(z.object({ machine: id }), (state, { machine }, context) => {
       state.machine ??= machine
       if (state.machine !== machine) return null
       state.lastOutputBatch = 0
-      state.version++
+      context.emit('changed')
       return ++state.session
     }),
 
@@ -87,18 +97,22 @@ export const host = defineDurableActor({
     sync: handler(report, (state, report, context): Orders | null => {
       if (report.session !== state.session) return null
       applyReport(state, report, context)
-      return takeOrders(state, report.known)
+      const unknown = state.runs.filter(
+        ({ assignment }) => !report.known.includes(assignment.runId),
+      )
+      if (unknown.length > MAX_ASSIGNMENTS_PER_REPLY) context.emit('changed')
+      return takeOrders(state, unknown.slice(0, MAX_ASSIGNMENTS_PER_REPLY))
     }),
 
     /**
      * The first step of fencing a host that is down: no agent will start these runs again. Returns their
      * IDs, or null if the host is up. A VM with a local disk cannot move, so it is included only with `all`.
      */
-    beginFence: handler(z.object({ all: z.boolean() }), (state, { all }) => {
+    beginFence: handler(z.object({ all: z.boolean() }), (state, { all }, context) => {
       if (state.up) return null
       const runs = state.runs.filter(({ assignment }) => all || assignment.disk.kind !== 'local')
       for (const run of runs) run.stop = 'force'
-      state.version++
+      context.emit('changed')
       return runs.map(({ assignment }) => assignment.runId)
     }),
 
@@ -115,7 +129,7 @@ export const host = defineDurableActor({
       return true
     }),
 
-    setUp: handler(z.boolean(), (state, up, context) => {
+    setUp: internalHandler(z.boolean(), (state, up, context) => {
       senderKey(context, 'vm-scheduler')
       state.up = up
       for (const run of state.runs) {
@@ -124,27 +138,30 @@ export const host = defineDurableActor({
       }
     }),
 
-    assign: handler(assignment, (state, assignment, context) => {
+    assign: internalHandler(assignment, (state, assignment, context) => {
       const vm = senderKey(context, 'vm')
       const run = { vm, assignment, delivered: false, started: false, stop: null }
       state.runs.push(run)
-      state.version++
+      context.emit('changed')
       if (!state.up) interrupt(state, run, context)
     }),
 
-    stop: handler(z.object({ runId: id, mode: stopMode }), (state, { runId, mode }, context) => {
-      senderKey(context, 'vm')
-      for (const run of runsWith(state, [runId])) {
-        if (!run.delivered) interrupt(state, run, context)
-        else if (run.stop !== 'force') run.stop = mode
-        state.version++
-      }
-    }),
+    stop: internalHandler(
+      z.object({ runId: id, mode: stopMode }),
+      (state, { runId, mode }, context) => {
+        senderKey(context, 'vm')
+        for (const run of runsWith(state, [runId])) {
+          if (!run.delivered) interrupt(state, run, context)
+          else if (run.stop !== 'force') run.stop = mode
+          context.emit('changed')
+        }
+      },
+    ),
 
-    input: handler(z.object({ runId: id, data: consoleInput }), (state, chunk, context) => {
+    input: internalHandler(z.object({ runId: id, data: consoleInput }), (state, chunk, context) => {
       senderKey(context, 'vm')
       state.input.push(chunk)
-      state.version++
+      context.emit('changed')
       if (state.input.length > MAX_INPUT_CHUNKS) dropInput(state)
     }),
   },
@@ -183,18 +200,13 @@ function applyReport(state: State, { started, ended, output }: Report, context: 
   }
 }
 
-function takeOrders(state: State, known: readonly string[]): Orders {
-  const unknown = state.runs.filter(({ assignment }) => !known.includes(assignment.runId))
-  const delivered = unknown.slice(0, MAX_ASSIGNMENTS_PER_REPLY)
+function takeOrders(state: State, delivered: readonly Run[]): Orders {
   for (const run of delivered) run.delivered = true
-  const orders = {
-    version: state.version,
+  return {
     runs: state.runs.map(({ assignment, stop }) => ({ runId: assignment.runId, stop })),
     assignments: delivered.map(({ assignment }) => assignment),
     input: state.input.splice(0),
   }
-  if (delivered.length < unknown.length) state.version++
-  return orders
 }
 
 function interrupt(state: State, run: Run, context: Context): void {

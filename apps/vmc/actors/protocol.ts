@@ -5,7 +5,7 @@
  * begins the next only after the host has sent `ended`. That is why it never runs on two hosts.
  */
 
-import { type DurableContext, declareDurableActor, z } from 'plasma/actors'
+import { ApplicationError, type DurableContext, declareDurableActor, z } from 'plasma/actors'
 
 /** These keep the states and the calls within the size limits of durable actors. */
 export const MAX_HOSTS = 256
@@ -15,6 +15,9 @@ export const MAX_ERROR_LENGTH = 200
 export const MAX_CPUS = 255
 export const MIN_MEMORY_MIB = 16
 export const MAX_MEMORY_MIB = 4 * 1024 * 1024
+
+/** A retry would come after later messages, and could then apply to the next run. */
+export const NO_RETRY = { attempts: 1 }
 
 export const SCHEDULER_KEY = 'main'
 export const DISK_KINDS = ['local', 'shared', 'ephemeral'] as const
@@ -73,5 +76,5 @@ export type Ended = z.output<typeof vmMessages.inputs.ended>
 /** Returns the key of the actor that sent the message. Throws unless it has the given kind. */
 export function senderKey(context: Pick<DurableContext, 'sender'>, kind: string): string {
   if (context.sender?.kind === kind) return context.sender.key
-  throw new Error(`only a ${kind} actor may send this message`)
+  throw new ApplicationError('wrong-sender', `only a ${kind} actor may send this message`)
 }

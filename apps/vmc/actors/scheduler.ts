@@ -5,7 +5,7 @@
  * where and when VMs run: a wrong one cannot make a VM run twice.
  */
 
-import { type DurableContext, defineDurableActor, handler, z } from 'plasma/actors'
+import { type DurableContext, defineDurableActor, handler, internalHandler, z } from 'plasma/actors'
 import { host as hostActor } from './host.ts'
 import {
   count,
@@ -85,7 +85,7 @@ export const scheduler = defineDurableActor({
       return true
     }),
 
-    place: handler(request, (state, request, context) => {
+    place: internalHandler(request, (state, request, context) => {
       const vm = context.send(vmMessages, senderKey(context, 'vm'))
       const host = chooseHost(state, request)
       if (typeof host === 'string') {
@@ -97,7 +97,7 @@ export const scheduler = defineDurableActor({
       vm.placed({ host: host.name })
     }),
 
-    release: handler(resources.extend({ host: name }), (state, released, context) => {
+    release: internalHandler(resources.extend({ host: name }), (state, released, context) => {
       senderKey(context, 'vm')
       const host = findHost(state, released.host)
       if (host !== undefined) account(host, released, -1)

@@ -1,6 +1,13 @@
 /** A virtual machine: what its owner wants, and what its host has reported. The key is `ORG/PROJECT/NAME`. */
 
-import { type DurableContext, defineDurableActor, handler, z } from 'plasma/actors'
+import {
+  ApplicationError,
+  type DurableContext,
+  defineDurableActor,
+  handler,
+  internalHandler,
+  z,
+} from 'plasma/actors'
 import { vmConsole } from './console.ts'
 import { host as hostActor } from './host.ts'
 import {
@@ -8,6 +15,7 @@ import {
   count,
   type Ended,
   id,
+  NO_RETRY,
   name,
   type Resources,
   SCHEDULER_KEY,
@@ -66,14 +74,20 @@ export const vm = defineDurableActor({
     },
   },
   state,
+  retry: NO_RETRY,
   timers: { retry: (state, _id, context) => advance(state, context) },
   handlers: {
     create: handler(spec, (state, spec, context) => {
-      if (state.desired === 'deleted') throw new Error('a VM with this name is being deleted')
-      if (state.spec !== null) throw new Error('a VM with this name exists')
+      if (state.desired === 'deleted')
+        throw new ApplicationError('deleting', 'a VM with this name is being deleted')
+      if (state.spec !== null) throw new ApplicationError('exists', 'a VM with this name exists')
       // With `access: open`, nothing else checks the org and the project.
       const parsed = z.array(name).safeParse(context.self.key.split('/'))
-      if (!parsed.success) throw new Error(`invalid name: ${parsed.error.issues[0]?.message}`)
+      if (!parsed.success)
+        throw new ApplicationError(
+          'invalid-name',
+          `invalid name: ${parsed.error.issues[0]?.message}`,
+        )
       state.spec = { ...spec, uid: newId(context) }
       want(state, 'running', context)
     }),
@@ -94,13 +108,16 @@ export const vm = defineDurableActor({
     type: handler(consoleInput, (state, data, context) => {
       specOf(state)
       const { run } = state
-      if (run?.host == null || run.startedMs === null) throw new Error('the VM is not running')
+      if (run?.host == null || run.startedMs === null)
+        throw new ApplicationError('not-running', 'the VM is not running')
       context.send(hostActor, run.host).input({ runId: run.id, data })
     }),
 
-    placed: handler(inputs.placed, (state, { host }, context) => assign(state, host, context)),
+    placed: internalHandler(inputs.placed, (state, { host }, context) =>
+      assign(state, host, context),
+    ),
 
-    unplaced: handler(inputs.unplaced, (state, { reason, hostRemoved }, context) => {
+    unplaced: internalHandler(inputs.unplaced, (state, { reason, hostRemoved }, context) => {
       const { task } = runOf(state)
       state.run = null
       if (task === 'erase' && hostRemoved) state.disk = 'none'
@@ -108,28 +125,28 @@ export const vm = defineDurableActor({
       advance(state, context)
     }),
 
-    started: handler(inputs.started, (state, _input, context) => {
+    started: internalHandler(inputs.started, (state, _input, context) => {
       const run = runOf(state)
       run.startedMs = context.nowMs
       state.error = null
       recordDisk(state, run)
     }),
 
-    hostChanged: handler(inputs.hostChanged, (state, { up }) => {
+    hostChanged: internalHandler(inputs.hostChanged, (state, { up }) => {
       runOf(state).hostUp = up
     }),
 
     // It passes through here, so that it cannot arrive after the console was cleared.
-    output: handler(inputs.output, (_state, data, context) => {
+    output: internalHandler(inputs.output, (_state, data, context) => {
       context.send(vmConsole, context.self.key).append(data)
     }),
 
-    ended: handler(inputs.ended, (state, ended, context) => endRun(state, ended, context)),
+    ended: internalHandler(inputs.ended, (state, ended, context) => endRun(state, ended, context)),
   },
 })
 
 function specOf({ spec }: VmState): Spec & { readonly uid: string } {
-  if (spec === null) throw new Error(NO_SUCH_VM)
+  if (spec === null) throw new ApplicationError('not-found', NO_SUCH_VM)
   return spec
 }
 
@@ -151,7 +168,7 @@ function resourcesOf(state: VmState, { task }: Run): Resources {
 function want(state: VmState, desired: VmState['desired'], context: Context): void {
   specOf(state)
   if (state.desired === 'deleted' && desired !== 'deleted') {
-    throw new Error('the VM is being deleted')
+    throw new ApplicationError('deleting', 'the VM is being deleted')
   }
   Object.assign(state, { desired, error: null, failures: 0 })
   advance(state, context)

@@ -10,6 +10,7 @@ import { type Environment, repeat } from './environment.ts'
 import { LocalRun } from './local-run.ts'
 import { monitorHosts } from './monitor.ts'
 
+/** How often it looks at its guests. It calls the cluster only if they or the actor have news. */
 const IDLE_POLL_MS = 1000
 /** While a run changes, and for `INTERACTIVE_MS` after console input. */
 const BUSY_POLL_MS = 150
@@ -36,6 +37,10 @@ class Agent {
   #orders: Orders | undefined
   #output: Report['output'] = { batch: 1, chunks: [] }
   #inputMs = Number.NEGATIVE_INFINITY
+  /** Counts the times that the actor may have changed. `#orders` is as new as `#seenChanges`. */
+  #changes = 0
+  #seenChanges = 0
+  #wake = () => {}
 
   constructor(environment: Environment) {
     this.#environment = environment
@@ -49,12 +54,17 @@ class Agent {
     const rejected = new AbortController()
     const signal = AbortSignal.any([this.#environment.signal, rejected.signal])
     const environment = { ...this.#environment, signal }
-    let monitoring: Promise<void> | undefined
-    await repeat(environment, 'sync', async () => {
+    const sleep = (ms: number) =>
+      new Promise<void>((resolve) => {
+        this.#wake = resolve
+        void environment.sleep(ms).then(resolve)
+      })
+    let monitoring: Promise<unknown> | undefined
+    await repeat({ ...environment, sleep }, 'sync', async () => {
       if (this.#session === undefined && !(await this.#attach())) rejected.abort()
       if (signal.aborted) return 0
       // Not before, or this agent would make another machine's name look alive.
-      monitoring ??= monitorHosts(environment)
+      monitoring ??= Promise.all([monitorHosts(environment), this.#follow(environment)])
       return this.#step()
     })
     await monitoring
@@ -68,27 +78,37 @@ class Agent {
     return this.#session !== undefined
   }
 
+  /** After a failure, such as `fell-behind`, it starts again from the last event. */
+  #follow(environment: Environment): Promise<void> {
+    const { actors, name, signal } = environment
+    const onChange = () => {
+      this.#changes++
+      this.#wake()
+    }
+    return repeat(environment, 'subscribe', async () => {
+      const after = await actors.actor(host, name).lastEvent()
+      onChange()
+      for await (const _ of actors.subscribe(host, name, { after, signal })) onChange()
+      return 0
+    })
+  }
+
   /** Returns the delay until the next step. */
   async #step(): Promise<number> {
     const { actors, name, nowMs, signal } = this.#environment
     const report = this.#report()
-    if (await this.#needsSync(report)) {
+    const changes = this.#changes
+    const hasNews = report.started.length + report.ended.length + report.output.chunks.length > 0
+    if (hasNews || this.#orders === undefined || changes !== this.#seenChanges) {
       const orders = await actors.actor(host, name).sync(report)
+      this.#seenChanges = changes
       if (orders === null) this.#session = this.#orders = undefined
       else if (!signal.aborted) this.#accept(report, orders)
     }
     this.#stopRuns()
+    if (this.#changes !== changes) return 0
     const isChanging = [...this.#runs.values()].some((run) => run.isChanging || run.result)
     return isChanging || nowMs() - this.#inputMs < INTERACTIVE_MS ? BUSY_POLL_MS : IDLE_POLL_MS
-  }
-
-  /** A call writes the actor's whole state, so an idle agent only reads it. */
-  async #needsSync({ started, ended, output }: Report): Promise<boolean> {
-    if (this.#orders === undefined || started.length + ended.length + output.chunks.length > 0) {
-      return true
-    }
-    const { actors, name } = this.#environment
-    return (await actors.inspect(host, name))?.state.version !== this.#orders.version
   }
 
   #report(): Report {

@@ -32,7 +32,7 @@ export interface Environment {
   readonly leaseMs: number
   /** How long a guest may take to shut down before it is killed. */
   readonly stopMs: number
-  readonly actors: Pick<ActorClient, 'actor' | 'inspect'>
+  readonly actors: Pick<ActorClient, 'actor' | 'subscribe'>
   readonly hypervisor: Hypervisor
   readonly registry: Registry
   readonly fencing: Fencing | undefined

@@ -55,9 +55,9 @@ const isUp = (name: string): CommandError =>
 
 /** Returns the number of runs that have ended. */
 async function fence({ client, flags }: FenceSession, name: string, all: boolean): Promise<number> {
-  const state = (await client.actors.inspect(host, name))?.state
-  if (state === undefined) throw new CommandError(`there is no host ${name}`, EXIT.notFound)
-  if (state.up) throw isUp(name)
+  const found = await client.actors.inspect(host, name)
+  if (!found?.stateVersion) throw new CommandError(`there is no host ${name}`, EXIT.notFound)
+  if (found.state.up) throw isUp(name)
   if (!flags.yes) {
     await confirm(
       `Is ${name} powered off, and will it stay off until this command returns? If not, its VMs can run twice and corrupt their disks.`,

@@ -27,7 +27,7 @@ export const withVmSession = <Flags extends ClusterFlags>(
       await run(session, ...args)
     } catch (error) {
       if (!(error instanceof ActorError && error.code === 'threw')) throw error
-      if (error.message === NO_SUCH_VM) throw noSuchVm(args[0] as string)
+      if (error.thrown?.code === 'not-found') throw noSuchVm(args[0] as string)
       throw new CommandError(`${args[0]}: ${error.message}`)
     }
   })

@@ -79,8 +79,10 @@ test('a status comes only from the registry, and says when the server is gone', 
       assert.deepEqual([await tenant.create(), await tenant.create()], [true, false])
       const id = (await status())?.id ?? ''
       const ready = { phase: 'ready', error: '' } as const
-      await assert.rejects(tenant.observed(ready))
-      await assert.rejects(server.add())
+      await assert.rejects(cluster.call(plane.kind, 'o/a/1', 'observed', ready), {
+        code: 'not-found',
+      })
+      await assert.rejects(cluster.call(registry.kind, 'main', 'add'), { code: 'not-found' })
       // Another instance of the kind, which a project might own.
       await cluster.actor(registry, 'other').report({ id, status: ready })
       assert.equal((await status())?.phase, 'pending')

@@ -1,6 +1,6 @@
 /** The real agent as a simulated process, which can be paused, cut off and killed at any await. */
 
-import type { ActorClient } from 'plasma/client'
+import type { ActorClient, SubscribeOptions } from 'plasma/client'
 import type { ClientContext } from 'plasma/sim'
 import type { Report } from '../../../apps/vmc/actors/host.ts'
 import { runAgent } from '../../../apps/vmc/agent/agent.ts'
@@ -20,7 +20,8 @@ export interface Conditions {
 const NEVER = new Promise<never>(() => {})
 
 /** Faults are more frequent for these calls, because they allow a VM to start again. */
-const endsRun = (input: unknown): boolean => Boolean((input as Partial<Report>).ended?.length)
+const endsRun = (input: unknown): boolean =>
+  Boolean((input as Partial<Report> | undefined)?.ended?.length)
 
 export class AgentProcess {
   isDead = false
@@ -52,14 +53,14 @@ export class AgentProcess {
     const actors = {
       actor: ({ kind }: { kind: string }, key: string) =>
         new Proxy({}, { get: (_, handler: string) => call(kind, key)(handler) }),
-      inspect: (kind: string, key: string) => this.#request(() => cluster.inspect(kind, key)),
+      subscribe: this.#subscribe.bind(this),
     }
     return {
       name: this.#name,
       machine: this.#name.slice(1).repeat(32),
       leaseMs: LEASE_MS,
       stopMs: 1000,
-      actors: actors as Pick<ActorClient, 'actor' | 'inspect'>,
+      actors: actors as Pick<ActorClient, 'actor' | 'subscribe'>,
       hypervisor: this.#hypervisor(),
       registry: {
         renew: () =>
@@ -118,6 +119,14 @@ export class AgentProcess {
         return Buffer.from(text)
       },
       writeConsole: () => this.#datacenter.print(guest),
+    }
+  }
+
+  /** An event can be late, and the subscription can fail in its place. */
+  async *#subscribe(kind: string, key: string, options: SubscribeOptions) {
+    for await (const event of this.#context.cluster.subscribe(kind, key, options)) {
+      await this.#request(() => this.#takeTime(this.#happens(0.1) ? 2000 : 1))
+      yield event
     }
   }
 

@@ -186,7 +186,8 @@ async function check({ cluster, shared, states }: CheckContext<Shared>): Promise
 
   for (const kind of [vm, vmConsole, scheduler, host]) {
     for (const key of states(kind).keys()) {
-      assert.deepEqual((await cluster.inspect(kind, key))?.failures ?? [], [], `in ${key}`)
+      const { failures = [], deadLetters = 0 } = (await cluster.inspect(kind, key)) ?? {}
+      assert.deepEqual([failures, deadLetters], [[], 0], `in ${key}`)
     }
   }
 }
