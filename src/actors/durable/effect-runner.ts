@@ -61,7 +61,8 @@ interface Attempt extends Claim {
   latest: Report | undefined
 }
 
-interface Report extends Parcel, AttemptReport {
+interface Report extends Parcel {
+  readonly content: AttemptReport
   readonly of: Attempt
 }
 
@@ -85,7 +86,10 @@ export class EffectRunner {
     // The attempts of an earlier generation may still be running.
     this.#lastToken = context.random(2 ** 26) * 2 ** 26
     this.#courier = new Courier<Report, 'report-attempts'>(context, {
-      request: (epoch, reports) => ({ kind: 'report-attempts', epoch, reports }),
+      request: (epoch, parcels) => {
+        const reports = parcels.map(({ content }) => content)
+        return { kind: 'report-attempts', epoch, reports }
+      },
       onReply: (report, isWanted) => {
         const isLast = report.of.abort === undefined && report.of.latest === report
         if (isWanted !== undefined && (isLast || !isWanted)) this.#end(report.of)
@@ -213,8 +217,8 @@ export class EffectRunner {
   #report(of: Attempt, afterMs: number | undefined, text: string): void {
     const { actor, task } = of
     const receiver = keyBytes(actorRow(actor))
-    const report = { actor, task: task.id, attempt: task.attempts, afterMs, text }
-    of.latest = { ...report, of, receiver, bytes: receiver.length + 3 * text.length, attempts: 0 }
+    const content = { actor, task: task.id, attempt: task.attempts, afterMs, text }
+    of.latest = { content, of, receiver, bytes: receiver.length + 3 * text.length, attempts: 0 }
     this.#courier.send([of.latest])
   }
 
