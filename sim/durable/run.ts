@@ -14,6 +14,7 @@ import { BackupWorkload } from '../flaredb/workload/backups.ts'
 import { UserSuite } from '../user/suite.ts'
 import type { CheckContext } from '../user/types.ts'
 import { decodeBackups } from './backups.ts'
+import { type Attempt, checkAttempts } from './checkers/attempts.ts'
 import { CausalVersions, checkBackups } from './checkers/backups.ts'
 import { checkCalls, logOf } from './checkers/calls.ts'
 import {
@@ -23,10 +24,13 @@ import {
   checkTimers,
   hasCauses,
 } from './checkers/effects.ts'
+import { checkEvents } from './checkers/events.ts'
 import { checkRows } from './checkers/rows.ts'
-import { type LedgerState, ledgerV1, ledgerV2 } from './ledger.ts'
+import { checkNoLoss, checkRepeats, checkResults } from './checkers/tasks.ts'
+import { createFake } from './effects.ts'
+import { type LedgerState, ledgerV1, ledgerV2, TICKS } from './ledger.ts'
 import { COLLECTIONS } from './rows.ts'
-import { KEYS, workload } from './workload.ts'
+import { FEATURES, idOfLetter, KEYS, type Plan, workload } from './workload.ts'
 
 /** Long enough for regions to lease timestamps before a backup, and to use them before it reads. */
 const BACKUP_PACE = { restUs: 700_000, firstPauseUs: 300_000 }
@@ -37,10 +41,7 @@ type FinalStates = Map<string, LedgerState>
 /** Each seed lowers about half of the limits. */
 function generateLimits(random: RandomStream): DurableLimits {
   // The checkers expect that no message fails for lack of space, and that no actor is deleted.
-  const small: Omit<
-    DurableLimits,
-    'overflowBytes' | 'deletedResultsMs' | 'taskBytes' | 'keptEvents' | 'leaseMs'
-  > = {
+  const small: Omit<DurableLimits, 'overflowBytes' | 'deletedResultsMs'> = {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,
     rowCacheBytes: 1,
@@ -53,22 +54,36 @@ function generateLimits(random: RandomStream): DurableLimits {
     sessionBytes: 16,
     outboxMessages: 1,
     retryMs: 200,
+    taskBytes: random.pick([1000, 4000]),
+    keptEvents: random.pick([1, 4]),
+    leaseMs: random.pick([300, 1500]),
   }
   const chosen = Object.entries(small).filter(() => random.below(2) === 0)
   return { ...DURABLE_LIMITS, ...Object.fromEntries(chosen) }
 }
 
-async function readFinalStates({ cluster }: CheckContext<undefined>, finals: FinalStates) {
+async function readFinalStates(
+  { cluster }: CheckContext<undefined>,
+  finals: FinalStates,
+  plan: Plan,
+) {
   for await (const key of cluster.list('ledger')) {
     // Migrates an actor that was not used since the upgrade.
     await cluster.call('ledger', key, 'length')
     finals.set(key, (await cluster.inspect('ledger', key))?.state as LedgerState)
     for (const name of COLLECTIONS) await cluster.call('ledger', key, 'read', name)
+    for await (const letter of cluster.deadLetters('ledger', key)) {
+      plan.deadLetters.kept.push(idOfLetter(letter))
+    }
   }
 }
 
 export class DurableSuite extends UserSuite<undefined> {
   override readonly boundsWork = true
+  /** They end by themselves. */
+  protected override readonly pausesTimers = false
+  readonly #plan: Plan
+  readonly #attempts: readonly Attempt[]
   readonly #backups: BackupWorkload | undefined
   readonly #versions = new CausalVersions()
   readonly #finals: FinalStates
@@ -80,16 +95,37 @@ export class DurableSuite extends UserSuite<undefined> {
 
   constructor(sim: Simulation) {
     const finals: FinalStates = new Map()
+    const choices = sim.world.randomness.stream('durable', 'features')
+    const committed = (key: string) => this.committed.get(`ledger/${key}`)
+    const plan: Plan = {
+      readers: sim.schedule.workload.readers ?? 0,
+      features: FEATURES.filter(() => choices.below(2) === 0),
+      subscribers: [],
+      deadLetters: { kept: [], discarded: [], perhapsDiscarded: [] },
+      crowded: () => {
+        const isSmall = this.#limits.taskBytes < DURABLE_LIMITS.taskBytes
+        return KEYS.filter((key) => isSmall && committed(key)?.deadLetters)
+      },
+      lastEventOf: (key) => committed(key)?.lastEvent ?? 0,
+    }
+    const attempts: Attempt[] = []
+    const committedLog = (key: string) => logOf((committed(key)?.state ?? {}) as LedgerState)
     super(sim, {
       actors: [ledgerV2],
-      workload: (context) => workload(context, sim.schedule.workload.readers ?? 0),
+      workload: (context) => workload(context, plan),
+      effects: {
+        narrow: createFake('narrow', attempts, committedLog),
+        wide: createFake('wide', attempts, committedLog),
+      },
       invariants: {
         causal: ({ states }) => hasCauses(logsOf(states(ledgerV2) as FinalStates)),
       },
-      check: (context) => readFinalStates(context, finals),
+      check: (context) => readFinalStates(context, finals, plan),
     })
     const random = sim.world.randomness.stream('durable', 'limits')
     this.#finals = finals
+    this.#plan = plan
+    this.#attempts = attempts
     this.#limits = generateLimits(random)
     this.#upgradeUs = random.pick([0, 1, 1]) * random.between(1, 10_000_000)
     this.committed.onVersion = (key, commitTs, state) =>
@@ -128,7 +164,9 @@ export class DurableSuite extends UserSuite<undefined> {
   protected override unmet(): string[] {
     const sweeps = this.committed.names('sweeps').map((name) => `${name} has rows left to delete`)
     const timers = this.committed.names('timers').map((name) => `${name} has a pending timer`)
-    return [...super.unmet(), ...sweeps, ...timers, ...(this.#backups?.unmet() ?? [])]
+    const crowded = this.#plan.crowded().map((key) => `ledger/${key} has dead letters to discard`)
+    const backups = this.#backups?.unmet() ?? []
+    return [...super.unmet(), ...this.unsettled(), ...sweeps, ...timers, ...crowded, ...backups]
   }
 
   /** Adds keys among an actor's rows, which the cluster must refuse. */
@@ -141,6 +179,7 @@ export class DurableSuite extends UserSuite<undefined> {
     const disks = world.flare?.disks
     const regions = (disks?.ids() ?? []).flatMap((id) => disks?.newest(id) ?? [])
     const found = checkBounds(regions.filter(({ namespace }) => namespace === ACTORS_NAMESPACE_ID))
+    found.push(...checkAttempts(this.#attempts))
     if (violations.length > 0) return found
     const logs = logsOf(this.#finals)
     // The final reads have their own checks.
@@ -168,6 +207,10 @@ export class DurableSuite extends UserSuite<undefined> {
       ...checkBackups(decodeBackups(this.#backups?.completed ?? []), history),
       ...this.#versions.check(),
       ...[...logs].flatMap(([key, log]) => checkTimers(key, log)),
+      ...[...logs].flatMap(([key, log]) => checkRepeats(key, log, TICKS)),
+      ...checkNoLoss(logs, this.#plan.deadLetters),
+      ...checkResults(logs, this.#attempts),
+      ...checkEvents(logs, this.#plan.subscribers, this.#limits.keptEvents),
     ]
   }
 }

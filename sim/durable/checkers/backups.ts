@@ -15,23 +15,35 @@ export interface LedgerBackup {
 
 /** A backup can have any timestamp, so no message may be received at a lower one than it was sent. */
 export class CausalVersions {
-  readonly #lengths = new Map<string, number>()
+  /** For each actor, the timestamp of each entry of its log. */
+  readonly #entries = new Map<string, bigint[]>()
+  readonly #replies: { key: string; commitTs: bigint; from: string; position: number }[] = []
   /** For each sender and receiver, the timestamps of their messages. */
   readonly #pairs = new Map<string, { sent: bigint[]; received: bigint[] }>()
 
   add(key: string, commitTs: bigint, state: LedgerState): void {
     const log = logOf(state)
-    for (const [type, , peer] of log.slice(this.#lengths.get(key))) {
+    const entries = this.#entries.get(key) ?? []
+    for (const [type, , peer] of log.slice(entries.length)) {
+      entries.push(commitTs)
+      if (type === 'result' && peer.from !== undefined && peer.value !== undefined) {
+        this.#replies.push({ key, commitTs, from: peer.from, position: peer.value })
+      }
       if (type !== 'sent' && type !== 'received') continue
       const pair = (type === 'sent' ? [key, peer] : [peer, key]).join(' to ledger/')
       const timestamps = this.#pairs.get(pair) ?? { sent: [], received: [] }
       timestamps[type].push(commitTs)
       this.#pairs.set(pair, timestamps)
     }
-    this.#lengths.set(key, log.length)
+    this.#entries.set(key, entries)
   }
 
   check(): Violation[] {
+    for (const { key, commitTs, from, position } of this.#replies) {
+      if (commitTs >= (this.#entries.get(from)?.[position] ?? 0n)) continue
+      const message = `a backup at ${commitTs} would have a reply from ledger/${from} to ledger/${key} received, but not sent`
+      return [{ invariant: 'durable.backup-causal', message }]
+    }
     return [...this.#pairs].flatMap(([pair, { sent, received }]) => {
       const i = received.findIndex((commitTs, at) => commitTs < (sent[at] ?? 0n))
       if (i < 0) return []

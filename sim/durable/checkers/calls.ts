@@ -53,7 +53,8 @@ export function checkCalls(calls: readonly RecordedCall[], log: readonly Entry[]
     if (outcome?.ok === false && isImpossible(call, outcome.code)) {
       violations.push(violation('error', `${describe(call)} failed: ${outcome.message}`, call))
     }
-    if (!outcome?.ok || type === 'perform') continue
+    if (type === 'once') violations.push(...checkOnce(call, log))
+    if (!outcome?.ok || !['inspect', 'length', 'read'].includes(type)) continue
     const state = (outcome.value as { state?: LedgerState } | undefined)?.state
     const seen = state ? logOf(state) : []
     // The retry of a handler may get the result of the first attempt.
@@ -67,6 +68,20 @@ export function checkCalls(calls: readonly RecordedCall[], log: readonly Entry[]
     } else placed.push({ call, invokeUs, returnUs, low: length, high: length })
   }
   return violations.length > 0 ? violations : checkOrder(placed)
+}
+
+/** Of all calls with one idempotency key, one is applied, and those with the same input get its result. */
+function checkOnce(call: RecordedCall, log: readonly Entry[]): Violation[] {
+  const { outcome, input } = call
+  const { id, variant } = input as { id: string; variant: number }
+  const applied = log.filter((entry) => entry[0] === 'once' && entry[1] === id)
+  const [first] = applied
+  const isRight = outcome?.ok
+    ? first?.[2] === variant && log[outcome.value as number] === first
+    : outcome?.code !== 'key-reused' || (first !== undefined && first[2] !== variant)
+  if (isRight && applied.length <= 1) return []
+  const problem = `got ${JSON.stringify(outcome)}, and the log has ${JSON.stringify(applied)}`
+  return [violation('idempotency', `${describe(call)} ${problem}`, call)]
 }
 
 const isImpossible = ({ input }: RecordedCall, code: string): boolean =>

@@ -28,11 +28,14 @@ export function checkMessages(logs: Logs): Violation[] {
   )
 }
 
-/** Whether no actor has received more messages from another than that one has sent. */
+/** Whether no actor has received more messages from another than that one has sent, or a reply too early. */
 export function hasCauses(logs: Logs): boolean {
   const inFlight = new Map<string, number>()
   for (const [key, log] of logs) {
     for (const [type, , peer] of log) {
+      if (type === 'result' && peer.from !== undefined && peer.value !== undefined) {
+        if (peer.value >= (logs.get(peer.from)?.length ?? 0)) return false
+      }
       if (type !== 'sent' && type !== 'received') continue
       const pair = type === 'sent' ? `${key} ${peer}` : `${peer} ${key}`
       inFlight.set(pair, (inFlight.get(pair) ?? 0) + (type === 'sent' ? 1 : -1))
