@@ -1,10 +1,11 @@
 /**
- * The client port of one thread: all gRPC services, etcd's JSON gateway, and a few HTTP/1.1
+ * The client port of one thread: all gRPC services, their JSON gateways, and a few HTTP/1.1
  * endpoints. A node opens one on every thread that serves clients.
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Log, Meter, Random } from '../base/ports.ts'
+import { MAX_INPUT_BYTES } from '../core/durable/limits.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { CallLatency, SlowLog } from '../rpc/grpc/call-observers.ts'
 import { healthService } from '../rpc/grpc/health-service.ts'
@@ -76,6 +77,8 @@ export interface ClientServerOptions {
     open: StreamHandler,
   ) => Transport
   readonly limits: ClientLimits
+  /** The origins whose pages may use the actors' HTTP API. */
+  readonly allowedOrigins: readonly string[]
   /** The thread's budget. If absent, the server has its own. */
   readonly memory?: MemoryBudget
   /** False while the node rejects writes for lack of disk space. */
@@ -136,10 +139,11 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const names = services.flatMap((methods) => methods.slice(0, 1).map(({ service }) => service))
   const server = new GrpcServer(grpcOptions, [...services, reflectionService(names)])
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }
-  const gateway = etcdJsonGateway(server, grpcOptions)
-  const transport = new deps.Transport(options, (stream) =>
-    (gateway.handles(stream.fields[':path'] ?? '') ? gateway : server).open(stream),
-  )
+  const gateways = [etcdJsonGateway(server, grpcOptions), actorGateway(server, deps)]
+  const gatewayOf = (path = '') => gateways.find((each) => each.handles(path))
+  const open: StreamHandler = (stream) => (gatewayOf(stream.fields[':path']) ?? server).open(stream)
+  const transport = new deps.Transport(options, open)
+  const gateway = { handles: (path: string) => gatewayOf(path) !== undefined, open }
   const listener = await Listener.open({ ...deps, transport, gateway, slots })
   void leaders.run()
   return {
@@ -169,6 +173,19 @@ export const etcdJsonGateway = (
     identify: (call) => server.identify(call),
     log,
   })
+
+function actorGateway(server: GrpcServer, deps: ClientServerOptions): JsonGateway {
+  const { actors, allowedOrigins, gate, log } = deps
+  const options = { allowedOrigins, isOpen: !gate.authorizer, definitions: actors.definitions }
+  return new JsonGateway({
+    prefix: /^\/v1\//,
+    load: async () => (await import('./durable/http/routes.ts')).actorHttpApi(options),
+    maxJsonBytes: MAX_INPUT_BYTES,
+    open: (stream) => server.open(stream),
+    identify: (call) => server.identify(call),
+    log,
+  })
+}
 
 const chainfireServices = (
   deps: ClientServerOptions & EtcdServiceDeps,

@@ -138,6 +138,7 @@ export async function startClientServer(
     ...startGate(spec, shard, access, ready, roster),
     Transport: Http2Transport,
     limits: spec.clientLimits,
+    allowedOrigins: spec.allowedOrigins,
     memory: thread.memory,
     hasSpace: async () => (await health.space.run()) === undefined,
     meter,

@@ -82,6 +82,7 @@ export function actorServiceDeps(
       })),
       ...localActors.map(({ kind, protocol }) => describe(kind, false, Object.keys(protocol))),
     ],
+    definitions: durableActors,
     secrets,
     isMember: (name) =>
       name === node || !!roster()?.members.some((each) => name !== '' && each.name === name),

@@ -85,6 +85,7 @@ export interface NodeSpec {
   readonly authMarker: SharedArrayBuffer
   readonly audit: AuditBufferOptions
   readonly clientLimits: ClientLimits
+  readonly allowedOrigins: readonly string[]
   readonly logLevel: LogLevel
   readonly faults: boolean
 }
@@ -161,6 +162,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     },
     hashLock: createHashLock(),
     authMarker: new AuthMarker().memory,
+    allowedOrigins: config.client.allowedOrigins,
     clientLimits: { ...clientLimits(config), maxConnections: input.maxConnections.client },
     logLevel: config.log.level,
     faults: config.debug.faults,

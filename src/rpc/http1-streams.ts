@@ -85,7 +85,7 @@ class Http1Connection implements Holder {
   readonly peer: Peer
   readonly #socket: Socket
   /** Only the first one runs, because pipelined requests must take effect in order. */
-  readonly #queue: { exchange: Exchange; request: IncomingMessage; fixedBytes: number }[] = []
+  readonly #queue: { exchange: Exchange; request: IncomingMessage; fieldBytes: number }[] = []
 
   constructor(socket: Socket, account: MemoryAccount) {
     this.#socket = socket
@@ -109,8 +109,7 @@ class Http1Connection implements Holder {
     })
     let fieldBytes = request.url?.length ?? 0
     for (const text of request.rawHeaders) fieldBytes += text.length + 16
-    const fixedBytes = streamBytes(fieldBytes, this.peer.account)
-    if (queue.push({ exchange, request, fixedBytes }) === 1) exchange.start()
+    if (queue.push({ exchange, request, fieldBytes }) === 1) exchange.start()
     this.account()
   }
 
@@ -120,9 +119,10 @@ class Http1Connection implements Holder {
   }
 
   measure(): number {
-    let bytes = connectionBytes(this.#socket, this.peer.account) + this.#socket.writableLength
-    for (const { exchange, request, fixedBytes } of this.#queue) {
-      bytes += fixedBytes + request.readableLength + exchange.heldBytes
+    const { account } = this.peer
+    let bytes = connectionBytes(this.#socket, account) + this.#socket.writableLength
+    for (const { exchange, request, fieldBytes } of this.#queue) {
+      bytes += streamBytes(fieldBytes, account) + request.readableLength + exchange.heldBytes
     }
     return bytes
   }

@@ -76,7 +76,7 @@ export interface ListenerOptions {
   readonly transport?: Transport
   readonly httpHandler: RequestListener
   /** Serves the HTTP/1.1 requests for its paths, in place of `httpHandler`. */
-  readonly gateway?: JsonGateway | undefined
+  readonly gateway?: Pick<JsonGateway, 'handles' | 'open'> | undefined
   /** If absent, connections are not limited. */
   readonly slots?: ConnectionSlots
   /** Shared by the listeners of a thread. If absent, the listener has its own. */

@@ -9,7 +9,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import manifest from '../../package.json' with { type: 'json' }
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -18,6 +18,7 @@ const PAGES = {
   actors: 'actors.md',
   sim: 'simulator.md',
   client: 'actors.md',
+  browser: '../guides/http.md',
   cli: 'cli.md',
 } as const
 
@@ -134,7 +135,7 @@ function page(name: keyof typeof PAGES, directory: string): string {
   const isType = ({ code }: Declaration): boolean => /^(interface|type) /.test(code)
   const blocks = [
     `# plasma/${name}`,
-    `Generated from the type declarations by \`npm run api\`. For an explanation, see [${PAGES[name]}](../${PAGES[name]}).`,
+    `Generated from the type declarations by \`npm run api\`. For an explanation, see [${basename(PAGES[name])}](../${PAGES[name]}).`,
     ...section(
       'Values',
       exported.filter((declaration) => !isType(declaration)),

@@ -5,9 +5,9 @@ import { describe, it } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { z } from 'zod'
 import { defineDurableActor, handler, query } from '../../src/actors/index.ts'
+import { CALL_WINDOW } from '../../src/base/sequencer.ts'
 import { ActorClient } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
-import { CALL_WINDOW } from '../../src/client/actors/sequencer.ts'
 import type {
   ActorTransport,
   TransportOutcome,

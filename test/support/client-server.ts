@@ -125,10 +125,10 @@ export const etcdAuthOf = (
 
 export const BANK_ACTORS = userActorDeps([bankAccount, machine, greeter])
 
-/** The actor service on a node of an inline cluster that runs FlareDB and `BANK_ACTORS`. */
-export const actorServiceOf = (cluster: InlineCluster, node: NodeName) =>
+/** The actor service on a node of an inline cluster that runs FlareDB and these actors. */
+export const actorServiceOf = (cluster: InlineCluster, node: NodeName, actors = BANK_ACTORS) =>
   actorServiceDeps(cluster.node(node).external(1), {
-    ...BANK_ACTORS,
+    ...actors,
     ...identity,
     node,
     timeoutMs: 30_000,
@@ -171,6 +171,7 @@ export function openServerOn(
     gate: OPEN_GATE,
     Transport: Http2Transport,
     limits: ETCD_LIMITS,
+    allowedOrigins: [],
     meter: NOOP_METER,
     log: NOOP_LOG,
     httpHandler: (_request, response) => response.end('a page\n'),

@@ -6,6 +6,7 @@
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS } from '../../src/actors/options.ts'
+import type { UserActorDeps } from '../../src/actors/user/definitions.ts'
 import type { Authenticator } from '../../src/api/access/gate.ts'
 import type { Membership } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
@@ -18,6 +19,7 @@ import { RecordStore } from '../../src/api/iam/state/record-store.ts'
 import { Bootstrap } from '../../src/api/iam/tokens/bootstrap.ts'
 import { createTokenComponents, type TokenComponents } from '../../src/api/iam/tokens/components.ts'
 import { fetchJson } from '../../src/api/iam/tokens/guarded-fetch.ts'
+import type { ClientServerOptions } from '../../src/api/server.ts'
 import { type Clock, NOOP_METER } from '../../src/base/ports.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import type { PolicyRecord } from '../../src/core/iam/policy/records.ts'
@@ -41,6 +43,8 @@ export interface IamServer {
   clientAs(user?: string): PlasmaClient
   /** Opens another port, with TLS, and returns its endpoint. */
   listenWithTls(tls: TlsIdentity): Promise<string>
+  /** Opens another port, and returns its endpoint. */
+  listen(options: Partial<ClientServerOptions>): Promise<string>
   /** A store that shares nothing with the server's, like that of another node. */
   newRecordStore(): RecordStore
   close(): Promise<void>
@@ -58,19 +62,28 @@ export const trustingAuthenticator: Authenticator = {
 export const startIamServer = (...records: readonly PolicyRecord[]): Promise<IamServer> =>
   run(records, undefined)
 
+export const startActorServer = (
+  actors: UserActorDeps,
+  ...records: readonly PolicyRecord[]
+): Promise<IamServer> => run(records, undefined, actors)
+
 /** Uses real authentication: clients need API keys or tokens, which expire by `clock`. */
 export const startAuthenticatingServer = (
   clock: Clock,
   ...records: readonly PolicyRecord[]
 ): Promise<IamServer> => run(records, clock)
 
-async function run(records: readonly PolicyRecord[], clock: Clock | undefined): Promise<IamServer> {
+async function run(
+  records: readonly PolicyRecord[],
+  clock: Clock | undefined,
+  actors = BANK_ACTORS,
+): Promise<IamServer> {
   const auditOptions = { ...AUDIT_DEFAULTS, signingSeed: new Uint8Array(32) }
   const cluster = new InlineCluster({
     nodes: 1,
     flare: FLARE_OPTIONS,
     audit: auditOptions,
-    userActors: () => BANK_ACTORS,
+    userActors: () => actors,
   })
   const node = await cluster.leader()
   await cluster.leader(20_000, SYSTEM)
@@ -93,7 +106,7 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     audit,
     meter: NOOP_METER,
     callsPerSecond: 0,
-    durableActors: BANK_ACTORS.durableActors,
+    durableActors: actors.durableActors,
   })
   const common = {
     clock: clock ?? SYSTEM_CLOCK,
@@ -124,7 +137,7 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
     policy,
     gate,
     flare,
-    actors: actorServiceOf(cluster, node),
+    actors: actorServiceOf(cluster, node, actors),
     membership,
     audit,
     ...(clock && { tokens }),
@@ -132,6 +145,11 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
   const server = await openServerOn(chainfire, overrides)
   const servers = [server]
   const clients: PlasmaClient[] = []
+  async function listen(more: Partial<ClientServerOptions>): Promise<string> {
+    const other = await openServerOn(chainfire, { ...overrides, ...more })
+    servers.push(other)
+    return `${more.tls ? 'localhost' : '127.0.0.1'}:${other.port}`
+  }
   const endpoint = `127.0.0.1:${server.port}`
   return {
     endpoint,
@@ -147,11 +165,8 @@ async function run(records: readonly PolicyRecord[], clock: Clock | undefined): 
       clients.push(client)
       return client
     },
-    async listenWithTls(tls) {
-      const secure = await openServerOn(chainfire, { ...overrides, tls })
-      servers.push(secure)
-      return `localhost:${secure.port}`
-    },
+    listenWithTls: (tls) => listen({ tls }),
+    listen,
     async close() {
       for (const client of clients) client.close()
       for (const each of servers) await each.close()

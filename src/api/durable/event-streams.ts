@@ -54,6 +54,8 @@ class EventStream {
   #subscription: Subscription | undefined
   #heartbeat: NodeJS.Timeout | undefined
   #last = 0
+  /** The client has not taken the last heartbeat. */
+  #isFull = false
 
   constructor(call: StreamingCall<SubscribeActorResponse>) {
     this.#call = call
@@ -72,6 +74,7 @@ class EventStream {
   }
 
   read(): void {
+    this.#isFull = false
     if (this.#status !== 'blocked') return
     this.#status = 'reading'
     this.#subscription?.read((page) => this.#onPage(page))
@@ -93,7 +96,8 @@ class EventStream {
     frames.set(page.value, frame)
     this.#last = page.value.last
     this.#heartbeat ??= setInterval(() => {
-      if (this.#status === 'reading') this.#call.send({ events: [], last: this.#last })
+      if (this.#status !== 'reading' || this.#isFull) return
+      this.#isFull = !this.#call.send({ events: [], last: this.#last })
     }, HEARTBEAT_MS).unref()
     this.#status = 'blocked'
     if (this.#call.sendFrame(frame)) this.read()

@@ -123,6 +123,10 @@ export class DurableRouter {
     return new DurableRouter({ clients, kinds, batcher, subscriptions }, timeoutMs)
   }
 
+  get timeoutMs(): number {
+    return this.#timeoutMs
+  }
+
   /** Returns a view of this router whose requests take at most `timeoutMs`. */
   within(timeoutMs: number): DurableRouter {
     return new DurableRouter(this.#shared, Math.min(timeoutMs, this.#timeoutMs))

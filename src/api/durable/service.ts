@@ -20,8 +20,10 @@ import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
 import type { LocalActorRouter } from '../local-actors/router.ts'
 import { eventStreams } from './event-streams.ts'
+import type { DescribedKind } from './http/openapi.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
 import { projectResource } from './rules.ts'
+import { SharedSession } from './shared-session.ts'
 import { statusOf } from './status.ts'
 
 export interface ActorServiceDeps {
@@ -30,6 +32,7 @@ export interface ActorServiceDeps {
   readonly local: LocalActorRouter
   /** The kinds that this node has loaded. */
   readonly kinds: readonly (ActorKind & { readonly iam?: ActorIam | undefined })[]
+  readonly definitions: readonly DescribedKind[]
   /** The cluster secrets, the current one first. */
   readonly secrets: readonly string[]
   isMember(node: string): boolean
@@ -77,6 +80,7 @@ export function actorService(
   meter: Meter,
 ): readonly Method[] {
   const signer = new SessionSigner(deps.secrets)
+  const shared = new SharedSession()
   const kinds = new Map(deps.kinds.map((each) => [each.kind, each]))
   const counters = new Map(deps.kinds.map(({ kind }) => [kind, countersOf(kind)]))
   for (const { kind, durable } of deps.kinds) {
@@ -127,9 +131,9 @@ export function actorService(
       if (router instanceof Status) return router
       const principal = principalOf(call)
       const session = signer.verify(request.session, principal)
-      if (session === undefined) return FOREIGN_SESSION
       const sequence = toNumber(request.sequence)
-      const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
+      // A caller that numbers its calls relies on a session of its own.
+      if (session === undefined && request.session.length + sequence > 0) return FOREIGN_SESSION
       // The gate has not authorized any other call, and the time of the check reveals its result.
       const iam = kinds.get(kind)?.iam
       const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(key)
@@ -138,12 +142,15 @@ export function actorService(
         actor: { kind, key },
         handler,
         input,
-        id,
         lacksProject,
         principal: principal || undefined,
         idempotencyKey: request.idempotencyKey || undefined,
       }
-      return respondToCall(kind, (done) => router.call(actorCall, done))
+      return respondToCall(kind, (done) => {
+        if (session === undefined) return shared.call(router, actorCall, call, done)
+        const id = { session, sequence, ackedBelow: toNumber(request.ackedBelow) }
+        router.call({ ...actorCall, id }, done)
+      })
     },
 
     async callLocal({ node, kind, key, handler, input }) {

@@ -6,6 +6,7 @@
 import type { Calls, DurableActor, EventOf, StateOf } from '../../actors/durable/definition.ts'
 import type { LocalActor, LocalCalls } from '../../actors/user/definition.ts'
 import { strictJson } from '../../base/json.ts'
+import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
 import { DISCARD, REPLAY } from '../../core/durable/iam.ts'
 import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
@@ -18,7 +19,6 @@ import type {
 } from '../../core/durable/types.ts'
 import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { ActorError } from './error.ts'
-import { type CallNumber, Sequencer } from './sequencer.ts'
 import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
 
 export interface ActorClientOptions {
@@ -134,7 +134,7 @@ export class ActorClient {
     const request = { actor, handler, input: encodeInput(input), ...once }
     if (callId !== undefined) return this.#repeat(request, parseCallId(callId))
     const deadlineMs = this.#deadlineMs()
-    return this.#sequencer.run(request.actor, (number) =>
+    return this.#sequencer.run(`${kind}/${key}`, (number) =>
       this.#send(request, number, deadlineMs, isQuery),
     )
   }

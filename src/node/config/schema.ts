@@ -24,6 +24,11 @@ const host = z
     error: 'must be an address or host name, like 127.0.0.1',
   })
   .overwrite((text) => canonicalHost(text) ?? text)
+const origin = z
+  .string()
+  .refine((text) => URL.parse(text)?.origin === text && !text.includes('*'), {
+    error: 'must be an origin without a path or wildcard, like https://app.example:8443',
+  })
 const port = integer(0, 65_535)
 const MIB = 1024 * 1024
 const secret = z.string().min(8, { error: 'must have at least 8 characters' })
@@ -338,6 +343,10 @@ export const configSchema = z.strictObject({
         .describe(
           "With access: open, serve etcd's API to other machines while etcd's authentication is enabled",
         ),
+      allowedOrigins: z
+        .array(origin, { error: 'must be a list of origins, like [https://app.example]' })
+        .default([])
+        .describe('Origins of the web pages that may call actors over HTTP (CORS)'),
     })
     .describe('Listener for etcd and other gRPC clients. Port 0 picks a free port'),
   http: listener

@@ -243,7 +243,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
 
   #fail(status: Status): void {
     if (this.#hasSentPage) this.#http.reset('internal')
-    else respond(this.#http, this.#route.error(status))
+    else respond(this.#http, this.#route.error(status, this.#routed.headers))
   }
 
   /** An exception in a route or an interceptor is a bug, which must not reach the transport. */

@@ -1,6 +1,7 @@
 /**
  * The JSON gateway: serves gRPC methods over HTTP, by a table of routes. It only translates; the calls
- * run in a gRPC server, behind its interceptors. etcd's gateway and IAM's REST API are such tables.
+ * run in a gRPC server, behind its interceptors. etcd's gateway, IAM's REST API and the actors' HTTP API
+ * are such tables.
  */
 
 import { Status } from '../grpc/status.ts'
@@ -46,15 +47,15 @@ export class JsonGateway {
   #route(api: JsonApi, stream: TransportStream): StreamReceiver {
     const headers = stream.fields
     const path = api.pathOf(headers[':path'] ?? '').replace(this.#options.prefix, '')
-    const found = api.routes.filter((route) => matches(route, path))
+    const found = api.routes.filter((route) => idOf(route, path) !== undefined)
     const route = found.find(({ verb }) => verb === headers[':method'])
     if (route === undefined) {
       const verbs = found.map(({ verb }) => verb)
       return reject(stream, api.noRoute(verbs, headers))
     }
     const metadata = route.metadata(headers)
-    if (metadata instanceof Status) return reject(stream, route.error(metadata))
-    const id = route.path.endsWith('*') ? path.slice(route.path.length - 1) : ''
+    if (metadata instanceof Status) return reject(stream, route.error(metadata, headers))
+    const id = idOf(route, path) as string
     return new JsonCall(this.#context, route, { id, headers }, metadata, stream)
   }
 
@@ -97,10 +98,14 @@ export class JsonGateway {
   }
 }
 
-const matches = ({ path: pattern }: JsonRoute, path: string): boolean =>
-  pattern.endsWith('*')
-    ? path.length >= pattern.length && path.startsWith(pattern.slice(0, -1))
-    : path === pattern
+/** Returns the text that the route's `*` matches, or undefined if the route does not match. */
+function idOf({ path: pattern }: JsonRoute, path: string): string | undefined {
+  const star = pattern.indexOf('*')
+  if (star < 0) return path === pattern ? '' : undefined
+  const [start, end] = [pattern.slice(0, star), pattern.slice(star + 1)]
+  const isMatch = path.length >= pattern.length && path.startsWith(start) && path.endsWith(end)
+  return isMatch ? path.slice(star, path.length - end.length) : undefined
+}
 
 function reject(stream: TransportStream, response: HttpResponse): StreamReceiver {
   if (stream.fields[':method'] === 'HEAD') stream.sendTrailersOnly(headersOf(response))

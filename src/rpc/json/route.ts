@@ -16,7 +16,7 @@ export interface JsonApi {
 
 export interface JsonRoute {
   readonly verb: string
-  /** After the gateway's prefix. A trailing `*` matches the rest of the path, unless that is empty. */
+  /** After the gateway's prefix. One `*` matches any text that is not empty. */
   readonly path: string
   /** The gRPC method, such as `iam.v1.IamAdmin/List`. */
   readonly rpc: string
@@ -28,7 +28,7 @@ export interface JsonRoute {
   request(body: Buffer | Status, request: RoutedRequest): Bytes | Status
   /** Renders the encoded response of a unary method. */
   response(message: Bytes, request: RoutedRequest): JsonResponse
-  error(status: Status): HttpResponse
+  error(status: Status, headers: HeaderFields): HttpResponse
   /** If present, it renders streams and large responses, and `response` gets only the small ones. */
   writer?(http: TransportStream, budget: TurnBudget, onDrained: () => void): StreamWriter
 }
@@ -68,6 +68,10 @@ export const headersOf = ({ status, type, headers }: HttpResponse): HeaderFields
 
 /** Sends a complete response. */
 export function respond(stream: TransportStream, response: HttpResponse): void {
+  if (response.status === 204) {
+    stream.sendTrailersOnly({ ':status': '204', ...response.headers })
+    return
+  }
   const body = Buffer.from(response.body)
   const headers = { ...headersOf(response), 'content-length': String(body.length) }
   stream.sendResponse(headers, body, OK_TRAILERS)

@@ -59,7 +59,12 @@ describe('a valid config', () => {
     const config = load(VALID)
     assert.equal(config.cluster.secret, 'a secret of the test')
     assert.equal(config.data, join(directory, 'data/n1'))
-    assert.deepEqual(config.client, { host: '127.0.0.1', port: 2379, remoteEtcdUsers: false })
+    assert.deepEqual(config.client, {
+      host: '127.0.0.1',
+      port: 2379,
+      remoteEtcdUsers: false,
+      allowedOrigins: [],
+    })
     assert.deepEqual([config.raft.tickMs, config.unsafe.noSync], [100, false])
   })
   it('has the same default limits as the Raft groups and the API', () => {

@@ -22,6 +22,7 @@ export interface CallActorRequest {
   readonly key: string;
   readonly handler: string;
   readonly input: string;
+  /** Without a session and a sequence number, only `idempotency_key` makes it safe to repeat the call. */
   readonly session: Uint8Array;
   /** From 1. Calls to one actor with the same session and sequence number are applied once. */
   readonly sequence: bigint;

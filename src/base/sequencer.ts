@@ -1,10 +1,9 @@
 /**
- * Numbers a client's calls. Each actor keeps a bounded number of results per session, so further
+ * Numbers the calls of a session. Each actor keeps a bounded number of results per session, so further
  * calls to an actor wait here until the oldest have ended.
  */
 
-import { Fifo } from '../../base/fifo.ts'
-import type { ActorId } from '../../core/durable/types.ts'
+import { Fifo } from './fifo.ts'
 
 /** At most the number of results that an actor keeps per session. */
 export const CALL_WINDOW = 64
@@ -30,9 +29,8 @@ export class Sequencer {
   readonly #windows = new Map<string, Window>()
   #lastSequence = 0
 
-  /** Later calls acknowledge this one once `send` has settled. */
-  async run<T>(actor: ActorId, send: (number: CallNumber) => Promise<T>): Promise<T> {
-    const name = `${actor.kind}/${actor.key}`
+  /** Later calls acknowledge this one once `send` has settled. `name` identifies the actor. */
+  async run<T>(name: string, send: (number: CallNumber) => Promise<T>): Promise<T> {
     const window = this.#windows.get(name) ?? { slots: new Fifo(), waiting: new Fifo() }
     this.#windows.set(name, window)
     const slot = await new Promise<Slot>((admit) => {

@@ -1,0 +1,120 @@
+/** The OpenAPI 3.1 document of the durable kinds that a node has loaded. */
+
+import { callableHandlers, type KindAccess } from '../../../core/durable/iam.ts'
+import { MAX_IDEMPOTENCY_KEY_BYTES } from '../../../core/durable/limits.ts'
+import { HTTP_STATUSES } from './problems.ts'
+
+/** Whether a value is described as the schema takes it, or as it returns it. */
+type Io = 'input' | 'output'
+
+/** A zod schema converts itself, because an actor file may have its own copy of zod. */
+interface Schema {
+  toJSONSchema(options: { io: Io; unrepresentable: 'any' }): object
+  isOptional(): boolean
+}
+
+export interface DescribedKind extends KindAccess {
+  readonly handlers: Readonly<Record<string, KindAccess['handlers'][string] & { input: Schema }>>
+  readonly events: Readonly<Record<string, Schema>>
+}
+
+const STRING = { type: 'string' }
+const NUMBER = { type: 'integer', minimum: 0 }
+const PROBLEM = {
+  type: 'object',
+  required: ['title', 'status', 'code', 'detail'],
+  properties: {
+    title: STRING,
+    status: NUMBER,
+    code: { enum: Object.keys(HTTP_STATUSES) },
+    detail: STRING,
+    thrown: {
+      type: 'object',
+      properties: { name: STRING, message: STRING, code: STRING, data: {} },
+    },
+  },
+}
+const KEY = { name: 'key', in: 'path', required: true, schema: STRING }
+const IDEMPOTENCY_KEY = {
+  name: 'Idempotency-Key',
+  in: 'header',
+  schema: { ...STRING, maxLength: MAX_IDEMPOTENCY_KEY_BYTES },
+}
+const AFTER = { name: 'after', in: 'query', schema: NUMBER }
+const LAST_EVENT_ID = { name: 'Last-Event-ID', in: 'header', schema: NUMBER }
+
+const refTo = (name: string) => ({ $ref: `#/components/schemas/${name}` })
+const content = (type: string, schema: object) => ({ content: { [type]: { schema } } })
+const FAILED = { description: 'An error', ...content('application/problem+json', refTo('Problem')) }
+
+export function openApiDocument(kinds: readonly DescribedKind[], isOpen: boolean): object {
+  const schemas: Record<string, object> = { Problem: PROBLEM }
+  const paths: Record<string, object> = {}
+  const define = (name: string, schema: Schema, io: Io): object => {
+    schemas[name] = jsonSchemaOf(schema, io, refTo(name).$ref)
+    return refTo(name)
+  }
+  for (const definition of kinds) {
+    const { kind, handlers } = definition
+    const base = `/v1/actors/${kind}/{key}`
+    for (const name of callableHandlers(definition)) {
+      const { input } = handlers[name] as { input: Schema }
+      const body = content('application/json', define(`${kind}.${name}`, input, 'input'))
+      const post = {
+        operationId: `${kind}.${name}`,
+        tags: [kind],
+        parameters: [KEY, IDEMPOTENCY_KEY],
+        requestBody: { required: !attempt(() => input.isOptional()), ...body },
+        responses: {
+          200: { description: 'The reply', ...content('application/json', {}) },
+          204: { description: 'The handler returned nothing' },
+          default: FAILED,
+        },
+      }
+      paths[`${base}/${name}`] = { post }
+    }
+    const events = Object.entries(definition.events).map(([name, data]) => ({
+      type: 'object',
+      properties: {
+        id: NUMBER,
+        event: { const: name },
+        data: define(`${kind}.events.${name}`, data, 'output'),
+      },
+    }))
+    if (events.length === 0) continue
+    const stream = content('text/event-stream', { type: 'array', items: { oneOf: events } })
+    const get = {
+      operationId: `${kind}.events.subscribe`,
+      tags: [kind],
+      parameters: [KEY, AFTER, LAST_EVENT_ID],
+      responses: { 200: { description: 'Server-sent events', ...stream }, default: FAILED },
+    }
+    // A handler may have this name too.
+    paths[`${base}/events`] = { ...paths[`${base}/events`], get }
+  }
+  return {
+    openapi: '3.1.0',
+    info: { title: 'Plasma actors', version: '1' },
+    security: isOpen ? [] : [{ bearer: [] }],
+    paths,
+    components: { schemas, securitySchemes: { bearer: { type: 'http', scheme: 'bearer' } } },
+  }
+}
+
+/** What JSON Schema cannot express allows any value. zod's references start at the schema, which is now at `place`. */
+function jsonSchemaOf(schema: Schema, io: Io, place: string): object {
+  const moved = (key: string, value: unknown): unknown =>
+    key === '$ref' && typeof value === 'string' ? value.replace(/^#/, place) : value
+  const convert = () => schema.toJSONSchema({ io, unrepresentable: 'any' })
+  const { $schema: _, ...json } = attempt(() => JSON.parse(JSON.stringify(convert(), moved))) ?? {}
+  return json
+}
+
+/** Schemas are users' code. */
+function attempt<T>(run: () => T): T | undefined {
+  try {
+    return run()
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * The session of one thread, for the calls that have none. It makes the router's own retries safe. A session per call
+ * would cost a timestamp, and would push other clients' sessions out of the actor's table.
+ */
+
+import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
+import type { ActorOutcome, CallResult } from '../../core/durable/types.ts'
+import type { Timestamp } from '../../core/flaredb/region/types.ts'
+import type { Call } from '../../rpc/grpc/service.ts'
+import { type Done, problem } from './outcome.ts'
+import type { ClientCall, DurableRouter } from './router.ts'
+
+/** The calls that wait for their turn: of all actors, and of one. */
+const MAX_WAITING_BYTES = 32 * 1024 * 1024
+const MAX_ACTOR_WAITING_BYTES = MAX_WAITING_BYTES / 4
+/** The memory of a waiting call, apart from its input. */
+const CALL_BYTES = 4096
+
+const TOO_MANY = problem('overloaded', 'too many calls are waiting for their turn')
+const NO_TIME_LEFT = problem('overloaded', 'timed out behind earlier calls to the same actor')
+
+type Request = Omit<ClientCall, 'id'>
+
+export class SharedSession {
+  readonly #sequencer = new Sequencer()
+  #session: Promise<ActorOutcome<Timestamp>> | undefined
+  #waitingBytes = 0
+  readonly #bytesByActor = new Map<string, number>()
+
+  /** As `DurableRouter.call`, but never fails with `session-expired`. */
+  call(router: DurableRouter, request: Request, call: Call, done: Done<CallResult>): void {
+    const name = `${request.actor.kind}/${request.actor.key}`
+    const bytes = CALL_BYTES + call.requestBytes
+    if (
+      this.#waitingBytes + bytes > MAX_WAITING_BYTES ||
+      (this.#bytesByActor.get(name) ?? 0) + bytes > MAX_ACTOR_WAITING_BYTES
+    ) {
+      done(TOO_MANY)
+      return
+    }
+    this.#count(name, bytes)
+    const deadlineMs = performance.now() + router.timeoutMs
+    const send = async (number: CallNumber): Promise<ActorOutcome<CallResult>> => {
+      this.#count(name, -bytes)
+      // With little time left, the call would only end as undetermined.
+      while (!call.isClosed && deadlineMs - performance.now() > router.timeoutMs / 4) {
+        const outcome = await this.#attempt(router, request, number, deadlineMs)
+        // The router reports `undetermined` instead if it may have applied the call.
+        if (!isExpired(outcome)) return outcome
+      }
+      return NO_TIME_LEFT
+    }
+    this.#sequencer.run(name, send).then(done, (error) => done(problem('undetermined', `${error}`)))
+  }
+
+  async #attempt(
+    router: DurableRouter,
+    request: Request,
+    { sequence, ackedBelow }: CallNumber,
+    deadlineMs: number,
+  ): Promise<ActorOutcome<CallResult>> {
+    this.#session ??= new Promise((resolve) => router.openSession(resolve))
+    const opening = this.#session
+    const opened = await opening
+    const outcome = opened.ok
+      ? await new Promise<ActorOutcome<CallResult>>((resolve) => {
+          const id = { session: opened.value, sequence, ackedBelow }
+          router.within(Math.ceil(deadlineMs - performance.now())).call({ ...request, id }, resolve)
+        })
+      : opened
+    if ((!opened.ok || isExpired(outcome)) && this.#session === opening) this.#session = undefined
+    return outcome
+  }
+
+  #count(name: string, bytes: number): void {
+    const total = (this.#bytesByActor.get(name) ?? 0) + bytes
+    if (total === 0) this.#bytesByActor.delete(name)
+    else this.#bytesByActor.set(name, total)
+    this.#waitingBytes += bytes
+  }
+}
+
+const isExpired = (outcome: ActorOutcome<unknown>): boolean =>
+  !outcome.ok && outcome.problem.code === 'session-expired'
