@@ -11,11 +11,15 @@ const MAX_LOST_ATTEMPTS = 10
 /** Submits a job that handles one queue of an actor. */
 type Submit = (actor: ActorId, queue: string, done: () => void) => unknown
 
+const queueId = ({ kind, key }: ActorId, { handler }: Task): string => `${kind}/${key}/${handler}`
+
 export class Claims {
   readonly #runner: EffectRunner
   /** Undefined once the host is closed, so that the runner's queues do not keep it in memory. */
   #submit: Submit | undefined
   readonly #claims: Claim[] = []
+  /** The queues that found no place. If one waited after a failed commit, it would be resumed at once, and fail again. */
+  readonly #blocked: Claim[] = []
   /** The queues whose turn it is. */
   readonly #resumed = new Set<string>()
 
@@ -26,17 +30,15 @@ export class Claims {
 
   /** See `Environment.claim`. */
   claim(definition: DurableActor | undefined, actor: ActorId, task: Task) {
-    const { handler } = task
-    const effect = definition?.handlers[handler]?.effect
+    const effect = definition?.handlers[task.handler]?.effect
     // Another node may have the code.
     if (effect === undefined) return 'blocked'
     if (task.attempts > effect.retry.attempts + MAX_LOST_ATTEMPTS) return 'exhausted'
-    const id = `${actor.kind}/${actor.key}/${handler}`
-    if (this.#runner.acquire(effect, this.#resumed.has(id))) {
+    if (this.#runner.acquire(effect, this.#resumed.has(queueId(actor, task)))) {
       this.#claims.push({ effect, actor, task })
       return 'claimed'
     }
-    this.#wait({ effect, actor }, handler, id)
+    this.#blocked.push({ effect, actor, task })
     return 'blocked'
   }
 
@@ -49,6 +51,7 @@ export class Claims {
       if (isCommitted) this.#runner.start(claim)
       else this.#runner.release(claim.effect)
     }
+    for (const claim of this.#blocked.splice(0)) if (isCommitted) this.#wait(claim)
   }
 
   close(): void {
@@ -56,7 +59,10 @@ export class Claims {
     this.endBatch(false)
   }
 
-  #wait({ effect, actor }: Omit<Claim, 'task'>, queue: string, id: string): void {
+  #wait({ effect, actor, task }: Claim): void {
+    const id = queueId(actor, task)
+    // The waiter must not keep the task's input in memory.
+    const queue = task.handler
     this.#runner.wait(effect, id, (done) => {
       if (this.#submit === undefined) return done()
       this.#resumed.add(id)

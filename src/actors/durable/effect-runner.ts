@@ -117,6 +117,7 @@ export class EffectRunner {
       pool.waitingBytes += WAITER_BYTES + id.length
     }
     pool.waiting.set(id, resume)
+    this.#resume(effect, pool)
   }
 
   release(effect: Effect): void {
