@@ -6,7 +6,8 @@ import type { Claim, StartAttempt } from '../../actors/durable/effect-runner.ts'
 import { exceptionOf } from '../../actors/durable/exception.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
 import { boundedJson, describeIssues, parseInput } from '../../actors/durable/values.ts'
-import { abbreviate, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
+import { ApplicationError } from '../../core/durable/application-error.ts'
+import { MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
 import type { ActorId, CallResult, RunUserCode } from '../../core/durable/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 
@@ -74,25 +75,25 @@ async function perform(
   return boundedJson(withoutSecrets(text, hide), 'output', MAX_REPLY_BYTES)
 }
 
-const withoutSecrets = (json: string, hide: (text: string) => string): unknown =>
-  json === ''
-    ? undefined
-    : JSON.parse(json, (_, value) => (typeof value === 'string' ? hide(value) : value))
-
-/** Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
-function describe(error: unknown, hide: (text: string) => string) {
-  const exception = exceptionOf(error)
-  if (!(error instanceof Error) || typeof error.message !== 'string') {
-    return { ...exception, message: abbreviate(hide(exception.message)) }
+function withoutSecrets(json: string, hide: (text: string) => string): unknown {
+  const revive = (_: string, value: unknown): unknown => {
+    if (typeof value === 'string') return hide(value)
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+    return Object.fromEntries(Object.entries(value).map(([name, each]) => [hide(name), each]))
   }
-  // `fetch` says only "fetch failed".
-  const cause = error.cause instanceof Error ? `: ${error.cause.message}` : ''
-  const message = abbreviate(hide(error.message + cause))
-  if (exception.code === undefined) return { ...exception, message }
-  const data = withoutSecrets(exception.data ?? '', hide)
-  return exceptionOf(
-    Object.assign(new Error(message), { ...exception, message, data, isApplicationError: true }),
-  )
+  return json === '' ? undefined : JSON.parse(json, revive)
+}
+
+/** Never throws. Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
+function describe(error: unknown, hide: (text: string) => string) {
+  const exception = exceptionOf(error, (message) => {
+    // `fetch` says only "fetch failed".
+    const { cause } = Object(error)
+    return hide(cause instanceof Error ? `${message}: ${cause.message}` : message)
+  })
+  const { code, message, data = '' } = exception
+  if (code === undefined) return exception
+  return exceptionOf(new ApplicationError(code, message, withoutSecrets(data, hide)))
 }
 
 function hideSecrets(
@@ -104,7 +105,11 @@ function hideSecrets(
   for (const name of names) {
     const value = environment[name]?.trim()
     if (!value) continue
-    for (const form of new Set([value, encodeURIComponent(value)])) {
+    for (const form of new Set([
+      value,
+      encodeURIComponent(value),
+      JSON.stringify(value).slice(1, -1),
+    ])) {
       hidden = hidden.replaceAll(form, () => `[${name}]`)
     }
   }

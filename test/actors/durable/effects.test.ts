@@ -58,7 +58,7 @@ function setUp(options: Partial<EffectOptions<z.ZodString, z.ZodAny, string>> = 
       also: resultHandler(other, () => {}),
     },
   })
-  const environment = { TOKEN: 's3cret/key' }
+  const environment = { TOKEN: 's3cret/key', PEM: 's3cret\nkey' }
   const world = new DurableWorld({ nodes, actors: [worker], environment })
   const advance = (ms: number) => world.cluster.world.advance(ms)
   const start = async (actor: string, ...inputs: string[]) => {
@@ -191,6 +191,53 @@ test('secrets reach the effect, but not what is stored', async () => {
   const unset = setUp({ secrets: ['UNSET'], retry: { attempts: 1 } })
   await unset.start('worker/a', 'x')
   assert.match((await unset.results())[0].error.message, /UNSET is not set/)
+})
+
+test('a secret is also removed from names, from JSON text and from a thrown string', async () => {
+  const { attempts, start, results } = setUp({ secrets: ['PEM'], retry: { attempts: 1 } })
+  await start('worker/a', 'x', 'y', 'z')
+  const { PEM = '' } = attempts[0]?.secrets ?? {}
+  attempts[0]?.resolve({ tokens: { [PEM]: 1 } })
+  attempts[1]?.reject(new Error(`cannot send ${JSON.stringify({ key: PEM })}`))
+  attempts[2]?.reject(`${'.'.repeat(494)}${PEM}`)
+  const stored = JSON.stringify(await results())
+  assert.deepEqual([stored.match(/\[PEM/g)?.length, stored.includes('s3c')], [3, false])
+})
+
+test('an exception that is invalid or cannot be read ends its attempt, and says why', async () => {
+  const { attempts, start, results } = setUp({ retry: { attempts: 1 } })
+  await start('worker/a', 'x', 'y')
+  const unreadable = Object.defineProperty(new Error(), 'message', {
+    get(this: Error) {
+      throw this
+    },
+  })
+  attempts[0]?.reject(new ApplicationError('card declined'))
+  attempts[1]?.reject(unreadable)
+  const messages = (await results()).map(({ error }) => error.message)
+  assert.match(messages[0], /code is a short name/)
+  assert.match(messages[1], /the thrown value is invalid/)
+})
+
+test('effects that wait for places do not spin while the quota is full', async () => {
+  const { world, attempts, advance, start } = setUp({
+    concurrency: 1,
+    retry: { backoffMs: 20_000 },
+  })
+  const setQuota = (bytes: number) =>
+    world.value(world.flare().setNamespaceQuota('_actors', { bytes, keys: undefined }))
+  await start('worker/a', 'x', 'y', 'z')
+  for (let i = 0; i < 3; i++) {
+    attempts[i]?.reject(new Error('reset'))
+    await advance(100)
+  }
+  await setQuota(1)
+  await advance(22_000)
+  const rejected = world.cluster.marks.get('durable.commit-rejected') ?? 0
+  assert.ok(rejected > 0 && rejected < 200, `${rejected}`)
+  await setQuota(0)
+  await advance(5000)
+  assert.equal(attempts.length, 4)
 })
 
 test('only its own effect reaches a result handler', async () => {
