@@ -64,8 +64,8 @@ const action = z.object({
   cancelTimer: z.string().optional(),
   effects: z.array(flaw.extend({ name: z.enum(['narrow', 'wide']) })).default([]),
   request: flaw.extend({ route: z.array(z.string()), timeoutMs: z.number().nullable() }).optional(),
-  /** Cancels the latest effect or request. */
-  cancels: z.boolean().optional(),
+  /** Cancels the last of these, unless others have followed: with 0 at once, and otherwise from a timer. */
+  abortAfterMs: z.number().optional(),
   /** A message, or without a receiver a timer. */
   post: flaw.extend({ to: z.string().nullable() }).optional(),
   every: z.union([z.number(), z.literal('second')]).optional(),
@@ -90,7 +90,11 @@ export const TICKS = 3
 
 const events = { logged: z.string() }
 
-type Context = DurableContext<'ring' | 'flaky' | 'tick', Record<never, never>, typeof events>
+type Context = DurableContext<
+  'ring' | 'flaky' | 'tick' | 'abort',
+  Record<never, never>,
+  typeof events
+>
 
 function send(log: Entry[], id: string, route: readonly string[], context: Context): void {
   const [to, ...rest] = route
@@ -114,8 +118,15 @@ function fail(log: Entry[], id: string, context: Context, refuses = false): neve
   throw refuses ? new ApplicationError('refused', message) : new Error(message)
 }
 
+function abort(log: Entry[], id: string, context: Context): void {
+  const start = log.findLast((each) => each[0] === 'effect' || each[0] === 'request')
+  if (start === undefined || !start[1].startsWith(`${id}.`)) return
+  log.push(['abort', start[1]])
+  context.cancel(start[2])
+}
+
 function startTasks(log: Entry[], input: z.output<typeof action>, context: Context): void {
-  const { effects, request, cancels, post, every } = input
+  const { effects, request, abortAfterMs, post, every } = input
   const { nowMs } = context
   const jobOf = (suffix: string, { failsMs, refuses }: z.infer<typeof flaw>): Job => ({
     id: `${input.id}.${suffix}`,
@@ -136,11 +147,8 @@ function startTasks(log: Entry[], input: z.output<typeof action>, context: Conte
     log.push(['request', data.id, task, to, timeoutMs === null ? null : nowMs + timeoutMs])
     if (rest[0] !== FAILS) log.push(['sent', data.id, to])
   }
-  const latest = cancels && log.findLast((each) => each[0] === 'effect' || each[0] === 'request')
-  if (latest) {
-    log.push(['abort', latest[1]])
-    context.cancel(latest[2])
-  }
+  if (abortAfterMs === 0) abort(log, input.id, context)
+  else if (abortAfterMs) context.setTimer('abort', abortAfterMs, input.id)
   if (post !== undefined) {
     const data = jobOf('p', post)
     log.push(['posted', data.id])
@@ -212,6 +220,7 @@ function defineLedger<State extends z.ZodType>(
     retry: { attempts: 3, backoffMs: 200 },
     timers: {
       flaky: (current, id, context: Context) => flaky(current, JSON.parse(id), context),
+      abort: (current, id, context: Context) => abort(logOf(current), id, context),
       tick(current, id, context: Context) {
         const log = begin(current, `${id}${logOf(current).length}`, context)
         log.push(['tick', id, context.nowMs])

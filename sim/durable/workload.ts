@@ -44,16 +44,16 @@ function generateAction(id: string, random: SimulatedRandom, hotKey: string, pla
   const afterMs = random.pick(TIMER_DELAYS_MS)
   const effect = () => ({ name: random.pick(['narrow', 'wide'] as const), ...flaw(0.2) })
   const timeoutMs = random.pick([null, null, 0, 5, 500, 3_600_000])
+  const effects = uses('effects', 0.2) && Array.from({ length: random.pick([1, 1, 3]) }, effect)
+  const request = uses('requests', 0.3) && { route: route(), timeoutMs, ...flaw(0.2) }
   return {
     id,
     routes: Array.from({ length: random.pick([0, 0, 1, 1, 3]) }, route),
     ...(random() < 0.25 && { setTimer: { id: random.pick(TIMER_IDS), afterMs } }),
     ...(random() < 0.08 && { cancelTimer: random.pick(TIMER_IDS) }),
-    ...(uses('effects', 0.2) && {
-      effects: Array.from({ length: random.pick([1, 1, 3]) }, effect),
-    }),
-    ...(uses('requests', 0.3) && { request: { route: route(), timeoutMs, ...flaw(0.2) } }),
-    ...(random() < 0.2 && { cancels: true }),
+    ...(effects && { effects }),
+    ...(request && { request }),
+    ...((effects || request) && random() < 0.35 && { abortAfterMs: random.pick([0, 1, 10, 100]) }),
     ...(uses('retries', 0.2) && { post: { to: random() < 0.5 ? key() : null, ...flaw(1) } }),
     ...(uses('repeats', 0.06) && { every: random.pick([20, 300, 'second'] as const) }),
     ...(uses('events', 0.7) && { events: random.pick([1, 1, 3]) }),

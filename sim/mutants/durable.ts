@@ -127,4 +127,97 @@ export const DURABLE = [
     'a region opens its host again after the thread has restarted',
     edit('actors/durable/actor.ts', 'shard <= workers; shard++', 'shard < 0; shard++'),
   ),
+  mutant(
+    'actor-effect-before-commit',
+    'an effect starts only after its commit',
+    edit(
+      'actors/durable/claims.ts',
+      'this.#claims.push({ effect, actor, task })',
+      'this.#runner.start({ effect, actor, task })',
+    ),
+  ),
+  mutant(
+    'actor-effect-key-changes',
+    'all attempts of an effect have the same idempotency key',
+    edit(
+      'node/actors/effects.ts',
+      'idempotencyKeyOf(actor, task.id)',
+      'idempotencyKeyOf(actor, task.id + task.attempts)',
+    ),
+  ),
+  mutant(
+    'actor-effect-over-limit',
+    'a thread keeps to the concurrency of an effect',
+    edit(
+      'actors/durable/effect-runner.ts',
+      'pool.used + ahead >= effect.concurrency',
+      'pool.used + ahead > effect.concurrency',
+    ),
+  ),
+  mutant(
+    'actor-cancel-denies-attempt',
+    'a cancelled effect that has started is undetermined',
+    edit('actors/durable/handler-context.ts', 'task.attempts > 0', 'task.attempts > 9'),
+  ),
+  mutant(
+    'actor-exception-not-replied',
+    'a request whose handler throws gets a reply',
+    edit(
+      'core/durable/run.ts',
+      "if (source === 'request') {",
+      "if (source === 'request' && outcome.type === 'returned') {",
+    ),
+  ),
+  mutant(
+    'actor-request-timeout-early',
+    'a request does not time out early',
+    edit(
+      'actors/durable/handler-context.ts',
+      "this.#after(timeoutMs, 'timeoutMs')",
+      "this.#after(0, 'timeoutMs')",
+    ),
+  ),
+  mutant(
+    'actor-dead-letter-dropped',
+    'a message that keeps failing becomes a dead letter',
+    edit('core/durable/run-tasks.ts', '? addDeadLetter(record, rows, failed)', '? record'),
+  ),
+  mutant(
+    'actor-timer-not-retried',
+    'a timer that throws is retried',
+    edit(
+      'core/durable/apply.ts',
+      'return { ...record, timers: [...others, retry] }',
+      'return record',
+    ),
+  ),
+  mutant(
+    'actor-replay-discards',
+    'a dead letter that is replayed runs again',
+    edit('core/durable/apply.ts', 'call.handler === DISCARD ?', 'true ?'),
+  ),
+  mutant(
+    'actor-event-notice-lost',
+    'a subscriber that waits gets the next event',
+    edit('api/durable/subscriptions.ts', 'feeds.push(feed)', ''),
+  ),
+  mutant(
+    'actor-event-deleted-early',
+    'a subscriber falls behind only beyond the retention',
+    edit(
+      'core/durable/run.ts',
+      '++lastEvent - environment.limits.keptEvents',
+      '++lastEvent - environment.limits.keptEvents + 1',
+    ),
+  ),
+  mutant(
+    'actor-event-repeated',
+    'a subscriber resumes after its last event',
+    edit('client/actors/client.ts', 'after = page.value.last', ''),
+  ),
+  mutant(
+    'actor-key-forgotten',
+    'calls with one idempotency key are applied once',
+    edit('core/durable/apply.ts', 'if (once !== undefined) storeKey(', 'if (false) storeKey('),
+  ),
 ]
