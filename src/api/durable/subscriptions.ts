@@ -61,6 +61,8 @@ interface Feed {
   readonly subscribers: Set<Subscriber>
   /** The highest number that it has heard of since its watch last missed notices. */
   lastEvent: number
+  /** The events to read for a page. Few large ones fill it. */
+  pageEvents: number
   watch: Watch | 'locating' | undefined
 }
 
@@ -104,7 +106,7 @@ export class Subscriptions {
 
   open(actor: ActorId, after: number | undefined): Subscription {
     const row = actorRow(actor)
-    const empty = { kind: actor.kind, row, lastEvent: 0, watch: undefined }
+    const empty = { kind: actor.kind, row, lastEvent: 0, pageEvents: PAGE_EVENTS, watch: undefined }
     const feed = this.#feeds.get(row) ?? { ...empty, subscribers: new Set() }
     const subscriber: Subscriber = { after, status: 'new', hasPage: false, done: undefined }
     this.#feeds.set(row, feed)
@@ -268,7 +270,7 @@ function forget(feed: Feed): void {
   for (const subscriber of feed.subscribers) subscriber.status = 'new'
 }
 
-/** Takes as much of a region's work as fits in one read. */
+/** Takes as much of a region's work as fits in one read. The feeds and subscribers that it serves move to the end. */
 function takeFetches(watch: Watch): Fetch[] {
   const fetches: Fetch[] = []
   let room = READ_EVENTS
@@ -276,21 +278,32 @@ function takeFetches(watch: Watch): Fetch[] {
     const due = feed.watch === watch ? [...feed.subscribers].filter((s) => isDue(s, feed)) : []
     const groups = Map.groupBy(due, ({ status, after }) => (status === 'new' ? undefined : after))
     for (const [after, subscribers] of groups) {
-      const length = after === undefined ? 0 : Math.min(PAGE_EVENTS, feed.lastEvent - after)
+      const length = after === undefined ? 0 : Math.min(feed.pageEvents, feed.lastEvent - after)
       room -= length || EVENTS_PER_RECORD
-      if (room < 0) return fetches
+      if (room < 0) {
+        if (fetches.at(-1)?.feed === feed) moveToEnd(watch.due, feed)
+        return fetches
+      }
       const events = Array.from({ length }, (_, i) => eventRow(feed.row, Number(after) + 1 + i))
       const fetch = { feed, subscribers, after, rows: after === undefined ? [feed.row] : events }
       fetches.push(fetch)
-      for (const each of subscribers) each.status = fetch
+      for (const each of subscribers) {
+        each.status = fetch
+        moveToEnd(feed.subscribers, each)
+      }
     }
     watch.due.delete(feed)
   }
   return fetches
 }
 
+function moveToEnd<T>(set: Set<T>, item: T): void {
+  set.delete(item)
+  set.add(item)
+}
+
 function onEvents(fetch: Fetch, after: number, values: Values): void {
-  const { subscribers, rows } = fetch
+  const { feed, subscribers, rows } = fetch
   const events: EventPage['events'][number][] = []
   let bytes = 0
   for (const row of rows) {
@@ -299,6 +312,8 @@ function onEvents(fetch: Fetch, after: number, values: Values): void {
     events.push({ number: after + 1 + events.length, ...eventRecord.decode(value) })
     bytes += value.length
   }
+  if (bytes > 0)
+    feed.pageEvents = Math.min(PAGE_EVENTS, Math.ceil((events.length * PAGE_BYTES) / bytes))
   const last = after + events.length
   const outcome =
     events.length > 0

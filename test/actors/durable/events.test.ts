@@ -4,13 +4,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
 import { DurableRouter } from '../../../src/api/durable/router.ts'
+import { Reader } from '../../../src/api/flaredb/router/reader.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
 
 const room = defineDurableActor({
   kind: 'room',
   state: z.object({}),
-  events: { said: z.object({ n: z.int() }) },
+  events: { said: z.object({ n: z.int() }), shouted: z.string() },
   handlers: {
     say: handler(z.int(), (_, count, context) => {
       for (let i = 0; i < Math.abs(count); i++) {
@@ -18,6 +19,9 @@ const room = defineDurableActor({
         context.emit('said', data)
       }
       if (count < 0) throw new Error('after the events')
+    }),
+    shout: handler(z.void(), (_, __, { emit }) => {
+      for (let i = 0; i < 4; i++) emit('shouted', '!'.repeat(40_000))
     }),
     close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
     join: query(z.void(), (_, __, { lastEvent }) => lastEvent),
@@ -110,6 +114,32 @@ test('a subscriber that does not read delays nobody, and is told that it fell be
   await advance(100)
   assert.deepEqual([slow.numbers, slow.problem], [[1], 'fell-behind'])
   assert.deepEqual([fast.numbers, oldest.numbers], [range(1, 16), range(7, 16)])
+})
+
+test('subscribers that are catching up take turns with the others', async () => {
+  const { world, routerOf, subscribe, advance } = setUp()
+  await world.call('room/a', 'say', 700)
+  await world.call('room/b', 'say', 1)
+  const router = routerOf()
+  const behind = range(0, 11).map((after) => subscribe(router, 'a', after))
+  const others = [subscribe(router, 'a', 699), subscribe(router, 'b', 0)]
+  const progress: number[] = []
+  for (const { numbers } of others) {
+    numbers.push = () => progress.push(Math.max(...behind.map((each) => each.numbers.length)))
+  }
+  await advance(1000)
+  assert.ok(progress.length === 2 && progress.every((count) => count < 300), `${progress}`)
+  assert.deepEqual(behind.at(-1)?.numbers, range(12, 700))
+})
+
+test('large events are not read many times over', async (t) => {
+  const { world, routerOf, subscribe, advance } = setUp()
+  for (let i = 0; i < 10; i++) await world.call('room/a', 'shout')
+  const get = t.mock.method(Reader.prototype, 'get')
+  const { numbers } = subscribe(routerOf(), 'a', 0)
+  await advance(1000)
+  const rows = get.mock.calls.flatMap((call) => call.arguments[0]).length
+  assert.ok(numbers.length === 40 && rows < 3 * 40, `${numbers.length} ${rows}`)
 })
 
 test('idle subscribers share one long poll, which ends with the last of them', async () => {
