@@ -134,8 +134,8 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 
   readonly request = (actor: Receiver, key: string, options: RequestOptions): never =>
     this.#methods(actor, key, ['call', 'internal', 'query'], (send) => {
+      const timeoutMs = options?.timeoutMs
       const task = this.#newTask(options, undefined)
-      const { timeoutMs } = options
       const dueMs = timeoutMs === undefined ? undefined : this.#after(timeoutMs, 'timeoutMs')
       this.#add({ ...send, task: task.id })
       return this.#start({ ...task, type: 'request', peer: send.to, dueMs })
@@ -143,8 +143,8 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 
   readonly run = (effect: Effect, input: unknown, options: ResultOptions): number => {
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
-    const task = this.#newTask(options, effect)
     const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
+    const task = this.#newTask(options, effect)
     const { queues } = this.#record
     if (queues.length >= MAX_QUEUES - 1 && !queues.some(({ name }) => name === task.handler)) {
       throw new RangeError(`an actor may wait for effects in ${MAX_QUEUES - 2} result handlers`)
@@ -243,6 +243,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     return methods as never
   }
 
+  /** No getter or schema may run between this and `#start`, or it could take the same ID. */
   #newTask(options: ResultOptions, effect: Effect | undefined) {
     this.#checkWritable()
     const { kind, handlers } = this.#actor

@@ -297,6 +297,31 @@ test('a request gets its reply, its exception or its timeout', async () => {
   )
 })
 
+test('tasks that a getter starts have their own IDs', async () => {
+  const echo = defineEffect({ name: 'echo', input: z.any(), output: z.void(), async run() {} })
+  const nested = defineDurableActor({
+    kind: 'nested',
+    state,
+    handlers: {
+      start: handler(z.void(), (_, __, { run, request }) => {
+        const ids: number[] = []
+        const value = {
+          onResult: 'answered',
+          get timeoutMs() {
+            return ids.push(run(echo, 0, { onResult: 'echoed' }))
+          },
+        }
+        ids.push(run(echo, value, { onResult: 'echoed' }), request(absent, 'x', value).ping())
+        return ids.length - new Set(ids).size
+      }),
+      echoed: resultHandler(echo, () => {}),
+      answered: resultHandler(z.void(), () => {}),
+    },
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [nested] })
+  assert.equal(await world.call('nested/a', 'start'), 0)
+})
+
 test('an async handler is a type error, and is rejected before it can run', () => {
   const define = (options: object) => () =>
     defineDurableActor({ kind: 'a', state, handlers: {}, ...options })
