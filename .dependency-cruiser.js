@@ -171,6 +171,7 @@ const PACKAGES = {
   'udx-native': ['src/net/swarm'],
   msgpackr: ['src/base/msgpack.ts'],
   piscina: ['src/runtime/threads', 'sim/commands/pool.ts', 'bench/rows/actors.ts'],
+  croner: ['src/actors/durable/repeat.ts'],
   '@bufbuild/protobuf': ['src/rpc'],
   jose: ['src/formats/iam', 'src/api/iam'],
   'prom-client': ['src/api/admin'],
