@@ -1,7 +1,7 @@
 /** Runs the user's fakes in place of effects, through the code that starts real attempts. */
 
+import type { StartAttempt } from '../../src/actors/durable/attempt.ts'
 import type { Effect, EffectContext } from '../../src/actors/durable/effect.ts'
-import type { StartAttempt } from '../../src/actors/durable/effect-runner.ts'
 import type { UserActor } from '../../src/actors/user/definitions.ts'
 import { attemptStarter } from '../../src/node/actors/effects.ts'
 import type { World } from '../engine/world/world.ts'

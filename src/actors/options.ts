@@ -9,8 +9,8 @@ import type { Roster } from '../core/membership/roster.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
 import type { ActorDefinition } from '../runtime/index.ts'
 import type { StoreStats } from '../storage/store.ts'
+import type { StartAttempt } from './durable/attempt.ts'
 import type { DurableActor } from './durable/definition.ts'
-import type { StartAttempt } from './durable/effect-runner.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 
 export interface NodeActorOptions {

@@ -2,8 +2,9 @@
 
 import type { Task } from '../../core/durable/record.ts'
 import type { ActorId } from '../../core/durable/types.ts'
+import type { Claim } from './attempt.ts'
 import type { DurableActor } from './definition.ts'
-import type { Claim, EffectRunner } from './effect-runner.ts'
+import type { EffectRunner } from './effect-runner.ts'
 
 /** An attempt that ends with its thread is repeated even after the last one, but it may be what ends the threads. */
 const MAX_LOST_ATTEMPTS = 10

@@ -6,11 +6,11 @@
 import { keyBytes } from '../../base/bytes.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
-import type { Task } from '../../core/durable/record.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import { failedOutcome, outcomeOf, retryDelayMs } from '../../core/durable/tasks.ts'
 import type { ActorId, CallResult } from '../../core/durable/types.ts'
-import type { Address, Context, Timer } from '../../runtime/index.ts'
+import type { Context, Timer } from '../../runtime/index.ts'
+import type { Claim, StartAttempt } from './attempt.ts'
 import { Courier, type Parcel } from './courier.ts'
 import type { Effect } from './effect.ts'
 
@@ -19,23 +19,6 @@ const LOG_INTERVAL_MS = 1000
 /** Per effect. The other actors that wait for it are woken by their region's index. */
 const MAX_WAITING_BYTES = 8 * 1024 * 1024
 const WAITER_BYTES = 256
-
-/** An attempt that its actor has committed. */
-export interface Claim {
-  readonly effect: Effect
-  readonly actor: ActorId
-  readonly task: Task
-}
-
-/**
- * Runs an attempt outside of any actor, after the current input, and sends `attempt-ended` with the token to `host`.
- * The returned function aborts the attempt's signal.
- */
-export type StartAttempt = (
-  claim: Claim,
-  host: Address,
-  token: number,
-) => (reason: 'timeout' | 'cancelled') => void
 
 /** Lets an actor claim the places that are free, and then calls `done`. */
 export type Resume = (done: () => void) => void

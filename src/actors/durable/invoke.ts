@@ -3,7 +3,7 @@
  * host's data.
  */
 
-import { checkAccess, checkStoredIam } from '../../core/durable/iam.ts'
+import { checkAccess, checkStoredIam, roleOf } from '../../core/durable/iam.ts'
 import { abbreviate, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer } from '../../core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../core/durable/run.ts'
@@ -48,6 +48,10 @@ export function invoke(
     const noun = source === 'timer' ? 'timer' : 'handler'
     const known = Object.keys(functions).join(', ') || 'none'
     return rejected('not-found', `${kind} has no ${noun} ${handler}; it has: ${known}`)
+  }
+  // The sender's node may have other code.
+  if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
+    return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
   }
   if (record.stateVersion > actor.version) {
     const versions = `version ${record.stateVersion}, but this node's code has version ${actor.version}`

@@ -21,7 +21,7 @@ export const TASKS = '$tasks'
 export const DEAD_LETTERS = '$dead-letters'
 
 /** The queue of all tasks other than effects. */
-export const HANDLER_QUEUE = ''
+const HANDLER_QUEUE = ''
 
 const TASK_BYTES = 256
 

@@ -1,8 +1,8 @@
 /** Runs the asynchronous code of effects, outside of any actor. The simulator uses it too, with fakes. */
 
 import { hash } from 'node:crypto'
+import type { Claim, StartAttempt } from '../../actors/durable/attempt.ts'
 import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
-import type { Claim, StartAttempt } from '../../actors/durable/effect-runner.ts'
 import { exceptionOf } from '../../actors/durable/exception.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
 import { boundedJson, describeIssues, parseInput } from '../../actors/durable/values.ts'

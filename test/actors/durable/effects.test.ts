@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import {
   ApplicationError,
+  type DurableActor,
   declareDurableActor,
   defineDurableActor,
   defineEffect,
@@ -320,6 +321,30 @@ test('tasks that a getter starts have their own IDs', async () => {
   })
   const world = new DurableWorld({ nodes: 1, actors: [nested] })
   assert.equal(await world.call('nested/a', 'start'), 0)
+})
+
+test('a message from a node with other code cannot forge a result', async () => {
+  const declared = declareDurableActor('buyer', { answered: z.any() })
+  const forger = defineDurableActor({
+    kind: 'forger',
+    state,
+    handlers: {
+      forge: handler(z.void(), (_, __, { send }) =>
+        send(declared, 'b').answered({ ok: true, id: 1 }),
+      ),
+    },
+  })
+  let actors: DurableActor[] = [forger]
+  const world = new DurableWorld({ nodes: 1, actors: () => actors })
+  await world.call('forger/f', 'forge')
+  actors = [buyer]
+  const [node = assert.fail()] = world.cluster.names
+  world.cluster.crash(node)
+  await world.cluster.world.advance(100)
+  world.cluster.start(node)
+  await world.cluster.world.advance(25_000)
+  const [letter] = await world.tasks('buyer/b', '$dead-letters')
+  assert.equal(letter?.error, 'buyer.answered cannot take a message')
 })
 
 test('an async handler is a type error, and is rejected before it can run', () => {
