@@ -31,7 +31,9 @@ function xorshift(steps: number): number {
 export const counter = defineDurableActor({
   kind: 'counter',
   state: z.object({ count: z.number().default(0) }),
+  events: { counted: z.number() },
   handlers: {
+    announce: handler(z.void(), (state, _, { emit }) => emit('counted', state.count)),
     add: handler(z.number(), (state, amount) => (state.count += amount)),
     get: query(z.void(), (state) => state.count),
     // Uses the result, so that the compiler cannot drop the loop.

@@ -160,7 +160,7 @@ export class Cluster {
     return this.#spread(count, (endpoint) => new LightClient(endpoint, token))
   }
 
-  /** Like `lightClients`, for the peers that serve actors. */
+  /** Like `lightClients`, for calls to actors over HTTP/1.1. */
   httpClients(count: number): HttpClient[] {
     return this.#spread(count, (endpoint) => new HttpClient(endpoint))
   }

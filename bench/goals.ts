@@ -99,6 +99,26 @@ const RULES: readonly Rule[] = [
   { rows: ['durable-one-single'], target: 1, ...rateTo('workerd') },
   { rows: ['durable-three-100'], target: 15, ...rateTo('restate') },
   {
+    rows: ['durable-http-100'],
+    target: 0.8,
+    subject: 'rate, to gRPC',
+    baseline: ({ system }) => ({ row: 'durable-one-100', system }),
+  },
+  {
+    rows: ['durable-events-1000'],
+    target: 1,
+    subject: 'p99 latency, to 100 ms',
+    score: ({ p99Ms = Infinity }) => 1 / p99Ms,
+    reference: 1 / 100,
+  },
+  {
+    rows: ['durable-events-idle', 'durable-events-iam'],
+    target: 1,
+    subject: 'CPU, to 5 % of a core',
+    score: (m) => 1e6 / (m.cpuMicros * rateOf(m)),
+    reference: 1 / 0.05,
+  },
+  {
     rows: ['durable-board-top'],
     target: 1,
     subject: 'median latency, to 5 ms',

@@ -16,6 +16,7 @@ import { LEADERBOARD_ROWS } from './rows/leaderboard.ts'
 import { MILLION_ACTORS_ROW } from './rows/million-actors.ts'
 import { AUTH_PUT_ROW, JSON_ROW, PUT_ROWS } from './rows/puts.ts'
 import { type Row, runsOn } from './rows/row.ts'
+import { SUBSCRIBER_ROWS } from './rows/subscribers.ts'
 import { YCSB_ROWS } from './rows/ycsb.ts'
 
 /** In running order. */
@@ -29,6 +30,7 @@ export const DEFAULT_ROWS: readonly Row[] = [
   ...COUNTER_ROWS,
   ...LEADERBOARD_ROWS,
   ...COMPUTE_ROWS,
+  ...SUBSCRIBER_ROWS,
 ]
 
 /** These run only if `--rows` names them. */

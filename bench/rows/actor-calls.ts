@@ -10,8 +10,8 @@ export const ACTOR_FILES = [packageFile('bench/actors.ts')]
 const READY_SECONDS = 60
 
 /**
- * The input and the reply are JSON, or empty for no value. An actor may have one call at a time, and so may a
- * connection to a peer.
+ * The input and the reply are JSON, or empty for no value. An actor may have one call at a time, and so may an
+ * HTTP connection.
  */
 export type Call = (
   connection: number,
@@ -21,9 +21,14 @@ export type Call = (
 ) => Promise<string>
 
 /** Opens connections, spread evenly over the nodes, and waits until every node serves calls. */
-export async function connectActors(cluster: Cluster, connections: number, kind = 'counter') {
+export async function connectActors(
+  cluster: Cluster,
+  connections: number,
+  kind = 'counter',
+  usesHttp = !cluster.isPlasma,
+) {
   const count = Math.max(connections, cluster.nodes.length)
-  const callTo = await (cluster.isPlasma ? overGrpc : overHttp)(cluster, count)
+  const callTo = await (usesHttp ? overHttp : overGrpc)(cluster, count)
   // In Plasma, the first call creates the namespace.
   for (const node of cluster.nodes.keys()) {
     await retry(READY_SECONDS, () => callTo('counter')(node, 'first', 'add', '0'))
@@ -48,7 +53,8 @@ async function overGrpc(cluster: Cluster, count: number) {
 
 async function overHttp(cluster: Cluster, count: number) {
   const clients = cluster.httpClients(count)
+  const prefix = cluster.isPlasma ? '/v1/actors' : ''
   return (kind: string): Call =>
     (connection, key, handler, input) =>
-      cycle(clients, connection).post(`/${kind}/${key}/${handler}`, input)
+      cycle(clients, connection).post(`${prefix}/${kind}/${key}/${handler}`, input)
 }

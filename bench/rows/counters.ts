@@ -24,8 +24,8 @@ const INCREMENTS: Load = { handler: 'add', callers: IN_FLIGHT, roundSeconds: 3 }
 const COMPUTING: Load = { handler: 'compute', callers: 50, roundSeconds: 4 }
 
 /** Every reply must be the number of increments that its counter has had. */
-async function counters(cluster: Cluster, scale: number) {
-  const call = await connectActors(cluster, IN_FLIGHT)
+async function counters(cluster: Cluster, scale: number, usesHttp: boolean | undefined) {
+  const call = await connectActors(cluster, IN_FLIGHT, 'counter', usesHttp)
   const counts = new Uint32Array(IN_FLIGHT * scaled(KEYS / IN_FLIGHT, scale))
   const forEachKey = async (visit: (connection: number, key: number) => Promise<void>) => {
     let next = 0
@@ -71,6 +71,8 @@ async function warmUp({ run }: Workload, seconds: number, scale: number): Promis
 }
 
 interface Setup extends Pick<Row, 'cluster' | 'nodes' | 'peers' | 'sets'> {
+  /** Default: only for the peers. */
+  readonly usesHttp?: boolean
   /** The first row on a cluster runs this. */
   readonly warmUp: { readonly load: Load; readonly seconds: number }
 }
@@ -84,7 +86,7 @@ const counterRow = (setup: Setup, name: string, title: string, load: Load): Row 
   roundSeconds: load.roundSeconds,
   actors: ACTOR_FILES,
   async prepare(cluster, scale) {
-    const workloadOf = await counters(cluster, scale)
+    const workloadOf = await counters(cluster, scale, setup.usesHttp)
     if (!cluster.loaded.has('counters')) {
       await warmUp(workloadOf(setup.warmUp.load), setup.warmUp.seconds, scale)
       cluster.loaded.set('counters', scaled(KEYS, scale))
@@ -99,11 +101,13 @@ const THREE: Setup = {
   warmUp: { load: INCREMENTS, seconds: 10 },
 }
 const ONE: Setup = { ...THREE, cluster: 'one node', nodes: 1, peers: ['workerd', 'restate'] }
+const HTTP: Setup = { ...ONE, peers: [], usesHttp: true }
 const QUERIES: Setup = { ...THREE, peers: [] }
 
 export const COUNTER_ROWS: readonly Row[] = [
   counterRow(ONE, 'one-100', 'Counters on one node', INCREMENTS),
   counterRow(ONE, 'one-single', 'Counters on one node', { handler: 'add', callers: 1 }),
+  counterRow(HTTP, 'http-100', 'Counters on one node over HTTP', INCREMENTS),
   counterRow(THREE, 'three-100', 'Counters on three nodes', INCREMENTS),
   counterRow(THREE, 'three-single', 'Counters on three nodes', { handler: 'add', callers: 1 }),
   counterRow(QUERIES, 'query-100', 'Queries', { handler: 'get', callers: IN_FLIGHT }),
