@@ -41,6 +41,8 @@ export const threadMemoryBytes = (workers: number, shard: number): number =>
 const MIN_PROGRESS_BYTES = 1024
 /** Time is counted in checks, so that a pause of this process expires nothing. */
 const CHECKS_PER_TIMEOUT = 30
+/** A quiet account is measured only this often, because there may be very many. */
+const CHECKS_PER_SWEEP = 10
 /** Eviction frees more than it must, because it sorts all connections. */
 const LOW_WATER = 7 / 8
 /** The age of an account starts again when it grows beyond this. */
@@ -54,6 +56,8 @@ export class MemoryAccount {
   sinceMs = performance.now()
   /** Whether a call on it had valid credentials, or needed none. The gate sets it. */
   isTrusted = false
+  /** It had no unfinished message at the last check, and has not been updated since. */
+  isQuiet = false
   #connection: Holder | undefined
   readonly budget: MemoryBudget
 
@@ -77,6 +81,7 @@ export class MemoryAccount {
   /** Call after a holder has allocated or freed memory. Any eviction happens after the current callback. */
   update(holder: Holder): void {
     if (this.#connection === undefined) return
+    this.isQuiet = false
     const bytes = holder.measure()
     this.#add(bytes - holder.chargedBytes)
     holder.chargedBytes = bytes
@@ -111,6 +116,7 @@ export class MemoryBudget {
   /** The holders with an unfinished message, and for how many checks it has not grown enough. */
   #stalls = new Map<Holder, { readonly progress: number; checks: number }>()
   #timer: NodeJS.Timeout | undefined
+  #checks = 0
   #usedBytes = 0
   #runningBytes = 0
   #isEvicting = false
@@ -211,10 +217,15 @@ export class MemoryBudget {
   #check(): void {
     const previous = this.#stalls
     this.#stalls = new Map()
+    const isSweep = ++this.#checks % CHECKS_PER_SWEEP === 0
     for (const account of this.#accounts) {
-      for (const holder of account.refresh()) {
+      if (account.isQuiet && !isSweep) continue
+      const holders = account.refresh()
+      account.isQuiet = true
+      for (const holder of holders) {
         const progress = account.connection && holder.progress()
         if (progress === undefined) continue
+        account.isQuiet = false
         const stall = previous.get(holder)
         if (stall === undefined || progress >= stall.progress + MIN_PROGRESS_BYTES) {
           this.#stalls.set(holder, { progress, checks: 0 })

@@ -76,6 +76,9 @@ const UNCONFIRMED = new Status(Code.PERMISSION_DENIED, 'iam: denied')
 
 const RATE_LIMITED = new Status(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests')
 const RATE_RETRY_MS = 200
+/** With more open streams, permissions that depend on the time are checked less often. */
+const RECHECKS_PER_SECOND = 1000
+const MAX_RECHECK_SECONDS = 10
 
 /** The kinds that a project owns through its resource patterns. No pattern moves a lease or the system into a project. */
 const OWNED_BY_PATTERN: ReadonlySet<string> = new Set(['actor', 'key', 'namespace'])
@@ -97,11 +100,12 @@ export class IamGate implements Gate, Authorizer {
   readonly #policy: GatePolicy
   readonly #authenticator: Authenticator
   readonly #meter: Meter
-  readonly #streams = new OpenStreams(() => this.#recheckStreams())
+  readonly #streams = new OpenStreams(() => this.#onSecond())
   readonly #waiting = new WaitingCalls()
   readonly #audit: GateAudit
   readonly #calls = new RateLimiter()
   readonly #rateLimit: RateLimit
+  #seconds = 0
 
   constructor({ policy, authenticator, audit, meter, callsPerSecond, durableActors }: IamGateDeps) {
     this.#rules = new Map([...RULES, ...actorRules(durableActors)])
@@ -179,9 +183,23 @@ export class IamGate implements Gate, Authorizer {
     )
   }
 
-  /** When the policy or a token changes, and every second to catch expiry. */
-  #recheckStreams(): void {
-    this.#streams.recheck((call) => this.#authenticate(call, true))
+  /** Catches expiry and a stale policy. */
+  #onSecond(): void {
+    const period = Math.min(
+      Math.ceil(this.#streams.size / RECHECKS_PER_SECOND),
+      MAX_RECHECK_SECONDS,
+    )
+    if (++this.#seconds >= period || this.#policy.snapshot === undefined) this.#seconds = 0
+    const nowMs = Date.now()
+    this.#recheckStreams((call) => {
+      const { expiresMs, credentialExpiresMs = expiresMs } = admittedCaller(call)
+      return this.#seconds === 0 || credentialExpiresMs <= nowMs
+    })
+  }
+
+  /** Also at once when the policy or a token changes. */
+  #recheckStreams(isDue?: (call: InterceptedCall) => boolean): void {
+    this.#streams.recheck((call) => this.#authenticate(call, true), isDue)
   }
 
   #toRequest(

@@ -24,6 +24,10 @@ export class OpenStreams {
     this.#onInterval = onInterval
   }
 
+  get size(): number {
+    return this.#calls.size
+  }
+
   has(call: InterceptedCall): boolean {
     return isStream(call) && this.#calls.has(call)
   }
@@ -44,8 +48,9 @@ export class OpenStreams {
   }
 
   /** Ends whatever is no longer allowed: a part of a stream if possible, or else the stream. */
-  recheck(authenticate: Authenticate): void {
-    for (const call of this.#calls) if (!call.isClosed) void recheckOne(call, authenticate)
+  recheck(authenticate: Authenticate, isDue = (_: InterceptedCall) => true): void {
+    for (const call of this.#calls)
+      if (!call.isClosed && isDue(call)) void recheckOne(call, authenticate)
   }
 
   #tick(): void {

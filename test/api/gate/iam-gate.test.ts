@@ -158,3 +158,40 @@ it('an open stream is audited once when admitted and once when it loses its perm
   await notifyChange()
   assert.deepEqual([stream.isClosed, audited], [true, ['allowed', 'denied']])
 })
+
+it('of very many streams, only those with an expired credential are checked every second', (t) => {
+  t.mock.timers.enable({ apis: ['setInterval', 'Date'] })
+  const policy = {
+    snapshot: snapshot as Snapshot | undefined,
+    locate,
+    poller: { listen() {}, refresh() {} },
+  }
+  let checks = 0
+  const gate = new IamGate({
+    policy,
+    authenticator: {
+      authenticate({ fields }) {
+        checks++
+        const id = fields.authorization === 'Bearer bob' ? 'bob' : 'ada'
+        const expiresMs = id === 'bob' ? 1500 : Number.POSITIVE_INFINITY
+        return { principal: { kind: 'user', id }, ceiling: undefined, expiresMs, method: 'api-key' }
+      },
+    },
+    audit: { recordAllowed: () => true, recordDenied() {} },
+    meter: NOOP_METER,
+    durableActors: [],
+    callsPerSecond: 0,
+  })
+  for (let i = 0; i < 3000; i++) {
+    const stream = { isClosed: false, retained: new Set(), abort() {} }
+    gate.admit({ ...callAs(i === 0 ? 'bob' : 'ada'), ...stream }, RANGE)
+  }
+  const second = (): number => {
+    checks = 0
+    t.mock.timers.tick(1000)
+    return checks
+  }
+  assert.deepEqual([second(), second(), second()], [0, 1, 3000])
+  policy.snapshot = undefined
+  assert.equal(second(), 3000)
+})
