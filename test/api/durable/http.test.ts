@@ -2,8 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { connect as connectHttp2 } from 'node:http2'
 import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
 import { after, afterEach, before, describe, it } from 'node:test'
 import {
   ApplicationError,
@@ -18,6 +21,9 @@ import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
 import { connect } from '../../../src/client/browser/index.ts'
 import { ActorsDefinition } from '../../../src/rpc/proto/plasma/v1/actors.ts'
+import { TestCertificates } from '../../support/certificates.ts'
+import { runProgram } from '../../support/child.ts'
+import { unlessInstalled } from '../../support/etcd.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
 import { type IamServer, startActorServer } from '../../support/iam-server.ts'
 import { type JsonOptions, linesOf, openJson, postJson } from '../../support/json-client.ts'
@@ -59,6 +65,7 @@ const diary = defineDurableActor({
   },
 })
 
+const CURL = '/usr/bin/curl'
 const APP = 'https://app.example:8443'
 const { fullName, methods } = ActorsDefinition
 const bearer = (name: string) => ({ authorization: `Bearer ${name}` })
@@ -289,6 +296,28 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
       })
     })
   }
+
+  it('serves both versions over TLS', { skip: unlessInstalled(CURL) }, async (t) => {
+    const certificates = await TestCertificates.create()
+    t.after(() => certificates.remove())
+    const ca = join(certificates.directory, 'trusted.crt')
+    writeFileSync(ca, certificates.ca)
+    const identity = {
+      ...(await certificates.server()),
+      ca: undefined,
+      clientAuth: 'none',
+    } as const
+    const endpoint = await node.listenWithTls(identity)
+    const { stdout } = await runProgram(CURL, [
+      ...['--cacert', ca, '-H', 'authorization: Bearer ada', '-d', '"x"'],
+      `https://${endpoint}/v1/actors/diary/tls/note`,
+    ])
+    assert.equal(stdout, '1')
+    const session = connectHttp2(`https://${endpoint}`, { ca: certificates.ca })
+    closers.push(() => session.destroy())
+    const events = session.request({ ':path': '/v1/actors/diary/tls/events', ...bearer('ada') })
+    assert.match(`${await once(events, 'data')}`, /^id: 1\n\n/)
+  })
 
   it('ends subscriptions whose permission is revoked', async () => {
     const options = { headers: bearer('eve') }
