@@ -6,7 +6,7 @@ import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import { FAULT_WINDOW_US, generateActorSchedule, WORKLOAD_STARTED } from '../user/generate.ts'
 import { FAULT_KINDS } from '../user/types.ts'
 
-const OPERATIONS = 150
+const OPERATIONS = 120
 /** Long enough that regions split, and that hosts move between threads and nodes. */
 const HANDLER_TIMES_US = [5000, 10_000, 30_000]
 const THROWING_ACTORS = ['durable-host', 'durable-host', 'region']

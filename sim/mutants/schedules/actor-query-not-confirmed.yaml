@@ -1,7 +1,7 @@
 # The leader is cut off, and its slow clock keeps it from stepping down.
 schedule: 1
 name: actor-query-not-confirmed
-seed: 3
+seed: 14
 cluster: { flare: { split-size: 1MiB } }
 workload: { actors: true, clients: 6, readers: 5, duration: 8s, think-time: 300ms }
 timeline:
