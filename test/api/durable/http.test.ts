@@ -263,6 +263,15 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
         }
       })
 
+      it('lets another site link to a path, but not embed it', async () => {
+        const from = (site: string, dest: string) =>
+          get('openapi.json', { 'sec-fetch-site': site, 'sec-fetch-dest': dest })
+        assert.equal((await from('cross-site', 'image')).outcome, '403 denied')
+        assert.equal((await from('same-site', 'iframe')).outcome, '403 denied')
+        assert.equal((await from('cross-site', 'document')).status, 200)
+        assert.equal((await from('same-origin', 'empty')).status, 200)
+      })
+
       it('does not show an open cluster to a page that has rebound its name', async () => {
         const host = (name: string) => ({ [version === 1 ? 'host' : ':authority']: name })
         for (const path of ['openapi.json', 'actors/diary/a/events']) {

@@ -28,6 +28,15 @@ const FOREIGN_HOST = new Status(
   Code.PERMISSION_DENIED,
   'with "access: open", the Host of a GET request must be an IP address, localhost, or in client.allowedOrigins',
 )
+const EMBEDDED = new Status(
+  Code.PERMISSION_DENIED,
+  'a web page must use CORS, as fetch and EventSource do by default',
+)
+
+/** An image, a frame or a `no-cors` fetch has no Origin. It could hold a stream open, and time its events. */
+const isEmbedded = (headers: HeaderFields): boolean =>
+  /^(cross|same)-site$/.test(headers['sec-fetch-site'] ?? '') &&
+  headers['sec-fetch-dest'] !== 'document'
 
 export class Origins {
   readonly #origins: ReadonlySet<string>
@@ -47,6 +56,7 @@ export class Origins {
   check(headers: HeaderFields): Status | undefined {
     const { origin, host = headers[':authority'] ?? '' } = headers
     if (origin !== undefined) return this.#origins.has(origin) ? undefined : FOREIGN_ORIGIN
+    if (isEmbedded(headers)) return EMBEDDED
     if (this.#hosts === undefined || headers[':method'] !== 'GET') return undefined
     const name = host.replace(/:\d*$/, '').toLowerCase()
     return this.#hosts.has(name) || isIP(name.replace(/^\[|\]$/g, '')) ? undefined : FOREIGN_HOST
