@@ -49,7 +49,7 @@ const diary = defineDurableActor({
       for (let i = 0; i < 4; i++) emit('noted', 'x'.repeat(bytes))
     }),
     close: handler(z.void(), (_state, _, { emit }) => emit('closed', undefined)),
-    who: query(z.void(), (_state, _, { caller, self }) => ({
+    who: query(z.null().optional(), (_state, _, { caller, self }) => ({
       key: self.key,
       by: caller.principal ?? null,
     })),
@@ -394,8 +394,8 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
       names.map((name) => `${base}/${name}`),
     )
     assert.deepEqual(Object.keys(json.paths[`${base}/events`]), ['post', 'get'])
-    const isRequired = (name: string) => json.paths[`${base}/${name}`].post.requestBody.required
-    assert.deepEqual([isRequired('note'), isRequired('close')], [true, false])
+    const isRequired = (name: string) => json.paths[`${base}/${name}`].post.requestBody?.required
+    assert.deepEqual(['note', 'who', 'close'].map(isRequired), [true, false, undefined])
     const resolve = (ref: string) =>
       ref
         .split('/')

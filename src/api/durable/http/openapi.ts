@@ -9,6 +9,7 @@ type Io = 'input' | 'output'
 
 /** A zod schema converts itself, because an actor file may have its own copy of zod. */
 interface Schema {
+  readonly def: { readonly type: string }
   toJSONSchema(options: { io: Io; unrepresentable: 'any' }): object
   isOptional(): boolean
 }
@@ -59,12 +60,17 @@ export function openApiDocument(kinds: readonly DescribedKind[], isOpen: boolean
     const base = `/v1/actors/${kind}/{key}`
     for (const name of callableHandlers(definition)) {
       const { input } = handlers[name] as { input: Schema }
-      const body = content('application/json', define(`${kind}.${name}`, input, 'input'))
+      // Its schema would allow any body, and the handler accepts none.
+      const takesNothing = attempt(() => ['void', 'undefined'].includes(input.def.type))
+      const body = () => ({
+        required: !attempt(() => input.isOptional()),
+        ...content('application/json', define(`${kind}.${name}`, input, 'input')),
+      })
       const post = {
         operationId: `${kind}.${name}`,
         tags: [kind],
         parameters: [KEY, IDEMPOTENCY_KEY],
-        requestBody: { required: !attempt(() => input.isOptional()), ...body },
+        requestBody: takesNothing ? undefined : body(),
         responses: {
           200: { description: 'The reply', ...content('application/json', {}) },
           204: { description: 'The handler returned nothing' },
