@@ -298,7 +298,12 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
       request: () => ({ end: { run: 1n, sequence: 1n, revision: 9n } }),
     },
   ],
-  'plasma.v1.Actors/Call': writes('actors/', deposit),
+  'plasma.v1.Actors/Call': writes(
+    'actors/',
+    async (target, unique) => ({ ...(await deposit(target)), idempotency_key: `key-${unique}` }),
+    async (target) => ({ ...(await deposit(target)), handler: '$replay', input: '1' }),
+  ),
+  'plasma.v1.Actors/Subscribe': reads({ ...ACCOUNT, after: 0 }),
   'plasma.v1.Actors/CallLocal': reads({
     node: 'n2',
     kind: 'greeter',
@@ -309,6 +314,7 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     ACCOUNT,
     { kind: 'machine', key: 'acme/shop/web' },
     { ...ACCOUNT, rows: { collection: 'log', after: '[1,"a"]', limit: 10 } },
+    { ...ACCOUNT, rows: { collection: '$dead-letters', after: '1' } },
   ),
   'plasma.v1.Actors/List': reads(
     { kind: 'account', prefix: 'a', after: 'a' },
