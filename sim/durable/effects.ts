@@ -3,7 +3,6 @@
 import { ApplicationError, defineEffect, z } from '../../src/actors/index.ts'
 import type { AttemptContext } from '../user/fakes.ts'
 import type { Attempt } from './checkers/attempts.ts'
-import type { Entry } from './ledger.ts'
 
 const define = (name: string, concurrency: number, timeoutMs: number) =>
   defineEffect({
@@ -25,12 +24,16 @@ const DURATIONS = [0, 0, 0.01, 0.1, 0.1, 0.7, 1.2]
 
 /** `logOf` returns an actor's committed log. */
 export const createFake =
-  (name: EffectName, attempts: Attempt[], logOf: (key: string) => readonly Entry[]) =>
+  (
+    name: EffectName,
+    attempts: Attempt[],
+    logOf: (key: string) => readonly (readonly unknown[])[],
+  ) =>
   async (id: string, context: object): Promise<number> => {
     const { actor, attempt, idempotencyKey, signal, thread, random, sleep } =
       context as AttemptContext<unknown>
     const { concurrency, timeoutMs, retry } = EFFECTS[name]
-    const has = (type: Entry[0]): boolean =>
+    const has = (type: 'effect' | 'abort'): boolean =>
       logOf(actor.key).some((entry) => entry[0] === type && entry[1] === id)
     const pool = `${name} on ${thread}`
     const running = attempts.filter((other) => other.pool === pool && other.isRunning).length
