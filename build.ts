@@ -33,10 +33,13 @@ const PROGRAM = [
   'bench/echo.ts',
   ...APPS.map((app) => `apps/${app}/actors.ts`),
 ]
+/** Built alone, so that it shares no chunk and a page can load the one file. */
+const BROWSER = manifest.exports['./browser']
 /** The sources of the package's exports. The applications' actors are built with the program. */
 const LIBRARIES = Object.values(manifest.exports)
   .flatMap((target) => (typeof target === 'string' ? [] : target['plasma-source']))
   .filter((source) => !PROGRAM.includes(posix.normalize(source)))
+  .filter((source) => source !== BROWSER['plasma-source'])
 /** Browser code, which is read by path. */
 const PAGES = ['src/api/admin/dashboard', 'sim/engine/html/page']
 
@@ -96,6 +99,14 @@ async function buildLibraries(): Promise<void> {
     packages: 'external',
     chunkNames: 'libraries/[name]-[hash]',
     outdir: 'dist',
+  })
+  await build({
+    ...COMMON,
+    entryPoints: [BROWSER['plasma-source']],
+    splitting: false,
+    platform: 'browser',
+    target: 'es2022',
+    outfile: BROWSER.default,
   })
   const tsc = join(import.meta.dirname, 'node_modules/.bin/tsc')
   // `npm run check` checks the types.

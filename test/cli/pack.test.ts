@@ -96,6 +96,12 @@ describe('the packed package', () => {
     }
   })
 
+  it('provides plasma/browser as one file', () => {
+    const code = readFileSync(join(installed, 'dist/src/client/browser/index.js'), 'utf8')
+    assert.match(code, /^export \{.*\bconnect\b/ms)
+    assert.doesNotMatch(code, /^import\b/m)
+  })
+
   it('provides plasma/flare, plasma/chainfire, plasma/iam and the flaredb command', async () => {
     const { client } = readReady(directory)
     const script = `import { connect, textOf } from 'plasma/flare'

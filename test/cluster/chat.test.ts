@@ -8,7 +8,10 @@ import { stripTypeScriptTypes } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { chromium, type Page } from 'playwright-core'
+import type { room as chatRoom } from '../../examples/chat/chat.ts'
+import { connect } from '../../src/client/browser/index.ts'
 import { runProgram } from '../support/child.ts'
 import { SHORT_TICKS, TestCluster, until } from '../support/cluster.ts'
 import { unlessInstalled } from '../support/etcd.ts'
@@ -25,12 +28,22 @@ const FILES: Readonly<Record<string, string>> = {
   '/plasma.js': stripTypeScriptTypes(read('src/client/browser/index.ts')),
 }
 
+/** Runs in a page. Resolves when the page can send the next message. */
+const SEND = `(text) => new Promise((resolve) => {
+  const [form] = document.forms
+  const button = form.querySelector('button')
+  form.text.value = text
+  button.click()
+  const observer = new MutationObserver(() => resolve(observer.disconnect()))
+  observer.observe(button, { attributes: true })
+})`
+
 const shownOn = (page: Page): Promise<string[]> => page.locator('li').allTextContents()
 
 describe('the chat', { timeout: 300_000 }, () => {
   const site = createServer(({ url = '' }, response) => {
     const [path = ''] = url.split('?')
-    response.setHeader('content-type', path === '/' ? 'text/html' : 'text/javascript')
+    response.setHeader('content-type', path.endsWith('.js') ? 'text/javascript' : 'text/html')
     response.end(FILES[path])
   })
   let origin: string
@@ -72,10 +85,11 @@ describe('the chat', { timeout: 300_000 }, () => {
   }, async (t) => {
     const browser = await chromium.launch({ executablePath: CHROMIUM })
     t.after(() => browser.close())
+    const context = await browser.newContext()
     const urls = cluster.endpoints.map((endpoint) => `http://${endpoint}`)
     const users = await Promise.all(
       ['ada', 'bob'].map(async (name, i) => {
-        const page = await browser.newPage()
+        const page = await context.newPage()
         page.setDefaultTimeout(WAIT_MS)
         await page.goto(`${origin}/?room=a/b&endpoints=${i === 0 ? urls : urls.toReversed()}`)
         await page.fill('[name=author]', name)
@@ -84,26 +98,14 @@ describe('the chat', { timeout: 300_000 }, () => {
       }),
     )
 
-    // A request that needs no preflight does not reach the room from another site.
-    const foreign = await browser.newPage()
-    await foreign.goto(`${origin.replace('127.0.0.1', 'localhost')}/blank`)
-    await foreign.evaluate(
-      (url) =>
-        fetch(url, { method: 'POST', mode: 'no-cors', body: '{"name":"x","text":"x"}' }).then(
-          () => {},
-          () => {},
-        ),
-      `${urls[0]}/v1/actors/room/a/b/say`,
-    )
-    await foreign.close()
-
     let isDone = false
+    let isStarting = false
     const talking = users.map(async ({ name, page, sent }) => {
       while (!isDone) {
-        await page.fill('[name=text]', `<b>${sent.length}`)
-        await page.press('[name=text]', 'Enter')
-        await page.waitForSelector('button:enabled')
+        await page.evaluate(`(${SEND})('<b>${sent.length}')`)
         sent.push(`${name}: <b>${sent.length}`)
+        // A starting node needs the CPU.
+        if (isStarting) await sleep(300)
       }
     })
     async function progress(): Promise<void> {
@@ -116,7 +118,9 @@ describe('the chat', { timeout: 300_000 }, () => {
         await progress()
         await cluster.kill(node)
         await progress()
+        isStarting = true
         await cluster.startNode(node)
+        isStarting = false
       }
     } finally {
       isDone = true
@@ -143,5 +147,14 @@ describe('the chat', { timeout: 300_000 }, () => {
         sent,
       )
     }
+
+    // From another site, not even a request that needs no preflight reaches the room.
+    const room = `${urls[0]}/v1/actors/room/a/b`
+    const request = { method: 'POST', mode: 'no-cors', body: '{"name":"x","text":"x"}' }
+    const [page] = context.pages()
+    await page?.goto(`${origin.replace('127.0.0.1', 'localhost')}/blank`)
+    await page?.evaluate(`fetch('${room}/say', ${JSON.stringify(request)}).then(() => {})`)
+    const client = connect({ endpoints: urls, timeoutMs: WAIT_MS })
+    assert.equal((await client.actor<typeof chatRoom>('room', 'a/b').join()).lastEvent, total)
   })
 })
