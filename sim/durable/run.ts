@@ -120,7 +120,16 @@ export class DurableSuite extends UserSuite<undefined> {
       invariants: {
         causal: ({ states }) => hasCauses(logsOf(states(ledgerV2) as FinalStates)),
       },
-      check: (context) => readFinalStates(context, finals, plan),
+      // An undetermined call may still be applied while the states are read.
+      check: async (context) => {
+        const lengths = (): string => KEYS.map((key) => committedLog(key).length).join()
+        for (let before = ''; before !== lengths(); ) {
+          while (this.unmet().length > 0) await context.sleep(100)
+          before = lengths()
+          plan.deadLetters.kept.length = 0
+          await readFinalStates(context, finals, plan)
+        }
+      },
     })
     const random = sim.world.randomness.stream('durable', 'limits')
     this.#finals = finals
