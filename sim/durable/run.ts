@@ -9,6 +9,7 @@ import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namesp
 import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
+import type { Phase } from '../engine/suite.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { BackupWorkload } from '../flaredb/workload/backups.ts'
 import { UserSuite } from '../user/suite.ts'
@@ -34,6 +35,11 @@ import { FEATURES, idOfLetter, KEYS, type Plan, workload } from './workload.ts'
 
 /** Long enough for regions to lease timestamps before a backup, and to use them before it reads. */
 const BACKUP_PACE = { restUs: 700_000, firstPauseUs: 300_000 }
+
+/** Between the dates of two simulated nodes. */
+const MAX_SKEW_MS = 1_100_000
+/** Longer than any retry or timer of the ledger. */
+const MAX_DELAY_MS = 31_000
 
 /** The final state of each actor that the cluster lists, by key. */
 type FinalStates = Map<string, LedgerState>
@@ -168,6 +174,31 @@ export class DurableSuite extends UserSuite<undefined> {
       node.crash()
       this.sim.world.onExit(name)
     }
+  }
+
+  /** A node that starts without a majority uses its own date, so it may have scheduled work far ahead. */
+  protected override beforeSettling(): Phase[] {
+    const { committed } = this
+    const isSettled = (): boolean => this.unmet().length === 0
+    const startUs = this.sim.world.scheduler.nowUs
+    const { nodes, scheduler } = this.sim.world
+    const isAhead = (name: string): boolean => {
+      const actor = committed.get(name)
+      if (!actor || actor.tasks + actor.timers + actor.messages + actor.sweeps === 0) return false
+      const dates = nodes.map(({ setup }) => setup.clock.wallMs()).sort((a, b) => a - b)
+      const nowMs = dates[dates.length >> 1] ?? 0
+      return actor.dueTimesMs.some((ms) => ms > nowMs + MAX_DELAY_MS && ms < nowMs + MAX_SKEW_MS)
+    }
+    const phase = {
+      deadlineUs: scheduler.nowUs + MAX_SKEW_MS * 1000,
+      get done() {
+        // Earlier work may hide it for a while.
+        const isLate = scheduler.nowUs > startUs + MAX_DELAY_MS * 1000
+        return isSettled() || (isLate && !committed.names().some(isAhead))
+      },
+      violations: () => [],
+    }
+    return [phase]
   }
 
   protected override unmet(): string[] {

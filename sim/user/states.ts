@@ -30,6 +30,8 @@ interface Committed {
   readonly tasks: number
   readonly deadLetters: number
   readonly lastEvent: number
+  /** When its timers and queues are due, and when it wakes. */
+  readonly dueTimesMs: readonly number[]
   readonly repeating: readonly PendingTimer[]
 }
 
@@ -122,11 +124,12 @@ export class CommittedStates {
     const hasChanged = text !== (known?.text ?? '')
     const state = hasChanged ? parseState(text) : known?.state
     const sweeps = Number(record.sweepFrom !== undefined)
-    const { deadLetters, lastEvent } = record
+    const { deadLetters, lastEvent, wakeMs = 0, queues } = record
+    const dueTimesMs = [wakeMs, ...timers.map((t) => t.dueMs), ...queues.map((q) => q.wakeMs)]
     const tasks = record.tasks + timers.filter(({ attempts }) => attempts > 0).length
     const repeating = timers.filter(({ repeat, attempts }) => repeat !== '' && attempts === 0)
     const work = { messages, timers: timers.length, sweeps, tasks, deadLetters, repeating }
-    actors.set(key, { commitTs, text, state, lastEvent, ...work })
+    actors.set(key, { commitTs, text, state, lastEvent, dueTimesMs, ...work })
     this.#kinds.set(kind, actors)
     if (!hasChanged) return undefined
     if (state !== undefined) this.onVersion(key, commitTs, state)

@@ -168,6 +168,7 @@ export class UserSuite<Shared> implements Suite {
     try {
       if (this.#setup === undefined) return
       yield this.#returned()
+      yield* this.beforeSettling()
       this.#isSettling = this.pausesTimers
       yield this.#phase(() => this.unmet())
       // An effect may be retried for ever, which is no failure.
@@ -199,6 +200,10 @@ export class UserSuite<Shared> implements Suite {
       this.#started = false
       this.#tasks.close()
     }
+  }
+
+  protected beforeSettling(): Phase[] {
+    return []
   }
 
   /** Returns what has yet to happen before the check can run. */
