@@ -107,7 +107,10 @@ describe('a cluster with IAM', { timeout: 180_000 }, () => {
     )
     assert.equal(result.records.length, 2)
     const startMs = performance.now()
-    await assert.rejects(watch.next(), /invalid auth token|permission denied/)
+    // The client resumes on the next node, which may learn of the change a moment later.
+    await assert.rejects(async () => {
+      for await (const { created } of watch) assert.ok(created)
+    }, /invalid auth token|permission denied/)
     const tookMs = performance.now() - startMs
     assert.ok(tookMs < 2 * REVOKED_MS, `the watch continued for ${tookMs} ms`)
     await until(
