@@ -11,7 +11,7 @@ import { failedOutcome, outcomeOf, retryDelayMs } from '../../core/durable/tasks
 import type { ActorId, CallResult } from '../../core/durable/types.ts'
 import type { Context, Timer } from '../../runtime/index.ts'
 import type { Claim, StartAttempt } from './attempt.ts'
-import { Courier, type Parcel } from './courier.ts'
+import { type BatchItem, BatchSender } from './batch-sender.ts'
 import type { Effect } from './effect.ts'
 
 const RENEWALS_PER_LEASE = 3
@@ -44,7 +44,7 @@ interface Attempt extends Claim {
   latest: Report | undefined
 }
 
-interface Report extends Parcel {
+interface Report extends BatchItem {
   readonly content: AttemptReport
   readonly of: Attempt
 }
@@ -55,7 +55,7 @@ export class EffectRunner {
   readonly #context: Context
   readonly #limits: DurableLimits
   readonly #start: StartAttempt | undefined
-  readonly #courier: Courier<Report, 'report-attempts'>
+  readonly #sender: BatchSender<Report, 'report-attempts'>
   readonly #pools = new Map<Effect, Pool>()
   readonly #attempts = new Map<number, Attempt>()
   /** The latest attempt of each task. */
@@ -68,9 +68,9 @@ export class EffectRunner {
     this.#start = start
     // The attempts of an earlier generation may still be running.
     this.#lastToken = context.random(2 ** 26) * 2 ** 26
-    this.#courier = new Courier<Report, 'report-attempts'>(context, {
-      request: (epoch, parcels) => {
-        const reports = parcels.map(({ content }) => content)
+    this.#sender = new BatchSender<Report, 'report-attempts'>(context, {
+      request: (epoch, items) => {
+        const reports = items.map(({ content }) => content)
         return { kind: 'report-attempts', epoch, reports }
       },
       onReply: (report, isWanted) => {
@@ -203,7 +203,7 @@ export class EffectRunner {
     const receiver = keyBytes(actorRow(actor))
     const content = { actor, task: task.id, attempt: task.attempts, afterMs, text }
     of.latest = { content, of, receiver, bytes: receiver.length + 3 * text.length, attempts: 0 }
-    this.#courier.send([of.latest])
+    this.#sender.send([of.latest])
   }
 
   #end(attempt: Attempt): void {

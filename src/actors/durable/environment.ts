@@ -197,7 +197,8 @@ export class HostEnvironment implements Environment {
     const label = OUTCOME_LABELS[outcome.type]
     meter.count(`plasma_actor_${source}s_total{kind="${kind}",outcome="${label}"}`)
     if (source === 'result' && task !== undefined) this.#claims.onResult(invocation, task)
-    if (outcome.type !== 'returned') this.mark(`durable.handler-${OUTCOME_LABELS[outcome.type]}`)
+    if (outcome.type === 'returned') return
+    this.mark(`durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`)
     if (outcome.type === 'rejected') {
       this.#log('actor handler postponed', invocation, { reason: outcome.text })
     }

@@ -10,13 +10,13 @@ import { acknowledge, type Delivery, nextMessages } from '../../core/durable/out
 import { type OutboxMessage, sumBytes } from '../../core/durable/record.ts'
 import type { Context } from '../../runtime/index.ts'
 import type { Job } from './active-actor.ts'
-import { Courier, type Parcel } from './courier.ts'
+import { type BatchItem, BatchSender } from './batch-sender.ts'
 
 const MAX_ATTEMPTS = 8
 const TRANSFER_BYTES = 256
 
 /** A delivery, from the offer until its acknowledgement is committed. */
-interface Transfer extends Parcel {
+interface Transfer extends BatchItem {
   readonly id: string
   readonly sender: KeyText
   readonly delivery: Delivery
@@ -26,7 +26,7 @@ export class MessageSender {
   readonly #context: Context
   readonly #limits: DurableLimits
   readonly #submit: (job: Job) => void
-  readonly #courier: Courier<Transfer, 'deliver-messages'>
+  readonly #sender: BatchSender<Transfer, 'deliver-messages'>
   readonly #transfers = new Set<string>()
   #bytes = 0
 
@@ -34,7 +34,7 @@ export class MessageSender {
     this.#context = context
     this.#limits = limits
     this.#submit = submit
-    this.#courier = new Courier<Transfer, 'deliver-messages'>(context, {
+    this.#sender = new BatchSender<Transfer, 'deliver-messages'>(context, {
       request: (epoch, transfers) => {
         const deliveries = transfers.map(({ delivery }) => delivery)
         return { kind: 'deliver-messages', epoch, deliveries }
@@ -63,7 +63,7 @@ export class MessageSender {
       const bytes = TRANSFER_BYTES + id.length + sumBytes(messages)
       this.#transfers.add(id)
       this.#bytes += bytes
-      this.#courier.send([
+      this.#sender.send([
         { id, sender, receiver: keyBytes(receiver), delivery, bytes, attempts: 0 },
       ])
     }

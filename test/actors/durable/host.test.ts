@@ -227,8 +227,8 @@ test('messages and timers wait for their code, and a full outbox rejects calls',
   assert.deepEqual((await world.snapshot('relay/r'))?.outbox, waiting)
   const call = await world.newCall('relay/r', 'send', { b: numbers(3) })
   assert.equal(codeOf(await world.send(call)), 'overloaded')
-  const postponed = world.cluster.marks.get('durable.handler-postponed') ?? 0
-  assert.ok(postponed > 0 && postponed < 40, `${postponed} attempts`)
+  const postponed = world.cluster.marks.get('durable.timer-postponed') ?? 0
+  assert.ok(postponed > 0 && postponed < 10, `${postponed} attempts`)
   deployed = actors
   await restartAll(world)
   await world.cluster.world.advance(12_000)
@@ -268,7 +268,7 @@ test('actors that also fill their overflow rows set messages aside instead of wa
   const { state, outbox, tasks } = (await world.snapshot('peer/self')) ?? assert.fail()
   const { answers } = JSON.parse(state) as { answers: number[] }
   assert.deepEqual([outbox, tasks, new Set(answers).size, answers.length], [[], 0, 40, 40])
-  assert.ok(world.cluster.marks.has('durable.handler-threw'))
+  assert.ok(world.cluster.marks.has('durable.message-threw'))
   assert.equal(codeOf(await world.send(await world.newCall('peer/self', 'start', 'b'))), 'ok')
 })
 

@@ -12,6 +12,7 @@ const actor = { kind: 'a', key: 'k' }
 /** The text of the inputs that were kept, since the last `takeInputs`. */
 let kept = ''
 let running = ''
+let lastError = ''
 
 function takeInputs(): string {
   const text = kept
@@ -33,7 +34,9 @@ const environment: Environment = {
   retryDelayMs: () => undefined,
   nextDueMs: () => undefined,
   claim: () => 'blocked',
-  observe() {},
+  observe(_, outcome) {
+    if (outcome.type === 'threw') lastError = outcome.message
+  },
   mark() {},
   settle(outcome) {
     if (outcome === 'kept') kept += running
@@ -127,6 +130,7 @@ test('with full overflow rows, a message waits for a minute and is then set asid
   const { record, ...rest } = deliver(full.record, 1, ['send', 'send', 'add'])
   assert.deepEqual([takeInputs(), record.overflowTo, rest], ['13', 1, { cursor: 3 }])
   assert.equal(record.deadLetters, 1)
+  assert.match(lastError, /1000 bytes, and a\/k does not accept add/)
   assert.equal(refill(record, full.overflow ?? [], 0).overflowBytes, 0)
 })
 

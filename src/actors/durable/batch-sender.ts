@@ -19,38 +19,38 @@ const MAX_RETRY_MS = 640
 
 type Kind = 'deliver-messages' | 'report-attempts'
 
-export interface Parcel {
+export interface BatchItem {
   /** The row of the actor. */
   readonly receiver: Bytes
   readonly bytes: number
   attempts: number
 }
 
-export interface CourierOptions<P extends Parcel, K extends Kind> {
-  request(epoch: RegionEpoch, parcels: readonly P[]): MessageOf<LinkProtocol, K>
-  /** Returns false if the parcel has not arrived. */
-  onReply(parcel: P, reply: ReplyOf<LinkProtocol, K>[number]): boolean
-  /** Called after each failed attempt. Returns false to give the parcel up. */
-  shouldRetry(parcel: P): boolean
+export interface BatchSenderOptions<P extends BatchItem, K extends Kind> {
+  request(epoch: RegionEpoch, items: readonly P[]): MessageOf<LinkProtocol, K>
+  /** Returns false if the item has not arrived. */
+  onReply(item: P, reply: ReplyOf<LinkProtocol, K>[number]): boolean
+  /** Called after each failed attempt. Returns false to give the item up. */
+  shouldRetry(item: P): boolean
 }
 
-export class Courier<P extends Parcel, K extends Kind> {
+export class BatchSender<P extends BatchItem, K extends Kind> {
   readonly #context: Context
-  readonly #options: CourierOptions<P, K>
+  readonly #options: BatchSenderOptions<P, K>
   readonly #routes = new RouteCache(MAX_ROUTES)
   readonly #ready = new Fifo<P>()
   /** The first is being looked up. */
   readonly #unrouted: P[] = []
   readonly #task: Task
 
-  constructor(context: Context, options: CourierOptions<P, K>) {
+  constructor(context: Context, options: BatchSenderOptions<P, K>) {
     this.#context = context
     this.#options = options
     this.#task = context.createTask('normal', () => this.#flush())
   }
 
-  send(parcels: readonly P[]): void {
-    for (const parcel of parcels) this.#ready.push(parcel)
+  send(items: readonly P[]): void {
+    for (const item of items) this.#ready.push(item)
     this.#task.schedule()
   }
 
@@ -61,16 +61,16 @@ export class Courier<P extends Parcel, K extends Kind> {
       count < MAX_DELIVERIES_PER_REQUEST && bytes < REQUEST_BYTES;
       count++
     ) {
-      const parcel = this.#ready.shift()
-      if (parcel === undefined) break
-      bytes += parcel.bytes
-      const region = this.#routes.find(ACTORS_NAMESPACE_ID, parcel.receiver)
+      const item = this.#ready.shift()
+      if (item === undefined) break
+      bytes += item.bytes
+      const region = this.#routes.find(ACTORS_NAMESPACE_ID, item.receiver)
       if (region === undefined) {
-        if (this.#unrouted.push(parcel) === 1) this.#lookUp(parcel.receiver)
-      } else if (groups.has(region)) groups.get(region)?.push(parcel)
-      else groups.set(region, [parcel])
+        if (this.#unrouted.push(item) === 1) this.#lookUp(item.receiver)
+      } else if (groups.has(region)) groups.get(region)?.push(item)
+      else groups.set(region, [item])
     }
-    for (const [region, parcels] of groups) this.#ask(region, parcels)
+    for (const [region, items] of groups) this.#ask(region, items)
     if (this.#ready.size > 0) this.#task.schedule()
   }
 
@@ -90,7 +90,7 @@ export class Courier<P extends Parcel, K extends Kind> {
     })
   }
 
-  #ask({ descriptor, leader }: RoutedRegion, parcels: readonly P[]): void {
+  #ask({ descriptor, leader }: RoutedRegion, items: readonly P[]): void {
     const { id, epoch, peers } = descriptor
     const { request, onReply } = this.#options
     // Any peer can name the leader.
@@ -98,27 +98,22 @@ export class Courier<P extends Parcel, K extends Kind> {
       leader ?? peers[this.#context.random(peers.length)]?.store ?? this.#context.self.node
     const onResult = (result: ResultOf<LinkProtocol, Kind>): void => {
       if (result.ok) {
-        this.#retry(parcels.filter((each, i) => !onReply(each, result.value[i] as never)))
+        this.#retry(items.filter((each, i) => !onReply(each, result.value[i] as never)))
         return
       }
       const error = result.reason === 'rejected' ? result.error : undefined
       const hint = error?.reason === 'not-leader' ? error.leader : undefined
       if (hint !== undefined) this.#routes.setLeader(id, hint)
       else if (error?.reason !== 'busy') this.#routes.remove(id)
-      this.#retry(parcels)
+      this.#retry(items)
     }
     const to = hostedRegion.ref(node, String(id))
-    this.#context.ask<LinkProtocol, Kind>(
-      to,
-      request(epoch, parcels) as never,
-      ASK_OPTIONS,
-      onResult,
-    )
+    this.#context.ask<LinkProtocol, Kind>(to, request(epoch, items) as never, ASK_OPTIONS, onResult)
   }
 
-  #retry(parcels: readonly P[]): void {
-    for (const parcel of parcels) parcel.attempts++
-    const kept = parcels.filter(this.#options.shouldRetry)
+  #retry(items: readonly P[]): void {
+    for (const item of items) item.attempts++
+    const kept = items.filter(this.#options.shouldRetry)
     if (kept.length === 0) return
     const attempts = kept.reduce((least, { attempts }) => Math.min(least, attempts), Infinity)
     const delayMs = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** (attempts - 1))
