@@ -1,6 +1,7 @@
 /** Wires up and opens the client server of one thread. */
 
 import type { UserActorDeps } from '../actors/user/definitions.ts'
+import { dashboardPages } from '../api/admin/dashboard.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
 import {
@@ -10,12 +11,15 @@ import {
   memberIdOf,
   STORAGE_VERSION,
 } from '../api/chainfire/membership.ts'
+import { Origins } from '../api/durable/http/origins.ts'
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
+import type { HttpGuard } from '../rpc/http.ts'
+import { headerFieldsOf } from '../rpc/http1-streams.ts'
 import type { MemoryBudget } from '../rpc/memory-budget.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
 import type { StoreStats } from '../storage/store.ts'
@@ -27,6 +31,7 @@ import {
 } from './access-control.ts'
 import { type BackupThread, backupDeps } from './backup/wiring.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
+import { packageFile } from './config/own-files.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
 import { applyPendingRecovery } from './offline/recovery.ts'
@@ -60,6 +65,12 @@ export function nodeChecks(
       (await isFlareHealthy(flare)) ? undefined : 'the timestamp oracle is unreachable',
   }
   return { space, storeOnly: tree.groups.includes(CHAINFIRE) ? undefined : timestamps }
+}
+
+/** Keeps the pages of other sites away from the HTTP endpoints of either port. */
+export function pageGuard({ allowedOrigins, access }: NodeSpec): HttpGuard {
+  const origins = new Origins({ allowedOrigins, isOpen: access === 'open' })
+  return (request) => origins.checkPage(headerFieldsOf(request))?.message
 }
 
 /** The shard request that delivers the members' client URLs. */
@@ -143,16 +154,20 @@ export async function startClientServer(
     hasSpace: async () => (await health.space.run()) === undefined,
     meter,
     log,
-    httpHandler: publicPages({
-      chainfire,
-      versions: VERSIONS,
-      meter,
-      log,
-      metrics: () => requestMetrics(spec),
-      ...health,
-      checks: accessChecks(access, platform.clock),
-      protect: access.protect,
-    }),
+    httpHandler: publicPages(
+      {
+        chainfire,
+        versions: VERSIONS,
+        meter,
+        log,
+        metrics: () => requestMetrics(spec),
+        ...health,
+        checks: accessChecks(access, platform.clock),
+        protect: access.protect,
+        extraRoutes: dashboardPages(packageFile('src/api/admin/dashboard'), 'inspector'),
+      },
+      pageGuard(spec),
+    ),
   })
   if (audit === undefined) return { ...server, access }
   const close = async (): Promise<void> => {

@@ -123,7 +123,7 @@ export function nodeRoutes(
       '/cluster': clusterReport(clusterReportDeps(report)),
     },
     extraRoutes: {
-      ...dashboardPages(packageFile('src/api/admin/dashboard')),
+      ...dashboardPages(packageFile('src/api/admin/dashboard'), 'dashboard'),
       ...(accessControl.gate && oauthRoutes(accessControl.tokens)),
       ...(spec.faults || loadableGroups(spec).length > 1
         ? { '/debug/groups': groupLoadHandler(groupRouters(spec, shards)) }
@@ -135,8 +135,9 @@ export function nodeRoutes(
 
 function clusterReportDeps({ spec, shards: { external }, roster }: ReportDeps): ClusterReportDeps {
   const { cluster, version, access, sync, tree } = spec
+  const clientUrl = `${spec.tls ? 'https' : 'http'}://${spec.advertised.client}`
   return {
-    reporter: { cluster, node: tree.node, version, access, noSync: !sync },
+    reporter: { cluster, node: tree.node, version, access, noSync: !sync, clientUrl },
     roster,
     groups: [CHAINFIRE, SYSTEM],
     external,

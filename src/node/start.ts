@@ -18,7 +18,7 @@ import { type AccessControl, closeAudit, maintainCredentials } from './access-co
 import { IncidentLog } from './actors/incidents.ts'
 import { backupDeps, scheduleBackups } from './backup/wiring.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
-import { MEMBERS } from './client-server.ts'
+import { MEMBERS, pageGuard } from './client-server.ts'
 import { ClientUrlStore } from './cluster/client-urls.ts'
 import { transferGroupLeaders, transferRegionLeaders } from './cluster/leader-transfer.ts'
 import { NodeLinks } from './cluster/links.ts'
@@ -125,7 +125,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     serveJoiners({ membership, invites, spec, thread, external: shards.external }),
   )
   maintainCredentials(membership, access, spec, thread.log)
-  const httpHandler = serve(nodeRoutes({ spec, thread, shards, links }, access), thread.log)
+  const routes = nodeRoutes({ spec, thread, shards, links }, access)
+  const httpHandler = serve(routes, thread.log, pageGuard(spec))
   const slots = new ConnectionSlots({ ...thread, port: 'http', limit: maxConnections.http })
   const http = await Listener.open({
     host: httpAddress,

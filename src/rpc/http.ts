@@ -48,8 +48,16 @@ export function onlyMethod(method: string, handler: HttpHandler): HttpHandler {
  */
 export type HttpRoutes = Readonly<Record<string, HttpHandler>>
 
-export function serve(routes: HttpRoutes, log: Log): RequestListener {
+/** Returns why a request is forbidden, whatever its path. */
+export type HttpGuard = (request: IncomingMessage) => string | undefined
+
+export function serve(routes: HttpRoutes, log: Log, guard?: HttpGuard): RequestListener {
   return (request, response) => {
+    const reason = guard?.(request)
+    if (reason !== undefined) {
+      send(response, text(403, `${reason}\n`))
+      return
+    }
     const url = urlOf(request.url ?? '/')
     const handler = url && findHandler(routes, url.pathname)
     if (!url || !handler) {

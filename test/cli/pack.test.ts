@@ -94,6 +94,7 @@ describe('the packed package', () => {
       const { status: code, body } = await fetchPage({ address: ready.http, path })
       assert.equal(code, 200, `${path}: ${body}`)
     }
+    assert.equal((await fetchPage({ address: ready.client, path: '/inspector' })).status, 200)
   })
 
   it('provides plasma/browser as one file', () => {

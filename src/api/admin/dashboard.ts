@@ -1,6 +1,6 @@
 /**
- * Serves the dashboard's static files under `/dashboard`. They contain no cluster data and need no authentication: the page
- * fetches `/cluster`, `/metrics` and `/v1/iam/audit` itself. It loads nothing from other origins.
+ * Serves the dashboard's static files. They contain no cluster data and need no authentication: each page fetches its data
+ * itself, and only from its own origin. So `/dashboard` is on the HTTP port, and `/inspector` on the client port.
  */
 
 import { readFileSync } from 'node:fs'
@@ -29,12 +29,12 @@ const HEADERS = {
   'referrer-policy': 'no-referrer',
 }
 
-export const dashboardPages = (directory: string): HttpRoutes => ({
-  '/dashboard': onlyMethod('GET', () => serveFile(directory, 'index.html')),
-  '/dashboard/': onlyMethod('GET', async ({ url }) => {
-    const name = url.pathname.slice('/dashboard/'.length)
+export const dashboardPages = (directory: string, page: 'dashboard' | 'inspector'): HttpRoutes => ({
+  [`/${page}`]: onlyMethod('GET', () => serveFile(directory, `${page}.html`)),
+  [`/${page}/`]: onlyMethod('GET', async ({ url }) => {
+    const name = url.pathname.slice(`/${page}/`.length)
     return name === ''
-      ? { ...text(308, ''), headers: { location: '../dashboard' } }
+      ? { ...text(308, ''), headers: { location: `../${page}` } }
       : serveFile(directory, name)
   }),
 })

@@ -5,7 +5,14 @@
 
 import type { RequestListener } from 'node:http'
 import type { Log } from '../../base/ports.ts'
-import { type HttpHandler, type HttpRoutes, json, onlyMethod, serve } from '../../rpc/http.ts'
+import {
+  type HttpGuard,
+  type HttpHandler,
+  type HttpRoutes,
+  json,
+  onlyMethod,
+  serve,
+} from '../../rpc/http.ts'
 import { type Faults, faultsPage } from './faults.ts'
 import { type HealthDeps, healthPages } from './health.ts'
 
@@ -15,20 +22,20 @@ export interface PublicPagesDeps extends HealthDeps {
   readonly log: Log
   /** Adds access control to the metrics and reports. Without it they are open to everyone. */
   readonly protect?: ((path: string, page: HttpHandler) => HttpHandler) | undefined
+  /** Additional pages by path. */
+  readonly extraRoutes?: HttpRoutes
 }
 
 export interface AdminPagesDeps extends PublicPagesDeps {
   /** JSON reports by path, such as `/status` and `/cluster`. */
   readonly reports: Readonly<Record<string, () => Promise<object>>>
-  /** Additional pages by path, for tests. */
-  readonly extraRoutes?: HttpRoutes
   /** Present if the configuration enables fault injection. */
   readonly faults?: Faults
 }
 
 /** Serves the health checks, `/version` and `/metrics`. */
-export const publicPages = (deps: PublicPagesDeps): RequestListener =>
-  serve(publicPageTable(deps), deps.log)
+export const publicPages = (deps: PublicPagesDeps, guard?: HttpGuard): RequestListener =>
+  serve(publicPageTable(deps), deps.log, guard)
 
 /** Returns the public pages and those that only the HTTP port serves. */
 export function adminPages(deps: AdminPagesDeps): HttpRoutes {
@@ -41,7 +48,6 @@ export function adminPages(deps: AdminPagesDeps): HttpRoutes {
   return {
     ...publicPageTable(deps),
     ...Object.fromEntries(reports),
-    ...deps.extraRoutes,
     ...faults,
   }
 }
@@ -52,6 +58,7 @@ const publicPageTable = (deps: PublicPagesDeps): HttpRoutes => ({
     '/metrics',
     onlyMethod('GET', metricsPage(deps.metrics)),
   ),
+  ...deps.extraRoutes,
 })
 
 const unprotected = (_path: string, page: HttpHandler): HttpHandler => page

@@ -18,6 +18,8 @@ export interface ReportingNode {
   readonly access: 'open' | 'iam'
   /** Writes are not synced, so a power failure may lose acknowledged ones. */
   readonly noSync: boolean
+  /** As advertised. */
+  readonly clientUrl?: string
 }
 
 export interface ClusterReport extends ReportingNode, ClusterHealth {}

@@ -36,7 +36,10 @@ const FILES = join(ROOT, 'src/api/admin/dashboard')
 describe('dashboard files', () => {
   let server: Listener
   before(async () => {
-    const pages = serve(dashboardPages(FILES), NOOP_LOG)
+    const pages = serve(
+      { ...dashboardPages(FILES, 'dashboard'), ...dashboardPages(FILES, 'inspector') },
+      NOOP_LOG,
+    )
     server = await Listener.open({
       host: '127.0.0.1',
       port: 0,
@@ -72,8 +75,9 @@ describe('dashboard files', () => {
     }
   })
 
-  it('the page has no inline script or style, and every file that it references exists', async () => {
-    const page = await (await get('/dashboard')).text()
+  it('the pages have no inline script or style, and every file that they reference exists', async () => {
+    const pages = ['/dashboard', '/inspector'].map(async (path) => (await get(path)).text())
+    const page = (await Promise.all(pages)).join()
     assert.doesNotMatch(page, /<script>|<style|\sstyle=|\son\w+=/)
     const referenced = Array.from(
       page.matchAll(/(?:src|href)="([^"]+)"/g),

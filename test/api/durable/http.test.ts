@@ -195,6 +195,27 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
         assert.deepEqual([outcome, headers.allow], ['405 invalid', 'POST'])
       })
 
+      it('lists and inspects actors', async () => {
+        const prefix = key('listed')
+        for (const name of ['a', 'b']) await call(`${prefix}/${name}/note`, '"x"')
+        assert.equal((await get('kinds')).json.kinds[0].kind, 'diary')
+        const list = (query: string) => get(`kinds/diary/actors?prefix=${prefix}&${query}`)
+        const rest = { keys: [`${prefix}/b`], more: false }
+        assert.deepEqual((await list(`after=${prefix}/a`)).json, rest)
+        assert.deepEqual((await list('withDeadLetters=true')).json.keys, [])
+        const path = `actors/diary/${prefix}/a/state`
+        const { state, lastEvent, page } = (await get(`${path}?collection=$tasks`)).json
+        assert.deepEqual([state, lastEvent, page], [{ count: 1 }, 1, { rows: [], more: false }])
+        assert.equal((await get('actors/diary/absent/state')).outcome, '404 not-found')
+        for (const query of ['limit=-1', 'collection=$tasks&after={']) {
+          assert.equal((await get(`${path}?${query}`)).outcome, '400 invalid')
+        }
+        assert.equal((await list('withDeadLetters=1')).outcome, '400 invalid')
+        for (const each of [path, 'kinds/diary/actors']) {
+          assert.equal((await get(each, bearer('ada'), node.endpoint)).outcome, '403 denied')
+        }
+      })
+
       it("applies a key once, and keeps each principal's keys apart", async () => {
         const note = (name: string, header: string, text = '"x"') =>
           callAs(name, `${key('once')}/note`, text, { 'idempotency-key': header })
@@ -230,7 +251,7 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
 
       it('serves only the pages of allowed origins', async () => {
         const path = `${key('cors')}/note`
-        for (const origin of ['null', 'https://app.example', `http://${open}`, `${APP}.evil`]) {
+        for (const origin of ['null', 'https://app.example', `http://${open}0`, `${APP}.evil`]) {
           for (const { outcome, headers } of [
             await call(path, '"x"', { origin, 'content-type': 'text/plain' }),
             await call(`${key('cors')}/close`, '', { origin }),
@@ -274,9 +295,14 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
 
       it('does not show an open cluster to a page that has rebound its name', async () => {
         const host = (name: string) => ({ [version === 1 ? 'host' : ':authority']: name })
-        for (const path of ['openapi.json', 'actors/diary/a/events']) {
+        for (const path of ['openapi.json', 'actors/diary/a/events', 'actors/diary/a/state']) {
           assert.equal((await get(path, host('127.0.0.1.evil.example:2379'))).outcome, '403 denied')
         }
+        const from = (name: string, more = {}) =>
+          call('a/who', '', { ...host(name), origin: `http://${name}`, ...more })
+        assert.equal((await from('evil.example:2379')).outcome, '403 denied')
+        assert.equal((await from('localhost', { 'sec-fetch-site': 'cross-site' })).status, 403)
+        assert.equal((await from('localhost')).status, 200)
         for (const name of ['localhost:1', '[::1]:1', 'app.example']) {
           assert.equal((await get('openapi.json', host(name))).status, 200)
         }
@@ -390,10 +416,11 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
     const base = '/v1/actors/diary/{key}'
     const names = Object.keys(diary.handlers).filter((name) => name !== 'hidden')
     assert.deepEqual(
-      Object.keys(json.paths),
+      Object.keys(json.paths).filter((path) => path.includes('diary')),
       names.map((name) => `${base}/${name}`),
     )
     assert.deepEqual(Object.keys(json.paths[`${base}/events`]), ['post', 'get'])
+    assert.ok(json.paths['/v1/actors/{kind}/{key}/state'].get)
     const isRequired = (name: string) => json.paths[`${base}/${name}`].post.requestBody?.required
     assert.deepEqual(['note', 'who', 'close'].map(isRequired), [true, false, undefined])
     const resolve = (ref: string) =>

@@ -32,7 +32,13 @@ export function setChildren(parent, children) {
   for (const [index, child] of children.entries()) {
     const existing = previous[index]
     if (existing === undefined) parent.append(child)
-    else if (!existing.isEqualNode(child)) existing.replaceWith(child)
+    else if (!existing.isEqualNode(child)) {
+      const focused = [...existing.querySelectorAll('*')].indexOf(document.activeElement ?? parent)
+      existing.replaceWith(child)
+      // Only a link takes over the focus. A button may now act on something else.
+      const heir = child.querySelectorAll('*')[focused]
+      if (heir instanceof HTMLAnchorElement) heir.focus({ preventScroll: true })
+    }
   }
   for (const extra of previous.slice(children.length)) extra.remove()
 }

@@ -78,6 +78,8 @@ function render(scrape) {
   renderHealth(healthNotices(scrape.report))
   charts.update(history.points)
   renderTables(scrape, history)
+  byId('inspector').hidden = false
+  byId('inspector').setAttribute('href', `${scrape.report.clientUrl}/inspector`)
   byId('audit').hidden = access === 'open'
 }
 

@@ -48,6 +48,35 @@ const refTo = (name: string) => ({ $ref: `#/components/schemas/${name}` })
 const content = (type: string, schema: object) => ({ content: { [type]: { schema } } })
 const FAILED = { description: 'An error', ...content('application/problem+json', refTo('Problem')) }
 
+const KIND = { ...KEY, name: 'kind' }
+const BOOLEAN = { type: 'boolean' }
+const inQuery = (schemas: Record<string, object>) =>
+  Object.entries(schemas).map(([name, schema]) => ({ name, in: 'query', schema }))
+const operation = (operationId: string, description: string, ...parameters: object[]) => ({
+  operationId,
+  parameters,
+  responses: { 200: { description, ...content('application/json', {}) }, default: FAILED },
+})
+const repair = (name: string) => ({
+  ...operation(name, 'Whether there was a dead letter with this ID', KIND, KEY, IDEMPOTENCY_KEY),
+  requestBody: { required: true, ...content('application/json', NUMBER) },
+})
+const KEYS = inQuery({ prefix: STRING, after: STRING, withDeadLetters: BOOLEAN })
+const ROWS = inQuery({ collection: STRING, after: STRING, limit: NUMBER })
+
+/** The paths that all kinds have. */
+const COMMON_PATHS = {
+  '/v1/kinds': { get: operation('listKinds', 'The loaded `kinds`') },
+  '/v1/kinds/{kind}/actors': {
+    get: operation('listActors', 'A page of `keys`, and whether there are `more`', KIND, ...KEYS),
+  },
+  '/v1/actors/{kind}/{key}/state': {
+    get: operation('inspect', 'The stored actor, and a `page` of a collection', KIND, KEY, ...ROWS),
+  },
+  '/v1/actors/{kind}/{key}/$replay': { post: repair('replay') },
+  '/v1/actors/{kind}/{key}/$discard': { post: repair('discard') },
+}
+
 export function openApiDocument(kinds: readonly DescribedKind[], isOpen: boolean): object {
   const schemas: Record<string, object> = { Problem: PROBLEM }
   const paths: Record<string, object> = {}
@@ -102,7 +131,7 @@ export function openApiDocument(kinds: readonly DescribedKind[], isOpen: boolean
     openapi: '3.1.0',
     info: { title: 'Plasma actors', version: '1' },
     security: isOpen ? [] : [{ bearer: [] }],
-    paths,
+    paths: { ...paths, ...COMMON_PATHS },
     components: { schemas, securitySchemes: { bearer: { type: 'http', scheme: 'bearer' } } },
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Decides which web pages may use the actors' HTTP API. A browser sends some requests without asking first, so those
- * of other origins are rejected, not only denied their CORS headers.
+ * Decides which web pages may use the actors' HTTP API, and a node's other endpoints. A browser sends some requests
+ * without asking first, so those of other origins are rejected, not only denied their CORS headers.
  */
 
 import { isIP } from 'node:net'
@@ -26,7 +26,7 @@ const FOREIGN_ORIGIN = new Status(
 )
 const FOREIGN_HOST = new Status(
   Code.PERMISSION_DENIED,
-  'with "access: open", the Host of a GET request must be an IP address, localhost, or in client.allowedOrigins',
+  'with "access: open", the Host of this request must be an IP address, localhost, or in client.allowedOrigins',
 )
 const EMBEDDED = new Status(
   Code.PERMISSION_DENIED,
@@ -37,6 +37,21 @@ const EMBEDDED = new Status(
 const isEmbedded = (headers: HeaderFields): boolean =>
   /^(cross|same)-site$/.test(headers['sec-fetch-site'] ?? '') &&
   headers['sec-fetch-dest'] !== 'document'
+
+/** The origin of the inspector. A browser that sends Sec-Fetch-Site has compared the schemes too. */
+const isOwnOrigin = (headers: HeaderFields): boolean =>
+  headers.origin?.replace(/^https?:\/\//, '') === hostOf(headers) &&
+  (headers['sec-fetch-site'] ?? 'same-origin') === 'same-origin'
+
+/**
+ * A name can be rebound only without TLS, where browsers send no Sec-Fetch headers. A page can change Accept-Language,
+ * and in some browsers User-Agent, but not remove them.
+ */
+const mayBeRebound = (headers: HeaderFields): boolean =>
+  !('sec-fetch-mode' in headers) &&
+  ('accept-language' in headers || /^Mozilla\//.test(headers['user-agent'] ?? ''))
+
+const hostOf = (headers: HeaderFields): string => headers.host ?? headers[':authority'] ?? ''
 
 export class Origins {
   readonly #origins: ReadonlySet<string>
@@ -49,16 +64,27 @@ export class Origins {
     this.#hosts = isOpen ? new Set(['localhost', ...hosts]) : undefined
   }
 
-  /**
-   * A page can make its own host name resolve to this node (DNS rebinding). Its POST requests still have an Origin, but
-   * its GET requests show only that name.
-   */
+  /** For the actors' API. */
   check(headers: HeaderFields): Status | undefined {
-    const { origin, host = headers[':authority'] ?? '' } = headers
-    if (origin !== undefined) return this.#origins.has(origin) ? undefined : FOREIGN_ORIGIN
-    if (isEmbedded(headers)) return EMBEDDED
-    if (this.#hosts === undefined || headers[':method'] !== 'GET') return undefined
-    const name = host.replace(/:\d*$/, '').toLowerCase()
+    const { origin } = headers
+    if (origin === undefined) {
+      if (isEmbedded(headers)) return EMBEDDED
+      return headers[':method'] === 'GET' ? this.#checkHost(headers) : undefined
+    }
+    if (this.#origins.has(origin)) return undefined
+    return isOwnOrigin(headers) ? this.#checkHost(headers) : FOREIGN_ORIGIN
+  }
+
+  /** For the other endpoints, which have no CORS headers, and which probes and scrapers reach by any name. */
+  checkPage(headers: HeaderFields): Status | undefined {
+    if (headers[':method'] !== 'GET' && 'origin' in headers) return this.check(headers)
+    return mayBeRebound(headers) ? this.#checkHost(headers) : undefined
+  }
+
+  /** A page can make its own host name resolve to this node (DNS rebinding), and then has the node's origin. */
+  #checkHost(headers: HeaderFields): Status | undefined {
+    if (this.#hosts === undefined) return undefined
+    const name = hostOf(headers).replace(/:\d*$/, '').toLowerCase()
     return this.#hosts.has(name) || isIP(name.replace(/^\[|\]$/g, '')) ? undefined : FOREIGN_HOST
   }
 

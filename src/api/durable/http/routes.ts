@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { snapshotOf } from '../../../formats/actors.ts'
 import { encodeFields } from '../../../rpc/grpc/service.ts'
 import { Status } from '../../../rpc/grpc/status.ts'
 import type { HttpResponse } from '../../../rpc/http.ts'
@@ -11,6 +12,11 @@ import {
   ActorsDefinition,
   CallActorRequest,
   CallActorResponse,
+  InspectActorRequest,
+  InspectActorResponse,
+  ListActorKindsResponse,
+  ListActorsRequest,
+  ListActorsResponse,
   SubscribeActorRequest,
 } from '../../../rpc/proto/plasma/v1/actors.ts'
 import { decodeMessage } from '../../../rpc/protobuf.ts'
@@ -30,7 +36,7 @@ import {
 
 const EMPTY = Buffer.alloc(0)
 const NO_SESSION = { session: EMPTY, sequence: 0n, ackedBelow: 0n }
-const PATHS = 'use POST /v1/actors/KIND/KEY/HANDLER or GET /v1/actors/KIND/KEY/events'
+const PATHS = 'use POST /v1/actors/KIND/KEY/HANDLER or another path in /v1/openapi.json'
 
 const invalid = (text: string): Status => statusOf('invalid', text)
 
@@ -73,6 +79,26 @@ export function actorHttpApi(
         response: () => must<never>(undefined, 'a stream has no unary response'),
         writer: (http, _budget, onDrained) =>
           new EventWriter(http, origins.responseHeaders(http.fields), onDrained),
+      },
+      {
+        ...route('GET', 'actors/*/state', 'Inspect', inspectRequest),
+        response(message, { headers }) {
+          const { actor } = decodeMessage(InspectActorResponse, message)
+          if (!actor) return fail(problem('not-found', 'the actor has no stored state'), headers)
+          const { state, page, ...rest } = snapshotOf(actor)
+          const texts = `"state":${state || null}${page && `,"page":${page}`}`
+          return succeed(`{${texts},${JSON.stringify(rest).slice(1)}`, headers)
+        },
+      },
+      {
+        ...route('GET', 'kinds', 'ListKinds', () => EMPTY),
+        response: (message, { headers }) =>
+          succeed(JSON.stringify(decodeMessage(ListActorKindsResponse, message)), headers),
+      },
+      {
+        ...route('GET', 'kinds/*/actors', 'List', listRequest),
+        response: (message, { headers }) =>
+          succeed(JSON.stringify(decodeMessage(ListActorsResponse, message)), headers),
       },
       {
         // The call only admits the request.
@@ -121,8 +147,7 @@ function subscribeRequest({ id, headers }: RoutedRequest): Bytes | Status {
   const parts = split(/^([^/]+)\/(.+)$/, id)
   if (parts instanceof Status) return parts
   const [kind = '', key = ''] = parts
-  const query = new URLSearchParams(/\?.*/.exec(headers[':path'] ?? '')?.[0])
-  const after = headers['last-event-id'] || query.get('after')
+  const after = headers['last-event-id'] || queryOf(headers).get('after')
   if (after !== null && !/^\d{1,15}$/.test(after)) {
     return invalid('Last-Event-ID and "after" must be the number of an event, or 0')
   }
@@ -132,6 +157,29 @@ function subscribeRequest({ id, headers }: RoutedRequest): Bytes | Status {
     after: after ? Number(after) : undefined,
   })
 }
+
+function inspectRequest({ id, headers }: RoutedRequest): Bytes | Status {
+  const parts = split(/^([^/]+)\/(.+)$/, id)
+  if (parts instanceof Status) return parts
+  const [kind = '', key = ''] = parts
+  const { collection, after = '', limit = '0' } = Object.fromEntries(queryOf(headers))
+  if (!/^\d{1,9}$/.test(limit)) return invalid('"limit" must be a number of rows')
+  const rows = collection === undefined ? undefined : { collection, after, limit: Number(limit) }
+  return encodeFields(InspectActorRequest, { kind, key, rows })
+}
+
+function listRequest({ id: kind, headers }: RoutedRequest): Bytes | Status {
+  const {
+    prefix = '',
+    after,
+    withDeadLetters: only = 'false',
+  } = Object.fromEntries(queryOf(headers))
+  if (!/^(true|false)$/.test(only)) return invalid('"withDeadLetters" must be true or false')
+  return encodeFields(ListActorsRequest, { kind, prefix, after, withDeadLetters: only === 'true' })
+}
+
+const queryOf = (headers: HeaderFields): URLSearchParams =>
+  new URLSearchParams(/\?.*/.exec(headers[':path'] ?? '')?.[0])
 
 /** Decodes after splitting, so a key may have slashes in either form. */
 function split(pattern: RegExp, path: string): string[] | Status {

@@ -1,0 +1,145 @@
+/** The inspector in Chromium, with and without IAM, and what pages of other sites can do to a node. */
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { after, before, describe, it } from 'node:test'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { connect } from '../../src/client/connect.ts'
+import { SHORT_TICKS, TestCluster } from '../support/cluster.ts'
+import { desk } from '../support/desk-actors.ts'
+import { unlessInstalled } from '../support/etcd.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { postJson } from '../support/json-client.ts'
+import { account, binding, role, user } from '../support/policy-requests.ts'
+
+const CHROMIUM = '/usr/bin/chromium'
+const ACTORS = `actors=["${join(import.meta.dirname, '../support/desk-actors.ts')}"]`
+const HOSTILE = '<img src=x>&#/é'
+const WAIT_MS = 60_000
+
+const shows = (page: Page, selector: string, hasText: string | RegExp): Promise<void> =>
+  page.locator(selector, { hasText }).first().waitFor()
+const press = (page: Page, name: string, role: 'button' | 'link' = 'button'): Promise<void> =>
+  page.getByRole(role, { name, exact: true }).first().press('Enter')
+
+describe('the inspector', { timeout: 300_000, skip: unlessInstalled(CHROMIUM) }, () => {
+  let browser: Browser
+  let open: TestCluster
+  const errors: Error[] = []
+  before(async () => {
+    const args = ['--host-resolver-rules=MAP evil.example 127.0.0.1', '--no-proxy-server']
+    browser = await chromium.launch({ executablePath: CHROMIUM, args })
+    const sets = ['shards=0', SHORT_TICKS, ACTORS, 'debug.faults=true']
+    open = await TestCluster.start({ nodes: 1, sets })
+  })
+  after(async () => {
+    await browser?.close()
+    await open?.stop()
+    assert.deepEqual(errors, [])
+  })
+
+  async function visit(url: string): Promise<Page> {
+    const page = await browser.newPage()
+    page.setDefaultTimeout(WAIT_MS)
+    page.on('pageerror', (error) => errors.push(error))
+    await page.goto(`http://${url}`)
+    return page
+  }
+
+  it('calls an actor, shows its parts as text, and repairs its dead letters', async () => {
+    const page = await visit(`${open.node(0).http}/dashboard`)
+    await press(page, 'Inspect actors', 'link')
+    await page.fill('#prefix', HOSTILE)
+    await page.keyboard.press('Enter')
+    await shows(page, '#summary', 'no stored state')
+    await page.waitForFunction('document.getElementById("input").value')
+    const sample = JSON.parse(await page.inputValue('#input'))
+    assert.deepEqual(sample, { text: '', urgency: 'low', copies: 1 })
+    await page.fill('#input', JSON.stringify({ ...sample, text: HOSTILE, copies: 30 }))
+    for (const count of [30, 60]) {
+      await press(page, 'Call')
+      await shows(page, '#reply', `open returned ${count}`)
+      await shows(page, '#dead-letters h2', `${count / 30}`)
+    }
+    for (const id of ['title', 'keys', 'state', 'collections', 'tasks', 'events', 'dead-letters']) {
+      await shows(page, `#${id}`, HOSTILE)
+    }
+    await shows(page, '#dead-letters', /nobody answers.*desk-actors\.ts:\d+/s)
+    await shows(page, '#tasks', 'the mail server is down')
+    await shows(page, '#timers', 'every 3600000 ms')
+    assert.equal(await page.locator('img').count(), 1)
+
+    await press(page, 'Next page', 'link')
+    await page.reload()
+    await shows(page, '#collections tbody tr:first-child', /^21/)
+
+    await page.check('#dead')
+    await page.selectOption('#handler', 'staff')
+    await press(page, 'Call')
+    await shows(page, '#state', '"isStaffed": true')
+    await press(page, 'Replay')
+    await shows(page, '#events li:first-child', 'answered')
+    await shows(page, '#dead-letters h2', '1')
+    page.once('dialog', (dialog) => dialog.accept())
+    await press(page, 'Discard')
+    await shows(page, '#keys', 'None')
+    assert.equal(await page.locator('#events li').count(), 3)
+  })
+
+  it('other sites cannot use an open node, and programs can by any name', async () => {
+    const { http, endpoint } = open.node(0)
+    const rebound = (address: string) => address.replace('127.0.0.1', 'evil.example')
+    for (const address of [http, endpoint]) {
+      const page = await visit(`${rebound(address)}/metrics`)
+      await shows(page, 'body', 'client.allowedOrigins')
+      const request = { method: 'POST', mode: 'no-cors', body: '{}' }
+      const response = page.waitForResponse(/fill-disk/)
+      await page.evaluate(
+        `fetch('http://${http}/debug/faults/fill-disk', ${JSON.stringify(request)})`,
+      )
+      assert.equal((await response).status(), 403)
+    }
+    for (const path of ['/metrics', '/livez', '/status']) {
+      const headers = { host: rebound(http), 'user-agent': 'Prometheus/3' }
+      assert.equal((await postJson(http, path, '', { method: 'GET', headers })).status, 200)
+    }
+  })
+
+  it("with IAM, it has only the viewer's permissions", async (t) => {
+    const iam = await startIamCluster({ nodes: 1, sets: ['shards=1', SHORT_TICKS, ACTORS] })
+    t.after(() => iam.cluster.stop())
+    const { endpoints } = iam.cluster
+    const token = await createFirstAdministrator(iam)
+    const client = connect({ endpoints, token, timeoutMs: WAIT_MS })
+    t.after(() => client.close())
+    await client.actors.call(desk.kind, 'a', 'open', { text: 'secret', urgency: 'low', copies: 1 })
+    const reader = role('reader', { actions: ['actor:durable:read'], resources: ['actor/desk/*'] })
+    await client.iam.create(account('ada'), reader, binding('ada', user('ada'), 'reader'))
+    const { secret } = await client.tokens.createCredential({
+      principal: 'user/ada',
+      label: '',
+      scope: '',
+      expiresMs: 0n,
+      publicKey: new Uint8Array(),
+    })
+
+    const page = await visit(`${endpoints[0]}/inspector#kind=desk&key=a`)
+    async function signIn(credential: string): Promise<void> {
+      await page.fill('#token', credential)
+      await page.keyboard.press('Enter')
+    }
+    await signIn('wrong')
+    await shows(page, '#status', 'unauthenticated')
+    await signIn(secret)
+    await shows(page, '#state', 'secret')
+    await shows(page, '#events-status', 'actor:durable:subscribe')
+    await press(page, 'Replay')
+    await shows(page, '#reply', 'actor:durable:repair')
+    await press(page, 'Sign out')
+    await page.waitForSelector('#token')
+    assert.doesNotMatch(await page.content(), /secret/)
+    await signIn(token)
+    await shows(page, '#events', 'secret')
+    assert.equal(await page.evaluate('localStorage.length + document.cookie'), '0')
+  })
+})
