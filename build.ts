@@ -17,6 +17,7 @@ import { APPS } from './src/node/config/apps.ts'
 const UNBUNDLED = [
   '@node-rs/crc32',
   'classic-level',
+  'esbuild',
   'msgpackr',
   'piscina',
   'sodium-native',

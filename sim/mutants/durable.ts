@@ -45,7 +45,7 @@ export const DURABLE = [
   mutant(
     'actor-newer-state-used',
     'old code does not run on a newer state',
-    edit('actors/durable/invoke.ts', 'if (record.stateVersion > actor.version)', 'if (false)'),
+    edit('actors/durable/invoke.ts', 'record.stateVersion > actor.version &&', 'false &&'),
   ),
   mutant(
     'actor-rejected-commit-cached',

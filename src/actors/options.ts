@@ -35,6 +35,16 @@ export interface NodeActorOptions {
   readonly durable?: DurableLimits
   /** Absent if access control is off, in which case there is no audit log. */
   readonly audit?: AuditOptions
+  /** The node follows deployments. A simulated node gets its code from the test instead. */
+  readonly hasDeployer?: boolean
+}
+
+/** The code on a node's user threads. */
+export interface CodeStatus {
+  /** The number of its deployment: 0 for none, and -1 while the node has no user threads. */
+  readonly running: number
+  /** The node cannot load the current deployment. */
+  readonly hasFailed: boolean
 }
 
 export interface NodeActorDeps {
@@ -55,6 +65,10 @@ export interface NodeActorDeps {
   readonly durableActors?: readonly DurableActor[]
   /** Users' node-local actors. Default: none. */
   readonly localActors?: readonly ActorDefinition[]
+  /** Default: the node has user threads, and no deployment. */
+  codeStatus?(): CodeStatus
+  /** Starts to load a bundle, or without one to follow the current deployment. Sends `done` to the deployer. */
+  deploy?(hash: string | undefined, token: number): void
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */

@@ -13,6 +13,7 @@ import { defineLeaseExpirer } from './chainfire/lease-expirer/actor.ts'
 import { defineWatchHub } from './chainfire/watch-hub/actor.ts'
 import { defineWatchServer } from './chainfire/watch-server/actor.ts'
 import { watchClientPort } from './chainfire/watch-server/protocol.ts'
+import { defineDeployer } from './deployer/actor.ts'
 import { defineDurableHost } from './durable/actor.ts'
 import { durableCoprocessor } from './durable/region-link.ts'
 import { defineFailureDetector } from './failure-detector/actor.ts'
@@ -54,9 +55,10 @@ export function defineActors(
     defineMembership(options, nodeDeps),
     defineGroup(options, nodeDeps),
     flare && defineStore(options, flare, nodeDeps),
-    flare && defineRegion(options, nodeDeps, durableCoprocessor(options)),
+    flare && defineRegion(options, nodeDeps, durableCoprocessor(options, nodeDeps)),
     flare && defineRegionSupervisor(),
     flare && defineDurableHost(options, nodeDeps),
+    options.hasDeployer ? defineDeployer(nodeDeps) : undefined,
     audit && defineAudit(options, nodeDeps, audit),
     ...defineLocalActors(nodeDeps.localActors ?? [], nodeDeps.runUserCode),
   ].filter((definition) => definition !== undefined)
@@ -69,7 +71,7 @@ export const PORTS: readonly ActorKind[] = [watchClientPort]
 export function builtInActors(): ActorKind[] {
   const options = { groups: [], limits: GROUP_LIMITS, flare: FLARE_OPTIONS, audit: AUDIT_DEFAULTS }
   // Definitions use the other options, and their dependencies, only when an actor starts.
-  const actors = defineActors(options as never, {} as NodeActorDeps)
+  const actors = defineActors({ ...options, hasDeployer: true } as never, {} as NodeActorDeps)
   return [...actors, ...PORTS]
 }
 

@@ -37,9 +37,12 @@ import { maintenanceService } from './chainfire/maintenance-service.ts'
 import type { Membership } from './chainfire/membership.ts'
 import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
+import { deployService } from './deploy/service.ts'
+import { DeploymentStore } from './deploy/store.ts'
 import { type ActorServiceDeps, actorService, ProjectAccess } from './durable/service.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
+import { withCatalog } from './gate/catalog-gate.ts'
 import type { EtcdAuth } from './gate/etcd-auth.ts'
 import { iamServices } from './iam/services.ts'
 import type { AuditClient } from './iam/state/audit-client.ts'
@@ -61,6 +64,8 @@ export interface ClientServerOptions {
   readonly chainfire: Chainfire
   readonly flare: AsyncFlareRouter
   readonly actors: ActorServiceDeps
+  /** Why this node takes no deployed code. */
+  readonly deployRefusal?: string | undefined
   readonly policy: PolicyCache
   readonly tokens: TokenComponents
   /** Undefined with `access: iam`. */
@@ -112,7 +117,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const grpcOptions: GrpcServerOptions = {
     maxMessageBytes: limits.maxRequestBytes + ENVELOPE_BYTES,
     maxResponseBytes: limits.maxResponseBytes,
-    messageInterceptor: deps.gate,
+    messageInterceptor: withCatalog(deps.gate, deps.actors.catalog),
     callInterceptor: etcdInterceptor(leaders, meter),
     onCompleted(call, nowMs) {
       slowLog.record(call, nowMs)
@@ -133,6 +138,11 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
     ...iamServices(deps),
     membershipService(deps.membership),
     importService(deps),
+    deployService({
+      store: new DeploymentStore(deps.policy.store),
+      membership: deps.membership,
+      refusal: deps.deployRefusal,
+    }),
     actorService(deps.actors, authorizer && new ProjectAccess(authorizer, deps.policy), meter),
     health,
   ]
@@ -176,7 +186,7 @@ export const etcdJsonGateway = (
 
 function actorGateway(server: GrpcServer, deps: ClientServerOptions): JsonGateway {
   const { actors, allowedOrigins, gate, log } = deps
-  const options = { allowedOrigins, isOpen: !gate.authorizer, definitions: actors.definitions }
+  const options = { allowedOrigins, isOpen: !gate.authorizer, catalog: actors.catalog }
   return new JsonGateway({
     prefix: /^\/v1\//,
     load: async () => (await import('./durable/http/routes.ts')).actorHttpApi(options),

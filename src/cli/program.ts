@@ -237,6 +237,7 @@ const CLIENT_COMMANDS: readonly [name: string, description: string, load: Comman
     'Copy the keys and leases of a live etcd, and follow it until the cutover',
     () => import('./import/command.ts'),
   ],
+  ['deploy', 'Deploy actors to a running cluster', () => import('./deploy/command.ts')],
   ['actor', 'Call, inspect and repair actors', () => import('./actors/command.ts')],
   [
     'flare',

@@ -8,6 +8,7 @@ import { Cluster } from './chainfire/cluster.ts'
 import { Kv } from './chainfire/kv.ts'
 import { Lease } from './chainfire/lease.ts'
 import { type WatchBatch, type WatchOptions, watch } from './chainfire/watch.ts'
+import { Deployments } from './deployments.ts'
 import { type ClientTls, Endpoints, type TokenSource } from './endpoints.ts'
 import { Iam } from './iam/client.ts'
 import { Tokens } from './iam/tokens.ts'
@@ -33,6 +34,7 @@ export interface ConnectOptions {
 
 export class PlasmaClient {
   readonly actors: Actors
+  readonly deployments: Deployments
   readonly kv: Kv
   readonly lease: Lease
   readonly cluster: Cluster
@@ -45,6 +47,7 @@ export class PlasmaClient {
   constructor({ endpoints, tls, token, user, timeoutMs = 10_000 }: ConnectOptions) {
     this.#endpoints = new Endpoints({ endpoints, tls, token, user, timeoutMs })
     this.actors = new Actors(this.#endpoints, timeoutMs)
+    this.deployments = new Deployments(this.#endpoints)
     this.kv = new Kv(this.#endpoints)
     this.lease = new Lease(this.#endpoints)
     this.cluster = new Cluster(this.#endpoints)

@@ -57,7 +57,7 @@ export function failureOf(endpoint: string, error: ServiceError): CallFailed {
 }
 
 /** All services but etcd's prefix their status messages with a reason. */
-const REASON_PREFIX = /^(?:actor|backup|flaredb|iam|membership): ([a-z-]+): /
+const REASON_PREFIX = /^(?:actor|backup|deploy|flaredb|iam|membership): ([a-z-]+): /
 const reasonIn = (text: string): string | undefined => REASON_PREFIX.exec(text)?.[1]
 const NOT_APPLIED_REASONS = new Set(['unavailable', 'overloaded'])
 

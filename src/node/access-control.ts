@@ -6,9 +6,12 @@
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
+import type { DurableActor } from '../actors/durable/definition.ts'
 import type { Gate } from '../api/access/gate.ts'
 import type { Check } from '../api/admin/health.ts'
 import type { AccessStats } from '../api/admin/metrics.ts'
+import { DeploymentStore } from '../api/deploy/store.ts'
+import { Catalog } from '../api/durable/catalog.ts'
 import { iamBackupGate, withBackupGate } from '../api/gate/backup-gate.ts'
 import { IamGate } from '../api/gate/iam-gate.ts'
 import { guardMonitoringPage } from '../api/gate/monitoring.ts'
@@ -20,11 +23,11 @@ import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { replaceKeysAfterRemoval } from '../api/membership/key-replacement.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Clock, Log, Meter } from '../base/ports.ts'
-import type { KindAccess } from '../core/durable/iam.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { memberNamed } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
+import { manifestOf } from './actors/manifest.ts'
 import type { NodeMembership } from './cluster/membership.ts'
 import { writeAtomically } from './disk/data-directory.ts'
 import { policyCache } from './routers.ts'
@@ -32,6 +35,7 @@ import type { NodeSpec } from './spec.ts'
 
 export interface AccessControl {
   readonly policy: PolicyCache
+  readonly catalog: Catalog
   readonly bootstrap: Bootstrap
   readonly tokens: TokenComponents
   /** Undefined with `access: open`, like `gate`. */
@@ -46,13 +50,13 @@ export interface AccessControlDeps {
   readonly meter: Meter
   readonly clock: Clock
   readonly roster: () => Roster | undefined
-  /** The durable kinds that are served behind the gate. */
-  readonly durableActors: readonly KindAccess[]
+  /** The config's durable kinds, if actors are served behind the gate. */
+  readonly durableActors?: readonly DurableActor[]
 }
 
 export function createAccessControl(
   spec: NodeSpec,
-  { external, meter, clock, roster, durableActors }: AccessControlDeps,
+  { external, meter, clock, roster, durableActors = [] }: AccessControlDeps,
 ): AccessControl {
   const policy = policyCache(spec, external, roster)
   const common = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
@@ -61,7 +65,9 @@ export function createAccessControl(
   const tokens = createTokenComponents({ ...spec.tokens, ...common, policy, bootstrap, audit })
   const { authenticator } = tokens
   const { callsPerSecond } = spec
-  const deps = audit && { audit, meter, callsPerSecond, durableActors }
+  const deployments = spec.tree.flare && new DeploymentStore(policy.store)
+  const catalog = new Catalog(durableActors.map(manifestOf), deployments)
+  const deps = audit && { audit, meter, callsPerSecond, kinds: catalog }
   const gate =
     deps &&
     withBackupGate(
@@ -69,7 +75,7 @@ export function createAccessControl(
       iamBackupGate(policy, { ...deps, authenticator: tokens.lastKnownAuthenticator }),
     )
   const protect = gate && guardMonitoringPage({ gate, clock, secrets: spec.tokens.secrets })
-  return { policy, bootstrap, tokens, audit, gate, protect }
+  return { policy, bootstrap, tokens, audit, gate, protect, catalog }
 }
 
 function createAuditClient(

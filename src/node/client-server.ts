@@ -32,6 +32,7 @@ import {
 import { type BackupThread, backupDeps } from './backup/wiring.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
 import { packageFile } from './config/own-files.ts'
+import { DEPLOYED } from './deploy/follower.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
 import { applyPendingRecovery } from './offline/recovery.ts'
@@ -117,7 +118,8 @@ export async function startClientServer(
   const { log, meter, platform } = ready
   const chainfire = chainfireRouter(spec, shard, ready.external)
   const access = createAccessControl(spec, { ...ready, ...actors, clock: platform.clock, roster })
-  const { policy, tokens, audit } = access
+  const { policy, tokens, audit, catalog } = access
+  ready.serve(DEPLOYED, () => catalog.refresh())
   const flare = flareRouter(spec, ready.external)
   const health = nodeChecks(spec, () => platform.store.stats(), flare)
   const server = await openClientServer({
@@ -129,12 +131,14 @@ export async function startClientServer(
     flare,
     actors: actorServiceDeps(ready.external, {
       ...actors,
+      catalog,
       node: tree.node,
       timeoutMs: routerTimeoutMs(tree),
       hasFlare: tree.flare !== undefined,
       secrets: spec.tokens.secrets,
       roster,
     }),
+    deployRefusal: spec.deployed.refusal,
     policy,
     tokens,
     audit,

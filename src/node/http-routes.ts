@@ -94,7 +94,6 @@ export function startHttpAccessControl({
     meter: thread.meter,
     clock: SYSTEM_CLOCK,
     roster: thread.roster,
-    durableActors: [],
   })
   if (accessControl.gate !== undefined) accessControl.policy.poller.ensurePolling()
   return accessControl

@@ -6,6 +6,7 @@ import { RECOVERING_STATUS } from '../actors/chainfire/group/protocol.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../api/chainfire/router/router.ts'
+import { Catalog } from '../api/durable/catalog.ts'
 import { DurableRouter } from '../api/durable/router.ts'
 import type { ActorServiceDeps } from '../api/durable/service.ts'
 import {
@@ -15,9 +16,9 @@ import {
 import { PolicyCache } from '../api/iam/state/policy-cache.ts'
 import { LocalActorRouter } from '../api/local-actors/router.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
-import { callableHandlers } from '../core/durable/iam.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
+import { manifestOf } from './actors/manifest.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 
 /** Added to the groups' request timeout, so that their more specific error arrives first. */
@@ -57,6 +58,8 @@ interface ActorServiceOptions extends UserActorDeps {
   readonly timeoutMs: number
   readonly hasFlare: boolean
   readonly secrets: readonly string[]
+  /** Default: only `durableActors`. */
+  readonly catalog?: Catalog
   roster(): Roster | undefined
 }
 
@@ -65,24 +68,18 @@ export function actorServiceDeps(
   options: ActorServiceOptions,
 ): ActorServiceDeps {
   const { node, timeoutMs, durableActors, localActors, secrets, roster } = options
-  const describe = (kind: string, durable: boolean, handlers: string[]) => ({
-    kind,
-    durable,
-    handlers,
-  })
+  const { catalog = new Catalog(durableActors.map(manifestOf)) } = options
   return {
     durable: options.hasFlare
-      ? DurableRouter.create(external, { node, timeoutMs, kinds: durableActors })
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog })
       : undefined,
     local: new LocalActorRouter(external, { node, timeoutMs, actors: localActors }),
-    kinds: [
-      ...durableActors.map((actor) => ({
-        ...describe(actor.kind, true, callableHandlers(actor)),
-        iam: actor.iam,
-      })),
-      ...localActors.map(({ kind, protocol }) => describe(kind, false, Object.keys(protocol))),
-    ],
-    definitions: durableActors,
+    catalog,
+    localKinds: localActors.map(({ kind, protocol }) => ({
+      kind,
+      durable: false,
+      handlers: Object.keys(protocol),
+    })),
     secrets,
     isMember: (name) =>
       name === node || !!roster()?.members.some((each) => name !== '' && each.name === name),

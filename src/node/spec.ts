@@ -29,6 +29,7 @@ import type { ClientUrls } from './cluster/client-urls.ts'
 import { clusterSettings } from './cluster/membership.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { layoutOf, type NodeConfig } from './config/schema.ts'
+import type { DeployedCode } from './deploy/load.ts'
 import type { Identity } from './disk/data-directory.ts'
 import type { InvitingNode } from './join/contacts.ts'
 import type { ConnectionLimits } from './os/file-limit.ts'
@@ -55,6 +56,14 @@ export interface NodeSpec {
   readonly tree: NodeActorOptions
   /** Absolute paths. Each thread imports them. */
   readonly actorFiles: readonly string[]
+  readonly deployed: {
+    /** Updated in place, so that a restarted user thread runs the same. */
+    code: DeployedCode | undefined
+    /** Shared by all threads: the two fields of `CodeStatus`. */
+    readonly status: Int32Array
+    /** Why this node takes no deployed code. */
+    readonly refusal: string | undefined
+  }
   readonly handlerTimeoutMs: number
   /** Updated in place, so that a restarted worker starts with the newest. */
   readonly incidents: { current: readonly Incident[] }
@@ -128,6 +137,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       rejoin: identity.rejoined,
       limits: groupLimits(config),
       flare: flareOptions(config),
+      hasDeployer: true,
       ...(config.access === 'iam' && { audit: auditOptions(config, input.keySeed) }),
     },
     audit: {
@@ -136,6 +146,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       capacity: AUDIT_BUFFER_RECORDS,
     },
     actorFiles: config.actors,
+    deployed: deployedOf(config),
     handlerTimeoutMs: config.limits.handlerTimeoutMs,
     incidents: { current: [] },
     data: config.data,
@@ -167,6 +178,14 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     logLevel: config.log.level,
     faults: config.debug.faults,
   }
+}
+
+function deployedOf({ actors, deploy, flare }: NodeConfig): NodeSpec['deployed'] {
+  const status = new Int32Array(new SharedArrayBuffer(8))
+  if (actors.length === 0) status[0] = -1
+  const key = !deploy.enabled ? 'deploy' : !flare.enabled && 'flare'
+  const refusal = key ? `${key}.enabled is false in the config of this node` : undefined
+  return { code: undefined, status, refusal }
 }
 
 /** Audit records buffered per thread, which amounts to a few megabytes. */

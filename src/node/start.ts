@@ -3,6 +3,7 @@
 import { join } from 'node:path'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
+import { DeploymentStore } from '../api/deploy/store.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
 import type { Log } from '../base/ports.ts'
@@ -27,6 +28,7 @@ import { shareRoster } from './cluster/roster-channel.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { packageFile } from './config/own-files.ts'
 import { layoutOf, type NodeConfig } from './config/schema.ts'
+import { DeploymentFollower } from './deploy/follower.ts'
 import { checkNotRecovering, releaseDataDirectory, writeAtomically } from './disk/data-directory.ts'
 import { createPrivateFiles, restrictDataDirectory } from './disk/permissions.ts'
 import { EXIT_FATAL, logAndExit, NodeError } from './error.ts'
@@ -99,7 +101,10 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   if (membership.admission.isSoleMember) await links.probed
   const rosterAccess = shareRoster(spec, membership)
   const incidents = new IncidentLog({ spec, ...telemetry })
-  const thread = setUpThread(spec, 0, rosterAccess, { actors: options.actors }, telemetry)
+  const started = Promise.withResolvers<DeploymentFollower>()
+  const deploy = (hash: string | undefined, token: number): void =>
+    void started.promise.then((follower) => follower.step(hash, token))
+  const thread = setUpThread(spec, 0, rosterAccess, { actors: options.actors, deploy }, telemetry)
   const shards = await startShards(spec, thread, incidents)
   incidents.attach(shards)
   shards.attach(links)
@@ -120,6 +125,14 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     },
   })
   const access = startHttpAccessControl({ spec, thread, shards })
+  const follower = new DeploymentFollower({
+    ...telemetry,
+    spec,
+    shards,
+    store: new DeploymentStore(access.policy.store),
+    configured: [...options.actors.durableActors, ...options.actors.localActors],
+  })
+  started.resolve(follower)
   const invites = new InviteStore(access.policy.store)
   links.acceptJoiners(
     serveJoiners({ membership, invites, spec, thread, external: shards.external }),
@@ -145,6 +158,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     reloadCertificates: certificates && (() => certificates.reload()),
     stop() {
       stopBackups()
+      follower.close()
       return stopNode({ config, spec, shards, links, http, access, certificates, log: thread.log })
     },
   }
@@ -183,6 +197,7 @@ async function startShards(
       node: spec.tree.node,
       workers: spec.tree.workers,
       userThreads: spec.tree.userThreads,
+      defersUserThreads: spec.actorFiles.length === 0,
       module: { filename: packageFile('src/node/worker.ts'), name: 'runShard' },
       config: spec,
       deps: thread,

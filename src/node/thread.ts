@@ -1,5 +1,6 @@
 /** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
 
+import type { NodeActorDeps } from '../actors/options.ts'
 import { defineActors, PORTS } from '../actors/tree.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
@@ -47,6 +48,8 @@ export interface UserCode {
   readonly actors: UserActorDeps
   /** Only on a worker thread. */
   readonly slot?: ActivitySlot
+  /** Only on the main thread. */
+  readonly deploy?: NodeActorDeps['deploy']
 }
 
 /** Call once per thread. */
@@ -83,6 +86,11 @@ export function setUpThread(
     authMarker: new AuthMarker(spec.authMarker),
     ...rosterAccess,
     ...user.actors,
+    ...(user.deploy && { deploy: user.deploy }),
+    codeStatus: () => ({
+      running: Atomics.load(spec.deployed.status, 0),
+      hasFailed: Atomics.load(spec.deployed.status, 1) > 0,
+    }),
     runUserCode: guard.run,
     stackOf,
     startAttempt: attemptStarter({
@@ -91,7 +99,7 @@ export function setUpThread(
       environment: process.env,
     }),
   })
-  if (spec.actorFiles.length > 0) logStrayErrors(log, meter)
+  if (spec.actorFiles.length > 0 || shard > tree.workers) logStrayErrors(log, meter)
   return {
     program: { actors, ports: PORTS },
     controlHandlers: { [INCIDENTS]: (data) => guard.update(data as Incident[]) },

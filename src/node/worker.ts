@@ -5,12 +5,19 @@ import type { WorkerTask } from '../runtime/threads/deps.ts'
 import { runWorkerShard } from '../runtime/threads/worker-shard.ts'
 import { loadActors } from './actors/load.ts'
 import { followRoster } from './cluster/roster-channel.ts'
+import { loadDeployed } from './deploy/load.ts'
 import type { NodeSpec } from './spec.ts'
 import { setUpThread } from './thread.ts'
+
+export { describeDeployed } from './deploy/load.ts'
 
 export const runShard = (task: WorkerTask): Promise<void> =>
   runWorkerShard(task, async ({ config, shard, activity }) => {
     const spec = config as NodeSpec
-    const user = { actors: await loadActors(spec.actorFiles), slot: new ActivitySlot(activity) }
+    const { durableActors, localActors } = await loadActors(spec.actorFiles)
+    const { code } = spec.deployed
+    const deployed = code && shard > spec.tree.workers ? await loadDeployed(code) : []
+    const actors = { localActors, durableActors: [...durableActors, ...deployed] }
+    const user = { actors, slot: new ActivitySlot(activity) }
     return setUpThread(spec, shard, followRoster(spec), user)
   })

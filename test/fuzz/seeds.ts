@@ -280,6 +280,16 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     }),
   }),
   'plasma.v1.Membership/ListInvites': audited({}),
+  'plasma.v1.Deployments/Upload': [
+    {
+      writes: 'deploy/',
+      request: () => ({ hash: 'a'.repeat(64), bytes: 1, chunk: new Uint8Array(1) }),
+    },
+  ],
+  'plasma.v1.Deployments/Deploy': [
+    { rejected: 'nothing was deployed', request: () => ({ number: 1 }) },
+    { rejected: 'these nodes load no code', request: () => ({ hash: 'a'.repeat(64), file: 'a' }) },
+  ],
   'plasma.v1.Import/Step': [
     { request: () => ({}) },
     { rejected: 'the store has keys', request: () => ({ start: { source: 1n, run: 1n } }) },

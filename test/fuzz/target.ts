@@ -255,6 +255,7 @@ export class Target {
       this.#keys('etcd/key/', chainfire, '\0', '\0'),
       this.#keys('', this.#cluster.router(N1, SYSTEM), CACHED_RECORDS.from, CACHED_RECORDS.to),
       this.#keys('', this.#cluster.router(N1, SYSTEM), 'etcd-auth/', 'etcd-auth0'),
+      this.#keys('', this.#cluster.router(N1, SYSTEM), 'deploy/', 'deploy0'),
       this.#unwrap(chainfire.leases()).then((ids) => ids.map((id) => [`etcd/lease/${id}`, '~'])),
       this.#unwrap(this.#flare.stores()).then(({ stores }) =>
         stores.map(({ name, state }) => [`placement/${name}`, state]),

@@ -106,7 +106,7 @@ async function run(
     audit,
     meter: NOOP_METER,
     callsPerSecond: 0,
-    durableActors: actors.durableActors,
+    kinds: new Map(actors.durableActors.map((each) => [each.kind, each])),
   })
   const common = {
     clock: clock ?? SYSTEM_CLOCK,

@@ -79,6 +79,7 @@ class HostActor implements Actor<HostProtocol> {
     'await-events': ({ region, after, waitMs }, caller) =>
       this.#host(region, caller)?.awaitEvents(after, waitMs, caller),
     'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
+    retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
     'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
   }
 

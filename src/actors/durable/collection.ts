@@ -50,6 +50,7 @@ export interface CollectionDefinition<Key = RowKey, Value extends z.ZodType = z.
   /** Undefined for any string. */
   readonly key: z.ZodType<Key> | undefined
   readonly migrations: Readonly<Record<number, (value: unknown) => unknown>>
+  readonly reverseMigrations: Readonly<Record<number, (value: unknown) => unknown>>
 }
 
 export interface CollectionOptions<Key> {
@@ -58,6 +59,9 @@ export interface CollectionOptions<Key> {
   /** `migrations[n]` converts a value that version n of the actor has stored, whenever it is read. */
   // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
   readonly migrations?: Readonly<Record<number, (value: any) => unknown>>
+  /** `reverseMigrations[n]` undoes `migrations[n]`, after a rollback to version n. */
+  // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
+  readonly reverseMigrations?: Readonly<Record<number, (value: any) => unknown>>
 }
 
 /** Declares a collection of JSON values. The schema follows the same rules as that of the state. */
@@ -65,7 +69,7 @@ export function collection<Value extends z.ZodType, Key extends RowKey = string>
   value: Value,
   options: CollectionOptions<Key> = {},
 ): CollectionDefinition<NoInfer<Key>, Value> {
-  return { key: undefined, migrations: {}, ...options, value }
+  return { key: undefined, migrations: {}, reverseMigrations: {}, ...options, value }
 }
 
 export type CollectionDefinitions = Readonly<Record<string, CollectionDefinition>>

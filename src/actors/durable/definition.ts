@@ -46,6 +46,12 @@ export interface DurableActorOptions<
   /** `migrations[n]` converts a state of version n to version n + 1, when the actor is next used. */
   // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
   readonly migrations?: Readonly<Record<number, (state: any) => unknown>>
+  /**
+   * `reverseMigrations[n]` converts a state of version n + 1 back to version n. Without it, code of version n
+   * cannot be deployed again. After such a rollback, the nodes take the function from this code.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: the old formats have no types any more
+  readonly reverseMigrations?: Readonly<Record<number, (state: any) => unknown>>
   /** What `setTimer` can run. Clients cannot call these. */
   readonly timers?: {
     readonly [Name in Timer]: (
@@ -78,6 +84,7 @@ export interface DurableActor<
   readonly events: E
   readonly version: number
   readonly migrations: Readonly<Record<number, (state: unknown) => unknown>>
+  readonly reverseMigrations: Readonly<Record<number, (state: unknown) => unknown>>
   readonly timers: Readonly<
     Record<string, (state: never, id: string, context: DurableContext<string, Any, Any>) => unknown>
   >
@@ -87,8 +94,8 @@ export interface DurableActor<
 }
 
 /**
- * Defines a kind of durable actor. Export it from a file that the config lists under `actors`. Throws a
- * `TypeError` if an option is invalid.
+ * Defines a kind of durable actor. Export it from a file that you deploy, or that the config lists under
+ * `actors`. Throws a `TypeError` if an option is invalid.
  */
 export function defineDurableActor<
   Schema extends z.ZodType,
@@ -101,7 +108,17 @@ export function defineDurableActor<
 ): DurableActor<z.output<Schema>, Handlers, NoInfer<E>> {
   const { version = 1, migrations = {}, timers = {}, collections = {}, events = {} } = options
   const retry = { attempts: 5, backoffMs: 1000, maxBackoffMs: 60_000, ...options.retry }
-  const definition = { ...options, version, migrations, timers, collections, events, retry }
+  const { reverseMigrations = {} } = options
+  const definition = {
+    ...options,
+    version,
+    migrations,
+    reverseMigrations,
+    timers,
+    collections,
+    events,
+    retry,
+  }
   const error = checkDefinition(definition)
   if (error !== undefined) throw new TypeError(`actor ${definition.kind}: ${error}`)
   return { ...definition, durable: true } as never

@@ -61,6 +61,7 @@ export class EffectRunner {
   /** The latest attempt of each task. */
   readonly #byTask = new Map<string, Attempt>()
   #lastToken: number
+  #isRetired = false
 
   constructor(context: Context, limits: DurableLimits, start: StartAttempt | undefined) {
     this.#context = context
@@ -85,6 +86,7 @@ export class EffectRunner {
   /** Takes a place, which `start` or `release` must follow. Only a resumed actor may pass those that wait. */
   acquire(effect: Effect, isResumed: boolean): boolean {
     const pool = this.#pool(effect)
+    if (this.#isRetired) return false
     const ahead = isResumed ? 0 : pool.waiting.size + pool.resumed
     if (this.#start === undefined || pool.used + ahead >= effect.concurrency) return false
     pool.used++
@@ -95,12 +97,19 @@ export class EffectRunner {
   wait(effect: Effect, id: string, resume: Resume): void {
     const pool = this.#pool(effect)
     this.#context.mark('durable.effect-blocked')
+    if (this.#isRetired) return
     if (!pool.waiting.has(id)) {
       if (pool.waitingBytes >= MAX_WAITING_BYTES || this.#start === undefined) return
       pool.waitingBytes += WAITER_BYTES + id.length
     }
     pool.waiting.set(id, resume)
     this.#resume(effect, pool)
+  }
+
+  /** Gives no more places. Returns the number of those that are taken. */
+  retire(): number {
+    this.#isRetired = true
+    return [...this.#pools.values()].reduce((sum, { used }) => sum + used, 0)
   }
 
   release(effect: Effect): void {

@@ -3,7 +3,7 @@
  * host's data.
  */
 
-import { checkAccess, checkStoredIam, roleOf } from '../../core/durable/iam.ts'
+import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../core/durable/iam.ts'
 import { abbreviate, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer } from '../../core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../core/durable/run.ts'
@@ -35,8 +35,7 @@ export function invoke(
   const { kind, key, handler, input, source, access } = invocation
   const actor = code.kinds.get(kind)
   if (actor === undefined) {
-    const advice = 'export it from a file that the config of every node lists under "actors"'
-    return rejected('not-found', `there is no actor kind ${kind}; ${advice}`)
+    return rejected('not-found', unknownKind(kind))
   }
   const call = { actor: { kind, key }, handler, access }
   const problem =
@@ -53,7 +52,8 @@ export function invoke(
   if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
     return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
   }
-  if (record.stateVersion > actor.version) {
+  const isReversible = actor.reverseMigrations[record.stateVersion - 1] !== undefined
+  if (record.stateVersion > actor.version && !isReversible) {
     const versions = `version ${record.stateVersion}, but this node's code has version ${actor.version}`
     return rejected(
       'incompatible',
@@ -126,8 +126,8 @@ function run(
 }
 
 function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {
-  const { state: schema, version, migrations } = actor
-  const format = { name: 'state', schema, version, migrations }
+  const { state: schema, version, migrations, reverseMigrations } = actor
+  const format = { name: 'state', schema, version, migrations, reverseMigrations }
   return new LiveState(loadValue(format, state || '{}', stateVersion || version), state)
 }
 

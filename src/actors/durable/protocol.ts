@@ -60,6 +60,7 @@ const call = struct<RoutedCall>({
   access: optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool })),
   principal: optional(text(MAX_PRINCIPAL_BYTES)),
   once: optional(struct({ hash: nameSchema, checksum: nameSchema })),
+  deployment: optional(count),
 })
 
 const errorCode: Schema<ActorErrorCode> = oneOf(
@@ -69,6 +70,7 @@ const errorCode: Schema<ActorErrorCode> = oneOf(
   'incompatible',
   'session-expired',
   'key-reused',
+  'unavailable',
 )
 
 const callOutcome: Schema<CallOutcome> = union('type', {
@@ -156,6 +158,8 @@ const hostProtocol = {
   'await-events': request({ region, ...poll }, notices),
   /** From `StartAttempt`. */
   'attempt-ended': message({ token: count, result: callResultSchema }),
+  /** Starts no more effects, because the thread will be replaced. The reply is the number that still run. */
+  retire: request({}, { reply: count }),
   /** From the node's other user threads: their milliseconds of work per second. */
   'thread-load': message({ busyMs: count }),
 }

@@ -3,6 +3,8 @@
  * of the node's user threads, passes requests on to it, and reads and writes for it.
  */
 
+import { unknownKind } from '../../core/durable/iam.ts'
+import type { CallOutcome } from '../../core/durable/run.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
 import type { RegionEpoch, RegionWriteError } from '../../core/flaredb/region/types.ts'
 import {
@@ -18,9 +20,9 @@ import type {
   CoprocessedRegion,
   Coprocessor,
 } from '../flaredb/region/coprocessor.ts'
-import type { NodeActorOptions } from '../options.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
 import { type HostProtocol, hostActor, type LinkProtocol, linkProtocol } from './protocol.ts'
-import { BUSY, errorOf, UNDETERMINED } from './region-client.ts'
+import { BUSY, errorOf, NOT_READY, UNDETERMINED } from './region-client.ts'
 
 const RETRY_MS = 200
 /** Bounds what waits for a thread that is in a long handler. */
@@ -33,16 +35,20 @@ type Forwarded = MessageOf<
 >
 type AnyCaller = Caller<never, RegionWriteError>
 
-export const durableCoprocessor = (options: NodeActorOptions): Coprocessor => ({
+export const durableCoprocessor = (
+  options: NodeActorOptions,
+  deps: NodeActorDeps,
+): Coprocessor => ({
   protocol: linkProtocol,
   attach: (region) =>
     region.descriptor().namespace === ACTORS_NAMESPACE_ID
-      ? new RegionLink(region, options)
+      ? new RegionLink(region, options, deps)
       : undefined,
 })
 
 class RegionLink implements AttachedCoprocessor {
   readonly #region: CoprocessedRegion
+  readonly #deps: NodeActorDeps
   readonly #shards: readonly number[]
   readonly #timeoutMs: number
   readonly #retryTimer: Timer
@@ -81,9 +87,10 @@ class RegionLink implements AttachedCoprocessor {
     },
   }
 
-  constructor(region: CoprocessedRegion, options: NodeActorOptions) {
+  constructor(region: CoprocessedRegion, options: NodeActorOptions, deps: NodeActorDeps) {
     const shards = userShards(options)
     this.#region = region
+    this.#deps = deps
     this.#shards = shards
     this.#shard = shards[shardOfKey(`${this.#id}`, shards.length) - 1] as number
     this.#timeoutMs = options.limits.requestTimeoutMs
@@ -134,6 +141,29 @@ class RegionLink implements AttachedCoprocessor {
     return hostActor.ref(this.#region.context.self.node, `${shard}`)
   }
 
+  /** Answers a request for which the node lacks the code. */
+  #refuse(request: Forwarded, caller: AnyCaller): boolean {
+    const { running = 0, hasFailed = false } = this.#deps.codeStatus?.() ?? {}
+    const calls = request.kind === 'call-actors' ? request.calls : []
+    const isBehind = calls.some(({ deployment = 0 }) => deployment > Math.max(running, 0))
+    if (running >= 0 && !isBehind) return false
+    if (calls.length === 0 || (isBehind && !hasFailed)) {
+      caller.rejectNow(NOT_READY)
+      return true
+    }
+    const { node } = this.#region.context.self
+    const outcomes = calls.map(({ actor, deployment = 0 }): CallOutcome | undefined => {
+      if (deployment > Math.max(running, 0)) {
+        const text = `${node} hosts this actor, but cannot load the deployed code; see its log`
+        return { type: 'rejected', code: 'unavailable', text }
+      }
+      if (running >= 0) return undefined
+      return { type: 'rejected', code: 'not-found', text: unknownKind(actor.kind) }
+    })
+    caller.replyNow(outcomes as never)
+    return true
+  }
+
   #forward(
     request: Forwarded,
     epoch: RegionEpoch,
@@ -146,6 +176,7 @@ class RegionLink implements AttachedCoprocessor {
       caller.rejectNow(error)
       return
     }
+    if (this.#refuse(request, caller)) return
     const bytes = items.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
     const options = { timeoutMs: this.#timeoutMs, now: true }
     this.#pending.add(caller)

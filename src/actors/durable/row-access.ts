@@ -161,10 +161,15 @@ export class RowAccess {
 
   #decode(name: string, key: KeyText, stored: Bytes): unknown {
     const { collections, version } = this.#options.definition
-    const { value: schema, migrations } = collections[name] as CollectionDefinition
+    const {
+      value: schema,
+      migrations,
+      reverseMigrations,
+    } = collections[name] as CollectionDefinition
     const row = rowRecord.decode(stored)
     try {
-      return loadValue({ name: 'value', schema, version, migrations }, row.json, row.version)
+      const format = { name: 'value', schema, version, migrations, reverseMigrations }
+      return loadValue(format, row.json, row.version)
     } catch (error) {
       const where = `the row ${JSON.stringify(decodeRowKey(key))} of ${name}`
       this.incompatibility ??= `${where} cannot be loaded: ${(error as Error)?.message}`

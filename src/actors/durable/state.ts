@@ -7,6 +7,7 @@
 import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { utf8Length } from '../../core/durable/limits.ts'
+import type { DurableActor } from './definition.ts'
 import { describeIssues, rejectPromise } from './values.ts'
 
 type Members = Record<string, unknown>
@@ -20,23 +21,51 @@ export interface ValueFormat {
   readonly version: number
   /** A version without one has the same format as the next. */
   readonly migrations: Readonly<Record<number, (value: unknown) => unknown>>
+  readonly reverseMigrations: ValueFormat['migrations']
 }
 
 /** Returns a new copy of a value in the current version. Throws if there is none. */
 export function loadValue(format: ValueFormat, text: string, storedVersion: number): unknown {
-  const { name, schema, migrations } = format
+  const { name, schema, migrations, reverseMigrations } = format
   let value: unknown = JSON.parse(text)
-  for (let version = storedVersion; version < format.version; version++) {
-    const migrate = migrations[version]
-    if (migrate === undefined) continue
+  const convert = (label: string, migrate: ValueFormat['migrations'][number] | undefined): void => {
+    if (migrate === undefined) return
     value = migrate(value)
-    rejectPromise(`migration ${version}`, value)
-    if (value === undefined) throw new TypeError(`migration ${version} must return the new ${name}`)
+    rejectPromise(label, value)
+    if (value === undefined) throw new TypeError(`${label} must return the new ${name}`)
     // It may have returned an object that other actors get too.
     value = JSON.parse(strictJson(value, name))
   }
+  for (let version = storedVersion; version < format.version; version++) {
+    convert(`migration ${version}`, migrations[version])
+  }
+  for (let version = storedVersion - 1; version >= format.version; version--) {
+    convert(`reverse migration ${version}`, reverseMigrations[version])
+  }
   checkValue(schema, value, name, `it does not match version ${format.version}`)
   return value
+}
+
+/** The lowest version that could read everything that this one has stored, with its reverse migrations. */
+export function oldestVersionOf(actor: DurableActor): number {
+  const isReversible = (n: number): boolean =>
+    [actor, ...Object.values(actor.collections)].every(
+      ({ migrations, reverseMigrations }) => !migrations[n] || reverseMigrations[n],
+    )
+  let { version } = actor
+  while (version > 1 && isReversible(version - 1)) version--
+  return version
+}
+
+/** The code that runs after a rollback from `newer` to `older`. It is `older` itself if that is not possible. */
+export function withReverseMigrations(older: DurableActor, newer: DurableActor): DurableActor {
+  if (older.version >= newer.version || older.version < oldestVersionOf(newer)) return older
+  const collections = Object.entries(older.collections).map(([name, each]) => {
+    const reverseMigrations = newer.collections[name]?.reverseMigrations ?? {}
+    return [name, { ...each, reverseMigrations }]
+  })
+  const { reverseMigrations } = newer
+  return { ...older, reverseMigrations, collections: Object.fromEntries(collections) }
 }
 
 /** Adds the defaults to `value`. Throws a `TypeError` that begins with `problem` unless the schema accepts it. */

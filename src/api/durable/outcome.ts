@@ -13,6 +13,9 @@ const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
   invalid: 'invalid',
 }
 
+export const UNKNOWN_CODE =
+  'this node cannot tell which code is deployed; a majority of the voters must be running'
+
 export const problem = (code: ActorErrorCode, text: string): ActorOutcome<never> => ({
   ok: false,
   problem: { code, text },

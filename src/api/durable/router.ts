@@ -12,6 +12,7 @@ import {
   isRepair,
   type KindAccess,
   permissionOf,
+  type RoutedCall,
   roleOf,
 } from '../../core/durable/iam.ts'
 import {
@@ -36,6 +37,7 @@ import type {
   ActorId,
   ActorOutcome,
   ActorPage,
+  ActorProblem,
   ActorSnapshot,
   CallResult,
   InspectRequest,
@@ -55,8 +57,9 @@ import { andThen, errorOutcome } from '../flaredb/router/outcome.ts'
 import { Reader } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { CallBatcher } from './call-batcher.ts'
+import type { Catalog, KnownKinds } from './catalog.ts'
 import { onceOf } from './idempotency.ts'
-import { type Done, failWith, problem } from './outcome.ts'
+import { type Done, failWith, problem, UNKNOWN_CODE } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
 import { type Subscription, Subscriptions } from './subscriptions.ts'
 
@@ -65,7 +68,7 @@ export interface DurableRouterOptions {
   /** The longest that a request may take, including retries. */
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
-  readonly kinds: readonly Kind[]
+  readonly kinds: readonly Kind[] | Catalog
 }
 
 export interface ClientCall extends ActorCall {
@@ -82,12 +85,12 @@ export interface ListRequest extends ListOptions {
 }
 
 type Kind = KindAccess & { readonly collections: object }
-type Kinds = ReadonlyMap<string, Kind>
 
 /** What the views of a router share. */
 interface Shared {
   readonly clients: Clients
-  readonly kinds: Kinds
+  readonly catalog: Catalog | undefined
+  known(): KnownKinds<Kind>
   readonly batcher: CallBatcher
   readonly subscriptions: Subscriptions
 }
@@ -96,16 +99,18 @@ const MAX_POLL_MS = 10_000
 const PAGE_ROWS = 1000
 const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
 const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
+const NEW_PERMISSION = problem('unavailable', 'a deployment has changed the permission; try again')
 
 export class DurableRouter {
   readonly #clients: Clients
-  readonly #kinds: Kinds
+  /** The kinds by which a view's requests were authorized. */
+  readonly #pinned: KnownKinds<Kind> | undefined
   readonly #shared: Shared
   readonly #timeoutMs: number
 
-  private constructor(shared: Shared, timeoutMs: number) {
+  private constructor(shared: Shared, timeoutMs: number, pinned?: KnownKinds<Kind>) {
     this.#clients = shared.clients
-    this.#kinds = shared.kinds
+    this.#pinned = pinned
     this.#shared = shared
     this.#timeoutMs = timeoutMs
   }
@@ -113,23 +118,34 @@ export class DurableRouter {
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
     const { node, timeoutMs } = options
     const clients = createClients(external, node)
-    const kinds = new Map(options.kinds.map((each) => [each.kind, each]))
+    const [catalog, list] =
+      'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
+    const fixed = { kinds: new Map(list.map((each) => [each.kind, each])), deploymentOf: () => 0 }
+    const known = () => catalog?.current ?? fixed
     const subscriptions = new Subscriptions(
       clients,
       Math.min(timeoutMs, MAX_POLL_MS),
-      (kind, record) => checkStoredIam(kind, kinds.get(kind), record),
+      (kind, record) => checkStoredIam(kind, known().kinds.get(kind), record),
     )
     const batcher = new CallBatcher(clients)
-    return new DurableRouter({ clients, kinds, batcher, subscriptions }, timeoutMs)
+    return new DurableRouter({ clients, catalog, known, batcher, subscriptions }, timeoutMs)
   }
 
   get timeoutMs(): number {
     return this.#timeoutMs
   }
 
-  /** Returns a view of this router whose requests take at most `timeoutMs`. */
+  get #known(): KnownKinds<Kind> {
+    return this.#pinned ?? this.#shared.known()
+  }
+
+  get #kinds(): ReadonlyMap<string, Kind> {
+    return this.#known.kinds
+  }
+
+  /** Returns a view of this router whose requests take at most `timeoutMs`. It keeps the present kinds. */
   within(timeoutMs: number): DurableRouter {
-    return new DurableRouter(this.#shared, Math.min(timeoutMs, this.#timeoutMs))
+    return new DurableRouter(this.#shared, Math.min(timeoutMs, this.#timeoutMs), this.#known)
   }
 
   openSession(done: Done<Timestamp>): void {
@@ -151,7 +167,9 @@ export class DurableRouter {
     // The node that runs the call compares this with its own definition.
     const permission = definition && permissionOf(definition, handler)
     const access = permission === undefined ? undefined : { permission, lacksProject }
-    const call = { actor, handler, input, id, access, principal, once: onceOf(request, principal) }
+    const deployment = this.#known.deploymentOf(actor.kind) || undefined
+    const once = onceOf(request, principal)
+    let call = { actor, handler, input, id, access, principal, once, deployment }
     const { cache, timestamps } = this.#clients
     const isQuery = roleOf(definition, handler) === 'query'
     let mayBeApplied = false
@@ -178,12 +196,39 @@ export class DurableRouter {
                 backoff.retry(0, NOT_STARTED, attempt, fail)
               } else if (response.value.type !== 'rejected')
                 finish({ ok: true, value: response.value })
-              else finish(problem(response.value.code, response.value.text))
+              else {
+                this.#onRejected(call, response.value, finish, (deployment) => {
+                  call = { ...call, deployment }
+                  attempt()
+                })
+              }
             }),
           ),
         )
       // The eviction of a session from the future would expire all sessions until then.
       timestamps.validate(call.id.session, backoff, fail, attempt)
+    })
+  }
+
+  /** During a deployment, this thread or the actor's host may have had the older code. */
+  #onRejected(
+    { actor: { kind }, handler, access, deployment = 0 }: RoutedCall,
+    { code, text }: ActorProblem,
+    finish: Done<never>,
+    retry: (deployment: number) => void,
+  ): void {
+    const { catalog } = this.#shared
+    if (!catalog?.isDeployable(kind) || (code !== 'not-found' && code !== 'incompatible')) {
+      finish(problem(code, text))
+      return
+    }
+    void catalog.refresh().then((isCurrent) => {
+      const [latest, definition] = [catalog.current.deploymentOf(kind), catalog.get(kind)]
+      const permission = definition && permissionOf(definition, handler)
+      if (!isCurrent) finish(problem('unavailable', UNKNOWN_CODE))
+      else if (latest === deployment) finish(problem(code, text))
+      else if (permission === access?.permission) retry(latest)
+      else finish(NEW_PERMISSION)
     })
   }
 
@@ -219,9 +264,17 @@ export class DurableRouter {
       done(problem('not-found', `there is no actor kind ${actor.kind}`))
       return
     }
-    this.#begin(error, done, () =>
-      done({ ok: true, value: this.#shared.subscriptions.open(actor, after) }),
-    )
+    const permission = (): string => {
+      const { read, resource } = this.#shared.known().kinds.get(actor.kind)?.iam ?? {}
+      return `${read} ${resource}`
+    }
+    const admitted = permission()
+    this.#begin(error, done, () => {
+      const { read, close } = this.#shared.subscriptions.open(actor, after)
+      const checked: Subscription['read'] = (onPage) =>
+        read((page) => onPage(permission() === admitted ? page : NEW_PERMISSION))
+      done({ ok: true, value: { read: checked, close } })
+    })
   }
 
   /** Lists keys in the order of their UTF-8 bytes. Only the last page can be empty. */

@@ -11,6 +11,8 @@ import type { ResourceRef } from '../../core/iam/types.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import { AUTHENTICATED, type RequiredAccess, rulesFor, SYSTEM_RESOURCE } from '../access/rule.ts'
 
+export type KindLookup = Pick<ReadonlyMap<string, KindAccess>, 'get'>
+
 const ACTOR = 'actor'
 const READ = 'actor:durable:read'
 
@@ -55,10 +57,9 @@ function inScope(action: string, resource: ResourceRef): RequiredAccess {
  * A malformed key, or a handler without an action, requires only authentication: the router rejects
  * both with a precise error.
  */
-export function actorRules(kinds: readonly KindAccess[]) {
-  const options = new Map(kinds.map(({ kind, iam }) => [kind, iam]))
+export function actorRules(kinds: KindLookup) {
   const reading = (action: string) => (actor: ActorId) => {
-    const iam = options.get(actor.kind)
+    const iam = kinds.get(actor.kind)?.iam
     if (iam === undefined) return [{ action, resource: actorResource(actor) }]
     const resource = projectResource(iam, actor)
     return resource === undefined ? [] : [inScope(iam.read, resource)]
@@ -67,7 +68,7 @@ export function actorRules(kinds: readonly KindAccess[]) {
     openSession: AUTHENTICATED,
     call(request) {
       const { kind, handler } = request
-      const iam = options.get(kind)
+      const iam = kinds.get(kind)?.iam
       if (isRepair(handler)) {
         // A project's patterns must not reach the actors of other projects.
         const resource = iam === undefined ? actorResource(request) : SYSTEM_RESOURCE
@@ -91,7 +92,7 @@ export function actorRules(kinds: readonly KindAccess[]) {
     inspect: reading(READ),
     subscribe: reading('actor:durable:subscribe'),
     list({ kind, prefix }) {
-      const iam = options.get(kind)
+      const iam = kinds.get(kind)?.iam
       if (iam !== undefined) return [inScope(iam.read, prefixResource(iam, kind, prefix))]
       return [{ action: READ, resource: rangeFrom(actorResource({ kind, key: prefix })) }]
     },

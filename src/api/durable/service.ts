@@ -4,7 +4,12 @@ import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'no
 import type { Bytes } from '../../base/bytes.ts'
 import { nodeName } from '../../base/ids.ts'
 import type { Meter } from '../../base/ports.ts'
-import { actionOf, missingProject, parseProjectKey } from '../../core/durable/iam.ts'
+import {
+  actionOf,
+  callableHandlers,
+  missingProject,
+  parseProjectKey,
+} from '../../core/durable/iam.ts'
 import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/types.ts'
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
@@ -19,8 +24,8 @@ import { budgetMsOf } from '../flaredb/calls.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
 import type { LocalActorRouter } from '../local-actors/router.ts'
+import type { Catalog } from './catalog.ts'
 import { eventStreams } from './event-streams.ts'
-import type { DescribedKind } from './http/openapi.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
 import { projectResource } from './rules.ts'
 import { SharedSession } from './shared-session.ts'
@@ -30,9 +35,8 @@ export interface ActorServiceDeps {
   /** Undefined if FlareDB is disabled. */
   readonly durable: DurableRouter | undefined
   readonly local: LocalActorRouter
-  /** The kinds that this node has loaded. */
-  readonly kinds: readonly (ActorKind & { readonly iam?: ActorIam | undefined })[]
-  readonly definitions: readonly DescribedKind[]
+  readonly catalog: Catalog
+  readonly localKinds: readonly ActorKind[]
   /** The cluster secrets, the current one first. */
   readonly secrets: readonly string[]
   isMember(node: string): boolean
@@ -81,17 +85,25 @@ export function actorService(
 ): readonly Method[] {
   const signer = new SessionSigner(deps.secrets)
   const shared = new SharedSession()
-  const kinds = new Map(deps.kinds.map((each) => [each.kind, each]))
-  const counters = new Map(deps.kinds.map(({ kind }) => [kind, countersOf(kind)]))
-  for (const { kind, durable } of deps.kinds) {
-    meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="${durable ? 'durable' : 'local'}"}`, 1)
+  const { catalog, localKinds } = deps
+  const localNames = new Set(localKinds.map(({ kind }) => kind))
+  const counters = new Map<string, ReturnType<typeof countersOf>>()
+  const publish = (kind: string, type: string, value: number): void => {
+    counters.set(kind, countersOf(kind))
+    meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="${type}"}`, value)
     // Prometheus's increase() would miss the first one.
-    if (durable) meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
+    if (type === 'durable') meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
   }
+  catalog.onChange = (before) => {
+    for (const kind of before.kinds.keys()) publish(kind, 'durable', 0)
+    for (const kind of catalog.current.kinds.keys()) publish(kind, 'durable', 1)
+  }
+  catalog.onChange(catalog.current)
+  for (const kind of localNames) publish(kind, 'local', 1)
 
   /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
   function routerOf(kind: string): DurableRouter | Status {
-    if (kinds.get(kind)?.durable === false) {
+    if (localNames.has(kind)) {
       return statusOf(
         'invalid',
         `${kind} is node-local; it has no stored state, and a call must name its node`,
@@ -135,7 +147,7 @@ export function actorService(
       // A caller that numbers its calls relies on a session of its own.
       if (session === undefined && request.session.length + sequence > 0) return FOREIGN_SESSION
       // The gate has not authorized any other call, and the time of the check reveals its result.
-      const iam = kinds.get(kind)?.iam
+      const iam = catalog.get(kind)?.iam
       const isAuthorized = iam && actionOf(iam, handler) && parseProjectKey(key)
       const lacksProject = !!isAuthorized && !!(await projects?.lacksProject(key))
       const actorCall = {
@@ -154,7 +166,7 @@ export function actorService(
     },
 
     async callLocal({ node, kind, key, handler, input }) {
-      if (kinds.get(kind)?.durable) {
+      if (catalog.get(kind)) {
         return statusOf('invalid', `${kind} is durable; call it without naming a node`)
       }
       if (!deps.isMember(node)) return statusOf('not-found', `no member is named "${node}"`)
@@ -173,7 +185,7 @@ export function actorService(
     async list({ kind, ...options }, call) {
       const router = routerFor(call, kind)
       if (router instanceof Status) return router
-      const iam = kinds.get(kind)?.iam
+      const iam = catalog.get(kind)?.iam
       const { prefix, after, withDeadLetters } = options
       const filter = iam && projects?.readableKeys(call, kind, iam)
       const page = await respond(
@@ -189,7 +201,14 @@ export function actorService(
 
     subscribe: eventStreams(routerOf, meter),
 
-    listKinds: async () => ({ kinds: deps.kinds }),
+    listKinds: async () => {
+      const durable = Array.from(catalog.current.kinds.values(), (each) => ({
+        kind: each.kind,
+        durable: true,
+        handlers: callableHandlers(each),
+      }))
+      return { kinds: [...durable, ...localKinds] }
+    },
   })
 }
 

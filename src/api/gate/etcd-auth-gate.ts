@@ -136,6 +136,8 @@ export class EtcdAuthGate implements Gate, KeyAuthorizer {
     const { rule, witness } = this.#policyOf(call.method)
     const isRemote = this.#deps.isRemote(call.peer)
     if (!isRemote && !this.#deps.cache.latest.isEnabled) trustPeer(call.peer)
+    // Even root must not run code on the nodes from another machine.
+    if (isRemote && call.method.service === 'plasma.v1.Deployments') return LOCAL_SERVICE
     if (rule === ANONYMOUS)
       return isRemote && OTHER_SERVICES.test(call.method.service) ? LOCAL_SERVICE : undefined
     const isRead =

@@ -7,7 +7,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { must } from '../../base/assert.ts'
 import type { Meter } from '../../base/ports.ts'
-import type { KindAccess } from '../../core/durable/iam.ts'
 import type { AuditRecord } from '../../core/iam/audit/record.ts'
 import { decide } from '../../core/iam/decide.ts'
 import { type RateLimit, RateLimiter } from '../../core/iam/rate-limiter.ts'
@@ -35,7 +34,7 @@ import {
   trustPeer,
 } from '../access/gate.ts'
 import { ANONYMOUS, type AnyRule, type RequiredAccess } from '../access/rule.ts'
-import { actorRules } from '../durable/rules.ts'
+import { actorRules, type KindLookup } from '../durable/rules.ts'
 import type { ChangePoller } from '../iam/state/change-poller.ts'
 import { type Decide, isStream, OpenStreams } from './open-streams.ts'
 import { RULES } from './rules.ts'
@@ -91,7 +90,7 @@ export interface IamGateDeps {
   /** The limit per principal on this thread; 0 is unlimited. */
   readonly callsPerSecond: number
   /** The durable kinds that this node has loaded. */
-  readonly durableActors: readonly KindAccess[]
+  readonly kinds: KindLookup
 }
 
 export class IamGate implements Gate, Authorizer {
@@ -107,8 +106,8 @@ export class IamGate implements Gate, Authorizer {
   readonly #rateLimit: RateLimit
   #seconds = 0
 
-  constructor({ policy, authenticator, audit, meter, callsPerSecond, durableActors }: IamGateDeps) {
-    this.#rules = new Map([...RULES, ...actorRules(durableActors)])
+  constructor({ policy, authenticator, audit, meter, callsPerSecond, kinds }: IamGateDeps) {
+    this.#rules = new Map([...RULES, ...actorRules(kinds)])
     this.#policy = policy
     this.#meter = meter
     this.#authenticator = authenticator

@@ -4,6 +4,7 @@ import { HealthDefinition } from '../../rpc/proto/grpc/health/v1/health.ts'
 import { ServerReflectionDefinition } from '../../rpc/proto/grpc/reflection/v1/reflection.ts'
 import { type AnyRule, AUTHENTICATED, onSystem, rulesFor } from '../access/rule.ts'
 import { CHAINFIRE_RULES } from '../chainfire/rules.ts'
+import { DEPLOY_RULES } from '../deploy/rules.ts'
 import { actorRules } from '../durable/rules.ts'
 import { FLARE_RULES } from '../flaredb/rules.ts'
 import { IAM_RULES } from '../iam/rules.ts'
@@ -25,7 +26,8 @@ const MONITORING_RULES: readonly (readonly [string, AnyRule])[] = [
 
 /** By `service/method`. `IamGate` replaces the rules for actors with those for the loaded kinds. */
 export const RULES: ReadonlyMap<string, AnyRule> = new Map([
-  ...actorRules([]),
+  ...actorRules(new Map()),
+  ...DEPLOY_RULES,
   ...CHAINFIRE_RULES,
   ...FLARE_RULES,
   ...IAM_RULES,

@@ -14,7 +14,7 @@ import type * as wire from '../../rpc/proto/iam/v1/iam.ts'
 import { callerOf } from '../access/gate.ts'
 import { toNumber } from '../limits.ts'
 
-const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
+export const CODES: Readonly<Record<ProblemReason, CodeNumber>> = {
   unavailable: Code.UNAVAILABLE,
   undetermined: Code.UNKNOWN,
   conflict: Code.ABORTED,

@@ -22,6 +22,7 @@ const OPTIONS = [
   'events',
   'version',
   'migrations',
+  'reverseMigrations',
   'timers',
   'handlers',
   'retry',
@@ -58,6 +59,7 @@ export function checkDefinition(options: Options): string | undefined {
     checkKind(options.kind) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??
+    checkByVersion('reverseMigrations', options.reverseMigrations, options.version as number) ??
     checkCollections(options.collections, options.version as number) ??
     checkSchemas('events', options.events) ??
     checkRetry(options.retry as object) ??
@@ -156,6 +158,15 @@ function checkMigrations(version: unknown, migrations: unknown): string | undefi
   return undefined
 }
 
+function checkByVersion(path: string, functions: unknown, version: number): string | undefined {
+  if (!isObject(functions)) return `${path} must be an object, like { 1: (value) => … }`
+  for (const [from, migrate] of Object.entries(functions)) {
+    if (Number(from) >= 1 && Number(from) < version && typeof migrate === 'function') continue
+    return `${path}[${from}] must be a function for a version below the actor's, ${version}`
+  }
+  return undefined
+}
+
 function checkCollections(collections: unknown, version: number): string | undefined {
   if (!isObject(collections))
     return 'collections must be an object, like { scores: collection(z.number()) }'
@@ -167,15 +178,15 @@ function checkCollections(collections: unknown, version: number): string | undef
     if (!isObject(each) || !isSchema(each.value) || !isObject(each.migrations)) {
       return `${path} must be a collection, like collection(z.number())`
     }
-    const { value: _, key, migrations, ...others } = each
+    const { value: _, key, migrations, reverseMigrations, ...others } = each
     const [unknown] = Object.keys(others)
-    if (unknown !== undefined) return `${path} has no option ${unknown}; use key, migrations`
+    if (unknown !== undefined)
+      return `${path} has no option ${unknown}; use key, migrations, reverseMigrations`
     if (key !== undefined && !isSchema(key)) return `${path}.key must be a schema, like z.number()`
-    for (const [from, migrate] of Object.entries(each.migrations)) {
-      if (Number(from) >= 1 && Number(from) < version && typeof migrate === 'function') continue
-      return `${path}.migrations[${from}] must be a function for a version below the actor's, ${version}`
-    }
-    const error = checkName('collections', name)
+    const error =
+      checkByVersion(`${path}.migrations`, migrations, version) ??
+      checkByVersion(`${path}.reverseMigrations`, reverseMigrations, version) ??
+      checkName('collections', name)
     if (error !== undefined) return error
   }
   return undefined

@@ -31,12 +31,17 @@ export interface RoutedCall extends Omit<ActorCall, 'idempotencyKey'> {
   readonly once?: { readonly hash: string; readonly checksum: string } | undefined
   /** Undefined if that node has no `iam` option for the kind. */
   readonly access?: CallAccess | undefined
+  /** Only a node that runs this deployment, or a later one, may run the call. */
+  readonly deployment?: number | undefined
 }
 
 /** An action, a space and a kind of resource. */
 export const MAX_PERMISSION_LENGTH = 256
 
 const DEPLOY = 'give every node the same actor files'
+
+export const unknownKind = (kind: string): string =>
+  `there is no actor kind ${kind}; deploy it, or export it from a file that the config of every node lists under "actors"`
 
 /** Returns undefined unless the key is `ORG/PROJECT/NAME`. */
 export function parseProjectKey(key: string): ProjectKey | undefined {

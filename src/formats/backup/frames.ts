@@ -15,7 +15,7 @@ import { encodeChecked, MalformedMessage, type Schema } from '../../base/schema.
 import { type BackupRecord, RECORD_SCHEMAS, type RecordOf } from './records.ts'
 
 export const MAGIC = keyBytes('PLASMABACKUP')
-export const FORMAT_VERSION = 4
+export const FORMAT_VERSION = 5
 export const PREAMBLE_BYTES = MAGIC.length + 4
 export const HASH_BYTES = 32
 export const FRAME_HEADER_BYTES = 5

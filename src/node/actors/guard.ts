@@ -60,6 +60,11 @@ export class UserCodeGuard {
   }
 }
 
+/** The directory that deployed sources appear to be in. */
+export const DEPLOYED_ROOT = '/deployed/'
+
+const DEPLOYED_FRAME = new RegExp(`([( ])(?:file://)?${DEPLOYED_ROOT}`, 'g')
+
 /** The frames of an exception, down to where the node has called users' code. */
 export function stackOf(error: unknown): string {
   let stack = ''
@@ -70,7 +75,10 @@ export function stackOf(error: unknown): string {
   }
   const frames = stack.split('\n').filter((line) => /^ {4}at /.test(line))
   const end = frames.findIndex((line) => line.includes('AsyncLocalStorage.run'))
-  const text = frames.slice(0, end < 0 ? undefined : end).join('\n')
+  const text = frames
+    .slice(0, end < 0 ? undefined : end)
+    .join('\n')
+    .replaceAll(DEPLOYED_FRAME, '$1')
   return abbreviate(
     text,
     utf8Length(text) === text.length ? MAX_STACK_BYTES - 2 : MAX_STACK_BYTES / 3,

@@ -327,7 +327,7 @@ const userThreads = z
   .default('auto')
   .transform((given) => (given === 'auto' ? userThreadsFor(availableParallelism()) : given))
   .describe(
-    "Number of threads that run users' actors. auto uses half of the cores, at least 1 and at most 8. A node without actor files starts none",
+    "Number of threads that run users' actors. auto uses half of the cores, at least 1 and at most 8. They start with the first actor file or deployment",
   )
 
 const userThreadsFor = (cores: number): number => Math.max(1, Math.min(8, Math.floor(cores / 2)))
@@ -365,6 +365,14 @@ export const configSchema = z.strictObject({
     .describe(
       'TypeScript or JavaScript files that export actor definitions, relative to this file, or plasma/apps/vmc and plasma/apps/k8shost',
     ),
+  deploy: z
+    .strictObject({
+      enabled: flag()
+        .default(true)
+        .describe('Run deployed code. If false, this node makes the cluster refuse deployments'),
+    })
+    .describe('Settings for plasma deploy')
+    .prefault({}),
   shards,
   userThreads,
   log: log.prefault({}),
@@ -381,10 +389,7 @@ export type NodeConfig = z.output<typeof configSchema>
 export type TlsConfig = z.output<typeof tls>
 
 /** The node's `ShardLayout`. */
-export const layoutOf = ({ shards, userThreads, actors }: NodeConfig) => ({
-  workers: shards,
-  userThreads: actors.length > 0 ? userThreads : 0,
-})
+export const layoutOf = ({ shards, userThreads }: NodeConfig) => ({ workers: shards, userThreads })
 
 /** JSON Schema of the file, for editors. */
 export function configJsonSchema(): object {

@@ -98,7 +98,8 @@ export function shardReporter(
         ? (response.data as ShardReport)
         : without(shard, [response.reason])
     })
-    return Array.from({ length: lastShard(tree) + 1 }, (_, i) => latest[i] ?? without(i, []))
+    const length = 1 + (shards.hasUserThreads ? lastShard(tree) : tree.workers)
+    return Array.from({ length }, (_, i) => latest[i] ?? without(i, []))
   }
 }
 

@@ -14,7 +14,7 @@ import type { NodeName } from '../../base/ids.ts'
 import type { LinkEvents, LinkLane, Links, PeerIdentity } from '../../net/link.ts'
 import type { RestartPolicy } from '../actor.ts'
 import type { ExternalCaller } from '../external.ts'
-import { lastShard, type ShardLayout } from '../placement.ts'
+import { lastShard, type ShardLayout, userShards } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
 import { Backlog } from './backlog.ts'
@@ -27,9 +27,10 @@ import {
   type ToMain,
   TRANSFER_BYTES,
 } from './protocol.ts'
-import { type ActivityWatch, ShardSupervisor } from './shard-supervisor.ts'
+import { type ActivityWatch, ShardSupervisor, USER_HEAP } from './shard-supervisor.ts'
+import { SpareThread, type WorkerModule } from './spare-thread.ts'
 import { Mesh, ShardRunner } from './thread-platform.ts'
-import type { NewTask, WorkerModule } from './worker-handle.ts'
+import type { NewTask } from './worker-handle.ts'
 
 export interface NodeShardsOptions extends ShardLayout {
   readonly node: NodeName
@@ -45,6 +46,8 @@ export interface NodeShardsOptions extends ShardLayout {
   readonly restart?: RestartPolicy
   /** A worker that does not respond for this long is logged. */
   readonly watchdogMs?: number
+  /** The user threads start only with `replaceUserThreads`. */
+  readonly defersUserThreads?: boolean
   /** Required if there are user threads. */
   readonly activities?: ActivityWatch
   onEvent?(shard: number, event: ActorEvent): void
@@ -87,7 +90,8 @@ export class NodeShards implements LinkEvents {
     )
     this.#main = new ShardRunner(options.deps, this.#platformOptions(), store, this.#mesh)
     serveShard(this.#control, this.#main.shard, options.faults)
-    for (let shard = 1; shard <= lastShard(options); shard++) {
+    const last = options.defersUserThreads ? options.workers : lastShard(options)
+    for (let shard = 1; shard <= last; shard++) {
       this.#supervisors.set(shard, this.#supervise(shard))
     }
   }
@@ -108,6 +112,26 @@ export class NodeShards implements LinkEvents {
     return crashes
   }
 
+  get hasUserThreads(): boolean {
+    return this.#supervisors.size > this.#options.workers
+  }
+
+  /** Starts a thread for `replaceUserThreads`. */
+  spareUserThread(): SpareThread {
+    const module = must(this.#options.module, 'user threads need a module to run')
+    return new SpareThread({ ...module, resourceLimits: USER_HEAP })
+  }
+
+  /** Stops the user threads, if they run, and starts their shards on these threads, or else on new ones. */
+  async replaceUserThreads(spares: readonly SpareThread[]): Promise<void> {
+    const replace = (shard: number, index: number): Promise<void> => {
+      const supervisor = this.#supervisors.get(shard) ?? this.#supervise(shard)
+      this.#supervisors.set(shard, supervisor)
+      return supervisor.replace(STOP_MS.user, spares[index])
+    }
+    await Promise.all(userShards(this.#options).map(replace))
+  }
+
   /** Sets the links for outgoing frames. Their events must be delivered to this object. */
   attach(links: Links): void {
     this.#links = links
@@ -125,7 +149,8 @@ export class NodeShards implements LinkEvents {
     const { frames } = this.#options.deps
     try {
       const shard = frames.peekShard(frame, lastShard(this.#options))
-      if (shard > 0) this.#forward(shard, peer.name, frame)
+      // Shard 0 rejects the requests for a user thread that has not started.
+      if (this.#supervisors.has(shard)) this.#forward(shard, peer.name, frame)
       else {
         // Decoded values alias the frame, which may be a slice of the link's read buffer.
         const { tuples } = frames.decodeFrame(ownBytes(frame), lastShard(this.#options))

@@ -11,7 +11,8 @@ import type { RestartPolicy } from '../actor.ts'
 import { RestartWindow } from '../cell.ts'
 import { type Activity, StallDetector } from './activity-slot.ts'
 import { type ControlResponse, FATAL_EXIT, type ToMain, type ToWorker } from './protocol.ts'
-import { type NewTask, WorkerHandle, type WorkerModule } from './worker-handle.ts'
+import { SpareThread, type WorkerModule } from './spare-thread.ts'
+import { type NewTask, WorkerHandle } from './worker-handle.ts'
 
 /** A user thread has ended during an activity. */
 export interface Abort {
@@ -33,13 +34,7 @@ const CHECKS_PER_LIMIT = 10
 const MAX_USER_CHECK_MS = 100
 const USER_START_MS = 60_000
 /** `--max-old-space-size` and `--max-semi-space-size` override these. */
-const USER_HEAP = { maxOldGenerationSizeMb: 2048, maxYoungGenerationSizeMb: 48 }
-/**
- * V8 ends only the thread if a small allocation exceeds its limit, but aborts the process for a large
- * one, such as that of a growing Map. It collects garbage halfway between the live data and the limit,
- * so a thread reaches this share only if half of its heap is live.
- */
-const MAX_HEAP_SHARE = 0.75
+export const USER_HEAP = { maxOldGenerationSizeMb: 2048, maxYoungGenerationSizeMb: 48 }
 
 interface ShardSupervisorOptions {
   readonly shard: number
@@ -65,6 +60,9 @@ export class ShardSupervisor {
   #isFinal = false
   /** The activity for which the current thread was terminated. */
   #overrun: Activity | undefined
+  /** The current thread was asked to stop. */
+  #ending: Promise<void> | undefined
+  #wasReplaced = false
   #backoff: NodeJS.Timeout | undefined
   /** The number of threads that crashed or had to be terminated. */
   crashes = 0
@@ -103,10 +101,26 @@ export class ShardSupervisor {
   }
 
   /** Drains the shard and ends its thread, by force after `timeoutMs`. */
-  async stop(timeoutMs: number): Promise<void> {
+  stop(timeoutMs: number): Promise<void> {
+    this.#isFinal = true
+    this.#ending ??= this.#end(timeoutMs)
+    return this.#ending
+  }
+
+  /** Stops the thread, if there is one, and starts the shard on another. Rejects if that ends before it is ready. */
+  async replace(timeoutMs: number, spare: SpareThread | undefined): Promise<void> {
+    this.#wasReplaced = true
+    this.#ending ??= this.#end(timeoutMs)
+    await this.#ending
+    if (this.#isFinal) return spare?.discard()
+    const worker = this.#spawn(spare)
+    await worker.ready
+    if (!worker.isReady) throw new Error(`shard ${this.#options.shard} did not start; see the log`)
+  }
+
+  async #end(timeoutMs: number): Promise<void> {
     const { shard, log } = this.#options
     const worker = this.#worker
-    this.#isFinal = true
     clearTimeout(this.#backoff)
     if (worker === undefined) return
     void worker.request('stop', undefined)
@@ -118,25 +132,29 @@ export class ShardSupervisor {
     clearTimeout(timeout)
   }
 
-  #spawn(): WorkerHandle {
+  #spawn(spare?: SpareThread): WorkerHandle {
     const { module, user, createTask, onMessage } = this.#options
     const limited = user ? { ...module, resourceLimits: USER_HEAP } : module
     let startError: string | undefined
-    const worker = new WorkerHandle(limited, createTask(), (message) => {
+    if (spare?.isAlive === false) spare.discard()
+    const thread = spare?.isAlive ? spare : new SpareThread(limited)
+    const mayFail = user && (this.crashes > 0 || this.#wasReplaced)
+    const worker = new WorkerHandle(thread, createTask(), (message) => {
       if (message.type !== 'fatal') onMessage(message)
       // The actor files may have changed since the node started.
-      else if (user && this.crashes > 0 && !worker.isReady) startError = message.reason
+      else if (mayFail && !worker.isReady) startError = message.reason
       else this.#fail(message.reason)
     })
     this.#worker = worker
     this.#overrun = undefined
+    this.#ending = undefined
     const watchdog = user ? this.#watchUser(worker, user) : this.#watchSystem(worker)
     void worker.ended.then((crash) => {
       clearInterval(watchdog)
       this.#worker = undefined
       if (crash === undefined) return
       this.crashes++
-      if (!this.#isFinal) this.#handleCrash(worker, startError ?? crash)
+      if (!this.#isFinal && !this.#ending) this.#handleCrash(worker, startError ?? crash)
     })
     return worker
   }
@@ -196,8 +214,8 @@ export class ShardSupervisor {
       } else if (!worker.isReady && ageMs >= USER_START_MS) {
         worker.terminate(`it did not start within ${USER_START_MS} ms`)
       }
-      void worker.heapShare().then((share) => {
-        if (share > MAX_HEAP_SHARE) worker.terminate('its heap was nearly full')
+      void worker.thread.isHeapFull().then((isFull) => {
+        if (isFull) worker.terminate('its heap was nearly full')
       })
     }, checkMs).unref()
   }

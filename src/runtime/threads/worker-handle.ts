@@ -1,24 +1,10 @@
 /** The main thread's handle on one worker thread, from its start to its exit. */
 
-import {
-  MessageChannel,
-  type MessagePort,
-  type ResourceLimits,
-  receiveMessageOnPort,
-  type Worker,
-} from 'node:worker_threads'
-import { Piscina } from 'piscina'
-import { must } from '../../base/assert.ts'
+import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
 import { ActivitySlot } from './activity-slot.ts'
 import type { WorkerTask } from './deps.ts'
 import type { ControlResponse, ToMain, ToWorker } from './protocol.ts'
-
-/** The module that a worker loads, and its export that calls `runWorkerShard`. */
-export interface WorkerModule {
-  readonly filename: string
-  readonly name: string
-  readonly resourceLimits?: ResourceLimits
-}
+import type { SpareThread } from './spare-thread.ts'
 
 export type NewTask = Omit<WorkerTask, 'main' | 'activity'>
 
@@ -28,7 +14,7 @@ export class WorkerHandle {
   /** Resolves when the thread has exited: with the reason of a crash, or undefined after a stop. */
   readonly ended: Promise<string | undefined>
   readonly slot = new ActivitySlot()
-  readonly #thread: Worker
+  readonly thread: SpareThread
   readonly #main: MessagePort
   readonly #pending = new Map<number, (response: ControlResponse) => void>()
   readonly #onMessage: (message: ToMain) => void
@@ -36,30 +22,17 @@ export class WorkerHandle {
   #isReady = false
   #resolveReady: () => void = () => {}
   #terminatedFor: string | undefined
-  #heapShare: Promise<number> | undefined
 
-  constructor(module: WorkerModule, task: NewTask, onMessage: (message: ToMain) => void) {
-    // Each thread has its own pool, because a pool gives up on a module that once failed to load.
-    const pool = new Piscina({
-      ...module,
-      minThreads: 1,
-      maxThreads: 1,
-      idleTimeout: Number.POSITIVE_INFINITY,
-      concurrentTasksPerWorker: 1,
-      atomics: 'disabled',
-      recordTiming: false,
-    })
-    // The task reports the errors of its thread. Any other would end the process without a listener.
-    pool.on('error', () => {})
+  constructor(thread: SpareThread, task: NewTask, onMessage: (message: ToMain) => void) {
     const { port1, port2 } = new MessageChannel()
-    this.#thread = must(pool.threads[0], 'a new pool has a thread')
+    this.thread = thread
     this.#main = port1
     this.#onMessage = onMessage
     this.ready = new Promise((resolve) => {
       this.#resolveReady = resolve
     })
     port1.on('message', (message: ToMain) => this.#dispatch(message))
-    this.ended = this.#run(pool, { ...task, main: port2, activity: this.slot.memory })
+    this.ended = this.#run({ ...task, main: port2, activity: this.slot.memory })
   }
 
   get isReady(): boolean {
@@ -73,7 +46,7 @@ export class WorkerHandle {
   terminate(reason: string): void {
     if (this.#terminatedFor !== undefined) return
     this.#terminatedFor = reason
-    void this.#thread.terminate()
+    void this.thread.worker.terminate()
   }
 
   /** Never rejects. If the worker ends first, the result is an error response. */
@@ -85,19 +58,8 @@ export class WorkerHandle {
     })
   }
 
-  /** The used share of the heap limit, with garbage. It interrupts a busy thread, and never rejects. */
-  heapShare(): Promise<number> {
-    this.#heapShare ??= this.#thread
-      .getHeapStatistics()
-      .then((heap) => heap.used_heap_size / heap.heap_size_limit)
-      .catch(() => 0)
-      .finally(() => {
-        this.#heapShare = undefined
-      })
-    return this.#heapShare
-  }
-
-  async #run(pool: Piscina, task: WorkerTask): Promise<string | undefined> {
+  async #run(task: WorkerTask): Promise<string | undefined> {
+    const { pool, worker } = this.thread
     const transferList = [task.main, ...task.mesh.map((channel) => channel.port)]
     let crash: string | undefined
     try {
@@ -106,7 +68,7 @@ export class WorkerHandle {
       // Users' code can throw anything.
       crash = this.#terminatedFor ?? (error instanceof Error ? error.message : String(error))
       // Another thread may run the shard only after this one has exited.
-      await this.#thread.terminate()
+      await worker.terminate()
     }
     await pool.destroy()
     this.#drainPort()

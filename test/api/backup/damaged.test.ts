@@ -221,7 +221,7 @@ test('without a quorum, IAM decides on a backup by the latest policy that the no
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
-    durableActors: [],
+    kinds: new Map(),
     callsPerSecond: 0,
   })
   const admit = (user: string) =>

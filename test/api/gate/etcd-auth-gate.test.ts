@@ -230,7 +230,7 @@ it("another machine gets only what etcd's users protect, and only while they do"
   const root = remote.tokens.issue(table, table.user('root')!)
   assert.deepEqual(
     await admitted(root),
-    all.filter((path) => !/^(flaredb|iam)\.|\.Actors\//.test(path)),
+    all.filter((path) => !/^(flaredb|iam)\.|\.(Actors|Deployments)\//.test(path)),
   )
 })
 

@@ -43,7 +43,7 @@ it('the rate limit applies per principal, and 0 disables it; a stream waits inst
       authenticator: trustingAuthenticator,
       audit: { recordAllowed: () => true, recordDenied() {} },
       meter: NOOP_METER,
-      durableActors: [],
+      kinds: new Map(),
       callsPerSecond,
     })
   const limited = gateWith(1)
@@ -66,7 +66,7 @@ it('the key of one zero byte is a key like any other, unless a range starts ther
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
-    durableActors: [],
+    kinds: new Map(),
     callsPerSecond: 0,
   })
   const single = { ...RANGE, key: ALL_KEYS.key }
@@ -88,7 +88,7 @@ it('a call is denied only by a policy that has every acknowledged grant', async 
     authenticator: trustingAuthenticator,
     audit: { recordAllowed: () => true, recordDenied: (record) => void denials.push(record) },
     meter: NOOP_METER,
-    durableActors: [],
+    kinds: new Map(),
     callsPerSecond: 0,
   })
   assert.equal(await gate.admit(callAs('ada'), RANGE), undefined)
@@ -103,7 +103,7 @@ it('requests that wait for authentication are limited, and leave room for truste
     authenticator: { authenticate: () => poll.promise },
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
-    durableActors: [],
+    kinds: new Map(),
     callsPerSecond: 0,
   })
   const admit = (isTrusted: boolean, more = {}) => {
@@ -135,7 +135,7 @@ it('an open stream is audited once when admitted and once when it loses its perm
       recordDenied: () => void audited.push('denied'),
     },
     meter: NOOP_METER,
-    durableActors: [],
+    kinds: new Map(),
     callsPerSecond: 0,
   })
   const stream = {
@@ -179,7 +179,7 @@ it('of very many streams, only those with an expired credential are checked ever
     },
     audit: { recordAllowed: () => true, recordDenied() {} },
     meter: NOOP_METER,
-    durableActors: [],
+    kinds: new Map(),
     callsPerSecond: 0,
   })
   for (let i = 0; i < 3000; i++) {

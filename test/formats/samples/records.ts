@@ -6,6 +6,7 @@ import { ROSTER_KEY, rosterRecord } from '../../../src/actors/membership/rows.ts
 import { createHashLock, PasswordHasher } from '../../../src/api/chainfire/auth/hasher.ts'
 import * as auth from '../../../src/api/chainfire/auth/records.ts'
 import { creatorOf, ownerOf } from '../../../src/api/chainfire/lease-access.ts'
+import * as deploy from '../../../src/api/deploy/store.ts'
 import { onceOf } from '../../../src/api/durable/idempotency.ts'
 import { recordKey } from '../../../src/api/iam/state/policy-rows.ts'
 import { hashOfBootstrap } from '../../../src/api/iam/tokens/bootstrap.ts'
@@ -53,6 +54,8 @@ function row<T>(name: string, key: string, codec: RecordCodec<T>): void {
 
 row('roster', ROSTER_KEY, rosterRecord)
 row('invites', INVITES_KEY, invitesRecord)
+row('deployments', deploy.RECORD_KEY, deploy.deploymentsRecord)
+row('deployed kinds', deploy.MANIFEST_KEY, deploy.manifestRecord)
 row('replaced keys', KEYS_REPLACED_KEY, keysReplacedRecord)
 
 row('FlareDB: timestamp window', flare.WINDOW_KEY, flare.windowRecord)

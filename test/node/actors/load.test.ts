@@ -50,10 +50,10 @@ test('all exported definitions of all files are loaded, each once', async () => 
   assert.deepEqual(kinds, [['a'], ['b']])
 })
 
-test('only a node with actor files has user threads, and its shards stay as configured', () => {
+test('the layout of a node does not depend on its actor files, because a deployment may follow', () => {
   const config = { ...project({ 'a.ts': '' }).config, shards: 0, userThreads: 3 }
   assert.deepEqual(layoutOf(config), { workers: 0, userThreads: 3 })
-  assert.deepEqual(layoutOf({ ...config, actors: [] }), { workers: 0, userThreads: 0 })
+  assert.deepEqual(layoutOf({ ...config, actors: [] }), { workers: 0, userThreads: 3 })
 })
 
 test('each problem is reported with its file and line', async () => {

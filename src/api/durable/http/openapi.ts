@@ -1,5 +1,6 @@
 /** The OpenAPI 3.1 document of the durable kinds that a node has loaded. */
 
+import type { KindManifest } from '../../../core/durable/deployments.ts'
 import { callableHandlers, type KindAccess } from '../../../core/durable/iam.ts'
 import { MAX_IDEMPOTENCY_KEY_BYTES } from '../../../core/durable/limits.ts'
 import { HTTP_STATUSES } from './problems.ts'
@@ -14,7 +15,7 @@ interface Schema {
   isOptional(): boolean
 }
 
-export interface DescribedKind extends KindAccess {
+interface DescribedKind extends KindAccess {
   readonly handlers: Readonly<Record<string, KindAccess['handlers'][string] & { input: Schema }>>
   readonly events: Readonly<Record<string, Schema>>
 }
@@ -77,56 +78,61 @@ const COMMON_PATHS = {
   '/v1/actors/{kind}/{key}/$discard': { post: repair('discard') },
 }
 
-export function openApiDocument(kinds: readonly DescribedKind[], isOpen: boolean): object {
-  const schemas: Record<string, object> = { Problem: PROBLEM }
+export function describeKind(definition: DescribedKind): KindManifest['openApi'] {
+  const schemas: Record<string, object> = {}
   const paths: Record<string, object> = {}
   const define = (name: string, schema: Schema, io: Io): object => {
     schemas[name] = jsonSchemaOf(schema, io, refTo(name).$ref)
     return refTo(name)
   }
-  for (const definition of kinds) {
-    const { kind, handlers } = definition
-    const base = `/v1/actors/${kind}/{key}`
-    for (const name of callableHandlers(definition)) {
-      const { input } = handlers[name] as { input: Schema }
-      // Its schema would allow any body, and the handler accepts none.
-      const takesNothing = attempt(() => ['void', 'undefined'].includes(input.def.type))
-      const body = () => ({
-        required: !attempt(() => input.isOptional()),
-        ...content('application/json', define(`${kind}.${name}`, input, 'input')),
-      })
-      const post = {
-        operationId: `${kind}.${name}`,
-        tags: [kind],
-        parameters: [KEY, IDEMPOTENCY_KEY],
-        requestBody: takesNothing ? undefined : body(),
-        responses: {
-          200: { description: 'The reply', ...content('application/json', {}) },
-          204: { description: 'The handler returned nothing' },
-          default: FAILED,
-        },
-      }
-      paths[`${base}/${name}`] = { post }
-    }
-    const events = Object.entries(definition.events).map(([name, data]) => ({
-      type: 'object',
-      properties: {
-        id: NUMBER,
-        event: { const: name },
-        data: define(`${kind}.events.${name}`, data, 'output'),
-      },
-    }))
-    if (events.length === 0) continue
-    const stream = content('text/event-stream', { type: 'array', items: { oneOf: events } })
-    const get = {
-      operationId: `${kind}.events.subscribe`,
+  const { kind, handlers } = definition
+  const base = `/v1/actors/${kind}/{key}`
+  for (const name of callableHandlers(definition)) {
+    const { input } = handlers[name] as { input: Schema }
+    // Its schema would allow any body, and the handler accepts none.
+    const takesNothing = attempt(() => ['void', 'undefined'].includes(input.def.type))
+    const body = () => ({
+      required: !attempt(() => input.isOptional()),
+      ...content('application/json', define(`${kind}.${name}`, input, 'input')),
+    })
+    const post = {
+      operationId: `${kind}.${name}`,
       tags: [kind],
-      parameters: [KEY, AFTER, LAST_EVENT_ID],
-      responses: { 200: { description: 'Server-sent events', ...stream }, default: FAILED },
+      parameters: [KEY, IDEMPOTENCY_KEY],
+      requestBody: takesNothing ? undefined : body(),
+      responses: {
+        200: { description: 'The reply', ...content('application/json', {}) },
+        204: { description: 'The handler returned nothing' },
+        default: FAILED,
+      },
     }
-    // A handler may have this name too.
-    paths[`${base}/events`] = { ...paths[`${base}/events`], get }
+    paths[`${base}/${name}`] = { post }
   }
+  const events = Object.entries(definition.events).map(([name, data]) => ({
+    type: 'object',
+    properties: {
+      id: NUMBER,
+      event: { const: name },
+      data: define(`${kind}.events.${name}`, data, 'output'),
+    },
+  }))
+  if (events.length === 0) return { paths, schemas }
+  const stream = content('text/event-stream', { type: 'array', items: { oneOf: events } })
+  const get = {
+    operationId: `${kind}.events.subscribe`,
+    tags: [kind],
+    parameters: [KEY, AFTER, LAST_EVENT_ID],
+    responses: { 200: { description: 'Server-sent events', ...stream }, default: FAILED },
+  }
+  // A handler may have this name too.
+  paths[`${base}/events`] = { ...paths[`${base}/events`], get }
+  return { paths, schemas }
+}
+
+export function openApiDocument(kinds: Iterable<KindManifest>, isOpen: boolean): object {
+  const parts = Array.from(kinds, ({ openApi }) => openApi)
+  const paths = Object.assign({}, ...parts.map((each) => each.paths))
+  const schemas = Object.assign({ Problem: PROBLEM }, ...parts.map((each) => each.schemas))
   return {
     openapi: '3.1.0',
     info: { title: 'Plasma actors', version: '1' },

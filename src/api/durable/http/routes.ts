@@ -21,9 +21,10 @@ import {
 } from '../../../rpc/proto/plasma/v1/actors.ts'
 import { decodeMessage } from '../../../rpc/protobuf.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
+import type { Catalog, KnownKinds } from '../catalog.ts'
 import { statusOf } from '../status.ts'
 import { EventWriter } from './event-writer.ts'
-import { type DescribedKind, openApiDocument } from './openapi.ts'
+import { openApiDocument } from './openapi.ts'
 import { type OriginOptions, Origins, PREFLIGHT_HEADERS } from './origins.ts'
 import {
   type Problem,
@@ -40,9 +41,7 @@ const PATHS = 'use POST /v1/actors/KIND/KEY/HANDLER or another path in /v1/opena
 
 const invalid = (text: string): Status => statusOf('invalid', text)
 
-export function actorHttpApi(
-  options: OriginOptions & { readonly definitions: readonly DescribedKind[] },
-): JsonApi {
+export function actorHttpApi(options: OriginOptions & { readonly catalog: Catalog }): JsonApi {
   const origins = new Origins(options)
   const fail = (details: Problem, headers: HeaderFields, more = {}): HttpResponse =>
     problemResponse(details, { ...origins.responseHeaders(headers), ...more })
@@ -64,7 +63,7 @@ export function actorHttpApi(
       request: (body, request) => (body instanceof Status ? TOO_LARGE : encode(request, body)),
       error: (status, headers) => fail(problemOf(status), headers),
     }) satisfies Omit<JsonRoute, 'response'>
-  let document: string | undefined
+  const documents = new WeakMap<KnownKinds, string>()
   return {
     routes: [
       {
@@ -104,7 +103,11 @@ export function actorHttpApi(
         // The call only admits the request.
         ...route('GET', 'openapi.json', 'ListKinds', () => EMPTY),
         response(_, { headers }) {
-          document ??= JSON.stringify(openApiDocument(options.definitions, options.isOpen))
+          const { current } = options.catalog
+          const document =
+            documents.get(current) ??
+            JSON.stringify(openApiDocument(current.kinds.values(), options.isOpen))
+          documents.set(current, document)
           return succeed(document, headers)
         },
       },

@@ -110,9 +110,9 @@ export class RecordStore {
     this.#timeoutMs = options.timeoutMs
   }
 
-  /** Reads all keys from one linearizable snapshot. */
-  async read(keys: readonly string[]): Promise<Outcome<StoredRows>> {
-    const snapshot = await this.#readRanges(keys.map((key) => rangeOf(key)))
+  /** Reads all keys from one linearizable snapshot, or from a `serializable` one, which may be stale. */
+  async read(keys: readonly string[], serializable = false): Promise<Outcome<StoredRows>> {
+    const snapshot = await this.#readRanges(keys.map((key) => ({ ...rangeOf(key), serializable })))
     return snapshot.ok ? success(indexRows(snapshot.value)) : snapshot
   }
 

@@ -1,0 +1,38 @@
+/** Passes the steps of a deployment to the code that manages the node's threads, and replies with its reports. */
+
+import { type ActorDefinition, type Caller, defineActor } from '../../runtime/index.ts'
+import type { NodeActorDeps } from '../options.ts'
+import { type DeployerProtocol, deployerActor, type NodeReport } from './protocol.ts'
+
+const MAX_WAITING = 8
+const BUSY = { error: 'too many deployments are in progress; try again', manifest: undefined }
+
+export function defineDeployer(deps: NodeActorDeps): ActorDefinition<DeployerProtocol> {
+  return defineActor({
+    ...deployerActor,
+    placement: 'main',
+    keys: [''],
+    create() {
+      const callers = new Map<number, Caller<NodeReport, never>>()
+      let lastToken = 0
+      const begin = (hash: string | undefined, caller: Caller<NodeReport, never>): void => {
+        if (callers.size >= MAX_WAITING) {
+          caller.replyNow(BUSY)
+          return
+        }
+        callers.set(++lastToken, caller)
+        deps.deploy?.(hash, lastToken)
+      }
+      return {
+        handlers: {
+          load: ({ hash }, caller) => begin(hash, caller),
+          follow: (_, caller) => begin(undefined, caller),
+          done({ token, report }) {
+            callers.get(token)?.replyNow(report)
+            callers.delete(token)
+          },
+        },
+      }
+    },
+  })
+}

@@ -1,0 +1,164 @@
+/** `plasma.v1.Deployments`. The node that gets a request coordinates it, and keeps nothing that a crash could lose. */
+
+import { deployerActor, type NodeReport } from '../../actors/deployer/protocol.ts'
+import { type NodeName, nodeName } from '../../base/ids.ts'
+import {
+  CHUNK_BYTES,
+  currentNumber,
+  type Deployments,
+  MAX_BUNDLE_BYTES,
+  MAX_FILE_LENGTH,
+} from '../../core/durable/deployments.ts'
+import { failure, type Outcome, type Problem, success } from '../../core/iam/outcome.ts'
+import { type Method, type StreamingCall, service } from '../../rpc/grpc/service.ts'
+import { Status } from '../../rpc/grpc/status.ts'
+import {
+  DeploymentsDefinition,
+  type DeployRequest,
+  type DeployResponse,
+} from '../../rpc/proto/plasma/v1/deploy.ts'
+import type { AskResult } from '../../runtime/index.ts'
+import { auditInfoOf, CODES } from '../iam/handler-support.ts'
+import { LinkAwareCaller } from '../link-aware-caller.ts'
+import type { MembershipDeps } from '../membership/deps.ts'
+import { readRoster } from '../membership/roster-client.ts'
+import { DEPLOY_ACTION } from './rules.ts'
+import type { DeploymentStore } from './store.ts'
+
+export interface DeployDeps {
+  readonly store: DeploymentStore
+  readonly membership: MembershipDeps
+  /** Why this node takes no deployed code. */
+  readonly refusal: string | undefined
+}
+
+const STEP_TIMEOUT_MS = 45_000
+const NO_RESPONSE = { progress: undefined, deployment: undefined, isUnchanged: false }
+
+const statusOf = ({ reason, text }: Problem): Status =>
+  new Status(CODES[reason], `deploy: ${reason}: ${text}`)
+
+export function deployService(deps: DeployDeps): readonly Method[] {
+  const { store, membership, refusal } = deps
+  const refused = refusal && statusOf({ reason: 'denied', text: `${membership.node}: ${refusal}` })
+  return service(DeploymentsDefinition, {
+    async upload(request) {
+      if (refused) return refused
+      const { hash, bytes, index, chunk } = request
+      const expected = Math.min(CHUNK_BYTES, bytes - index * CHUNK_BYTES)
+      const isValid = /^[0-9a-f]{64}$/.test(hash) && expected > 0 && chunk.length === expected
+      if (!isValid || bytes > MAX_BUNDLE_BYTES) {
+        const text = `upload at most ${MAX_BUNDLE_BYTES} bytes, in chunks of ${CHUNK_BYTES}, with their SHA-256`
+        return statusOf({ reason: 'invalid', text })
+      }
+      const stored = await store.upload(request)
+      return stored.ok ? { isStored: stored.value } : statusOf(stored.problem)
+    },
+
+    deploy: (call) => {
+      let isStarted = false
+      return {
+        message(request) {
+          if (refused) call.finish(refused)
+          if (refused || isStarted) return
+          isStarted = true
+          deploy(deps, request, call).then(
+            (outcome) => call.finish(outcome.ok ? undefined : statusOf(outcome.problem)),
+            (error) => call.fail(error),
+          )
+        },
+        halfClosed() {},
+        drained() {},
+        aborted() {},
+      }
+    },
+
+    async history() {
+      const record = await store.read()
+      return record.ok ? { deployments: record.value.history } : statusOf(record.problem)
+    },
+  })
+}
+
+type DeployCall = StreamingCall<DeployResponse>
+
+async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall) {
+  const [before, roster] = await Promise.all([deps.store.read(), readRoster(deps.membership)])
+  if (!before.ok) return before
+  if (!roster.ok) return failure('unavailable', roster.error.message)
+  const target = targetOf(before.value, request)
+  if (!target.ok) return target
+  const joined = roster.value.members.filter(({ state }) => state !== 'added')
+  const nodes = joined.map(({ name }) => nodeName(name))
+  const isUnchanged = target.value.hash === before.value.history.at(-1)?.hash
+  const next = {
+    ...target.value,
+    after: currentNumber(before.value),
+    removeKinds: request.removeKinds,
+  }
+  const record = isUnchanged ? before : await loadAndCommit(deps, nodes, next, call)
+  // Also after a failure, which discards what the nodes have loaded.
+  const following = askAll(deps, nodes, { kind: 'follow' }, record.ok ? call : undefined)
+  if (!record.ok) return record
+  await following
+  call.send({ ...NO_RESPONSE, deployment: record.value.history.at(-1), isUnchanged })
+  return record
+}
+
+function targetOf({ history, bundles }: Deployments, { hash, file, number }: DeployRequest) {
+  if (hash !== '') {
+    return bundles.some((each) => each.hash === hash)
+      ? success({ hash, file: file.slice(-MAX_FILE_LENGTH) })
+      : failure('not-found', 'this bundle is not stored; upload it first')
+  }
+  const earlier = number === 0 ? history.at(-2) : history.find((each) => each.number === number)
+  if (earlier !== undefined) return success({ hash: earlier.hash, file: earlier.file })
+  const name = number === 0 ? 'earlier deployment' : `deployment ${number}`
+  return failure('not-found', `the history has no ${name}; see "plasma deploy history"`)
+}
+
+async function loadAndCommit(
+  deps: DeployDeps,
+  nodes: readonly NodeName[],
+  next: Parameters<DeploymentStore['commit']>[0],
+  call: DeployCall,
+): Promise<Outcome<Deployments>> {
+  const reports = await askAll(deps, nodes, { kind: 'load', hash: next.hash }, call)
+  const errors = [...reports].flatMap(([node, { error }]) => (error ? `${node}: ${error}` : []))
+  if (errors.length > 0) return failure('invalid', `nothing was changed\n${errors.join('\n')}`)
+  const [manifest, ...others] = new Set([...reports.values()].map(({ manifest }) => manifest))
+  if (manifest === undefined || call.isClosed) return failure('unavailable', 'nothing was changed')
+  if (others.length > 0) {
+    return failure(
+      'invalid',
+      'the kinds differ between nodes; define them without regard to the environment',
+    )
+  }
+  return deps.store.commit(next, manifest, auditInfoOf(DEPLOY_ACTION, `code/${next.hash}`, call))
+}
+
+/** Returns the reports of the nodes that are up, and sends each to `call` as it arrives. */
+async function askAll(
+  { membership: { external } }: DeployDeps,
+  nodes: readonly NodeName[],
+  step: { readonly kind: 'load'; readonly hash: string } | { readonly kind: 'follow' },
+  call: DeployCall | undefined,
+): Promise<Map<NodeName, NodeReport>> {
+  const reports = new Map<NodeName, NodeReport>()
+  const caller = new LinkAwareCaller(external)
+  const ask = async (node: NodeName): Promise<void> => {
+    const result = await new Promise<AskResult<NodeReport, unknown>>((done) =>
+      caller.ask(deployerActor.ref(node, ''), step, STEP_TIMEOUT_MS, done),
+    )
+    if (result.ok) reports.set(node, result.value)
+    else if (external.isConnected(node)) {
+      reports.set(node, { error: `no reply (${result.reason})`, manifest: undefined })
+    }
+    const error = reports.get(node)?.error ?? ''
+    const done = step.kind === 'load' ? 'loaded' : 'running'
+    const state = error ? 'failed' : reports.has(node) ? done : 'down'
+    call?.send({ ...NO_RESPONSE, progress: { node, state, error } })
+  }
+  await Promise.all(nodes.map(ask))
+  return reports
+}

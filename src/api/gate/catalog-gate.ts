@@ -1,0 +1,44 @@
+/**
+ * The permission for an actor depends on its kind. So a request for a kind or handler that this thread does not
+ * know waits for the current deployment, and one is admitted again if the kinds change before it is served.
+ */
+
+import { checkCallable, isRepair } from '../../core/durable/iam.ts'
+import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
+import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
+import type { Gate } from '../access/gate.ts'
+import type { Catalog } from '../durable/catalog.ts'
+import { UNKNOWN_CODE } from '../durable/outcome.ts'
+import { statusOf } from '../durable/status.ts'
+import { WaitingCalls } from './waiting-calls.ts'
+
+const { fullName, methods } = ActorsDefinition
+
+export function withCatalog(gate: Gate, catalog: Catalog): Gate {
+  const waiting = new WaitingCalls()
+  const admit = (call: InterceptedCall, request: unknown): Rejection | Promise<Rejection> => {
+    const { current } = catalog
+    const result = gate.admit(call, request)
+    if (!(result instanceof Promise)) return result
+    return result.then((status) => (catalog.current === current ? status : admit(call, request)))
+  }
+  const isKnown = ({ method }: InterceptedCall, request: unknown): boolean => {
+    const { kind, key = '', handler } = request as Partial<Record<string, string>>
+    if (method.name === methods.listKinds.name) return catalog.isLoaded
+    if (kind === undefined || method.name === methods.callLocal.name) return true
+    if (!catalog.isDeployable(kind)) return true
+    const known = catalog.get(kind)
+    if (known === undefined || handler === undefined || isRepair(handler)) return !!known
+    return checkCallable(known, { actor: { kind, key }, handler }) === undefined
+  }
+  return {
+    admit(call, request) {
+      if (call.method.service !== fullName) return gate.admit(call, request)
+      if (isKnown(call, request)) return admit(call, request)
+      return waiting.decideAfter(call, catalog.refresh(), (isCurrent) =>
+        isCurrent ? admit(call, request) : statusOf('unavailable', UNKNOWN_CODE),
+      )
+    },
+    identify: (call) => gate.identify?.(call),
+  }
+}

@@ -1,0 +1,90 @@
+/** Deploys bundles of durable actors, and lists and rolls back deployments. */
+
+import { hash } from 'node:crypto'
+import type { ServiceError } from '@grpc/grpc-js'
+import { CHUNK_BYTES } from '../core/durable/deployments.ts'
+import {
+  type Deployment,
+  DeploymentsDefinition,
+  type DeployRequest,
+  type NodeProgress,
+} from '../rpc/proto/plasma/v1/deploy.ts'
+import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
+
+export { MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES } from '../core/durable/deployments.ts'
+export type { Deployment, NodeProgress }
+
+export interface DeployOptions {
+  /** Allows the code to lack kinds that are deployed. Their actors stay stored, and stop. */
+  readonly removeKinds?: boolean | undefined
+  onProgress?(progress: NodeProgress): void
+}
+
+export interface DeployResult {
+  /** The current one. */
+  readonly deployment: Deployment
+  /** It was current already. */
+  readonly isUnchanged: boolean
+  /** Each node is `running`, `down` or `failed`. The last two keep trying by themselves. */
+  readonly nodes: readonly NodeProgress[]
+}
+
+const { fullName, methods } = DeploymentsDefinition
+/** Longer than the server waits for a node. */
+const IDLE_MS = 90_000
+
+/** Its methods reject with `CallFailed`. */
+export class Deployments {
+  readonly #endpoints: Endpoints
+
+  constructor(endpoints: Endpoints) {
+    this.#endpoints = endpoints
+  }
+
+  /** `bytes` is one ES module, compressed with zlib. `file` names it in the history. */
+  async deploy(
+    { file, bytes }: { readonly file: string; readonly bytes: Uint8Array },
+    options: DeployOptions = {},
+  ): Promise<DeployResult> {
+    const bundle = { hash: hash('sha256', bytes), bytes: bytes.length }
+    for (let index = 0; index * CHUNK_BYTES < bytes.length; index++) {
+      const chunk = bytes.subarray(index * CHUNK_BYTES, (index + 1) * CHUNK_BYTES)
+      const request = { ...bundle, index, chunk }
+      const { response } = await this.#endpoints.write(fullName, methods.upload, request, {
+        repeatable: true,
+      })
+      if (response.isStored) break
+    }
+    return this.#switch({ hash: bundle.hash, file, number: 0 }, options)
+  }
+
+  /** Deploys the code of an earlier deployment again. Default: the previous one. */
+  async rollback(number = 0, options: DeployOptions = {}): Promise<DeployResult> {
+    // A stream does not fail over, so this finds an endpoint that is up.
+    await this.history().catch(() => {})
+    return this.#switch({ hash: '', file: '', number }, options)
+  }
+
+  /** Oldest first. The last one is current. */
+  async history(): Promise<readonly Deployment[]> {
+    return (await this.#endpoints.read(fullName, methods.history, {})).deployments
+  }
+
+  async #switch(target: Omit<DeployRequest, 'removeKinds'>, options: DeployOptions) {
+    const request = { ...target, removeKinds: options.removeKinds ?? false }
+    const { stream, failure } = this.#endpoints.stream(fullName, methods.deploy, request)
+    const nodes = new Map<string, NodeProgress>()
+    try {
+      for await (const { progress, deployment, isUnchanged } of responsesOf(stream, IDLE_MS)) {
+        if (deployment) return { deployment, isUnchanged, nodes: [...nodes.values()] }
+        if (progress === undefined || nodes.get(progress.node)?.state === progress.state) continue
+        nodes.set(progress.node, progress)
+        options.onProgress?.(progress)
+      }
+    } catch (error) {
+      if (!(error instanceof StreamSilent)) throw failure(error as ServiceError)
+    }
+    const details = 'deploy: undetermined: the node stopped responding; check the history'
+    throw failure({ code: 2, details } as ServiceError)
+  }
+}

@@ -1,0 +1,23 @@
+/** What a thread needs of a durable kind if it does not run it. Deployed kinds reach such threads only as this, in JSON. */
+
+import type { DurableActor } from '../../actors/durable/definition.ts'
+import { oldestVersionOf } from '../../actors/durable/state.ts'
+import { describeKind } from '../../api/durable/http/openapi.ts'
+import type { KindManifest } from '../../core/durable/deployments.ts'
+
+export function manifestOf(actor: DurableActor): KindManifest {
+  const { kind, version, iam, handlers, collections } = actor
+  return {
+    kind,
+    version,
+    oldestVersion: oldestVersionOf(actor),
+    iam,
+    handlers: Object.fromEntries(
+      Object.entries(handlers).map(([name, { role }]) => [name, { role }]),
+    ),
+    collections: Object.fromEntries(Object.keys(collections).map((name) => [name, {}])),
+    get openApi() {
+      return describeKind(actor)
+    },
+  }
+}

@@ -1,0 +1,218 @@
+/** `plasma deploy` on three real nodes. The tests share a cluster, and depend on their order. */
+
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import { runProgram } from '../support/child.ts'
+import { TestCluster, until } from '../support/cluster.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { PLASMA } from '../support/program.ts'
+
+const WAIT_MS = 60_000
+const SETS = ['access=iam', 'shards=1', 'userThreads=1']
+
+/** Version 2 renames the field of the state and of the rows. */
+const source = (version: 1 | 2, { reverse = false, more = '' } = {}): string => {
+  const field = version === 1 ? 'n' : 'total'
+  const migrations = [
+    version === 2 ? 'migrations: { 1: ({ n }) => ({ total: n }) },' : '',
+    reverse ? 'reverseMigrations: { 1: ({ total }) => ({ n: total }) },' : '',
+  ].join(' ')
+  return `import { collection, defineDurableActor, defineEffect, handler, query, resultHandler, z } from 'plasma/actors'
+import { label } from 'legacy'
+const slow = defineEffect({ name: 'slow', input: z.object({}), output: z.number(), run: (_, { attempt }) => new Promise((done) => setTimeout(done, 1000, attempt)) })
+export const counter = defineDurableActor({
+  kind: 'counter', version: ${version}, ${migrations}
+  state: z.object({ ${field}: z.number().default(0) }),
+  collections: { last: collection(z.object({ ${field}: z.number() }), { ${migrations} }) },
+  events: { added: z.number() },
+  handlers: {
+    fail: handler(z.void(), () => { throw new Error('as planned') }),
+    add: handler(z.void(), (state, _, context) => {
+      context.collections.last.put('', { ${field}: ++state.${field} })
+      context.emit('added', state.${field})
+      return state.${field}
+    }),
+    get: query(z.void(), (state, _, { collections }) => [state.${field}, collections.last.get('')?.${field}, label(${version})]),
+    ${more}
+  },
+})
+`
+}
+
+let cluster: TestCluster
+let client: PlasmaClient
+
+async function plasma(args: readonly string[], token = cluster.token, on = cluster) {
+  const env = { ...on.environment, PLASMA_TOKEN: token }
+  return runProgram(process.execPath, [PLASMA, ...args], { env, timeoutMs: WAIT_MS })
+}
+
+async function succeeds(...args: string[]) {
+  const { code, stdout, stderr } = await plasma(args)
+  assert.equal(code, 0, stderr)
+  return stdout
+}
+
+async function fails(message: RegExp, args: readonly string[], token?: string): Promise<void> {
+  const { code, stderr } = await plasma(args, token)
+  assert.match(stderr, message)
+  assert.equal(code, 1)
+}
+
+function write(text: string, name = 'counter.ts'): string {
+  const file = join(cluster.directory, 'project', name)
+  mkdirSync(join(file, '..'), { recursive: true })
+  writeFileSync(file, text)
+  return file
+}
+
+const deploy = async (text: string) => JSON.parse(await succeeds('deploy', write(text)))
+const statesOf = ({ nodes }: { nodes: { node: string; state: string }[] }) =>
+  nodes.map(({ node, state }) => `${node} ${state}`).sort()
+const call = (key: string, handler: string, by = client) => by.actors.call('counter', key, handler)
+
+/** Nothing retries this. */
+async function post(node: number, key: string, handler: string): Promise<unknown> {
+  const url = `http://${cluster.node(node).endpoint}/v1/actors/counter/${key}/${handler}`
+  const headers = { authorization: `Bearer ${cluster.token}` }
+  const response = await fetch(url, { method: 'POST', headers })
+  const body = await response.json()
+  assert.equal(response.status, 200, JSON.stringify(body))
+  return body
+}
+
+before(async () => {
+  const started = await startIamCluster({ sets: SETS })
+  cluster = started.cluster
+  const token = await createFirstAdministrator(started)
+  client = connect({ endpoints: cluster.endpoints, token, timeoutMs: WAIT_MS })
+  write('{}', 'package.json')
+  // A CommonJS package, of more than one chunk.
+  const padding = randomBytes(300_000).toString('base64')
+  const code = `exports.padding = '${padding}'; exports.label = (n) => require('node:util').format('v%d', n)`
+  write(code, 'node_modules/legacy/index.js')
+  await cluster.waitForLinks()
+})
+
+after(async () => {
+  client?.close()
+  await cluster?.stop()
+})
+
+test('the first deployment starts the user threads, and errors name source lines', async () => {
+  assert.equal((await cluster.status(0))?.shards.length, 2)
+  await assert.rejects(call('a', 'get'), { code: 'not-found' })
+  assert.deepEqual(statesOf(await deploy(source(1))), ['n1 running', 'n2 running', 'n3 running'])
+  assert.equal((await cluster.status(0))?.shards.length, 3)
+  assert.equal(await call('idle', 'add'), 1)
+  await assert.rejects(call('idle', 'fail'), { code: 'threw' })
+  const inspected = await client.actors.inspect('counter', 'idle')
+  assert.match(inspected?.failures[0]?.stack ?? '', /[( ]counter\.ts:10:/)
+  const { isUnchanged, deployment } = await deploy(source(1))
+  assert.deepEqual([isUnchanged, deployment.number], [true, 1])
+})
+
+test('no call fails or runs twice while versions change, and a node that was down catches up', async () => {
+  const pids = [0, 1].map((i) => cluster.ready(i).pid)
+  await cluster.child(2).stop()
+  let isRunning = true
+  const load = async (add: () => Promise<unknown>): Promise<number> => {
+    let count = 0
+    while (isRunning) assert.equal(await add(), ++count)
+    return count
+  }
+  const loads = Promise.all([
+    load(() => call('grpc', 'add')),
+    load(() => post(0, 'http0', 'add')),
+    load(() => post(1, 'http1', 'add')),
+  ])
+  loads.catch(() => {})
+  const signal = AbortSignal.timeout(2 * WAIT_MS)
+  const events = client.actors.subscribe('counter', 'followed', { after: 0, signal })
+  await call('followed', 'add')
+  assert.equal((await events.next()).value?.data, 1)
+  try {
+    const more = 'hello: query(z.void(), () => 7),'
+    const second = await deploy(source(2, { more }))
+    assert.deepEqual(statesOf(second), ['n1 running', 'n2 running', 'n3 down'])
+    for (const node of [0, 1]) assert.equal(await post(node, 'new', 'hello'), 7)
+    await call('followed', 'add')
+    assert.equal((await events.next()).value?.data, 2)
+    await events.return()
+
+    await fails(/counter has version 1 .* reverseMigrations\[1\]/, ['deploy', 'rollback'])
+    await deploy(source(2, { reverse: true }))
+    await succeeds('deploy', 'rollback', '1')
+    await cluster.startNode(2)
+    // The returning node knows nothing of the kind yet.
+    const direct = connect({ endpoints: [cluster.node(2).endpoint], token: cluster.token })
+    assert.deepEqual(await call('followed', 'get', direct).finally(() => direct.close()), [
+      2,
+      2,
+      'v1',
+    ])
+  } finally {
+    isRunning = false
+  }
+  const counts = await loads
+  for (const [i, key] of ['grpc', 'http0', 'http1'].entries()) {
+    assert.deepEqual(await call(key, 'get'), [counts[i], counts[i], 'v1'])
+  }
+  const hasCaughtUp = async () =>
+    /^plasma_deployment_number 4$/m.test((await cluster.monitoringPage(2, '/metrics')).body)
+  await until(WAIT_MS, () => 'n3 has not caught up', hasCaughtUp)
+  for (const [i, pid] of pids.entries()) {
+    assert.equal((await cluster.status(i))?.pid, pid)
+    assert.doesNotMatch(cluster.child(i).lines.join('\n'), /shard crashed|"level":"error"/)
+  }
+})
+
+test('code that does not load changes nothing', async () => {
+  const refuses = (text: string, message: RegExp) => fails(message, ['deploy', write(text)])
+  await refuses(`\n\nthrow new Error('broken')\n${source(1)}`, /n2: counter\.ts:3: broken/)
+  await refuses(`${source(1)}process.exit(3)`, /n1: .*exited with code: 3/)
+  await refuses(source(1).replace("kind: 'counter'", "kind: 'other'"), /lacks counter/)
+  assert.equal((await client.deployments.history()).length, 4)
+  assert.equal(await call('idle', 'add'), 2)
+})
+
+test('deploying needs its own system permission, and is audited', async () => {
+  await succeeds('iam', 'org', 'create', 'acme')
+  await succeeds('iam', 'user', 'create', 'acme/eve')
+  await succeeds('iam', 'bind', 'user/acme/eve', 'OrgAdmin', '--at', 'acme')
+  const key = (await succeeds('iam', 'key', 'create', 'user/acme/eve')).trim()
+  await fails(/may not cluster:code:deploy/, ['deploy', write(source(1))], key)
+  await fails(/may not cluster:code:deploy/, ['deploy', 'rollback'], key)
+  const changes = await succeeds('iam', 'audit', 'list', '--node', 'admin', '--json')
+  assert.equal(changes.match(/cluster:code:deploy/g)?.length, 4)
+  const history = (await succeeds('deploy', 'history')).trim().split('\n')
+  const { author, file } = JSON.parse(history[3] ?? '')
+  assert.deepEqual([author, file], ['user/root', 'counter.ts'])
+})
+
+test('a restored cluster has the code and its reverse migrations, unless it is disabled', async (t) => {
+  const file = join(cluster.directory, 'plasma.backup')
+  await succeeds('backup', file)
+  const restored = await TestCluster.create({ nodes: 1, sets: SETS })
+  t.after(() => restored.stop())
+  const config = restored.node(0).file
+  writeFileSync(config, readFileSync(config, 'utf8').replace('access: open', 'access: iam'))
+  await succeeds('restore', file, '-c', restored.directory, '--reason', 'a test')
+  await restored.startNode(0)
+  const other = connect({ endpoints: restored.endpoints, token: cluster.token, timeoutMs: WAIT_MS })
+  t.after(() => other.close())
+  assert.deepEqual(await call('followed', 'get', other), [2, 2, 'v1'])
+
+  await restored.child(0).stop()
+  await restored.startNode(0, '--set', 'deploy.enabled=false')
+  const hasFailed = () => restored.child(0).lines.join().includes('cannot run the deployed code')
+  await until(WAIT_MS, () => 'the node has not logged an error', hasFailed)
+  const args = ['actor', 'call', 'counter', 'followed', 'get', '--timeout', '3']
+  assert.match((await plasma(args, cluster.token, restored)).stderr, /n1 .* cannot load/)
+  const { stderr } = await plasma(['deploy', 'rollback'], cluster.token, restored)
+  assert.match(stderr, /n1: deploy.enabled is false/)
+})
