@@ -137,6 +137,13 @@ groups:
           summary: "Actors of kind {{ $labels.kind }} have new dead letters"
           description: List them with plasma actor dead-letters. Fix the cause, and replay or discard them.
 
+      - alert: PlasmaDeploymentFailed
+        expr: plasma_deployment_failed > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot run the deployed code"
+          description: Calls to the actors that it hosts fail. Fix the cause in its log, or stop the node.
+
       - alert: PlasmaAuditChainDamaged
         # The counter is absent until its first event, which increase() would miss.
         expr: plasma_audit_changes_damaged_total > 0

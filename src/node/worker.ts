@@ -9,7 +9,7 @@ import { loadDeployed } from './deploy/load.ts'
 import type { NodeSpec } from './spec.ts'
 import { setUpThread } from './thread.ts'
 
-export { describeDeployed } from './deploy/load.ts'
+export { describeDeployed, warmUp } from './deploy/load.ts'
 
 export const runShard = (task: WorkerTask): Promise<void> =>
   runWorkerShard(task, async ({ config, shard, activity }) => {

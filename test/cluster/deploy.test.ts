@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
@@ -23,7 +24,7 @@ const source = (version: 1 | 2, { reverse = false, more = '' } = {}): string => 
   ].join(' ')
   return `import { collection, defineDurableActor, defineEffect, handler, query, resultHandler, z } from 'plasma/actors'
 import { label } from 'legacy'
-const slow = defineEffect({ name: 'slow', input: z.object({}), output: z.number(), run: (_, { attempt }) => new Promise((done) => setTimeout(done, 1000, attempt)) })
+const slow = defineEffect({ name: 'slow', input: z.object({}), output: z.number(), run: (_, { attempt }) => new Promise((done) => setTimeout(done, 200, attempt)) })
 export const counter = defineDurableActor({
   kind: 'counter', version: ${version}, ${migrations}
   state: z.object({ ${field}: z.number().default(0) }),
@@ -37,6 +38,12 @@ export const counter = defineDurableActor({
       return state.${field}
     }),
     get: query(z.void(), (state, _, { collections }) => [state.${field}, collections.last.get('')?.${field}, label(${version})]),
+    // Effects, one after the other, for as long as the field is 1.
+    chain: handler(z.number(), (state, on, context) => { if ((state.${field} = on)) context.run(slow, {}, { onResult: 'ran' }) }),
+    ran: resultHandler(slow, (state, { value }, context) => {
+      context.emit('added', value)
+      if (state.${field}) context.run(slow, {}, { onResult: 'ran' })
+    }),
     ${more}
   },
 })
@@ -116,9 +123,10 @@ test('the first deployment starts the user threads, and errors name source lines
   assert.deepEqual([isUnchanged, deployment.number], [true, 1])
 })
 
-test('no call fails or runs twice while versions change, and a node that was down catches up', async () => {
-  const pids = [0, 1].map((i) => cluster.ready(i).pid)
+test('no call fails or runs twice while versions change, and a node that was down catches up', async (t) => {
   await cluster.child(2).stop()
+  const sessions = [0, 1].map((i) => connectHttp2(`http://${cluster.node(i).endpoint}`))
+  t.after(() => sessions.map((session) => session.destroy()))
   let isRunning = true
   const load = async (add: () => Promise<unknown>): Promise<number> => {
     let count = 0
@@ -132,17 +140,22 @@ test('no call fails or runs twice while versions change, and a node that was dow
   ])
   loads.catch(() => {})
   const signal = AbortSignal.timeout(2 * WAIT_MS)
-  const events = client.actors.subscribe('counter', 'followed', { after: 0, signal })
-  await call('followed', 'add')
+  // Each event is the number of an effect's attempt, and one is running nearly all the time.
+  const events = client.actors.subscribe('counter', 'effects', { after: 0, signal })
+  await client.actors.call('counter', 'effects', 'chain', 1)
   assert.equal((await events.next()).value?.data, 1)
   try {
     const more = 'hello: query(z.void(), () => 7),'
     const second = await deploy(source(2, { more }))
     assert.deepEqual(statesOf(second), ['n1 running', 'n2 running', 'n3 down'])
     for (const node of [0, 1]) assert.equal(await post(node, 'new', 'hello'), 7)
-    await call('followed', 'add')
-    assert.equal((await events.next()).value?.data, 2)
-    await events.return()
+    for (const n of [1, 2]) assert.equal(await call('followed', 'add'), n)
+    const { lastEvent = 0 } = (await client.actors.inspect('counter', 'effects')) ?? {}
+    for await (const { number, data } of events) {
+      assert.equal(data, 1)
+      if (number > lastEvent + 1) break
+    }
+    await client.actors.call('counter', 'effects', 'chain', 0)
 
     await fails(/counter has version 1 .* reverseMigrations\[1\]/, ['deploy', 'rollback'])
     await deploy(source(2, { reverse: true }))
@@ -165,8 +178,9 @@ test('no call fails or runs twice while versions change, and a node that was dow
   const hasCaughtUp = async () =>
     /^plasma_deployment_number 4$/m.test((await cluster.monitoringPage(2, '/metrics')).body)
   await until(WAIT_MS, () => 'n3 has not caught up', hasCaughtUp)
-  for (const [i, pid] of pids.entries()) {
-    assert.equal((await cluster.status(i))?.pid, pid)
+  for (const i of [0, 1]) {
+    // A thread that had restarted would have closed this connection.
+    assert.ok(sessions[i]?.closed === false && !sessions[i].destroyed)
     assert.doesNotMatch(cluster.child(i).lines.join('\n'), /shard crashed|"level":"error"/)
   }
 })

@@ -36,6 +36,7 @@ export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> 
   PlasmaBackupFailed: { 'plasma_backup_failures_total{}': '0x60 1x10' },
   PlasmaGarbageCollectionStalled: { 'plasma_placement_safe_point_age_ms{}': '7200000+60000x70' },
   PlasmaDeadLetters: { 'plasma_actor_dead_letters_total{kind="order"}': '0x60 1x10' },
+  PlasmaDeploymentFailed: { 'plasma_deployment_failed{}': '1x70' },
   PlasmaAuditChainDamaged: { 'plasma_audit_changes_damaged_total{}': '1x70' },
   PlasmaSlowDisk: slow('plasma_batch_seconds'),
   PlasmaThreadBlocked: slow('plasma_event_loop_lag_seconds'),

@@ -314,6 +314,8 @@ export const HELP: Readonly<Record<string, string>> = {
     'Times that the log of administrative changes did not match the signed checkpoint of this node. Alert on any increase.',
   plasma_audit_checkpoints_unpublished_total:
     'Signed audit checkpoints that could not be stored in the system group. The next checkpoint supersedes them.',
+  plasma_deployment_number: 'The deployment that this node last switched to.',
+  plasma_deployment_failed: '1 while this node cannot run the current deployment.',
   plasma_actor_kind_info: 'The kinds of actors that this node has loaded, as labels.',
   plasma_actor_calls_total:
     'Calls of clients to actors through this node, by outcome: returned, threw or failed.',

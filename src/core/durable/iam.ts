@@ -38,7 +38,7 @@ export interface RoutedCall extends Omit<ActorCall, 'idempotencyKey'> {
 /** An action, a space and a kind of resource. */
 export const MAX_PERMISSION_LENGTH = 256
 
-const DEPLOY = 'give every node the same actor files'
+const DEPLOY = 'give every node the same code'
 
 export const unknownKind = (kind: string): string =>
   `there is no actor kind ${kind}; deploy it, or export it from a file that the config of every node lists under "actors"`

@@ -31,6 +31,8 @@ const RETRY_MS = 30_000
 const LOAD_MS = 20_000
 /** How long loaded threads wait for the switch. */
 const STAGED_MS = 60_000
+/** Deployments come in series, and starting a thread takes most of their time. So one leaves idle threads for the next. */
+const WARM_MS = 1_800_000
 /** How long a switch waits for the effects that are running. */
 const EFFECTS_MS = 2000
 const EFFECTS_CHECK_MS = 20
@@ -63,12 +65,15 @@ export class DeploymentFollower {
   #steps: Promise<unknown> = Promise.resolve()
   /** It is valid as the deployment `number`, because the reverse migrations depend on the earlier ones. */
   #staged: (Loaded & { readonly number: number; readonly untilMs: number }) | undefined
+  #warm: SpareThread[] = []
+  #warmUntilMs = 0
   #running = 0
   #failed = { number: 0, untilMs: 0 }
   #isClosed = false
 
   constructor(deps: FollowerDeps) {
     this.#deps = deps
+    deps.meter.gauge('plasma_deployment_failed', 0)
     if (deps.spec.tree.flare !== undefined) void this.#watch()
   }
 
@@ -80,10 +85,12 @@ export class DeploymentFollower {
       (error) => ({ manifest: undefined, error: messageOf(error) }),
     )
     shards.external.send(deployerActor.ref(spec.tree.node, ''), { kind: 'done', token, report })
+    if (hash === undefined) this.#warmUp()
   }
 
   close(): void {
     this.#isClosed = true
+    discard(this.#warm.splice(0))
     this.#discardStaged()
   }
 
@@ -93,10 +100,20 @@ export class DeploymentFollower {
     return result
   }
 
+  #warmUp(): void {
+    const { spec, shards } = this.#deps
+    this.#warmUntilMs = performance.now() + WARM_MS
+    if (this.#warm.length > 0 || this.#isClosed || !shards.hasUserThreads) return
+    this.#warm = userShards(spec.tree).map(() => shards.spareUserThread())
+    // `#load` meets the same error.
+    for (const thread of this.#warm) thread.call('warmUp', undefined, LOAD_MS).catch(() => {})
+  }
+
   async #watch(): Promise<void> {
     const { store } = this.#deps
     for (let isFirst = true; !this.#isClosed; await pause(CHECK_MS, undefined, { ref: false })) {
       if (performance.now() > (this.#staged?.untilMs ?? Infinity)) this.#discardStaged()
+      if (performance.now() > this.#warmUntilMs) discard(this.#warm.splice(0))
       // The node's own replica may be far behind at the start. Later reads leave an idle group asleep.
       const record = await store.read(!isFirst)
       if (!record.ok) continue
@@ -151,7 +168,7 @@ export class DeploymentFollower {
   async #load(record: Deployments, hash: string): Promise<Loaded> {
     const { spec, shards, store, configured } = this.#deps
     if (spec.deployed.refusal !== undefined) throw new Error(spec.deployed.refusal)
-    const threads = userShards(spec.tree).map(() => shards.spareUserThread())
+    const threads = userShards(spec.tree).map(() => this.#warm.pop() ?? shards.spareUserThread())
     const read = async (hash: string): Promise<Bundle> => ({
       hash,
       bytes: unwrap(await store.bundle(record, hash)),
@@ -178,7 +195,7 @@ export class DeploymentFollower {
       if (this.#isClosed) throw new Unavailable('the node is stopping')
       return { code, manifest, threads }
     } catch (error) {
-      for (const thread of threads) thread.discard()
+      discard(threads)
       throw error
     }
   }
@@ -200,9 +217,13 @@ export class DeploymentFollower {
   }
 
   #discardStaged(): void {
-    for (const thread of this.#staged?.threads ?? []) thread.discard()
+    discard(this.#staged?.threads ?? [])
     this.#staged = undefined
   }
+}
+
+function discard(threads: readonly SpareThread[]): void {
+  for (const thread of threads) thread.discard()
 }
 
 const messageOf = (error: unknown): string =>

@@ -28,6 +28,7 @@ const PLACE = new RegExp(`[( ]${DEPLOYED_ROOT}(.+?:\\d+):\\d+`, 'g')
 
 /** This thread's bundles, by URL. */
 const bundles = new Map<string, Bytes>()
+let hooks: Promise<void> | undefined
 
 export async function loadDeployed({ bundle, newer }: DeployedCode): Promise<DurableActor[]> {
   const actors: DurableActor[] = []
@@ -54,8 +55,11 @@ export async function describeDeployed(code: DeployedCode): Promise<string> {
   }
 }
 
+/** Does the part of loading that is the same for every bundle. */
+export const warmUp = (): Promise<void> => (hooks ??= addHooks())
+
 async function importBundle({ hash, bytes }: Bundle): Promise<readonly DurableActor[]> {
-  if (bundles.size === 0) await addHooks()
+  await warmUp()
   const file = `${DEPLOYED_ROOT}${hash.slice(0, 12)}.mjs`
   bundles.set(`file://${file}`, bytes)
   const exported = await runAs({ file }, () => import(`file://${file}`))

@@ -56,14 +56,14 @@ export class SpareThread {
     return this.#isHeapFull
   }
 
-  /** Calls an export of the module. After a rejection, the thread must be discarded. */
+  /** Calls an export of the module that loads code. After a rejection, the thread must be discarded. */
   call(name: string, data: unknown, limitMs: number): Promise<unknown> {
     const timers: NodeJS.Timeout[] = []
     return new Promise((resolve, reject) => {
       const fail = (reason: string): void => reject(new Error(reason))
-      const check = async () => (await this.isHeapFull()) && fail('it used too much memory')
+      const check = async () => (await this.isHeapFull()) && fail('loading used too much memory')
       timers.push(setInterval(check, CHECK_MS))
-      timers.push(setTimeout(fail, limitMs, `it did not finish within ${limitMs} ms`))
+      timers.push(setTimeout(fail, limitMs, `loading did not finish within ${limitMs} ms`))
       this.pool.run(data, { name }).then(resolve, reject)
     }).finally(() => timers.forEach(clearTimeout))
   }
