@@ -4,6 +4,7 @@ import { installGuards } from './user/guards.ts'
 
 export { ActorError } from '../src/client/actors/error.ts'
 export { type DefinedSimulation, defineSimulation } from './user/define.ts'
+export { retrying } from './user/retrying.ts'
 export { SimulationFailure, simulate } from './user/simulate.ts'
 export type {
   CheckContext,

@@ -2,22 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ActorError, simulate } from 'plasma/sim'
+import { retrying, simulate } from 'plasma/sim'
 import { room } from './chat.ts'
-
-/** Returns undefined if a fault has made the call fail. */
-const unlessFault = <T>(call: Promise<T>) =>
-  call.catch((error) => {
-    const codes = ['unavailable', 'overloaded', 'undetermined']
-    if (!(error instanceof ActorError && codes.includes(error.code))) throw error
-  })
 
 test('a reader sees every message after those it has joined with, once and in order', async () => {
   await simulate({
     actors: [room],
-    seeds: 3,
     clients: 4,
-    operations: 30,
     setup: () => ({
       acknowledged: [] as string[],
       pages: [] as { from: number; texts: string[] }[],
@@ -27,14 +18,13 @@ test('a reader sees every message after those it has joined with, once and in or
       if (client >= 2) {
         for (let i = 0; running(); i++) {
           const text = `${client}-${i}`
-          const said = lobby.say({ name: `user ${client}`, text })
-          await unlessFault(said.then(() => shared.acknowledged.push(text)))
+          await retrying(() => lobby.say({ name: `user ${client}`, text }))
+          shared.acknowledged.push(text)
         }
         return
       }
       await sleep(random.below(3000))
-      let joined = await unlessFault(lobby.join())
-      while (!joined) joined = await unlessFault(lobby.join())
+      const joined = await retrying(() => lobby.join())
       const texts = joined.messages.map(({ text }) => text)
       shared.pages.push({ from: joined.lastEvent - texts.length, texts })
       for await (const { data } of cluster.subscribe(room, 'lobby', { after: joined.lastEvent })) {

@@ -52,7 +52,8 @@ async function loadModule(path: string): Promise<FuzzedSuite> {
 }
 
 /** Throws `UsageError` if the runs of a user's simulation passed only because they test nothing. */
-export function rejectVacuous(suite: string | undefined, { problem }: Vacuity): void {
+export function rejectVacuous(suite: string | undefined, vacuity: Vacuity): void {
+  const problem = vacuity.problem ?? vacuity.unreached
   if (problem === undefined || isBuiltIn(suite)) return
   throw new UsageError(`${suite}: invalid simulation: ${problem}`)
 }

@@ -3,8 +3,12 @@
 import { userShards } from '../../src/runtime/index.ts'
 import type { FlareSpec, Schedule, Step } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
-import { FAULT_WINDOW_US, generateActorSchedule, WORKLOAD_STARTED } from '../user/generate.ts'
-import { FAULT_KINDS } from '../user/types.ts'
+import {
+  FAULT_WINDOW_US,
+  generateActorSchedule,
+  STEP_KINDS,
+  WORKLOAD_STARTED,
+} from '../user/generate.ts'
 
 const OPERATIONS = 120
 /** Long enough that regions split, and that hosts move between threads and nodes. */
@@ -15,7 +19,7 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
   const random = new Randomness(seed).stream('durable', '')
   const nodes = random.below(5) === 0 ? 5 : 3
   const shape = { name: 'actors', nodes, clients: random.between(4, 7), operations }
-  const base = generateActorSchedule(seed, { ...shape, faults: FAULT_KINDS, intensity: 5 })
+  const base = generateActorSchedule(seed, { ...shape, faults: STEP_KINDS, intensity: 5 })
   const isBusy = seed % 5 < 2
   const userThreads = isBusy ? 2 : (base.cluster.userThreads ?? 1)
   const threads = userShards({ workers: base.cluster.shards, userThreads })

@@ -4,6 +4,7 @@
  */
 
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
+import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
@@ -86,8 +87,6 @@ async function readFinalStates(
 
 export class DurableSuite extends UserSuite<undefined> {
   override readonly boundsWork = true
-  /** They end by themselves. */
-  protected override readonly pausesTimers = false
   readonly #plan: Plan
   readonly #attempts: readonly Attempt[]
   readonly #backups: BackupWorkload | undefined
@@ -110,9 +109,9 @@ export class DurableSuite extends UserSuite<undefined> {
       deadLetters: { kept: [], discarded: [], perhapsDiscarded: [] },
       crowded: () => {
         const isSmall = this.#limits.taskBytes < DURABLE_LIMITS.taskBytes
-        return KEYS.filter((key) => isSmall && committed(key)?.deadLetters)
+        return KEYS.filter((key) => isSmall && committed(key)?.record.deadLetters)
       },
-      lastEventOf: (key) => committed(key)?.lastEvent ?? 0,
+      lastEventOf: (key) => committed(key)?.record.lastEvent ?? 0,
     }
     const attempts: Attempt[] = []
     const committedLog = (key: string) => logOf((committed(key)?.state ?? {}) as LedgerState)
@@ -158,9 +157,11 @@ export class DurableSuite extends UserSuite<undefined> {
     const { world } = this.sim
     const isOld = world.scheduler.nowUs < this.#upgradeUs
     if (isOld) this.#oldProcesses.set(options.node, world.node(options.node).process)
-    return super.defineActors({ ...options, durable: this.#limits }, deps, [
-      isOld ? ledgerV1 : ledgerV2,
-    ])
+    return super.defineActors(
+      { ...options, durable: this.#limits },
+      deps,
+      userActorDeps([isOld ? ledgerV1 : ledgerV2]),
+    )
   }
 
   /** Completes the upgrade. Healing starts the nodes again. */
@@ -187,7 +188,9 @@ export class DurableSuite extends UserSuite<undefined> {
       if (!actor || actor.tasks + actor.timers + actor.messages + actor.sweeps === 0) return false
       const dates = nodes.map(({ setup }) => setup.clock.wallMs()).sort((a, b) => a - b)
       const nowMs = dates[dates.length >> 1] ?? 0
-      return actor.dueTimesMs.some((ms) => ms > nowMs + MAX_DELAY_MS && ms < nowMs + MAX_SKEW_MS)
+      const { wakeMs = 0, timers, queues } = actor.record
+      const dueTimesMs = [wakeMs, ...timers.map((t) => t.dueMs), ...queues.map((q) => q.wakeMs)]
+      return dueTimesMs.some((ms) => ms > nowMs + MAX_DELAY_MS && ms < nowMs + MAX_SKEW_MS)
     }
     const phase = {
       deadlineUs: scheduler.nowUs + MAX_SKEW_MS * 1000,

@@ -56,6 +56,11 @@ export interface RunReport {
   readonly violations: readonly Violation[]
   /** How far the workload and the faults had got at the first violation, or else at their end. */
   readonly reached: { readonly operations: number; readonly atUs: number }
+  /**
+   * Of a user's simulation: its operations as `CLIENT.NUMBER@MICROSECONDS`, and its faults as `KIND:ID`. As
+   * `workload.only` they repeat the run, and each can be left out with little effect on the others.
+   */
+  readonly choices?: readonly string[] | undefined
   /** Set if the run was recorded. */
   readonly trace?: Trace
 }

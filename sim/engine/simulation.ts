@@ -53,6 +53,7 @@ export class Simulation {
   /** The times at which operations were taken from the budget. */
   readonly #operationTimesUs: number[] = []
   #disruptiveFaults = 0
+  #suiteFaults = 0
   #healedAtUs: number | undefined
   #idle = false
 
@@ -121,13 +122,16 @@ export class Simulation {
     const { scheduler, microtasks } = this.world
     let events = 0
     let lastUs = scheduler.nowUs
+    // Without nodes, the next event may be days away.
+    const eventsPerPoll = this.schedule.cluster.nodes === 0 ? 1 : EVENTS_PER_POLL
+    if (eventsPerPoll === 1 && (this.world.hasViolation || done())) return
     while (scheduler.step(limitUs)) {
       if (scheduler.nowUs > lastUs) this.onAdvance?.()
       lastUs = scheduler.nowUs
       if (microtasks.drainRequested) await microtasks.drain()
       if (this.world.hasViolation) return
       this.#service.sample()
-      if (++events % EVENTS_PER_POLL === 0 && done()) return
+      if (++events % eventsPerPoll === 0 && done()) return
     }
   }
 
@@ -190,7 +194,8 @@ export class Simulation {
     ]
   }
 
-  report({ calls, otherCalls = [], served, indeterminate, totals }: HistorySummary): RunReport {
+  report(summary: HistorySummary): RunReport {
+    const { calls, otherCalls = [], served, indeterminate, totals, choices } = summary
     const { scheduler, nodes } = this.world
     const history = this.#service.history(served, !this.violations.every(isExpectation))
     const service = measure(history)
@@ -216,8 +221,8 @@ export class Simulation {
         completed: calls.filter((call) => call.returnUs !== undefined).length,
         concurrentPairs: countConcurrentPairs(calls),
         indeterminate,
-        faults: this.faultTimesUs.length,
-        disruptive: this.#disruptiveFaults,
+        faults: this.faultTimesUs.length + this.#suiteFaults,
+        disruptive: this.#disruptiveFaults + this.#suiteFaults,
         leaderChanges: service.leaderChanges,
         totals,
         syncs: nodes.reduce((sum, node) => sum + node.setup.disk.syncs, 0),
@@ -233,8 +238,15 @@ export class Simulation {
         operations: this.#operationTimesUs.filter((atUs) => atUs <= untilUs).length,
         atUs: Math.min(untilUs, this.#healedAtUs ?? untilUs),
       },
-      ...(trace && { trace }),
+      ...(choices && { choices }),
+      ...(trace && { trace: summary.retell?.(trace) ?? trace }),
     }
+  }
+
+  /** Counts a fault that a suite has injected into a call, a message or the like. */
+  countFault(kind: string): void {
+    this.#faults.add(kind)
+    this.#suiteFaults++
   }
 
   #onFault(kind: string, nodes: readonly string[]): void {

@@ -1,8 +1,9 @@
 /** What a suite adds to the engine: its workloads, recovery conditions and history checkers. */
 
 import type { InjectorEvents } from './faults/injector.ts'
-import type { Counts, Violation } from './report.ts'
+import type { Counts, RunReport, Violation } from './report.ts'
 import type { HistoryCall } from './trace/calls.ts'
+import type { Trace } from './trace/types.ts'
 import type { SimNode } from './world/node.ts'
 import type { ProgramOverrides } from './world/world.ts'
 
@@ -34,6 +35,9 @@ export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'>
   readonly otherCalls?: readonly HistoryCall[]
   /** The calls from which outages and latencies are measured. */
   readonly served: readonly ServedCall[]
+  readonly choices?: RunReport['choices']
+  /** Replaces the recording of the nodes with one in the suite's own terms. */
+  retell?(trace: Trace): Trace
 }
 
 /** The methods up to `summary` are called once each, in this order. */

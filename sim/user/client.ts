@@ -1,4 +1,4 @@
-/** The production client, with think times and a history of its calls. */
+/** The production client, with think times, pauses and crashes, and a history of its calls. */
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { strictJson } from '../../src/base/json.ts'
@@ -9,8 +9,14 @@ import {
   type SubscribeOptions,
 } from '../../src/client/actors/client.ts'
 import { ActorError } from '../../src/client/actors/error.ts'
+import type { ActorId } from '../../src/core/durable/types.ts'
 import type { Scheduler } from '../engine/world/scheduler.ts'
-import type { SimulatedTransport } from './transport.ts'
+import type { FaultyServices, FaultyTransport, OpenCall } from './faulty-transport.ts'
+import type { Operation, Operations } from './operations.ts'
+import { nameOf } from './states.ts'
+import { childId } from './story/journal.ts'
+import { show, showJson } from './story/values.ts'
+import { FAULT_ERRORS } from './tasks.ts'
 
 export interface RecordedCall {
   readonly client: string
@@ -33,20 +39,24 @@ export interface RecordedCall {
     | undefined
 }
 
-interface ClientSetup {
+export interface ClientSetup extends FaultyServices {
   readonly name: string
   readonly scheduler: Scheduler
-  readonly transport: SimulatedTransport
+  readonly transport: FaultyTransport
+  readonly operations: Operations
   readonly timeoutMs: number
   readonly history: RecordedCall[]
-  /** Waits before a call, unless another one is in flight. */
-  think(): Promise<void>
+  /** Waits before a call, unless another one is in flight. `id` is that of the call's origin. */
+  think(operation: Operation, id: number, actor: string): Promise<void>
+  onCrash(): void
 }
 
-type Request = Pick<RecordedCall, 'type' | 'actor' | 'on' | 'input' | 'retryOf'>
+type Request = Pick<RecordedCall, 'type' | 'on' | 'input' | 'retryOf'>
 
 /** A subscriber that has neither called nor slept for this long is taken to listen forever. */
 const LISTENING_US = 10_000_000
+const QUIET = { node: '', kind: 'client.quiet' }
+const forever = (): Promise<never> => new Promise(() => {})
 
 export class RecordingClient extends ActorClient {
   /** The open ones, each with the number of its last event if that is known. */
@@ -55,6 +65,9 @@ export class RecordingClient extends ActorClient {
   #calls = 0
   #activeUs = 0
   #thinking = Promise.resolve()
+  /** The operation of the latest call, if that has succeeded. */
+  #succeeded: Operation | undefined
+  #hasCrashed = false
 
   constructor(setup: ClientSetup) {
     super(setup.transport, { timeoutMs: setup.timeoutMs })
@@ -72,17 +85,34 @@ export class RecordingClient extends ActorClient {
 
   stayActive(untilUs: number): void {
     this.#activeUs = Math.max(this.#activeUs, untilUs)
+    // The model may have no other event at that time.
+    if (this.subscriptions.size > 0 && this.#setup.transport.node === '')
+      this.#setup.scheduler.at(this.#activeUs + LISTENING_US, QUIET, () => {}, 0)
   }
 
   override async *subscribe(of: DurableActor | string, key: string, options?: SubscribeOptions) {
+    const { name: lane, scheduler, journal } = this.#setup
     const kind = typeof of === 'string' ? of : of.kind
     const open = { actor: `${kind}/${key}`, last: options?.after }
+    const after = open.last === undefined ? '' : ` after event ${open.last}`
+    if (this.#hasCrashed) await forever()
     this.subscriptions.add(open)
-    this.stayActive(this.#setup.scheduler.nowUs)
+    this.stayActive(scheduler.nowUs)
+    journal.add(() => ({
+      lane,
+      type: 'invoke',
+      name: 'subscribes',
+      detail: ` to ${open.actor}${after}`,
+    }))
     try {
       for await (const event of super.subscribe(kind, key, options)) {
+        if (this.#hasCrashed) await forever()
+        const { number, name, data } = event
+        const detail = () =>
+          `event ${number} of ${open.actor}: ${name}(${data === undefined ? '' : show(data)})`
+        journal.add(() => ({ lane, type: 'return', name, detail: detail() }))
         yield event as never
-        open.last = event.number
+        open.last = number
       }
     } finally {
       this.subscriptions.delete(open)
@@ -100,11 +130,11 @@ export class RecordingClient extends ActorClient {
     const input = copy(original)
     const request = {
       type: handler,
-      actor: `${kind}/${key}`,
       ...(input !== undefined && { input }),
       ...(options.callId !== undefined && { retryOf: options.callId }),
     }
     return this.#record(
+      { kind, key },
       request,
       () => super.call(kind, key, handler, input, options),
       (callId) => this.call(kind, key, handler, input, { ...options, callId }),
@@ -119,8 +149,10 @@ export class RecordingClient extends ActorClient {
     original?: unknown,
   ): Promise<unknown> {
     const input = copy(original)
-    const request = { type: handler, actor: `${kind}/${key}`, on: node, input }
-    return this.#record(request, () => super.callLocal(node, kind, key, handler, input))
+    const request = { type: handler, on: node, input }
+    return this.#record({ kind, key }, request, () =>
+      super.callLocal(node, kind, key, handler, input),
+    )
   }
 
   override inspect(
@@ -129,44 +161,74 @@ export class RecordingClient extends ActorClient {
     options?: InspectOptions,
   ): Promise<never> {
     const kind = typeof of === 'string' ? of : of.kind
-    const request = { type: 'inspect', actor: `${kind}/${key}` }
-    return this.#record(request, () => super.inspect(kind, key, options)) as Promise<never>
+    const send = () => super.inspect(kind, key, options)
+    return this.#record({ kind, key }, { type: 'inspect' }, send) as Promise<never>
   }
 
   #record(
+    actor: ActorId,
     request: Request,
     send: () => Promise<unknown>,
     repeat?: (callId: string) => Promise<unknown>,
   ): Promise<unknown> {
     const site = new Error()
-    const result = this.#run(request, send).catch((error: unknown) => {
+    const result = this.#run(actor, request, send).catch((error: unknown) => {
       if (!(error instanceof ActorError)) throw error
       const { code, message, thrown, callId } = error
       const recorded = new ActorError(code, message, {
         ...(thrown && { thrown }),
         ...(callId !== undefined && repeat && { callId, retry: () => repeat(callId) }),
       })
-      recorded.stack = `${recorded.name}: ${message}${site.stack?.replace(/^.*/, '')}`
-      throw recorded
+      // Formatting a stack is slow, and few of these errors are ever shown.
+      const get = (): string => `${recorded.name}: ${message}${site.stack?.replace(/^.*/, '')}`
+      const set = (value: unknown) =>
+        Object.defineProperty(recorded, 'stack', { value, writable: true })
+      throw Object.defineProperty(recorded, 'stack', { get, set, configurable: true })
     })
     // A call that is not awaited must not fail whichever test is running when it rejects.
     result.catch(() => {})
     return result
   }
 
-  async #run(request: Request, send: () => Promise<unknown>): Promise<unknown> {
-    const { name, scheduler, transport, history, think } = this.#setup
-    if (this.#calls++ === 0) this.#thinking = think()
+  async #run(to: ActorId, request: Request, send: () => Promise<unknown>): Promise<unknown> {
+    const { name: client, scheduler, transport, operations, history, think, journal } = this.#setup
+    const actor = nameOf(to)
+    const { type: handler, input, retryOf } = request
+    const operation = operations.current
+    const id = childId(operation.id, 'call', operation.calls++)
+    if (this.#crashes(operation, id, `${handler} on ${actor}`)) await forever()
+    if (this.#calls++ === 0) this.#thinking = think(operation, id, actor)
     await this.#thinking
+    const { nowUs: invokeUs } = scheduler
     const call: RecordedCall = {
-      client: name,
+      client,
+      actor,
       ...request,
       node: transport.node,
-      invokeUs: scheduler.nowUs,
+      invokeUs,
       returnUs: undefined,
       outcome: undefined,
     }
+    const json = jsonOf(input)
+    const detail = () =>
+      `(${showJson(json)}) on ${actor}${retryOf ? ' again, with the same call ID' : ''}`
+    const invoke = journal.add(() => ({
+      lane: client,
+      type: 'invoke',
+      name: handler,
+      detail: detail(),
+      isMinor: true,
+    }))
+    const open: OpenCall = {
+      actor: to,
+      handler,
+      input: json,
+      origin: { id, client, entry: invoke },
+    }
+    operation.firstCallUs ||= invokeUs
+    journal.activity++
     history.push(call)
+    transport.open.add(open)
     try {
       const value = await send()
       call.outcome = { ok: true, value: copy(value) }
@@ -176,19 +238,69 @@ export class RecordingClient extends ActorClient {
       call.outcome = { ok: false, code, message }
       throw error
     } finally {
+      transport.open.delete(open)
+      open.onEnd?.()
+      const pause = this.#pauseAfter(call, id)
+      if (pause !== undefined) await pause
+      this.#succeeded = call.outcome?.ok ? operation : undefined
       call.node = transport.node
       call.returnUs = scheduler.nowUs
+      journal.add(() => {
+        const cause = open.origin.latest ?? invoke
+        const { outcome } = call
+        const isFault = !outcome?.ok && FAULT_ERRORS.includes(outcome?.code ?? '')
+        const text = outcome?.ok ? show(outcome.value) : `the error ${outcome?.code}`
+        const why = outcome?.ok || isFault || cause !== invoke ? '' : `: ${outcome?.message}`
+        // The run of the handler shows its result.
+        const isMinor = cause !== invoke && !isFault && pause === undefined && retryOf === undefined
+        const detail = `${text} from ${handler} on ${actor}${why}`
+        return { lane: client, type: 'return', name: handler, detail, cause, invoke, isMinor }
+      })
       this.#calls--
       this.stayActive(scheduler.nowUs)
     }
   }
+
+  /**
+   * A client crashes only between two calls of an operation, so its workload has seen the result of every call. For
+   * the actors, a crash during a call is no different from an undetermined one.
+   */
+  #crashes(operation: Operation, id: number, call: string): boolean {
+    const { name, faults, journal, onCrash } = this.#setup
+    if (this.#hasCrashed) return true
+    if (this.isBusy || this.#succeeded !== operation || !faults.strike('crash-clients', id))
+      return false
+    journal.addFault(name, 'crash-clients', () => `${name} crashes before it calls ${call}`)
+    this.#hasCrashed = true
+    this.subscriptions.clear()
+    onCrash()
+    return true
+  }
+
+  /** What the reply says may be out of date when the workload gets it. */
+  #pauseAfter({ type, actor, outcome }: RecordedCall, id: number): Promise<void> | undefined {
+    const { name, faults, journal, tasks } = this.#setup
+    const random = outcome?.ok ? faults.strike('pause-clients', childId(id, 'reply')) : undefined
+    if (random === undefined) return undefined
+    journal.addFault(
+      name,
+      'pause-clients',
+      () => `${name} is paused before it reads the reply to ${type}`,
+    )
+    return tasks.wait((resolve) => faults.after(faults.delayUs(random, actor), resolve))
+  }
 }
 
-/** Returns a value that is not JSON as it is, so that the client rejects it with its own message. */
-function copy(value: unknown): unknown {
+/** Empty for a value that is not JSON, which the client rejects with its own message. */
+function jsonOf(value: unknown): string {
   try {
-    return value === undefined ? undefined : JSON.parse(strictJson(value, ''))
+    return strictJson(value, '')
   } catch {
-    return value
+    return ''
   }
+}
+
+function copy(value: unknown): unknown {
+  const json = typeof value === 'object' ? jsonOf(value) : ''
+  return json === '' ? value : JSON.parse(json)
 }

@@ -1,54 +1,61 @@
 /** The simulated clients of one run, and the contexts through which user code reaches them. */
 
-import type { UserActorDeps } from '../../src/actors/user/definitions.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { type CallId, idsOf } from '../engine/violation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { type RecordedCall, RecordingClient } from './client.ts'
+import { type Connection, type FaultyServices, FaultyTransport } from './faulty-transport.ts'
+import { type Operation, Operations } from './operations.ts'
 import { simulatedServices } from './services.ts'
-import type { Tasks } from './tasks.ts'
-import { SimulatedTransport } from './transport.ts'
 import type { ClientContext } from './types.ts'
 
 const MAX_SUSPECTS = 3
 const POLL_US = 100_000
-const ANY_ACTOR = { kind: 'any', key: 'any' }
+const MIN_THINK_US = 100
+
+export const workloadOf = (client: string): string => `the workload of ${client}`
+
+export interface ClientsOptions extends FaultyServices {
+  readonly sim: Simulation
+  connect(client: string, timing: () => RandomStream): Connection
+}
 
 export class Clients {
   /** In the order of invocation. */
   readonly history: RecordedCall[] = []
-  readonly #sim: Simulation
-  readonly #tasks: Tasks
-  readonly #actors: UserActorDeps
-  readonly #clients = new Map<string, RecordingClient>()
-  readonly #transports: SimulatedTransport[] = []
+  readonly #options: ClientsOptions
+  readonly #clients: { name: string; client: RecordingClient; operations: Operations }[] = []
+  /** New operations wait for it, so that they all meet the same timer. */
+  #lull: Promise<void> | undefined
 
-  constructor(sim: Simulation, tasks: Tasks, actors: UserActorDeps) {
-    this.#actors = actors
-    this.#sim = sim
-    this.#tasks = tasks
+  constructor(options: ClientsOptions) {
+    this.#options = options
   }
 
-  /** Waits until calls can be served, so that a run without faults has no timeouts. */
-  async awaitCluster(): Promise<void> {
-    const transport = this.#connect('start')
-    while (!(await transport.inspect(ANY_ACTOR, 1000)).ok) await this.#tasks.sleep(POLL_US, 'poll')
+  /** See `RunReport.choices`. */
+  get choices(): string[] {
+    return this.#clients.flatMap(({ operations }) => operations.choices)
   }
 
-  create(name: string, timeoutMs: number, thinkTimeUs: number): ClientContext {
-    const { scheduler, randomness } = this.#sim.world
-    const pauses = randomness.stream('think', name)
-    const cluster = new RecordingClient({
-      name,
-      scheduler,
-      timeoutMs,
-      transport: this.#connect(name),
-      history: this.history,
-      think: () => this.#think(pauses, thinkTimeUs),
+  create(name: string, timeoutMs: number, thinkTimeUs: number): [ClientContext, Operations] {
+    const { sim, tasks, connect } = this.#options
+    const { scheduler } = sim.world
+    const operations = new Operations(sim, name)
+    const connection = connect(name, () => operations.current.timing)
+    const client = new RecordingClient({
+      ...this.#options,
+      ...{ name, scheduler, timeoutMs, operations, history: this.history },
+      transport: new FaultyTransport(name, connection, this.#options),
+      think: (operation, id, actor) => this.#think(name, thinkTimeUs, operation, id, actor),
+      onCrash: () => tasks.abandon(workloadOf(name)),
     })
-    this.#clients.set(name, cluster)
-    const onSleep = (untilUs: number): void => cluster.stayActive(untilUs)
-    return { cluster, ...simulatedServices(this.#sim.world, this.#tasks, name, onSleep) }
+    this.#clients.push({ name, client, operations })
+    const sleep = (us: number): Promise<void> => {
+      client.stayActive(scheduler.nowUs + us)
+      return tasks.sleep(us, 'sleep')
+    }
+    const services = simulatedServices(scheduler, () => operations.current.random, sleep)
+    return [{ cluster: client, ...services }, operations]
   }
 
   /** Returns the latest calls of a client, or else those that most likely explain a wrong result. */
@@ -62,43 +69,49 @@ export class Clients {
 
   /** Returns the names of the clients that have unfinished calls. */
   busy(): string[] {
-    return [...this.#clients].flatMap(([name, client]) => (client.isBusy ? [name] : []))
+    return this.#clients.filter(({ client }) => client.isBusy).map(({ name }) => name)
   }
 
   /** Returns the names of the clients that only wait for events. */
   listening(): string[] {
-    return [...this.#clients].flatMap(([name, client]) => (client.isListening ? [name] : []))
+    return this.#clients.filter(({ client }) => client.isListening).map(({ name }) => name)
   }
 
   /** Describes the open subscriptions that lack a committed event. */
   behind(lastEventOf: (actor: string) => number): string[] {
-    return [...this.#clients].flatMap(([name, { subscriptions }]) =>
+    return this.#clients.flatMap(({ name, client: { subscriptions } }) =>
       [...subscriptions]
         .filter(({ actor, last = Infinity }) => last < lastEventOf(actor))
         .map(({ actor, last = 0 }) => `${name} still lacked event ${last + 1} of ${actor}`),
     )
   }
 
-  nodesWithCalls(): string[] {
-    return this.#transports.flatMap((transport) => transport.nodesWithCalls())
-  }
-
-  onExit(node: string, shard: number | undefined): void {
-    for (const transport of this.#transports) transport.onExit(node, shard)
-  }
-
-  #connect(name: string): SimulatedTransport {
-    const transport = new SimulatedTransport(this.#sim, this.#tasks, name, this.#actors)
-    this.#transports.push(transport)
-    return transport
-  }
-
   /** Half of the pauses end at a time that all clients share, so that their calls overlap. */
-  async #think(random: RandomStream, meanUs: number): Promise<void> {
-    const { nowUs } = this.#sim.world.scheduler
-    const isAligned = meanUs > 0 && random.below(2) === 0
-    const pauseUs = isAligned ? meanUs - (nowUs % meanUs) : random.below(2 * meanUs + 1)
-    await this.#tasks.sleep(Math.max(pauseUs, 100), 'think')
-    while (this.#sim.isIdle) await this.#tasks.sleep(POLL_US, 'poll')
+  async #think(client: string, meanUs: number, operation: Operation, id: number, actor: string) {
+    const { sim, tasks, faults, journal } = this.#options
+    const { nowUs } = sim.world.scheduler
+    const { timing, firstCallUs } = operation
+    const isAligned = meanUs > 0 && timing.below(2) === 0
+    const pauseUs = isAligned ? meanUs - (nowUs % meanUs) : timing.below(2 * meanUs + 1)
+    const pinnedUs = firstCallUs === 0 ? operation.pinnedUs : undefined
+    await tasks.sleep(
+      Math.max(pinnedUs === undefined ? pauseUs : pinnedUs - nowUs, MIN_THINK_US),
+      'think',
+    )
+    while (sim.isIdle) await tasks.sleep(POLL_US, 'poll')
+    // That time includes all pauses. An operation may begin at any time, so they are no faults.
+    if (pinnedUs !== undefined) return
+    if (firstCallUs === 0 && this.#lull) return this.#lull
+    const timersUs = faults.timersUs(actor)
+    const racing = timersUs.length > 0 ? faults.strike('race-timers', id) : undefined
+    const random = racing ?? faults.strike('pause-clients', id)
+    if (random === undefined) return
+    const delayUs = racing ? faults.aimUs(random, timersUs) : faults.delayUs(random, actor)
+    const describe = () => `${client} is paused${racing ? ' until a timer is about due' : ''}`
+    journal.addFault(client, racing ? 'race-timers' : 'pause-clients', describe)
+    const pause = tasks.wait<void>((resolve) => faults.after(delayUs, resolve))
+    if (racing && random.below(4) > 0) this.#lull ??= pause
+    await pause
+    if (this.#lull === pause) this.#lull = undefined
   }
 }

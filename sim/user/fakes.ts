@@ -1,13 +1,23 @@
 /** Runs the user's fakes in place of effects, through the code that starts real attempts. */
 
-import type { StartAttempt } from '../../src/actors/durable/attempt.ts'
-import type { Effect, EffectContext } from '../../src/actors/durable/effect.ts'
+import type { Claim, StartAttempt } from '../../src/actors/durable/attempt.ts'
+import type { EffectContext } from '../../src/actors/durable/effect.ts'
+import { hostActor } from '../../src/actors/durable/protocol.ts'
 import type { UserActor } from '../../src/actors/user/definitions.ts'
-import { attemptStarter } from '../../src/node/actors/effects.ts'
-import type { World } from '../engine/world/world.ts'
+import type { CallResult } from '../../src/core/durable/types.ts'
+import { runAttempt } from '../../src/node/actors/effects.ts'
+import type { ActorFault } from '../engine/faults/schedule.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import { formatTime } from '../engine/trace/event-log.ts'
+import type { RandomStream } from '../engine/world/random.ts'
+import type { FaultyServices } from './faulty-transport.ts'
 import { simulatedServices } from './services.ts'
-import type { Tasks } from './tasks.ts'
+import { nameOf } from './states.ts'
+import { childId } from './story/journal.ts'
+import { show, showJson } from './story/values.ts'
+import type { UserStep } from './tasks.ts'
 import type { FakeContext, SimulationOptions } from './types.ts'
+import { describeThrown } from './user-stack.ts'
 
 /** What our own checkers get besides. */
 export interface AttemptContext<Shared> extends FakeContext<Shared> {
@@ -18,6 +28,9 @@ export interface AttemptContext<Shared> extends FakeContext<Shared> {
 const MADE_UP_SECRETS = new Proxy({}, { get: (_, name) => `made-up-secret-${String(name)}` })
 /** The tokens of one `EffectRunner` differ only below this. */
 const TOKENS_PER_RUNNER = 2 ** 26
+/** More than the attempts of most effects, unless they retry forever. */
+const MAX_LOST_RESULTS = 10
+const MISTAKES = ['AssertionError', 'ReferenceError']
 
 export const effectNames = (actors: readonly UserActor[]): string[] =>
   actors.flatMap((actor) =>
@@ -26,23 +39,26 @@ export const effectNames = (actors: readonly UserActor[]): string[] =>
       : [],
   )
 
+export interface FakesOptions<Shared> extends FaultyServices {
+  readonly sim: Simulation
+  readonly fakes: NonNullable<SimulationOptions<Shared>['effects']>
+  /** A fake has ended, and may have changed `shared`. */
+  onEnd(): void
+}
+
+type Context = EffectContext<string> & { readonly thread: string }
+
 export class Fakes<Shared> {
-  readonly #world: World
-  readonly #tasks: Tasks
-  readonly #fakes: NonNullable<SimulationOptions<Shared>['effects']>
-  readonly #services: ReturnType<typeof simulatedServices>
+  readonly #options: FakesOptions<Shared>
+  readonly #random: RandomStream
   readonly #setup = Promise.withResolvers<void>()
   #shared: { readonly shared: Shared } | undefined
   #isHeld = false
-  #busyUntilUs = 0
+  #sleeping = 0
 
-  constructor(world: World, tasks: Tasks, fakes: SimulationOptions<Shared>['effects'] = {}) {
-    this.#world = world
-    this.#tasks = tasks
-    this.#fakes = fakes
-    this.#services = simulatedServices(world, tasks, 'fakes', (untilUs) => {
-      this.#busyUntilUs = Math.max(this.#busyUntilUs, untilUs)
-    })
+  constructor(options: FakesOptions<Shared>) {
+    this.#options = options
+    this.#random = options.sim.world.randomness.stream('client', 'fakes')
   }
 
   /** Whether an attempt waits for the end of the setup. */
@@ -52,7 +68,7 @@ export class Fakes<Shared> {
 
   /** A fake may still change `shared` after its attempt has timed out or was lost. */
   get isSleeping(): boolean {
-    return this.#busyUntilUs >= this.#world.scheduler.nowUs
+    return this.#sleeping > 0
   }
 
   open(shared: Shared): void {
@@ -60,17 +76,30 @@ export class Fakes<Shared> {
     this.#setup.resolve()
   }
 
+  /** For the hosts of simulated nodes. */
   readonly startAttempt: StartAttempt = (claim, host, token) => {
-    const { microtasks } = this.#world
-    const node = this.#world.node(host.node)
+    const node = this.#options.sim.world.node(host.node)
     const shard = node.shards[Number(host.key)]
     const thread = `${host.node}/${host.key}/${Math.floor(token / TOKENS_PER_RUNNER)}`
-    const abort = attemptStarter({
-      external: () => (node.shards[Number(host.key)] === shard ? shard?.external : undefined),
-      runUserCode: ({ handler }, run) => this.#tasks.guard(`the fake of ${handler}`, run),
+    const done = (result: CallResult): void => {
+      if (node.shards[Number(host.key)] !== shard) return
+      shard?.external.send(hostActor.ref(host.node, host.key), {
+        kind: 'attempt-ended',
+        token,
+        result,
+      })
+    }
+    return this.start(claim, done, thread)
+  }
+
+  start(claim: Claim, done: (result: CallResult) => void, thread = ''): ReturnType<StartAttempt> {
+    const { sim, tasks } = this.#options
+    const { microtasks } = sim.world
+    const abort = runAttempt(claim, done, {
+      runUserCode: ({ handler }, run) => tasks.guard(`the fake of ${handler}`, run),
       environment: MADE_UP_SECRETS,
-      run: (effect, input, context) => this.#run(effect, input, { ...context, thread }),
-    })(claim, host, token)
+      run: (_, input, context) => this.#attempt(claim, input, { ...context, thread }),
+    })
     microtasks.requestDrain()
     return (reason) => {
       abort(reason)
@@ -78,34 +107,126 @@ export class Fakes<Shared> {
     }
   }
 
-  async #run(
-    { name }: Effect,
-    input: unknown,
-    context: EffectContext<string> & { readonly thread: string },
-  ): Promise<unknown> {
-    const fake = Object.hasOwn(this.#fakes, name) ? this.#fakes[name] : undefined
-    const actor = `${context.actor.kind}/${context.actor.key}`
-    const step = { invariant: `effect.${name}`, evidence: () => ({ keys: [actor] }) }
-    if (fake === undefined) {
+  async #attempt(claim: Claim, input: unknown, context: Context): Promise<unknown> {
+    const { tasks, faults, journal, runs } = this.#options
+    const { effect, task } = claim
+    const { name } = effect
+    const actor = nameOf(claim.actor)
+    if (!Object.hasOwn(this.#options.fakes, name)) {
       const advice = `add effects: { ${JSON.stringify(name)}: async (input, context) => … }`
-      this.#tasks.report(
-        { ...step, name: `the effect ${name} of ${actor}` },
-        `has no fake; ${advice}`,
-      )
+      tasks.report(stepOf(claim, `the effect ${name} of ${actor}`), `has no fake; ${advice}`)
       return undefined
     }
     if (this.#shared === undefined) {
       this.#isHeld = true
       await this.#setup.promise
     }
+    const origin = runs.originOfTask(claim.actor, task.id)
+    const id = childId(origin.id, 'attempt', task.attempts)
+    const note = (kind: ActorFault, text: string): void =>
+      journal.addFault(
+        laneOf(claim),
+        kind,
+        () => `attempt ${task.attempts} of ${name} for ${actor} ${text}`,
+        origin.entry,
+      )
+    const delay = (random: RandomStream): Promise<void> =>
+      tasks.wait((resolve) => faults.after(faults.delayUs(random, actor), resolve))
+    const late = faults.strike('delay-effects', id)
+    const isSlowToStart = late?.below(2) === 0
+    if (late && isSlowToStart) {
+      note('delay-effects', 'is slow to reach its API')
+      await delay(late)
+    }
+    const twice = faults.strike('repeat-effects', id)
+    if (twice) {
+      note('repeat-effects', 'runs twice, as after the crash of a node')
+      const first = this.#run(claim, childId(id, 'first'), input, context).catch(() => {})
+      if (twice.below(3) > 0) await first
+    }
+    const result = this.#run(
+      claim,
+      id,
+      input,
+      twice ? { ...context, attempt: context.attempt + 1 } : context,
+    )
+    // Losing every result makes the outcome undetermined, so the fault strikes the whole effect.
+    const lost = faults.strike('lose-results', origin.id)
+    const isLost = lost && task.attempts <= lost.pick([1, 1, 2, MAX_LOST_RESULTS])
+    if (!isLost && (!late || isSlowToStart)) return result
+    await result.catch(() => {})
+    if (!isLost) {
+      note('delay-effects', 'is slow to answer')
+      return delay(late as RandomStream).then(() => result)
+    }
+    note('lose-results', 'loses its result')
+    if (lost.below(2) === 0 && effect.timeoutMs * 1000 <= faults.maxUs) await new Promise(() => {})
+    throw new Error('the connection was reset')
+  }
+
+  async #run(claim: Claim, id: number, input: unknown, context: Context): Promise<unknown> {
+    const { sim, tasks, journal, runs, fakes, onEnd } = this.#options
+    const { name } = claim.effect
+    const { scheduler, randomness } = sim.world
+    const origin = runs.originOfTask(claim.actor, claim.task.id)
+    const random = sim.schedule.workload.custom ? randomness.stream('fake', `${id}`) : this.#random
+    const sleep = (us: number): Promise<void> => {
+      this.#sleeping++
+      return tasks.sleep(us, 'sleep').then(() => void this.#sleeping--)
+    }
+    const [lane, startUs] = [laneOf(claim), scheduler.nowUs]
+    const call = () =>
+      `(${showJson(claim.task.input)}) for ${nameOf(claim.actor)}, attempt ${context.attempt}, key ${context.idempotencyKey.slice(0, 4)}…`
+    const cause = journal.add(() => ({
+      lane,
+      type: 'message',
+      name: 'starts',
+      detail: call(),
+      cause: origin.entry,
+      isMinor: true,
+    }))
+    const end = (note: () => string): void => {
+      const since = scheduler.nowUs > startUs ? `, started at ${formatTime(startUs, 3)}` : ''
+      const late = context.signal.aborted ? ', too late to count' : ''
+      const entry = journal.add(
+        () => ({
+          lane,
+          type: 'message',
+          name,
+          detail: call() + since,
+          notes: [note() + late],
+          cause,
+        }),
+        false,
+      )
+      journal.noteShared()
+      origin.latest = entry
+      onEnd()
+    }
     try {
-      return await fake(input, { ...context, ...this.#services, ...this.#shared } as never)
+      const services = simulatedServices(scheduler, () => random, sleep)
+      const output = await fakes[name]?.(input, {
+        ...context,
+        ...services,
+        ...this.#shared,
+      } as never)
+      end(() => (output === undefined ? 'succeeds' : `returns ${show(output)}`))
+      return output
     } catch (error) {
+      end(() => `throws ${describeThrown(error).split('\n')[0]}`)
       // Any other exception is how a fake fails on purpose.
-      if (error instanceof Error && error.name === 'AssertionError') {
-        this.#tasks.reportThrown({ ...step, name: `the fake of ${name}` }, error)
+      if (error instanceof Error && MISTAKES.includes(error.name)) {
+        tasks.reportThrown(stepOf(claim, `the fake of ${name}`), error)
       }
       throw error
     }
   }
 }
+
+const laneOf = ({ effect }: Claim): string => `effect ${effect.name}`
+
+const stepOf = ({ effect, actor }: Claim, name: string): UserStep => ({
+  name,
+  invariant: `effect.${effect.name}`,
+  evidence: () => ({ keys: [nameOf(actor)] }),
+})

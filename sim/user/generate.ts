@@ -3,6 +3,7 @@
 import { must } from '../../src/base/assert.ts'
 import { FAULT_GENERATORS } from '../engine/faults/generate.ts'
 import {
+  type ActorFault,
   type ClusterSpec,
   NO_EXPECTATIONS,
   nodeNames,
@@ -10,7 +11,7 @@ import {
   type Step,
 } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
-import type { FaultKind } from './types.ts'
+import { NODE_FAULTS, type NodeFault } from './types.ts'
 
 /** The coverage mark at the end of the setup. Generated faults are timed from it. */
 export const WORKLOAD_STARTED = 'workload.started'
@@ -21,6 +22,17 @@ export const FAULT_WINDOW_US = 6 * SECOND
 const MAX_THINK_US = 500_000
 
 const CALLS_PER_OPERATION = 1.5
+
+/** At the actor level, from clients that are always busy to clients that rarely meet. */
+const THINK_TIMES_US = [1000, 10_000, 100_000, 100_000, 2 * SECOND]
+
+type FaultKind = NodeFault | 'lose-calls'
+/** The faults of a timeline. */
+export const STEP_KINDS: readonly FaultKind[] = [
+  ...NODE_FAULTS.slice(0, 8),
+  'lose-calls',
+  ...NODE_FAULTS.slice(8),
+]
 
 const FREQUENT_KINDS: readonly FaultKind[] = ['crash', 'lose-calls', 'region']
 
@@ -63,6 +75,31 @@ export function generateActorSchedule(seed: number, shape: Shape): Schedule {
     timeline: generateTimeline(shape, randomness, cluster),
     expect: NO_EXPECTATIONS,
   }
+}
+
+/** Adds the faults of a user's actors and clients, and the time of an upgrade, to a schedule. */
+export function withActorFaults(
+  base: Schedule,
+  kinds: readonly ActorFault[],
+  upgrades: boolean,
+): Schedule {
+  const { seed, cluster, workload } = base
+  const random = new Randomness(seed).stream('faults', '')
+  const hasNodes = cluster.nodes > 0
+  const thinkTimeUs = hasNodes ? workload.thinkTimeUs : random.pick(THINK_TIMES_US)
+  // As in swarm testing, each seed enables a subset. The first have none and one, so that a simple bug looks simple.
+  const singles = hasNodes ? 1 : kinds.length
+  const share = random.between(1, 3)
+  const faults = kinds.filter((_, i) =>
+    seed <= singles + 1 ? i === seed - 2 : random.below(4) < share,
+  )
+  const workUs = Math.min(
+    FAULT_WINDOW_US * 10,
+    Math.ceil(((thinkTimeUs + 5000) * workload.operations) / workload.clients),
+  )
+  const fromUs = random.below(2 * workUs)
+  const upgradeUs = [fromUs, fromUs + random.pick([0, 1, 1]) * random.below(workUs)] as const
+  return { ...base, workload: { ...workload, thinkTimeUs, faults, ...(upgrades && { upgradeUs }) } }
 }
 
 /** Completes a schedule file that does not mention FlareDB, on which durable actors run. */
@@ -108,15 +145,6 @@ const clusterOf = (nodes: number, seed: number): ClusterSpec => ({
 function generateTimeline(shape: Shape, randomness: Randomness, cluster: ClusterSpec): Step[] {
   const { faults, intensity } = shape
   const on = { mark: WORKLOAD_STARTED, occurrence: 1 }
-  // The simplest way to an undetermined call, which is what most clients get wrong.
-  if (intensity === 1 && faults.includes('lose-calls')) {
-    const fault = { kind: 'lose-calls', requestPpm: 0, replyPpm: 1_000_000 } as const
-    // Each outage meets only one call of each client. The second ends while the client handles the error.
-    return [
-      { atUs: SECOND / 2, on, forUs: 5 * SECOND, fault },
-      { atUs: 8 * SECOND, on, forUs: 2.5 * SECOND, fault },
-    ]
-  }
   // As in swarm testing, each seed enables a subset of the kinds.
   const steps = [...new Set(faults)].flatMap((kind) => {
     const random = randomness.stream('fault', kind)

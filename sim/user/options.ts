@@ -4,16 +4,17 @@ import { inspect } from 'node:util'
 import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
-import type { Schedule } from '../engine/faults/schedule.ts'
+import { ACTOR_FAULTS, type Schedule } from '../engine/faults/schedule.ts'
 import { effectNames } from './fakes.ts'
-import { asCustom, generateActorSchedule } from './generate.ts'
+import { asCustom, generateActorSchedule, withActorFaults } from './generate.ts'
 import {
-  FAULT_KINDS,
-  type FaultKind,
+  NODE_FAULTS,
   type SeedOptions,
   type SimulationOptions,
   type TimelineStep,
 } from './types.ts'
+
+const FAULT_KINDS = [...ACTOR_FAULTS, ...NODE_FAULTS]
 
 // biome-ignore lint/suspicious/noExplicitAny: nothing here depends on the type of `shared`
 type Options = SimulationOptions<any> & SeedOptions
@@ -23,6 +24,8 @@ type Rule = readonly [isValid: (value: unknown) => boolean, expected: string]
 const isFunction = (value: unknown): boolean => typeof value === 'function'
 const isMapping = (value: unknown): value is object =>
   Object.prototype.toString.call(value).match(/Object]|Module]/) !== null
+const isDurableList = (value: unknown): boolean =>
+  Array.isArray(value) && value.length > 0 && value.every((actor) => actor?.durable === true)
 
 const integer = (low: number, high: number): Rule => [
   (value) => Number.isInteger(value) && Number(value) >= low && Number(value) <= high,
@@ -38,6 +41,17 @@ const PATH: Rule = [(value) => typeof value === 'string' && value !== '', 'a pat
 const RULES: Readonly<Record<keyof Options, Rule>> = {
   name: [(value) => typeof value === 'string' && /^.{1,200}$/.test(value), 'a short line of text'],
   actors: [(value) => Array.isArray(value) && value.length > 0, 'a list of actor definitions'],
+  level: [(value) => value === 'actor' || value === 'cluster', "'actor' or 'cluster'"],
+  upgrade: [
+    (value) =>
+      isMapping(value) && Object.keys(value).join() === 'from' && isDurableList(Object(value).from),
+    '{ from: [the old durable actors] }',
+  ],
+  allow: [
+    (value) =>
+      Array.isArray(value) && value.every((each) => ['dead-letters', 'exceptions'].includes(each)),
+    "a list with 'dead-letters', 'exceptions' or both",
+  ],
   nodes: integer(1, 7),
   clients: integer(1, 64),
   operations: integer(1, 1_000_000),
@@ -53,6 +67,7 @@ const RULES: Readonly<Record<keyof Options, Rule>> = {
   workload: FUNCTION,
   effects: FUNCTIONS,
   invariants: FUNCTIONS,
+  sometimes: FUNCTIONS,
   check: FUNCTION,
   seeds: integer(1, 1_000_000),
   seed: integer(0, Number.MAX_SAFE_INTEGER),
@@ -88,10 +103,13 @@ export function checkOptions<T extends Options>(given: T): T {
   }
   try {
     userActorDeps(options.actors)
+    userActorDeps(options.upgrade?.from ?? [])
   } catch (error) {
     throw invalidOptions((error as Error).message)
   }
-  const effects = [...new Set(effectNames(options.actors))]
+  const reason = needsNodes(options)
+  if (options.level === 'actor' && reason) throw invalidOptions(`${reason} needs level: 'cluster'`)
+  const effects = [...new Set(effectNames([...options.actors, ...(options.upgrade?.from ?? [])]))]
   for (const name of Object.keys(options.effects ?? {}).filter((each) => !effects.includes(each))) {
     const advice = effects.length > 0 ? suggest(name, effects) : 'no resultHandler names an effect'
     throw invalidOptions(`unknown effect ${name}; ${advice}`)
@@ -101,27 +119,45 @@ export function checkOptions<T extends Options>(given: T): T {
 
 const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''
 
+/** Names an option that the model cannot serve. */
+function needsNodes({ nodes, faults = [], actors }: Options): string | undefined {
+  const fault = faults.find((each) => !ACTOR_FAULTS.includes(each as never))
+  const local = actors.find((actor) => !('durable' in actor))
+  if (fault !== undefined)
+    return typeof fault === 'string' ? `the fault ${fault}` : 'a timeline of faults'
+  return nodes === undefined ? local && `the node-local actor ${local.kind}` : 'the option nodes'
+}
+
+export const hasNodes = (options: Options): boolean =>
+  options.level === 'cluster' || needsNodes(options) !== undefined
+
 /** Returns the generator of schedules. Throws a `TypeError` if the timeline is invalid. */
 export function schedulesOf(options: Options): (seed: number) => Schedule {
-  const { nodes = 3, clients = 3, operations = 60, faults = FAULT_KINDS } = options
+  const {
+    nodes = hasNodes(options) ? 3 : 0,
+    clients = 3,
+    operations = 30,
+    faults = FAULT_KINDS,
+  } = options
   const shape = { name: nameOf(options), nodes, clients, operations }
-  if (faults.every((fault) => typeof fault === 'string')) {
-    // The first seeds have the fewest faults, so that a simple bug gets a simple schedule.
-    return (seed) =>
-      asCustom(
-        generateActorSchedule(seed, {
-          ...shape,
-          faults: faults as FaultKind[],
-          intensity: (seed + 9) % 10,
-        }),
-      )
-  }
-  const { timeline, expect } = parseTimeline(faults as TimelineStep[], nodes)
-  const needsShards = timeline.some(({ fault }) => fault.kind === 'crash-shard')
+  const isEnabled = (kind: string): boolean => faults.includes(kind as never)
+  const actorFaults = ACTOR_FAULTS.filter(isEnabled)
+  const nodeFaults = nodes > 0 ? NODE_FAULTS.filter(isEnabled) : []
+  const written = faults.some((fault) => typeof fault !== 'string')
+    ? parseTimeline(faults as TimelineStep[], nodes)
+    : undefined
+  const needsShards = written?.timeline.some(({ fault }) => fault.kind === 'crash-shard')
   return (seed) => {
-    const base = generateActorSchedule(seed, { ...shape, faults: [], intensity: 0 })
+    // The first seeds have the fewest faults, so that a simple bug gets a simple schedule.
+    const base = generateActorSchedule(seed, {
+      ...shape,
+      faults: nodeFaults,
+      intensity: (seed + 9) % 10,
+    })
     const cluster = needsShards ? { ...base.cluster, shards: 2 } : base.cluster
-    return asCustom({ ...base, cluster, timeline, expect })
+    const { timeline, expect } = written ?? base
+    const schedule = { ...base, cluster, timeline, expect }
+    return asCustom(withActorFaults(schedule, actorFaults, options.upgrade !== undefined))
   }
 }
 

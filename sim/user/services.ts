@@ -1,42 +1,38 @@
 /** What clients and fakes use instead of real clocks and randomness. */
 
 import type { RandomStream } from '../engine/world/random.ts'
-import type { World } from '../engine/world/world.ts'
-import type { Tasks } from './tasks.ts'
+import type { Scheduler } from '../engine/world/scheduler.ts'
 import type { SimulatedRandom, SimulatedServices } from './types.ts'
 
 export const simulatedServices = (
-  { scheduler, randomness }: World,
-  tasks: Tasks,
-  name: string,
-  onSleep: (untilUs: number) => void,
+  scheduler: Scheduler,
+  stream: () => RandomStream,
+  sleep: (us: number) => Promise<void>,
 ): SimulatedServices => ({
-  random: simulatedRandom(randomness.stream('client', name)),
+  random: simulatedRandom(stream),
   nowMs: () => scheduler.nowUs / 1000,
   sleep: (ms) => {
     if (!(typeof ms === 'number' && ms >= 0 && ms < 1e12)) {
       throw new RangeError(`sleep() takes a number of milliseconds, not ${String(ms)}`)
     }
     // Time must pass, or a loop around `sleep(0)` would never reach a deadline.
-    const us = Math.ceil(Math.max(ms, 1) * 1000)
-    onSleep(scheduler.nowUs + us)
-    return tasks.sleep(us, 'sleep')
+    return sleep(Math.ceil(Math.max(ms, 1) * 1000))
   },
 })
 
-function simulatedRandom(stream: RandomStream): SimulatedRandom {
+function simulatedRandom(stream: () => RandomStream): SimulatedRandom {
   const between = (low: number, high: number): number => {
     if (![low, high].every(Number.isSafeInteger) || high < low || high - low >= 2 ** 32) {
       throw new RangeError(`cannot choose an integer from ${low} to ${high}`)
     }
-    return stream.between(low, high)
+    return stream().between(low, high)
   }
-  return Object.assign(() => stream.uint32() / 2 ** 32, {
+  return Object.assign(() => stream().uint32() / 2 ** 32, {
     between,
     below: (bound: number) => between(0, bound - 1),
     pick<T>(list: readonly T[]): T {
       if (list.length === 0) throw new RangeError('cannot pick from an empty list')
-      return list[stream.below(list.length)] as T
+      return list[stream().below(list.length)] as T
     },
   })
 }

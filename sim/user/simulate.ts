@@ -9,20 +9,24 @@ import { confirmRun } from '../engine/failure/repeat.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import type { RunReport } from '../engine/report.ts'
+import { runForDebugger } from './debugger.ts'
 import { defineSimulation } from './define.ts'
 import { asCustom } from './generate.ts'
-import { invalidOptions } from './options.ts'
+import { hasNodes, invalidOptions } from './options.ts'
 import { identifyCall, REPLAY_VARIABLE } from './replay.ts'
 import type { SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
 import { userFile, userFrames } from './user-stack.ts'
 import { Vacuity } from './vacuity.ts'
+
+const ACTOR_LEVEL = { seeds: 1000, shrinkMs: 5000 }
+const CLUSTER_LEVEL = { seeds: 20, shrinkMs: 30_000 }
 
 /** A run that failed. The message explains the failure, and how to replay it. */
 export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure'
   /**
    * What failed: `invariant.NAME`; `setup`, `workload`, `effect.NAME` or `check`, with the line that threw;
-   * `determinism`; `trace-hash`, if a repeat differs; `liveness`; or one of Plasma's own checks.
+   * `exception` or `dead-letter`, with the handler's line; `determinism`; `trace-hash`, if a repeat differs; `liveness`; or one of Plasma's own checks.
    */
   declare readonly violation: string
   /** The seed of the first run that failed. */
@@ -36,9 +40,9 @@ export class SimulationFailure extends Error {
 }
 
 /**
- * Runs actors and their clients on a simulated cluster with faults, once per seed. Rejects with a
- * `SimulationFailure` at the first run that fails, or with a `TypeError` if an option is invalid or
- * no call of the workload succeeds.
+ * Runs actors and their clients under faults, once per seed. Rejects with a `SimulationFailure` at the first run that
+ * fails, with a `TypeError` if an option is invalid or no call of the workload succeeds, and with an `Error` if a
+ * `sometimes` condition never holds.
  */
 export async function simulate<Shared = undefined>(
   options: SimulationOptions<Shared> & SeedOptions,
@@ -49,21 +53,27 @@ export async function simulate<Shared = undefined>(
     file ? atCallSite(site, () => readSchedule(file)) : undefined
   const call = identifyCall()
   const requested = read(process.env[REPLAY_VARIABLE])
-  if (requested && call.skipUnlessNeededBy(requested)) return totalsOf([])
+  if (requested && call.skipUnlessNeededBy(requested)) return totalsOf([], {})
   const replayed = requested && call.owns(requested) ? requested : undefined
   const written = replayed ?? read(options.schedule)
-  const { seed, seeds = 20, directory = '.plasma/sim', shrinkMs = 30_000 } = options
+  const defaults = hasNodes(options) ? CLUSTER_LEVEL : ACTOR_LEVEL
+  const {
+    seed,
+    seeds = defaults.seeds,
+    directory = '.plasma/sim',
+    shrinkMs = defaults.shrinkMs,
+  } = options
   const reports: RunReport[] = []
   const vacuity = new Vacuity()
   const isSingle = written !== undefined || seed !== undefined
   for (let i = 1; i <= (isSingle ? 1 : seeds); i++) {
     const base = written ?? scheduleForSeed(seed ?? i)
     const schedule = { ...base, workload: { ...base.workload, test: call.id } }
-    let report = await run(schedule)
+    let report = await (replayed ? runForDebugger(options, schedule) : run(schedule))
     // A repeat exposes the sources of non-determinism that the guards cannot see.
     if (i === 1 && !isSingle && report.verdict === 'pass')
       report = await confirmRun(run, schedule, report)
-    reports.push(report)
+    reports.push({ ...report, choices: undefined })
     vacuity.add(report)
     if (report.verdict === 'pass') continue
     const test = userFile(site) ?? relative('', process.argv[1] ?? '')
@@ -85,7 +95,8 @@ export async function simulate<Shared = undefined>(
       htmlFile: explained.html,
       replay: replay(explained.file),
     }
-    const failure = new SimulationFailure(explained.text)
+    const debug = `${REPLAY_VARIABLE}=${quote(explained.file)} ${nodeCommand('inspect')} ${quote(test)}`
+    const failure = new SimulationFailure(`${explained.text}\ndebug: ${debug}`)
     // Not enumerable, or the test runner would print them after the message that contains them.
     for (const [key, value] of Object.entries(fields))
       Object.defineProperty(failure, key, { value })
@@ -94,14 +105,15 @@ export async function simulate<Shared = undefined>(
   // A schedule that was shrunk may have no calls left.
   const problem = written ? undefined : vacuity.problem
   if (problem !== undefined) throw withStackOf(site, invalidOptions(problem))
-  return totalsOf(reports)
+  if (vacuity.unreached) throw withStackOf(site, new Error(vacuity.unreached))
+  return totalsOf(reports, vacuity.sometimes)
 }
 
 /** The `node` on a user's PATH may be older than the project's, which runs this test. */
-function nodeCommand(): string {
+function nodeCommand(...words: string[]): string {
   const node = process.execPath.split(sep).includes('node_modules') ? 'npx node' : 'node'
   const conditions = process.execArgv.filter((flag) => flag.startsWith('--conditions='))
-  return [node, ...new Set(conditions)].join(' ')
+  return [node, ...words, ...new Set(conditions)].join(' ')
 }
 
 function readSchedule(file: string): Schedule {
@@ -115,13 +127,17 @@ function readSchedule(file: string): Schedule {
   }
 }
 
-function totalsOf(reports: readonly RunReport[]): SimulationResult {
+function totalsOf(
+  reports: readonly RunReport[],
+  sometimes: Record<string, number>,
+): SimulationResult {
   const faults = new Counters()
   for (const report of reports) faults.merge(report.faults)
   return {
     operations: reports.reduce((sum, { counts }) => sum + counts.operations, 0),
     undetermined: reports.reduce((sum, { counts }) => sum + counts.indeterminate, 0),
     faults: faults.counts(),
+    sometimes,
     longestOutageMs: reports.reduce((ms, report) => Math.max(ms, outageMs(report)), 0),
     hashes: reports.map((report) => report.hash),
   }

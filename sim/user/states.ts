@@ -1,60 +1,117 @@
 /**
- * Tracks the committed record and collections of every durable actor, from the rows that replicas write.
+ * Tracks the committed record and collections of every durable actor, from the model or the rows that replicas write.
  *
  * A row counts when the first replica applies it, not when it is durable. A message is sent only after
  * that, so the records never include the effect of a message without its cause.
  */
 
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import { loadValue, type ValueFormat } from '../../src/actors/durable/state.ts'
 import { regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'
 import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
-import { keyText } from '../../src/base/bytes.ts'
-import { actorOfRow, parseRow } from '../../src/core/durable/keys.ts'
-import { actorRecord, type PendingTimer } from '../../src/core/durable/record.ts'
+import { type Bytes, type KeyText, keyText } from '../../src/base/bytes.ts'
+import type { RowWrites } from '../../src/core/durable/batch.ts'
+import { decodeRowKey, type RowKey } from '../../src/core/durable/collection-keys.ts'
+import { actorOfRow, actorRow, collectionRange, parseRow } from '../../src/core/durable/keys.ts'
+import { type ActorRecord, actorRecord, rowRecord } from '../../src/core/durable/record.ts'
+import type { ActorId } from '../../src/core/durable/types.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import { versionNamespace } from '../engine/checkers/regions/version-observer.ts'
-import { hashText, mixWords } from '../engine/world/hash.ts'
+import { hashBytes, hashText, mixWords } from '../engine/world/hash.ts'
 
-interface Committed {
+export const nameOf = ({ kind, key }: ActorId): string => `${kind}/${key}`
+
+class Committed {
+  readonly record: ActorRecord
   readonly commitTs: bigint
-  readonly text: string
-  /** Undefined until a handler has returned, and after a deletion. */
-  readonly state: unknown
-  readonly messages: number
-  readonly timers: number
+  /** The state as each version of the code sees it. */
+  readonly loaded: Map<number, unknown>
+
+  constructor(record: ActorRecord, commitTs: bigint, previous: Committed | undefined) {
+    this.record = record
+    this.commitTs = commitTs
+    this.loaded = previous?.record.state === record.state ? previous.loaded : new Map()
+  }
+
+  /** As stored. Undefined until a handler has returned, and after a deletion. */
+  get state(): unknown {
+    return this.stateAs(undefined)
+  }
+
+  /** An overflow row has at least one. */
+  get messages(): number {
+    const { outbox, overflowFrom, overflowTo } = this.record
+    return outbox.length + overflowTo - overflowFrom
+  }
+
+  get timers(): number {
+    return this.record.timers.length
+  }
+
   /** 1 while the rows of dropped collections are being deleted. */
-  readonly sweeps: number
+  get sweeps(): number {
+    return Number(this.record.sweepFrom !== undefined)
+  }
+
   /** Includes the timers that wait for a retry. */
-  readonly tasks: number
-  readonly deadLetters: number
-  readonly lastEvent: number
-  /** When its timers and queues are due, and when it wakes. */
-  readonly dueTimesMs: readonly number[]
-  readonly repeating: readonly PendingTimer[]
+  get tasks(): number {
+    return this.record.timers.reduce(
+      (n, { attempts }) => n + Math.sign(attempts),
+      this.record.tasks,
+    )
+  }
+
+  stateAs(definition: DurableActor | undefined): unknown {
+    const { state, stateVersion } = this.record
+    const version = Math.max(stateVersion, definition?.version ?? 0)
+    if (state !== '' && !this.loaded.has(version)) {
+      const format = definition && { ...definition, name: 'state', schema: definition.state }
+      this.loaded.set(version, load(format, state, stateVersion))
+    }
+    return this.loaded.get(version)
+  }
+}
+
+/** Migrates a value that older code has stored, as its next handler would. */
+function load(format: ValueFormat | undefined, json: string, version: number): unknown {
+  const isOld = format !== undefined && version < format.version
+  return freeze(isOld ? loadValue(format, json, version) : JSON.parse(json))
+}
+
+function freeze(value: unknown): unknown {
+  if (typeof value === 'object' && value !== null) Object.values(value).forEach(freeze)
+  return Object.freeze(value)
 }
 
 /** The rows of an actor's collections by their stored keys, including the deleted ones. */
-type Rows = Map<string, { readonly commitTs: bigint; readonly exists: boolean }>
+type Rows = Map<KeyText, { readonly commitTs: bigint; readonly value: Bytes | undefined }>
 
-const parseState = (text: string): unknown =>
-  text === '' ? undefined : JSON.parse(text, (_, part) => Object.freeze(part))
+export interface CommitListener {
+  /** `stored` is the encoded record, if it comes from a replica. */
+  onRecord(name: string, record: ActorRecord, before: ActorRecord | undefined, stored?: Bytes): void
+  /** Called after each write that changes states or rows. */
+  onChange(names: readonly string[]): void
+}
 
+/** Actors are named `kind/key`. */
 export class CommittedStates {
   /** A hash of all changes so far. */
   digest = 0
   /** Called for each new state, with its version. */
-  onVersion = (_key: string, _commitTs: bigint, _state: unknown): void => {}
+  onVersion: ((key: string, commitTs: bigint, state: unknown) => void) | undefined
+  /** The actors with messages, timers, tasks or rows to delete. */
+  readonly busy = new Map<string, Committed>()
   /** By kind and key. */
   readonly #kinds = new Map<string, Map<string, Committed>>()
-  /** By `kind/key`. */
   readonly #rows = new Map<string, Rows>()
-  readonly #onChange: (actors: readonly string[]) => void
+  readonly #listener: CommitListener
+  #commits = 0n
 
-  /** `onChange` is called after each write that changes states or rows, with each actor as `kind/key`. */
-  constructor(onChange: (actors: readonly string[]) => void) {
-    this.#onChange = onChange
+  constructor(listener: CommitListener) {
+    this.#listener = listener
   }
 
   /** Returns a definition of the same actor, whose writes are observed if it is a region. */
@@ -72,26 +129,60 @@ export class CommittedStates {
     }
   }
 
-  statesOf(kind: string): Map<string, unknown> {
-    const actors = [...(this.#kinds.get(kind) ?? [])]
-    return new Map(actors.flatMap(([key, { state }]) => (state ? [[key, state] as const] : [])))
+  /** Takes a commit of the model. */
+  add(actor: ActorId, record: ActorRecord, writes: RowWrites): void {
+    const commitTs = ++this.#commits
+    const { from } = collectionRange(actorRow(actor), 0)
+    const prefix = from.slice(0, from.indexOf('\0') + 2)
+    let hasChanged = false
+    for (const [row, value] of record.lastCollectionId > 0 ? writes : []) {
+      if (row.startsWith(prefix) && this.#setRow(actor, row, commitTs, value)) hasChanged = true
+    }
+    if (this.#setRecord(actor, record, commitTs) || hasChanged)
+      this.#listener.onChange([nameOf(actor)])
   }
 
-  /** `name` is `kind/key`. */
+  statesOf(definition: DurableActor): Map<string, unknown> {
+    const states = new Map<string, unknown>()
+    for (const [key, actor] of this.#kinds.get(definition.kind) ?? []) {
+      if (actor.record.state !== '') states.set(key, actor.stateAs(definition))
+    }
+    return states
+  }
+
+  /** Returns the rows of a collection in order. */
+  rowsOf(definition: DurableActor, key: string, collection: string): [RowKey, unknown][] {
+    const actor = { kind: definition.kind, key }
+    const stored = this.get(nameOf(actor))?.record.collections.find(
+      ({ name }) => name === collection,
+    )
+    const { from } = collectionRange(actorRow(actor), stored?.id ?? 0)
+    const schemas = definition.collections[collection]
+    const format = schemas && { ...definition, ...schemas, name: 'value', schema: schemas.value }
+    return [...(this.#rows.get(nameOf(actor)) ?? [])]
+      .filter(([row, { value }]) => value && row.startsWith(from))
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([row, { value }]) => {
+        const { json, version } = rowRecord.decode(value as Bytes)
+        return [decodeRowKey(row.slice(from.length)), load(format, json, version)]
+      })
+  }
+
   get(name: string): Committed | undefined {
     const slash = name.indexOf('/')
     return this.#kinds.get(name.slice(0, slash))?.get(name.slice(slash + 1))
   }
 
-  /** Includes the rows of dropped collections. `name` is `kind/key`. */
+  /** Includes the rows of dropped collections. */
   countRows(name: string): number {
-    return [...(this.#rows.get(name)?.values() ?? [])].filter(({ exists }) => exists).length
+    return [...(this.#rows.get(name)?.values() ?? [])].filter(({ value }) => value).length
   }
 
-  /** Returns `kind/key` for all actors, or for those with some pending work. */
-  names(having?: 'messages' | 'timers' | 'sweeps' | 'tasks' | 'deadLetters'): string[] {
+  /** Returns all actors, or those with some pending work. */
+  names(having?: 'messages' | 'timers' | 'sweeps' | 'tasks'): string[] {
+    if (having) return [...this.busy].flatMap(([name, actor]) => (actor[having] > 0 ? name : []))
     return [...this.#kinds].flatMap(([kind, actors]) =>
-      [...actors].flatMap(([key, actor]) => (!having || actor[having] > 0 ? `${kind}/${key}` : [])),
+      [...actors.keys()].map((key) => `${kind}/${key}`),
     )
   }
 
@@ -99,53 +190,45 @@ export class CommittedStates {
     const changed = new Set<string>()
     for (const op of ops) {
       if (op.type !== 'put' || versionNamespace(op.key) !== ACTORS_NAMESPACE_ID) continue
-      const actor = this.#applyVersion(op.key, op.value)
-      if (actor !== undefined) changed.add(actor)
+      const { key, commitTs } = versionOf(op.key)
+      const row = parseRow(key)
+      if (row.type !== 'record' && row.type !== 'row') continue
+      const actor = actorOfRow(row.actor)
+      const version = readVersionRow([op.key, op.value])
+      const value = version.kind === 'put' ? version.value : undefined
+      const hasChanged =
+        row.type === 'row'
+          ? this.#setRow(actor, keyText(key), commitTs, value)
+          : value && this.#setRecord(actor, actorRecord.decode(value), commitTs, value)
+      if (hasChanged) changed.add(nameOf(actor))
     }
-    if (changed.size > 0) this.#onChange([...changed])
+    if (changed.size > 0) this.#listener.onChange([...changed])
     return ops
   }
 
-  /** Returns the actor's name if its state or one of its rows has changed. */
-  #applyVersion(storeKey: Uint8Array, value: Uint8Array): string | undefined {
-    const { key: rowKey, commitTs } = versionOf(storeKey)
-    const row = parseRow(rowKey)
-    if (row.type !== 'record' && row.type !== 'row') return undefined
-    const { kind, key } = actorOfRow(row.actor)
-    if (row.type === 'row') return this.#applyRow(`${kind}/${key}`, storeKey, value)
-    const actors = this.#kinds.get(kind) ?? new Map<string, Committed>()
-    const known = actors.get(key)
-    if (known !== undefined && known.commitTs >= commitTs) return undefined
-    const version = readVersionRow([storeKey, value])
-    if (version.kind !== 'put') return undefined
-    const { state: text, outbox, timers, ...record } = actorRecord.decode(version.value)
-    // An overflow row has at least one message.
-    const messages = outbox.length + record.overflowTo - record.overflowFrom
-    const hasChanged = text !== (known?.text ?? '')
-    const state = hasChanged ? parseState(text) : known?.state
-    const sweeps = Number(record.sweepFrom !== undefined)
-    const { deadLetters, lastEvent, wakeMs = 0, queues } = record
-    const dueTimesMs = [wakeMs, ...timers.map((t) => t.dueMs), ...queues.map((q) => q.wakeMs)]
-    const tasks = record.tasks + timers.filter(({ attempts }) => attempts > 0).length
-    const repeating = timers.filter(({ repeat, attempts }) => repeat !== '' && attempts === 0)
-    const work = { messages, timers: timers.length, sweeps, tasks, deadLetters, repeating }
-    actors.set(key, { commitTs, text, state, lastEvent, dueTimesMs, ...work })
-    this.#kinds.set(kind, actors)
-    if (!hasChanged) return undefined
-    if (state !== undefined) this.onVersion(key, commitTs, state)
-    this.digest = mixWords(this.digest, hashText(`${kind}/${key}${text}`))
-    return `${kind}/${key}`
+  /** Returns whether the state has changed. */
+  #setRecord(id: ActorId, record: ActorRecord, commitTs: bigint, stored?: Bytes): boolean {
+    const name = nameOf(id)
+    const actors = this.#kinds.get(id.kind) ?? new Map<string, Committed>()
+    const known = actors.get(id.key)
+    if (known !== undefined && known.commitTs >= commitTs) return false
+    const actor = new Committed(record, commitTs, known)
+    this.#kinds.set(id.kind, actors.set(id.key, actor))
+    if (actor.messages + actor.timers + actor.tasks + actor.sweeps > 0) this.busy.set(name, actor)
+    else this.busy.delete(name)
+    this.#listener.onRecord(name, record, known?.record, stored)
+    if (record.state === (known?.record.state ?? '')) return false
+    if (record.state !== '') this.onVersion?.(id.key, commitTs, actor.state)
+    this.digest = mixWords(this.digest, hashText(name + record.state))
+    return true
   }
 
-  #applyRow(name: string, storeKey: Uint8Array, value: Uint8Array): string | undefined {
-    const version = readVersionRow([storeKey, value])
-    const { commitTs } = version
-    const key = keyText(version.key)
-    const rows: Rows = this.#rows.get(name) ?? new Map()
-    if ((rows.get(key)?.commitTs ?? 0n) >= commitTs) return undefined
-    this.#rows.set(name, rows.set(key, { commitTs, exists: version.kind === 'put' }))
-    const text = version.kind === 'put' ? keyText(version.value) : ''
-    this.digest = mixWords(this.digest, hashText(key + text))
-    return name
+  /** Returns false if the row has a later version. */
+  #setRow(actor: ActorId, row: KeyText, commitTs: bigint, value: Bytes | undefined): boolean {
+    const rows: Rows = this.#rows.get(nameOf(actor)) ?? new Map()
+    if ((rows.get(row)?.commitTs ?? 0n) >= commitTs) return false
+    this.#rows.set(nameOf(actor), rows.set(row, { commitTs, value }))
+    this.digest = mixWords(this.digest, hashText(row) ^ (value ? hashBytes(value) : 0))
+    return true
   }
 }

@@ -1,12 +1,12 @@
 /** Runs a user's actors, workload, invariants and check as a suite of the engine. */
 
-import { inspect } from 'node:util'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import type { UserCode } from '../../src/actors/durable/invoke.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors } from '../../src/actors/tree.ts'
-import { type UserActor, userActorDeps } from '../../src/actors/user/definitions.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'
-import type { Rejected } from '../../src/core/durable/run.ts'
+import { abbreviate, MAX_STACK_BYTES } from '../../src/core/durable/limits.ts'
+import type { Invocation, Rejected } from '../../src/core/durable/run.ts'
 import type { RunUserCode } from '../../src/core/durable/types.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { FaultOf, Step } from '../engine/faults/schedule.ts'
@@ -17,64 +17,127 @@ import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { Operator } from '../flaredb/workload/operator.ts'
+import { Checks } from './checks.ts'
 import type { RecordedCall } from './client.ts'
-import { Clients } from './clients.ts'
+import { Clients, workloadOf } from './clients.ts'
 import { Fakes } from './fakes.ts'
+import { Faults } from './faults.ts'
+import { FinalTimers } from './final-timers.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
 import { runGuarded } from './guards.ts'
-import { CommittedStates } from './states.ts'
+import { actorLevel, clusterLevel, describeDelayed, type Level } from './levels.ts'
+import { Runs } from './runs.ts'
+import { CommittedStates, nameOf } from './states.ts'
+import { Journal, type Origin } from './story/journal.ts'
+import { retell } from './story/retell.ts'
 import { Tasks } from './tasks.ts'
-import type { InvariantContext, SimulationOptions } from './types.ts'
-import { workloadTotals } from './vacuity.ts'
+import type { SimulatedTransport } from './transport.ts'
+import type { SimulationOptions } from './types.ts'
+import { Upgrade } from './upgrade.ts'
+import { userFrames } from './user-stack.ts'
+import { sometimesTotals, workloadTotals } from './vacuity.ts'
 
-const MAX_STATES_TEXT = 1000
 const MAX_OPERATIONS_AT_ONCE = 1_000_000
 /** One in so many handlers takes so many times as long, which is half of all their time. */
 const SLOW_HANDLERS = 50
 /** The errors that do not come from an outage. */
 const ANSWERS = ['threw', 'invalid', 'not-found', 'incompatible']
-/** In place of a handler's result, it makes the host try again later. */
-const POSTPONED: Rejected = { type: 'rejected', code: 'unavailable', text: 'the run is settling' }
+/** In place of a timer's result, these make the host try again later. The actor's other timers pass a paused one. */
+const DELAYED: Rejected = { type: 'rejected', code: 'overloaded', text: 'a fault has delayed it' }
+const PAUSED: Rejected = { type: 'rejected', code: 'unavailable', text: 'the run is settling' }
 
-const workloadOf = (client: string): string => `the workload of ${client}`
+const STAGE_LIMIT_MS = 60_000
+/** A fault on nodes delays something by at most this share of a stage's limit. */
+const DELAY_SHARE = 1 / 16
+/** Without `stageLimitMs`, the model has 150 years, and so many events without a new operation. */
+const [END_OF_MODEL_US, MAX_EVENTS] = [150 * 365 * 86_400e6, 20_000]
+/** Nodes wait for the timers that are due this soon. For later ones their clocks are set ahead, so many times. */
+const [NEAR_MS, MAX_JUMPS] = [10_000, 40]
 
 export class UserSuite<Shared> implements Suite {
   /** A user's states and messages may be larger than the simulator's tiny slices. */
   readonly boundsWork: boolean = false
-  /** Repeating timers pause while the run settles, or their work might never let it. */
-  protected readonly pausesTimers: boolean = true
   protected readonly sim: Simulation
   protected readonly clients: Clients
-  protected readonly committed: CommittedStates = new CommittedStates((actors) => {
-    // A real clock or random number that reaches a state must change the trace hash.
-    this.sim.world.scheduler.note('', 'states', this.committed.digest, actors.join(', '))
-    this.#checkInvariants(actors)
+  protected readonly committed: CommittedStates = new CommittedStates({
+    onRecord: (...commit) => this.#runs.onRecord(...commit),
+    onChange: (actors) => {
+      // A real clock or random number that reaches a state must change the trace hash.
+      this.sim.world.scheduler.note('', 'states', this.committed.digest, actors.join(', '))
+      this.#checkInvariants(actors)
+    },
   })
   readonly #options: SimulationOptions<Shared>
+  /** A built-in suite has its own faults, checks and reports. */
+  readonly #isCustom: boolean
+  readonly #level: Level
+  readonly #transports: SimulatedTransport[] = []
   readonly #tasks: Tasks
+  readonly #journal: Journal
+  readonly #faults: Faults
+  readonly #runs: Runs
   readonly #fakes: Fakes<Shared>
+  readonly #checks: Checks<Shared>
+  readonly #upgrade: Upgrade
+  readonly #timers = new FinalTimers(this.committed)
+  readonly #code: Omit<UserCode, 'kinds'>
   readonly #operator: Operator
   readonly #random: RandomStream
-  readonly #limitMs: number
+  /** Undefined if a stage is limited by its events. */
+  readonly #limitMs: number | undefined
   readonly #handlerTimes: RandomStream
   /** Set once the setup has returned. */
   #setup: { readonly shared: Shared } | undefined
   #started = false
-  #isSettling = false
   /** When the latest workload returned. */
   #returnedUs = 0
+  /** The number of events before the latest operation or stage. */
+  #progress = 0
 
   constructor(sim: Simulation, options: SimulationOptions<Shared>) {
+    const { world, schedule } = sim
+    const { committed } = this
+    const hasNodes = schedule.cluster.nodes > 0
+    const tasks = new Tasks(world)
+    const journal = new Journal(world)
+    const upgrade = new Upgrade(sim, options)
+    const isUpgrading = (): boolean => upgrade.isPending
+    this.#limitMs = options.stageLimitMs ?? (hasNodes ? STAGE_LIMIT_MS : undefined)
+    const maxUs = (this.#limitMs ?? Infinity) * 1000 * DELAY_SHARE
+    const faults = new Faults({
+      sim,
+      journal,
+      committed,
+      maxUs,
+      dateMs: () => this.#level.dateMs(),
+    })
+    const runs = new Runs({
+      ...{ world, journal, isUpgrading, allowed: options.allow ?? [] },
+      definitionOf: (kind) => upgrade.merged.durableActors.find((actor) => actor.kind === kind),
+      postpone: (invocation, origin) => this.#postpone(invocation, origin),
+    })
+    const services = { sim, tasks, journal, faults, runs, isUpgrading }
+    const onEnd = (): void => this.#checkInvariants([])
+    const fakes = new Fakes<Shared>({ ...services, fakes: options.effects ?? {}, onEnd })
+    const code = { run: this.#runUserCode, intercept: runs.intercept, stackOf: this.#stackOf }
+    const parts = { ...services, upgrade, committed, fakes, code }
     this.sim = sim
     this.#options = options
-    this.#limitMs = options.stageLimitMs ?? 60_000
-    this.#handlerTimes = sim.world.randomness.stream('run', 'handlers')
-    this.#tasks = new Tasks(sim.world)
-    this.#fakes = new Fakes(sim.world, this.#tasks, options.effects)
-    this.clients = new Clients(sim, this.#tasks, userActorDeps(options.actors))
-    this.#random = sim.world.randomness.stream('run', '')
+    this.#isCustom = schedule.workload.custom === true
+    this.#tasks = tasks
+    this.#journal = journal
+    this.#upgrade = upgrade
+    this.#faults = faults
+    this.#runs = runs
+    this.#fakes = fakes
+    this.#code = code
+    this.#level = hasNodes ? clusterLevel(parts, this.#transports) : actorLevel(parts)
+    this.#checks = new Checks(options, committed, tasks)
+    this.clients = new Clients({ ...services, connect: this.#level.connect })
+    this.#handlerTimes = world.randomness.stream('run', 'handlers')
+    this.#random = world.randomness.stream('run', '')
     this.#operator = new Operator(
-      sim.world,
+      world,
       () => this.splitKeys(),
       () => this.anyRouter(),
     )
@@ -89,38 +152,33 @@ export class UserSuite<Shared> implements Suite {
   defineActors(
     options: NodeActorOptions,
     deps: NodeActorDeps,
-    actors: readonly UserActor[] = this.#options.actors,
+    actors = this.#upgrade.actorsOn(options.node),
   ): ActorDefinition[] {
-    const userDeps = userActorDeps(actors)
-    const report = (message: string): void => this.sim.world.reportViolation('determinism', message)
     const { handlerTimeUs } = this.sim.schedule.workload
-    const runUserCode: RunUserCode = ({ kind, key, handler, input }, run) => {
-      const paused = this.#isSettling ? this.committed.get(`${kind}/${key}`)?.repeating : undefined
-      if (paused?.some(({ name, id }) => name === handler && id === input))
-        return POSTPONED as never
+    const { run, ...hooks } = this.#code
+    const runUserCode: RunUserCode = (label, code) => {
       if (handlerTimeUs) {
         const random = this.#handlerTimes
         const factor = random.below(SLOW_HANDLERS) === 0 ? SLOW_HANDLERS : 1
         this.sim.world.node(options.node).spend(factor * random.below(handlerTimeUs + 1))
       }
-      const type = userDeps.durableActors.some((actor) => actor.kind === kind) ? 'durable' : 'local'
-      return runGuarded({ type, name: `handler ${handler} of ${kind}/${key}`, report }, run)
+      return run(label, code)
     }
     const { startAttempt } = this.#fakes
-    return defineActors(options, { ...deps, ...userDeps, runUserCode, startAttempt }).map(
-      (definition) => this.committed.observe(definition),
+    const all = { ...deps, ...actors, ...(this.#isCustom && hooks), runUserCode, startAttempt }
+    return defineActors(options, all).map((each) =>
+      this.committed.observe(this.#runs.observe(each)),
     )
   }
 
   *setup(): Iterable<Phase> {
-    this.#tasks.start({ invariant: 'setup', name: 'the start of the cluster' }, () =>
-      this.clients.awaitCluster(),
-    )
+    this.#tasks.start({ invariant: 'setup', name: 'the start of the cluster' }, this.#level.start)
     yield this.#returned()
-    const context = this.clients.create('setup', this.#limitMs, 0)
+    const [context] = this.clients.create('setup', this.#limitMs ?? STAGE_LIMIT_MS, 0)
     const evidence = () => ({ calls: this.clients.suspects('setup') })
     this.#tasks.start({ invariant: 'setup', name: 'setup', evidence }, async () => {
       this.#setup = { shared: (await this.#options.setup?.(context)) as Shared }
+      this.#journal.endSetup(this.#setup.shared)
       this.#fakes.open(this.#setup.shared)
     })
     yield this.#returned()
@@ -130,24 +188,35 @@ export class UserSuite<Shared> implements Suite {
     if (this.#setup === undefined) return
     const { shared } = this.#setup
     const { sim } = this
+    const { scheduler } = sim.world
     const { workload, timeoutMs = 2000 } = this.#options
     this.#started = true
+    this.#progress = scheduler.events
+    this.#faults.untilUs = Infinity
     this.#checkInvariants([])
+    this.#upgrade.start(this.#journal, this.#level.wakeStalled)
     sim.world.mark(WORKLOAD_STARTED, 'n1')
     const instant = { atUs: 0, operations: 0 }
-    // In a schedule with a duration, a loop that awaits nothing would never end.
-    const running = (): boolean => {
-      const { nowUs } = sim.world.scheduler
-      if (nowUs > instant.atUs) Object.assign(instant, { atUs: nowUs, operations: 0 })
-      return ++instant.operations <= MAX_OPERATIONS_AT_ONCE && sim.takeOperation()
-    }
     for (let client = 0; client < sim.schedule.workload.clients; client++) {
       const name = `c${client}`
-      const context = this.clients.create(name, timeoutMs, sim.schedule.workload.thinkTimeUs)
+      const [context, operations] = this.clients.create(
+        name,
+        timeoutMs,
+        sim.schedule.workload.thinkTimeUs,
+      )
+      // In a schedule with a duration, a loop that awaits nothing would never end.
+      const running = (): boolean => {
+        const { nowUs } = scheduler
+        if (nowUs > instant.atUs) Object.assign(instant, { atUs: nowUs, operations: 0 })
+        if (++instant.operations > MAX_OPERATIONS_AT_ONCE || !operations.take()) return false
+        this.#progress = scheduler.events
+        this.#faults.activityAtOperation = this.#journal.activity
+        return true
+      }
       const evidence = () => ({ calls: this.clients.suspects(name) })
       this.#tasks.start({ invariant: 'workload', name: workloadOf(name), evidence }, async () => {
         await workload({ ...context, client, shared, running })
-        this.#returnedUs = sim.world.scheduler.nowUs
+        this.#returnedUs = scheduler.nowUs
       })
     }
   }
@@ -157,7 +226,9 @@ export class UserSuite<Shared> implements Suite {
   }
 
   get finished(): boolean {
-    return !this.#started || this.#unreturned().length === 0 || this.#tasks.isIdle
+    return (
+      !this.#started || this.#tasks.isIdle || this.#isEndless || this.#unreturned().length === 0
+    )
   }
 
   stop(): void {
@@ -167,32 +238,38 @@ export class UserSuite<Shared> implements Suite {
   *recovery(): Iterable<Phase> {
     try {
       if (this.#setup === undefined) return
+      const { scheduler } = this.sim.world
+      // What the last operations have started is as exposed to faults as the rest, if there is time.
+      this.#faults.untilUs = scheduler.nowUs + 4 * this.#faults.maxUs
       yield this.#returned()
       yield* this.beforeSettling()
-      this.#isSettling = this.pausesTimers
-      yield this.#phase(() => this.unmet())
-      // An effect may be retried for ever, which is no failure.
-      const remaining = (): string[] => [
-        ...this.unsettled(),
-        ...this.unmet(),
-        ...this.#unreturned(),
-      ]
-      yield Object.assign(this.#phase(remaining), { violations: () => [] })
-      this.#isSettling = false
-      const [pending] = this.unsettled()
-      const note = pending
-        ? `\n  When check began, ${pending}; to wait longer, raise stageLimitMs.`
-        : ''
+      yield* this.#settle()
+      this.#faults.untilUs = 0
+      const [pending] = [...this.unsettled(), ...this.#timers.describeLeft()]
+      const note = pending ? `\n  When check began, ${pending}.` : ''
       const { shared } = this.#setup
-      const context = this.clients.create('check', this.#limitMs, 0)
+      const [context] = this.clients.create('check', this.#limitMs ?? STAGE_LIMIT_MS, 0)
       const read = new Set<DurableActor>()
       const evidence = () => ({
         calls: this.clients.suspects(),
-        details: note + this.#describe(read),
+        details: note + this.#checks.describe(read),
       })
       const step = { invariant: 'check', name: 'check', evidence }
+      // The paused timers resume only if the check waits.
+      const sleep = (ms: number): Promise<void> => {
+        this.#timers.horizonMs = undefined
+        void this.#tasks.sleep(0, 'resume').then(this.#level.wakeStalled)
+        return context.sleep(ms)
+      }
+      const checkContext = {
+        ...context,
+        ...this.#checks.view(shared, read),
+        ...(this.#isCustom && { sleep }),
+      }
+      this.#progress = scheduler.events
       this.#tasks.start(step, async () => {
-        const result = await this.#options.check?.({ ...context, ...this.#view(shared, read) })
+        this.#checkInvariants([])
+        const result = await this.#options.check?.(checkContext)
         if (result === false) this.#tasks.report(step, 'returned false')
       })
       yield this.#returned()
@@ -210,7 +287,7 @@ export class UserSuite<Shared> implements Suite {
   protected unmet(): string[] {
     const senders = this.committed.names('messages').slice(0, 5)
     return [
-      ...this.sim.unmetMembership(),
+      ...this.#level.unmet(),
       ...this.clients.busy().map((name) => `${name} has a call in flight`),
       ...senders.map((name) => `${name} has messages that are not delivered`),
     ]
@@ -223,7 +300,8 @@ export class UserSuite<Shared> implements Suite {
     return [
       ...waiting.map((name) => `${name} still waited for an effect, a reply or a retry`),
       ...(this.#fakes.isSleeping ? ['a fake was still sleeping'] : []),
-      ...this.clients.behind((actor) => committed.get(actor)?.lastEvent ?? 0),
+      ...(this.#faults.delays > 0 || this.#upgrade.isPending ? ['a fault had not ended'] : []),
+      ...this.clients.behind((actor) => committed.get(actor)?.record.lastEvent ?? 0),
     ]
   }
 
@@ -242,11 +320,11 @@ export class UserSuite<Shared> implements Suite {
       (us) => schedule.expect.allSteps && us > this.#returnedUs,
     )
     const ofWorkload = calls.filter(({ client }) => client !== 'setup' && client !== 'check')
-    const queries = userActorDeps(this.#options.actors).durableActors.flatMap(
-      ({ kind, handlers }) =>
-        Object.entries(handlers).flatMap(([name, run]) =>
-          run.role === 'query' ? `${kind}/${name}` : [],
-        ),
+    const { durableActors } = this.#upgrade.merged
+    const queries = durableActors.flatMap(({ kind, handlers }) =>
+      Object.entries(handlers).flatMap(([name, run]) =>
+        run.role === 'query' ? `${kind}/${name}` : [],
+      ),
     )
     const isWrite = ({ type, actor }: Pick<RecordedCall, 'type' | 'actor'>): boolean =>
       type !== 'inspect' && !queries.includes(`${actor.split('/')[0]}/${type}`)
@@ -266,16 +344,21 @@ export class UserSuite<Shared> implements Suite {
       totals: {
         actors: this.committed.names().length,
         ...workloadTotals(ofWorkload, isWrite, lateFaults.length),
+        ...sometimesTotals(Object.keys(this.#options.sometimes ?? {}), this.#checks.reached),
       },
+      ...(this.#isCustom && {
+        choices: [...this.clients.choices, ...this.#faults.choices],
+        retell: (trace) => retell(trace, this.#journal.entries, durableActors),
+      }),
     }
   }
 
   onExit(node: string, shard: number | undefined): void {
-    this.clients.onExit(node, shard)
+    for (const transport of this.#transports) transport.onExit(node, shard)
   }
 
   nodesWithCalls(): string[] {
-    return this.clients.nodesWithCalls()
+    return this.#transports.flatMap((transport) => transport.nodesWithCalls())
   }
 
   isLeader(node: SimNode): boolean {
@@ -291,22 +374,90 @@ export class UserSuite<Shared> implements Suite {
     this.sim.world.reportViolation('expect.step', message)
   }
 
+  readonly #runUserCode: RunUserCode = ({ kind, key, handler }, run) => {
+    const report = (message: string): void => this.sim.world.reportViolation('determinism', message)
+    const isDurable = this.#upgrade.merged.durableActors.some((actor) => actor.kind === kind)
+    const name = `handler ${handler} of ${kind}/${key}`
+    return runGuarded({ type: isDurable ? 'durable' : 'local', name, report }, run)
+  }
+
+  /** Formatting a stack is slow, and that of an `ApplicationError` is rarely needed. */
+  readonly #stackOf = (error: unknown): string => {
+    const { isApplicationError } = Object(error)
+    const isNeeded = !isApplicationError || this.#journal.isRecording || this.#runs.mayBeDeadLetter
+    return isNeeded ? abbreviate(userFrames(error).join('\n'), MAX_STACK_BYTES / 3) : ''
+  }
+
+  #postpone(invocation: Invocation, origin: Origin): Rejected | undefined {
+    const { source, handler: name, input: id, dueMs, caller } = invocation
+    const actor = nameOf(invocation)
+    const { wakeStalled } = this.#level
+    if (dueMs !== undefined) {
+      if (!this.#timers.admit(actor, { name, id, dueMs })) return PAUSED
+      const describe = (): string => `the timer ${name} of ${actor} is due, but runs late`
+      return this.#faults.holds('delay-timers', origin, actor, describe, wakeStalled)
+        ? DELAYED
+        : undefined
+    }
+    const { actor: from } = caller
+    if (from === undefined || source === 'result') return undefined
+    const describe = (): string => describeDelayed(from, invocation, name)
+    return this.#faults.holds('delay-messages', origin, actor, describe, () => {})
+      ? DELAYED
+      : undefined
+  }
+
+  /** Waits until nothing is left to do, or until the limit: an effect may be retried for ever, which is no failure. */
+  *#settle(): Iterable<Phase> {
+    const { world } = this.sim
+    const timers = this.#timers
+    const { stageLimitMs } = this.#options
+    const canJump = this.#isCustom && world.nodes.length > 0 && stageLimitMs === undefined
+    const reachMs = canJump ? NEAR_MS : (stageLimitMs ?? Number.MAX_SAFE_INTEGER) / 2
+    const remaining = (): string[] => {
+      const others = [...this.unsettled(), ...this.unmet(), ...this.#unreturned()]
+      return others.length === 0 && timers.nextMs <= (timers.horizonMs ?? 0) ? ['timers'] : others
+    }
+    for (let fromMs = this.#level.dateMs(), jumps = 0; ; jumps++) {
+      if (this.#isCustom) timers.horizonMs = fromMs + reachMs
+      this.#progress = world.scheduler.events
+      yield this.#phase(() => this.unmet())
+      yield Object.assign(this.#phase(remaining), { violations: () => [] })
+      fromMs = timers.nextMs
+      if (!canJump || fromMs === Infinity || jumps === MAX_JUMPS) return
+      const aheadMs = fromMs - this.#level.dateMs()
+      if (aheadMs > NEAR_MS) for (const { setup } of world.nodes) setup.clock.jump(aheadMs)
+    }
+  }
+
+  get #isEndless(): boolean {
+    return (
+      this.#limitMs === undefined && this.sim.world.scheduler.events - this.#progress > MAX_EVENTS
+    )
+  }
+
   #deadlineUs(): number {
-    return this.sim.world.scheduler.nowUs + this.#limitMs * 1000
+    const limitMs = this.#limitMs
+    return limitMs === undefined ? END_OF_MODEL_US : this.sim.world.scheduler.nowUs + limitMs * 1000
   }
 
   #phase(unmet: () => readonly string[], isHopeless = (): boolean => false): Phase {
     const { scheduler } = this.sim.world
-    const limit = ` after ${this.#limitMs} ms (stageLimitMs)`
+    const isOver = (): boolean => isHopeless() || this.#isEndless
+    const limit = (): string => {
+      if (this.#isEndless)
+        return ` after ${MAX_EVENTS} events; if that is no endless loop, set stageLimitMs`
+      return this.#limitMs === undefined ? '' : ` after ${this.#limitMs} ms (stageLimitMs)`
+    }
     return {
       deadlineUs: this.#deadlineUs(),
       get done() {
-        return isHopeless() || unmet().length === 0
+        return isOver() || unmet().length === 0
       },
       violations: () =>
         unmet().map((message) => ({
           invariant: 'liveness',
-          message: isHopeless() ? message : `${message}${limit}`,
+          message: isHopeless() ? message : `${message}${limit()}`,
           atUs: scheduler.nowUs,
         })),
     }
@@ -331,46 +482,9 @@ export class UserSuite<Shared> implements Suite {
     )
   }
 
-  /** Adds the kinds whose states are used to `read`. */
-  #view(shared: Shared, read: Set<DurableActor>): InvariantContext<Shared> {
-    return {
-      shared,
-      states: (actor) => {
-        if (!this.#options.actors.some((each) => 'durable' in each && each.kind === actor?.kind)) {
-          throw new TypeError('states() takes a durable actor that is listed in actors')
-        }
-        read.add(actor)
-        return this.committed.statesOf(actor.kind) as never
-      },
-    }
-  }
-
   #checkInvariants(changed: readonly string[]): void {
     if (!this.#started || this.#setup === undefined || this.sim.world.hasViolation) return
-    const { shared } = this.#setup
-    for (const [key, invariant] of Object.entries(this.#options.invariants ?? {})) {
-      const read = new Set<DurableActor>()
-      const evidence = () => ({ keys: changed, details: this.#describe(read) })
-      const step = { invariant: `invariant.${key}`, name: `invariant ${key}`, evidence }
-      try {
-        const result = this.#tasks.guard(step.name, () => invariant(this.#view(shared, read)))
-        if (result === false) this.#tasks.report(step, 'returned false')
-        if (!(result instanceof Promise)) continue
-        result.catch(() => {})
-        this.#tasks.report(step, 'must not be async; use check for calls')
-      } catch (error) {
-        this.#tasks.reportThrown(step, error)
-      }
-    }
-  }
-
-  #describe(kinds: Set<DurableActor>): string {
-    const lines = [...kinds].flatMap(({ kind }) =>
-      [...this.committed.statesOf(kind)].map(
-        ([key, state]) => `\n    ${kind}/${key} is ${inspect(state, { breakLength: Infinity })}`,
-      ),
-    )
-    const text = lines.join('')
-    return text.length > MAX_STATES_TEXT ? `${text.slice(0, MAX_STATES_TEXT)}…` : text
+    this.#journal.noteShared()
+    this.#checks.run(this.#setup.shared, changed)
   }
 }

@@ -6,7 +6,8 @@ import type { World } from '../engine/world/world.ts'
 import { NonDeterministicCall, runGuarded } from './guards.ts'
 import { describeThrown, userLine, withUserFrames } from './user-stack.ts'
 
-const FAULT_ERRORS = ['undetermined', 'unavailable', 'overloaded']
+/** The codes with which faults make calls fail. */
+export const FAULT_ERRORS = ['undetermined', 'unavailable', 'overloaded']
 
 /** One of the user's functions. */
 export interface UserStep {
@@ -52,6 +53,10 @@ export class Tasks {
     void this.sleep(0, 'start').then(() => this.guard(name, task))
   }
 
+  abandon(name: string): void {
+    this.#unfinished.delete(name)
+  }
+
   guard<T>(name: string, run: () => T): T {
     const report = (message: string): void => this.#world.reportViolation('determinism', message)
     return runGuarded({ type: 'client', name, report }, run)
@@ -63,7 +68,7 @@ export class Tasks {
     const line = userLine(error)
     const hint =
       error instanceof ActorError && FAULT_ERRORS.includes(error.code)
-        ? `\n  Faults make calls fail with the code "${error.code}", so the caller must handle it.`
+        ? `\n  Faults make calls fail with the code "${error.code}", so catch it, or use retrying(() => call).`
         : ''
     this.report(
       line === undefined ? step : { ...step, invariant: `${step.invariant} (${line})` },

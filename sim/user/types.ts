@@ -4,9 +4,11 @@ import type { DurableActor, StateOf } from '../../src/actors/durable/definition.
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import type { UserActor } from '../../src/actors/user/definitions.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
+import type { RowKey } from '../../src/core/durable/collection-keys.ts'
+import type { ActorFault } from '../engine/faults/schedule.ts'
 
-/** The kinds of faults that a seed can generate. */
-export const FAULT_KINDS = [
+/** The kinds of faults that need nodes, and so the cluster level. */
+export const NODE_FAULTS = [
   'crash',
   'crash-shard',
   'stop',
@@ -15,13 +17,13 @@ export const FAULT_KINDS = [
   'flap',
   'disconnect',
   'degrade-network',
-  'lose-calls',
   'slow-disk',
   'stall-disk',
   'clock',
   'region',
 ] as const
-export type FaultKind = (typeof FAULT_KINDS)[number]
+export type NodeFault = (typeof NODE_FAULTS)[number]
+export type FaultKind = ActorFault | NodeFault
 
 /** A step as in a schedule file, such as `{ at: '5s', crash: { node: 'n1' } }`. */
 export type TimelineStep = Readonly<Record<string, unknown>>
@@ -63,16 +65,18 @@ export interface WorkloadContext<Shared> extends ClientContext {
   readonly client: number
   /** What `setup` returned in this run. */
   readonly shared: Shared
-  /** Takes one of the run's `operations`. Returns false when none is left: `while (running())`. */
+  /** Begins one of the run's `operations`. Returns false when none is left: `while (running())`. */
   running(): boolean
 }
 
 export interface InvariantContext<Shared> {
   /**
    * Returns the committed states of a kind's actors, by key. If they include the effect of a message,
-   * they include the call that sent it. The states are frozen.
+   * they include the call that sent it. The states are frozen, and migrated to the version of `actor`.
    */
   states<A extends DurableActor>(actor: A): ReadonlyMap<string, StateOf<A>>
+  /** Returns the keys and values of one actor's collection, in order. */
+  rows<Value = unknown>(actor: DurableActor, key: string, collection: string): [RowKey, Value][]
   /** What `setup` returned in this run. */
   readonly shared: Shared
 }
@@ -88,19 +92,29 @@ export interface SimulationOptions<Shared = undefined> {
   readonly name?: string
   /** The durable and node-local actors that every node loads. */
   readonly actors: readonly UserActor[]
-  /** From 1 to 7. Default: 3. */
+  /**
+   * `actor` runs the actors on a model of the cluster, and `cluster` on simulated nodes, hundreds of times slower.
+   * Default: `actor`, unless `nodes`, `faults` or a node-local actor needs nodes.
+   */
+  readonly level?: 'actor' | 'cluster'
+  /** The code that runs `setup`. Each run replaces it with `actors` at some time, and may run both side by side. */
+  readonly upgrade?: { readonly from: readonly DurableActor[] }
+  /** What does not fail a run: dead letters, or a handler's exceptions other than `ApplicationError`. */
+  readonly allow?: readonly ('dead-letters' | 'exceptions')[]
+  /** At the cluster level, from 1 to 7. Default: 3. */
   readonly nodes?: number
   /** The number of concurrent copies of `workload`, from 1 to 64. Default: 3. */
   readonly clients?: number
-  /** How often `running()` returns true, over all clients. Default: 60. */
+  /** How often `running()` returns true, over all clients. Default: 30. */
   readonly operations?: number
   /** The kinds of faults that each seed chooses from, or steps that must all take effect. Default: all kinds. */
   readonly faults?: readonly FaultKind[] | readonly TimelineStep[]
   /** The timeout of the workload's calls. It is short, so that faults outlast it. Default: 2000. */
   readonly timeoutMs?: number
   /**
-   * The limit for each stage: `setup`, the faults, the end of the workloads, the remaining
-   * messages, the remaining effects and retries, and `check`. Default: 60 000.
+   * The limit for each stage: `setup`, the workloads, the remaining messages, the other remaining work, and `check`.
+   * If it is set, `check` waits only for timers that are due within half of it. Default: 60 000 at the cluster level.
+   * At the actor level, a stage has any time, but at most 20 000 events without a new operation.
    */
   readonly stageLimitMs?: number
   /** Runs once, before the generated faults. It returns the value of `shared`. */
@@ -115,31 +129,35 @@ export interface SimulationOptions<Shared = undefined> {
     // biome-ignore lint/suspicious/noExplicitAny: a name does not tell the type of the input
     Record<string, (input: any, context: FakeContext<NoInfer<Shared>>) => unknown>
   >
-  /** Checked after `setup`, whenever a state changes. One fails if it throws or returns false. */
+  /** Checked after `setup`, whenever a state or a row has changed or a fake has ended. One fails if it throws or returns false. */
   readonly invariants?: Readonly<
     Record<string, (context: InvariantContext<NoInfer<Shared>>) => unknown>
   >
+  /** Checked like `invariants`. The test fails unless each returns true in some run. */
+  readonly sometimes?: Readonly<
+    Record<string, (context: InvariantContext<NoInfer<Shared>>) => unknown>
+  >
   /**
-   * Runs when the faults are healed, the workloads have returned, and messages, effects, requests, retries
-   * and events have settled. Timers may still be pending. It fails if it throws or returns false.
+   * Runs when the workloads have returned, and messages, effects, requests, retries, events and timers have
+   * settled. A timer that keeps running is paused after 25 runs, until `check` sleeps. It fails if it throws or returns false.
    */
   check?(context: CheckContext<NoInfer<Shared>>): unknown
 }
 
 /** Which runs to make. Set at most one of `seeds`, `seed` and `schedule`. */
 export interface SeedOptions {
-  /** Runs the seeds from 1 to this number. Default: 20. */
+  /** Runs the seeds from 1 to this number. Default: 1000 at the actor level, and 20 at the cluster level. */
   readonly seeds?: number
   /** Runs one seed. */
   readonly seed?: number
   /**
-   * Runs a schedule file, which replaces `nodes`, `clients`, `operations` and `faults`. The variable
+   * Runs a schedule file, which replaces `level`, `nodes`, `clients`, `operations` and `faults`. The variable
    * `PLASMA_SIM_SCHEDULE` does the same for the simulation that saved the file.
    */
   readonly schedule?: string
   /** Where the schedule and the page of a failure are written. Default: `.plasma/sim`. */
   readonly directory?: string
-  /** The limit for shrinking a failure, in real milliseconds. Default: 30 000. */
+  /** The limit for shrinking a failure, in real milliseconds. Default: 5000, and 30 000 at the cluster level. */
   readonly shrinkMs?: number
 }
 
@@ -151,6 +169,8 @@ export interface SimulationResult {
   readonly undetermined: number
   /** The injected faults by kind. */
   readonly faults: Readonly<Record<string, number>>
+  /** For each `sometimes` condition, the number of runs in which it held. */
+  readonly sometimes: Readonly<Record<string, number>>
   /** The longest time in any run in which calls were waiting or failing and none succeeded. */
   readonly longestOutageMs: number
   /** The trace hash of each run. Equal hashes mean identical runs. */

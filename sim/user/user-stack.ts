@@ -23,8 +23,9 @@ export function userFrames(error: unknown): string[] {
 }
 
 /** Returns `file:line` of the innermost frame of the user. */
-export const userLine = (error: unknown): string | undefined =>
-  POSITION.exec(userFrames(error)[0] ?? '')?.[1]
+export const userLine = (error: unknown): string | undefined => frameLine(userFrames(error)[0])
+
+export const frameLine = (frame = ''): string | undefined => POSITION.exec(frame)?.[1]
 
 /** Returns the file of the outermost frame of the user. */
 export function userFile(error: unknown): string | undefined {

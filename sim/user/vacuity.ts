@@ -8,6 +8,10 @@ const SUCCEEDED = 'workload calls that succeeded'
 const READS = 'reads that succeeded'
 const FAILED = 'that failed with '
 const LATE_FAULTS = 'faults after the workload'
+const SOMETIMES = 'sometimes '
+
+export const sometimesTotals = (names: readonly string[], reached: ReadonlySet<string>) =>
+  Object.fromEntries(names.map((name) => [SOMETIMES + name, Number(reached.has(name))]))
 
 /** Reads do not count as a success of a workload that also writes. */
 export function workloadTotals(
@@ -29,6 +33,8 @@ export function workloadTotals(
 
 /** Judges a series of runs together, because faults may leave a single one without a success. */
 export class Vacuity {
+  /** For each `sometimes` condition, the number of runs in which it has held. */
+  readonly sometimes: Record<string, number> = {}
   #runs = 0
   #hasFailure = false
   #hasSuccess = false
@@ -47,9 +53,18 @@ export class Vacuity {
     this.#hasSuccess ||= totals[SUCCEEDED] !== 0
     this.#hasReads ||= READS in totals
     this.#hasTimelyFaults ||= !(LATE_FAULTS in totals)
-    for (const key of Object.keys(totals)) {
+    for (const [key, count] of Object.entries(totals)) {
+      const name = key.slice(SOMETIMES.length)
+      if (key.startsWith(SOMETIMES)) this.sometimes[name] = (this.sometimes[name] ?? 0) + count
       if (key.startsWith(FAILED)) this.#codes.add(key.slice(FAILED.length))
     }
+  }
+
+  /** Names the `sometimes` conditions that no run has reached. One run need not reach any. */
+  get unreached(): string | undefined {
+    const names = Object.keys(this.sometimes).filter((name) => this.sometimes[name] === 0)
+    if (names.length === 0 || this.#runs < 2 || this.#hasFailure) return undefined
+    return `sometimes ${names.join(', ')} held in none of ${this.#runs} seeds; make the workload and the fakes reach that situation, or run more seeds`
   }
 
   /** Why the runs prove nothing. Undefined if one of them failed. */

@@ -11,6 +11,7 @@ import type { ActorDefinition } from '../runtime/index.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { StartAttempt } from './durable/attempt.ts'
 import type { DurableActor } from './durable/definition.ts'
+import type { Intercept } from './durable/invoke.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 
 export interface NodeActorOptions {
@@ -73,6 +74,7 @@ export interface NodeActorDeps {
   readonly runUserCode?: RunUserCode
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */
   readonly stackOf?: (error: unknown) => string
+  readonly intercept?: Intercept | undefined
   /** Without it, effects wait. */
   readonly startAttempt?: StartAttempt
 }

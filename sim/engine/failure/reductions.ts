@@ -9,6 +9,7 @@ export interface Failing {
   readonly report: RunReport
 }
 
+const MAX_PAIRED_CHOICES = 16
 const SECOND = 1_000_000
 /** The cluster has a leader and some data by then. */
 const EARLIEST_STEP_US = 2 * SECOND
@@ -78,6 +79,32 @@ export function* subsetsOf(steps: readonly Step[]): Generator<readonly Step[]> {
     const size = Math.ceil(steps.length / parts)
     for (let from = 0; from < steps.length; from += size) yield only(ordered.toSpliced(from, size))
   }
+}
+
+/** Lists the operations and faults of a user's run, so that each can be left out. */
+export const withChoices = (schedule: Schedule, only: readonly string[]): Schedule =>
+  withWorkload(schedule, { only })
+
+export const isOperation = (choice: string): boolean => choice.includes('@')
+
+/** The lists to try: without one kind of fault or one client, and then without ever smaller parts. */
+export function* subsetsOfChoices(choices: readonly string[]): Generator<readonly string[]> {
+  const groups = Map.groupBy(choices, (choice) => choice.split(/[.:]/)[0])
+  yield choices.filter(isOperation)
+  for (const group of groups.values()) yield choices.filter((choice) => !group.includes(choice))
+  for (let size = choices.length >> 1; size > 0; size >>= 1) {
+    for (let end = choices.length; end > 0; end -= size)
+      yield choices.toSpliced(Math.max(0, end - size), Math.min(size, end))
+  }
+  // Two operations may cancel each other, as a deposit and a withdrawal do.
+  for (let i = 0; i < choices.length && choices.length <= MAX_PAIRED_CHOICES; i++) {
+    for (let j = 0; j < i; j++) yield choices.toSpliced(i, 1).toSpliced(j, 1)
+  }
+}
+
+/** The same workload with another seed, and only so many operations. */
+export function withSeed(schedule: Schedule, seed: number, operations: number): Schedule {
+  return withOperations({ ...schedule, seed }, operations)
 }
 
 /** Schedules with the same faults and a smaller cluster or workload, the smallest of each kind first. */

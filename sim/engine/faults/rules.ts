@@ -85,8 +85,14 @@ export function findProblems(schedule: WrittenSchedule): Problem[] {
   ]
 }
 
-function* checkServices({ cluster, workload }: WrittenSchedule): Problems {
+function* checkServices({ cluster, workload, timeline }: WrittenSchedule): Problems {
   const { flare, iam } = cluster
+  if (cluster.nodes === 0 && (!workload.custom || timeline.length > 0))
+    yield problem(
+      "must be at least 1, except in a user's simulation without a timeline",
+      'cluster',
+      'nodes',
+    )
   if (flare && iam)
     yield problem('runs only beside Chainfire; remove flare or iam', 'cluster', 'iam')
   if (flare && workload.backups)

@@ -66,7 +66,7 @@ export const layoutOf = ({ cluster, workload }: Schedule): ShardLayout => ({
 })
 
 export interface ClusterSpec {
-  /** Number of initial members, named n1, n2 and so on. */
+  /** Number of initial members, named n1, n2 and so on. With 0, a user's actors run on a model. */
   readonly nodes: number
   /** Number of nodes that `join` steps can add. Their names continue the sequence. */
   readonly joiningNodes: number
@@ -138,6 +138,12 @@ export interface WorkloadSpec {
   readonly custom?: boolean
   /** The call of `simulate` that saved the schedule. */
   readonly test?: string
+  /** The kinds of faults that may strike a user's calls, messages, timers and effects. */
+  readonly faults?: readonly ActorFault[]
+  /** If set, these are the only operations and such faults of a user's simulation. See `RunReport.choices`. */
+  readonly only?: readonly string[]
+  /** When a user's old and new code run side by side, from the start of the workload. */
+  readonly upgradeUs?: readonly [low: number, high: number]
   /** If set, the workload ends at this time instead of after `operations`. */
   readonly durationUs?: number
   /** The range of the TTLs that Chainfire clients request. The default is 2 s to 8 s. */
@@ -182,6 +188,21 @@ export interface WorkloadSpec {
   /** Another client keeps taking backups of FlareDB. */
   readonly flareBackups?: boolean
 }
+
+/** The faults that need no nodes. */
+export const ACTOR_FAULTS = [
+  'lose-calls',
+  'pause-clients',
+  'crash-clients',
+  'delay-messages',
+  'delay-timers',
+  'race-timers',
+  'delay-effects',
+  'repeat-effects',
+  'lose-results',
+  'reconnect-subscribers',
+] as const
+export type ActorFault = (typeof ACTOR_FAULTS)[number]
 
 export const FLARE_OPERATION_NAMES = [
   'put',

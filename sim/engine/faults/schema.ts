@@ -23,6 +23,7 @@ import {
   withOneOf,
 } from './fields.ts'
 import {
+  ACTOR_FAULTS,
   type Bounds,
   CALL_RESULTS,
   type CallResult,
@@ -116,7 +117,7 @@ const defaultKeepEntries = (spec: ClusterKeys): number => Math.floor(spec.compac
 
 const cluster = convert<ClusterKeys, ClusterSpec>(
   mapping<ClusterKeys>({
-    nodes: optional('nodes', integer(1, 9), 'Initial members, named n1, n2 and so on', 3),
+    nodes: optional('nodes', integer(0, 9), 'Initial members, named n1, n2 and so on', 3),
     joiningNodes: optional(
       'joining-nodes',
       integer(0, 6),
@@ -190,6 +191,13 @@ const workload = mapping<WorkloadSpec>({
   actors: optional('actors', flag, 'The clients call durable actors instead of Chainfire'),
   custom: optional('custom', flag, "Only a user's simulation may run the schedule"),
   test: optional('test', text(200), 'The call of simulate that PLASMA_SIM_SCHEDULE replays'),
+  faults: optional(
+    'faults',
+    list(choice(ACTOR_FAULTS)),
+    "What may strike a user's actors and clients",
+  ),
+  only: optional('only', list(name), "The operations and faults that are left of a user's run"),
+  upgradeUs: optional('upgrade', times, "When a user's old and new code run side by side"),
   watchers: optional('watchers', integer(0, 64), 'Chainfire watchers', 2),
   keys: optional('keys', integer(1, 64), 'Number of keys, named k0, k1 and so on', 8),
   operations: optional('operations', integer(0, 1_000_000), 'Number of calls', 2000),

@@ -20,7 +20,17 @@ export interface RecordedEvent extends Omit<TraceEvent, 'cause' | 'state'> {
   state?: string | undefined
 }
 
-export const formatTime = (atUs: number): string => `${(atUs / 1e6).toFixed(6)}s`
+const UNITS_US = { d: 86_400e6, h: 3600e6, m: 60e6 }
+
+/** From ten minutes on, as in `30d 2m 1.500s`. */
+export function formatTime(atUs: number, digits = 6): string {
+  let [text, restUs] = ['', atUs]
+  for (const [unit, us] of Object.entries(atUs < 600e6 ? {} : UNITS_US)) {
+    if (restUs >= us) text += `${Math.floor(restUs / us)}${unit} `
+    restUs %= us
+  }
+  return `${text}${(restUs / 1e6).toFixed(digits)}s`
+}
 
 export class EventLog {
   /** With `RecordOptions.entries`, the lines of the run from its start. */

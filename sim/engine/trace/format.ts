@@ -10,6 +10,7 @@ const MAX_LINE = 180
 
 /** The faults, leaders, operations and messages that led to the first violation. */
 export function formatExplanation(trace: Trace): string[] {
+  if (trace.story) return [...trace.story]
   const wanted = new Set(trace.explanation)
   const events = trace.events.filter(({ id }) => wanted.has(id))
   const linesOf = (matches: (event: TraceEvent) => boolean) => events.filter(matches).map(lineOf)

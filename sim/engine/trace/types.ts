@@ -25,6 +25,8 @@ export interface TraceEvent {
   readonly name: string
   /** One line for people. */
   readonly detail: string
+  /** What a user's handler or fake did, one line each. */
+  readonly notes?: readonly string[]
   /** The event that sent the message, or started the timer or the read. */
   readonly cause?: number
   /** For a `return`, the `invoke` event of the same call. */
@@ -58,6 +60,10 @@ export interface Trace {
   /** The IDs of the events that led to the first violation, in order. */
   readonly explanation: readonly number[]
   readonly endUs: number
+  /** Of a user's simulation, whose `nodes` are its actors and effects: the explanation as text. */
+  readonly story?: readonly string[]
+  /** The same run in terms of Plasma's own actors, if it had nodes. */
+  readonly internals?: Trace
   /** One line for everything that happened, from the start and up to 128 MiB, to compare two runs. */
   readonly entries?: readonly string[]
 }

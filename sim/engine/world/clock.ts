@@ -7,7 +7,7 @@ import type { Clock } from '../../../src/base/ports.ts'
 import type { Scheduler } from './scheduler.ts'
 
 /** Simulated wall clocks start on 1 November 2026. */
-const EPOCH_MS = 1_793_491_200_000
+export const EPOCH_MS = 1_793_491_200_000
 const MILLION = 1_000_000
 
 interface ClockFault {

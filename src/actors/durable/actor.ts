@@ -23,6 +23,7 @@ import {
 import { DateVerification } from '../flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../flaredb/region-supervisor/protocol.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
+import { BatchSender } from './batch-sender.ts'
 import { ActorCache } from './cache.ts'
 import { EffectRunner } from './effect-runner.ts'
 import { Host, type HostServices } from './host.ts'
@@ -92,8 +93,13 @@ class HostActor implements Actor<HostProtocol> {
     this.#timeoutMs = requestTimeoutMs + TIMEOUT_MARGIN_MS
     this.#meter = new WorkMeter(context, userShards(options))
     this.#services = {
-      code: { kinds, run: runUserCode, stackOf },
-      effects: new EffectRunner(context, limits, deps.startAttempt),
+      code: { kinds, run: runUserCode, stackOf, intercept: deps.intercept },
+      effects: new EffectRunner(
+        context,
+        limits,
+        deps.startAttempt,
+        (sending) => new BatchSender(context, sending),
+      ),
       limits,
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys()),

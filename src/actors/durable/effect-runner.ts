@@ -9,10 +9,11 @@ import type { DurableLimits } from '../../core/durable/limits.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import { failedOutcome, outcomeOf, retryDelayMs } from '../../core/durable/tasks.ts'
 import type { ActorId, CallResult } from '../../core/durable/types.ts'
-import type { Context, Timer } from '../../runtime/index.ts'
+import type { Timer } from '../../runtime/index.ts'
 import type { Claim, StartAttempt } from './attempt.ts'
-import { type BatchItem, BatchSender } from './batch-sender.ts'
+import type { BatchItem, BatchSenderOptions } from './batch-sender.ts'
 import type { Effect } from './effect.ts'
+import type { HostContext } from './host-context.ts'
 
 const RENEWALS_PER_LEASE = 3
 const LOG_INTERVAL_MS = 1000
@@ -49,13 +50,17 @@ interface Report extends BatchItem {
   readonly of: Attempt
 }
 
+interface ReportSender {
+  send(reports: readonly Report[]): void
+}
+
 const idOf = (actor: ActorId, task: number): string => `${actor.kind}/${actor.key}/${task}`
 
 export class EffectRunner {
-  readonly #context: Context
+  readonly #context: HostContext
   readonly #limits: DurableLimits
   readonly #start: StartAttempt | undefined
-  readonly #sender: BatchSender<Report, 'report-attempts'>
+  readonly #sender: ReportSender
   readonly #pools = new Map<Effect, Pool>()
   readonly #attempts = new Map<number, Attempt>()
   /** The latest attempt of each task. */
@@ -63,13 +68,18 @@ export class EffectRunner {
   #lastToken: number
   #isRetired = false
 
-  constructor(context: Context, limits: DurableLimits, start: StartAttempt | undefined) {
+  constructor(
+    context: HostContext,
+    limits: DurableLimits,
+    start: StartAttempt | undefined,
+    createSender: (options: BatchSenderOptions<Report, 'report-attempts'>) => ReportSender,
+  ) {
     this.#context = context
     this.#limits = limits
     this.#start = start
     // The attempts of an earlier generation may still be running.
     this.#lastToken = context.random(2 ** 26) * 2 ** 26
-    this.#sender = new BatchSender<Report, 'report-attempts'>(context, {
+    this.#sender = createSender({
       request: (epoch, items) => {
         const reports = items.map(({ content }) => content)
         return { kind: 'report-attempts', epoch, reports }

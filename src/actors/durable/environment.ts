@@ -14,9 +14,9 @@ import type {
 } from '../../core/durable/run.ts'
 import { retryDelayMs } from '../../core/durable/tasks.ts'
 import type { ActorId } from '../../core/durable/types.ts'
-import type { Context } from '../../runtime/index.ts'
-import type { QueuedJob } from './active-actor.ts'
+import type { ActiveActor, QueuedJob } from './active-actor.ts'
 import type { Claims } from './claims.ts'
+import type { HostContext } from './host-context.ts'
 import { invoke, type UserCode } from './invoke.ts'
 import { nextDueMs } from './repeat.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -34,24 +34,25 @@ const TOO_MANY_RUNS: InvocationResult = {
 interface Shared {
   readonly code: UserCode
   readonly limits: DurableLimits
-  readonly scheduler: Scheduler
+  readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
 }
 
+type Running = Pick<QueuedJob, 'actor' | 'replay'>
 type Observed = CallOutcome | { readonly type: 'dead' }
 
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
-  readonly #context: Context
+  readonly #context: HostContext
   readonly #code: UserCode
-  readonly #scheduler: Scheduler
+  readonly #scheduler: Shared['scheduler']
   /** The messages and timers of the current batch. They count only if it commits. */
   #observed: (readonly [Invocation, Observed])[] = []
-  #current: { readonly queued: QueuedJob; readonly batch: Batch } | undefined
+  #current: { readonly queued: Running; readonly batch: Batch } | undefined
   readonly #claims: Claims
   readonly #logged = new Set<string>()
   #loggedUntilMs = 0
 
-  constructor(context: Context, { code, limits, scheduler }: Shared, claims: Claims) {
+  constructor(context: HostContext, { code, limits, scheduler }: Shared, claims: Claims) {
     this.#claims = claims
     this.limits = limits
     this.#context = context
@@ -89,10 +90,11 @@ export class HostEnvironment implements Environment {
     this.#context.mark(name)
   }
 
-  run(queued: QueuedJob, batch: Batch): void {
+  run<T>(queued: Running, batch: Batch, job: (batch: Batch, actor: ActiveActor) => T): T {
     this.#current = { queued, batch }
-    queued.job.run(batch, queued.actor)
+    const result = job(batch, queued.actor)
     this.#current = undefined
+    return result
   }
 
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult {
@@ -107,7 +109,9 @@ export class HostEnvironment implements Environment {
     const random = (bound: number): number => (replay.random[drawn++] ??= context.random(bound))
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
-    const result = invoke(this.#code, invocation, record, queued.actor, { nowMs, random })
+    const { actor } = queued
+    const run = () => invoke(this.#code, invocation, record, actor, { nowMs, random })
+    const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
     const seconds = (context.stopwatchUs() - startUs) / 1e6
     context.meter.observe(
       `plasma_actor_handler_seconds{kind="${this.#label(invocation)}"}`,

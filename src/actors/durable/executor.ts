@@ -169,7 +169,7 @@ export class Executor implements Runnable {
           used.add(actor)
           onWork(
             actor.row,
-            scheduler.charge(actor, () => environment.run(queued, batch)),
+            scheduler.charge(actor, () => environment.run(queued, batch, queued.job.run)),
           )
           queued.misses = actor.usedRows?.takeMisses()
           if (queued.misses !== undefined) this.#repeating.add(queued)

@@ -1,13 +1,13 @@
 /** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { applyCall, applyMessages } from '../../core/durable/apply.ts'
+import { applyCall } from '../../core/durable/apply.ts'
 import type { Batch } from '../../core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../core/durable/iam.ts'
-import { actorOfRow, actorRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
+import { actorOfRow, actorRow, cursorRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
-import { numberRecord, overflowRecord, snapshotOf } from '../../core/durable/record.ts'
+import { numberRecord, snapshotOf } from '../../core/durable/record.ts'
 import type { CallOutcome } from '../../core/durable/run.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../core/durable/run-tasks.ts'
 import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
@@ -22,6 +22,7 @@ import { HostEnvironment } from './environment.ts'
 import { EventNotices } from './event-notices.ts'
 import { Executor } from './executor.ts'
 import type { UserCode } from './invoke.ts'
+import { runDelivery } from './jobs.ts'
 import { MessageSender } from './message-sender.ts'
 import type { NoticePosition, NoticeReply } from './protocol.ts'
 import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
@@ -135,7 +136,8 @@ export class Host {
       const row = actorRow(delivery.to)
       const cursor = cursorRow(row, delivery.from)
       const bytes = delivery.messages.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
-      const run = (batch: Batch, actor: ActiveActor) => this.#apply(delivery, cursor, batch, actor)
+      const run = (batch: Batch, actor: ActiveActor) =>
+        runDelivery(this.#environment, batch, actor, delivery)
       return { actor: row, bytes: bytes + cursor.length, run }
     })
     // A delivery keeps its place in the queue, and its sender learns the result with the next one.
@@ -182,24 +184,6 @@ export class Host {
       shown[`${kind}/${key}`] = { ...snapshot, state: JSON.parse(snapshot.state) }
     }
     return { actors: shown, queuedJobs, deliveries: this.#sender.deliveries }
-  }
-
-  #apply(delivery: Delivery, row: KeyText, batch: Batch, actor: ActiveActor): number | undefined {
-    const { record, rows } = actor
-    const stored = rows.get(row)
-    if (rows.hasMissed) return undefined
-    const cursor = stored === undefined ? 0 : numberRecord.decode(stored)
-    const after = applyMessages(record, cursor, delivery, this.#environment)
-    batch.setRecord(actor, after.record)
-    if (after.cursor !== cursor) {
-      rows.set(row, numberRecord.encode(after.cursor))
-      batch.needsNewTimestamp = true
-    }
-    if (after.overflow !== undefined) {
-      rows.set(overflowRow(actor.row, record.overflowTo), overflowRecord.encode(after.overflow))
-    }
-    rows.commit(batch.write)
-    return after.cursor
   }
 
   /**

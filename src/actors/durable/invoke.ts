@@ -22,7 +22,14 @@ export interface UserCode {
   readonly run: RunUserCode
   /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
   stackOf(error: unknown): string
+  readonly intercept?: Intercept | undefined
 }
+
+/** Lets the simulator watch a run of a handler, or postpone it. `record` is as the handler finds it. */
+export type Intercept = (
+  run: { invocation: Invocation; record: ActorRecord; actor: ActiveActor; nowMs: number },
+  invoke: () => InvocationResult,
+) => InvocationResult
 
 /** Never throws. The caller must keep or undo the changes to the state and the rows of `active`. */
 export function invoke(

@@ -186,9 +186,13 @@ export class LiveState {
     this.#end()
   }
 
+  get text(): string {
+    return JSON.stringify(this.#value)
+  }
+
   takeText(): string | undefined {
     if (!this.#isUnsaved) return undefined
-    const text = JSON.stringify(this.#value)
+    const { text } = this
     this.#isUnsaved = false
     this.bytes = utf8Length(text)
     return text

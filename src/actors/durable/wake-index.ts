@@ -7,10 +7,8 @@
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
-import { applyEviction, applyTimers } from '../../core/durable/apply.ts'
-import type { Batch, RowWrites } from '../../core/durable/batch.ts'
+import type { RowWrites } from '../../core/durable/batch.ts'
 import {
-  actorOfRow,
   afterType,
   dueOf,
   headerRow,
@@ -19,11 +17,11 @@ import {
   wakeRow,
 } from '../../core/durable/keys.ts'
 import { actorRecord, numberRecord } from '../../core/durable/record.ts'
-import { applyQueue } from '../../core/durable/run-tasks.ts'
 import type { ResultRow } from '../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../runtime/index.ts'
-import type { ActiveActor, Job } from './active-actor.ts'
+import type { Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
+import { runWakeUp } from './jobs.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 
 /** Cluster time can jump, so a long wait is checked at this interval. */
@@ -127,24 +125,15 @@ export class WakeIndex {
       }
       const { actor, dueMs } = entry
       pending++
-      submit({ actor, bytes: 0, run: (batch, loaded) => this.#wake(batch, loaded, dueMs), done })
+      submit({
+        actor,
+        bytes: 0,
+        run: (batch, loaded) => runWakeUp(environment, batch, loaded, dueMs),
+        done,
+      })
     }
     this.#pageRows = Math.min(environment.limits.pageRows, MIN_PAGE_ROWS + 2 * pending)
     if (pending === 0) end(true)
-  }
-
-  #wake(batch: Batch, actor: ActiveActor, dueMs: number): void {
-    const { environment } = this.#options
-    const before = applyEviction(actor.record, environment.nowMs)
-    const id = actorOfRow(actor.row)
-    const after = applyTimers(before, id, environment)
-    batch.setRecord(actor, after)
-    const due = after.queues.filter(({ wakeMs }) => wakeMs <= environment.nowMs)
-    for (const { name } of due.sort((a, b) => a.wakeMs - b.wakeMs)) {
-      if (!batch.hasSpaceFor(actor)) break
-      batch.setRecord(actor, applyQueue(actor.record, id, name, environment))
-    }
-    if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
   }
 
   #rebuild(from: KeyText): void {

@@ -366,7 +366,8 @@ export class DurableRouter {
 const checkActor = ({ kind, key }: ActorId): string | undefined =>
   checkKind(kind) ?? checkActorKey(key)
 
-function checkCall(call: ClientCall): string | undefined {
+/** Returns an error message if a part of the call is malformed or too large. */
+export function checkCall(call: ClientCall): string | undefined {
   const { actor, handler, input, id, idempotencyKey, principal = '' } = call
   const { session, sequence, ackedBelow } = id
   if (handler === '' || handler.length > MAX_NAME_LENGTH) {

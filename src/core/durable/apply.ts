@@ -49,10 +49,10 @@ export function applyCall(
   isQuery: boolean,
   environment: Environment,
 ): Applied {
-  const { actor, handler, input, access, principal, once } = call
+  const { actor, handler, input, id, access, principal, once } = call
   const { kind, key } = actor
   const caller = { principal }
-  const invocation = { kind, key, handler, input, source: 'call', caller, access } as const
+  const invocation = { kind, key, handler, input, source: 'call', id, caller, access } as const
   if (isQuery) {
     const result = environment.invoke(invocation, before)
     environment.settle('undone')

@@ -87,6 +87,12 @@ export class RowCache {
     this.#store(key, value ?? null)
   }
 
+  /** Yields each row that `set` has changed, with its old and its new value. */
+  *changes(): Generator<readonly [KeyText, Bytes | undefined, Bytes | undefined]> {
+    for (const [key, old] of this.#undo)
+      yield [key, old ?? undefined, this.#entries.get(key) ?? undefined]
+  }
+
   /** Keeps the changes of `set`, and passes on each row's new value. */
   commit(write: (key: KeyText, value: Bytes | undefined) => void): void {
     for (const [key, old] of this.#undo) {

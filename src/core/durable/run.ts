@@ -11,7 +11,14 @@ import { addOverflow, enqueue, newSend, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send, Task } from './record.ts'
 import type { RowCache } from './row-cache.ts'
 import { outcomeOf, type TaskRows } from './tasks.ts'
-import type { ActorId, ActorProblem, CallResult, DurableCaller, UserCodeLabel } from './types.ts'
+import type {
+  ActorCall,
+  ActorId,
+  ActorProblem,
+  CallResult,
+  DurableCaller,
+  UserCodeLabel,
+} from './types.ts'
 
 /** One run of a handler or timer. */
 export interface Invocation extends UserCodeLabel {
@@ -19,6 +26,8 @@ export interface Invocation extends UserCodeLabel {
   readonly source: 'call' | 'message' | 'request' | 'timer' | 'result'
   readonly caller: DurableCaller
   readonly access?: CallAccess | undefined
+  /** Of a call. */
+  readonly id?: ActorCall['id'] | undefined
   /** Of a timer. */
   readonly dueMs?: number | undefined
   /** The ID of the task that runs, or of the requester's task. */

@@ -12,8 +12,6 @@ import type { ActorId, CallResult, RunUserCode } from '../../core/durable/types.
 import type { ExternalCaller } from '../../runtime/index.ts'
 
 export interface EffectThread {
-  /** Of the thread's shard. */
-  external(): Pick<ExternalCaller, 'send'> | undefined
   readonly runUserCode: RunUserCode
   readonly environment: Readonly<Record<string, string | undefined>>
   /** Default: the effect's own `run`. */
@@ -26,26 +24,35 @@ const REASONS = {
 }
 
 export const attemptStarter =
-  (thread: EffectThread): StartAttempt =>
+  (thread: EffectThread & { external(): Pick<ExternalCaller, 'send'> | undefined }): StartAttempt =>
   (claim, host, token) => {
-    const controller = new AbortController()
-    const label = { ...claim.actor, handler: claim.effect.name, input: claim.task.input }
-    // Like the start, the listeners of the signal must not run within an actor's input.
-    const later = <T>(code: () => T | Promise<T>): Promise<T> =>
-      Promise.resolve().then(() => thread.runUserCode(label, code))
-    const { secrets } = claim.effect
-    const hide = (text: string): string => hideSecrets(text, secrets, thread.environment)
-    void later(() => perform(claim, controller.signal, thread, hide))
-      .then(
-        (reply): CallResult => ({ type: 'returned', reply }),
-        (error: unknown): CallResult => ({ type: 'threw', ...describe(error, hide) }),
-      )
-      .then((result) => {
-        const to = hostActor.ref(host.node, host.key)
-        thread.external()?.send(to, { kind: 'attempt-ended', token, result })
-      })
-    return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
+    const to = hostActor.ref(host.node, host.key)
+    const done = (result: CallResult): void =>
+      thread.external()?.send(to, { kind: 'attempt-ended', token, result })
+    return runAttempt(claim, done, thread)
   }
+
+/** Returns a function that aborts the attempt's signal. */
+export function runAttempt(
+  claim: Claim,
+  done: (result: CallResult) => void,
+  thread: EffectThread,
+): ReturnType<StartAttempt> {
+  const controller = new AbortController()
+  const label = { ...claim.actor, handler: claim.effect.name, input: claim.task.input }
+  // Like the start, the listeners of the signal must not run within an actor's input.
+  const later = <T>(code: () => T | Promise<T>): Promise<T> =>
+    Promise.resolve().then(() => thread.runUserCode(label, code))
+  const { secrets } = claim.effect
+  const hide = (text: string): string => hideSecrets(text, secrets, thread.environment)
+  void later(() => perform(claim, controller.signal, thread, hide))
+    .then(
+      (reply): CallResult => ({ type: 'returned', reply }),
+      (error: unknown): CallResult => ({ type: 'threw', ...describe(error, hide) }),
+    )
+    .then(done)
+  return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
+}
 
 /** Returns the output as JSON. */
 async function perform(

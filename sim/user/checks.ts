@@ -1,0 +1,92 @@
+/** Evaluates a user's invariants and `sometimes` conditions on the committed states. */
+
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import { clip } from '../engine/trace/describe.ts'
+import type { CommittedStates } from './states.ts'
+import { show } from './story/values.ts'
+import type { Tasks } from './tasks.ts'
+import type { InvariantContext, SimulationOptions } from './types.ts'
+
+const MAX_STATES_TEXT = 1000
+
+export class Checks<Shared> {
+  /** The `sometimes` conditions that have held. */
+  readonly reached = new Set<string>()
+  readonly #options: SimulationOptions<Shared>
+  readonly #committed: CommittedStates
+  readonly #tasks: Tasks
+
+  constructor(options: SimulationOptions<Shared>, committed: CommittedStates, tasks: Tasks) {
+    this.#options = options
+    this.#committed = committed
+    this.#tasks = tasks
+  }
+
+  /** `changed` names the actors of the latest commit. */
+  run(shared: Shared, changed: readonly string[]): void {
+    const { invariants = {}, sometimes = {} } = this.#options
+    for (const [name, condition] of Object.entries(sometimes)) {
+      if (this.reached.has(name)) continue
+      if (this.#evaluate('sometimes', name, condition, shared, changed)) this.reached.add(name)
+    }
+    for (const [name, invariant] of Object.entries(invariants)) {
+      this.#evaluate('invariant', name, invariant, shared, changed)
+    }
+  }
+
+  /** Adds the kinds whose states are used to `read`. */
+  view(shared: Shared, read: Set<DurableActor>): InvariantContext<Shared> {
+    const { actors, upgrade } = this.#options
+    const check = (method: string, actor: DurableActor): void => {
+      const isKind = (each: object): boolean =>
+        'durable' in each && (each as DurableActor).kind === actor?.kind
+      if (actors.some(isKind) || upgrade?.from.some(isKind)) return
+      throw new TypeError(`${method}() takes a durable actor that is listed in actors`)
+    }
+    return {
+      shared,
+      states: (actor) => {
+        check('states', actor)
+        read.add(actor)
+        return this.#committed.statesOf(actor) as never
+      },
+      rows: (actor, key, collection) => {
+        check('rows', actor)
+        if (Object.hasOwn(actor.collections, collection))
+          return this.#committed.rowsOf(actor, key, collection) as never
+        throw new TypeError(`${actor.kind} has no collection ${collection}`)
+      },
+    }
+  }
+
+  describe(kinds: Set<DurableActor>): string {
+    const lines = [...kinds].flatMap((actor) =>
+      [...this.#committed.statesOf(actor)].map(
+        ([key, state]) => `\n    ${actor.kind}/${key} is ${show(state)}`,
+      ),
+    )
+    return clip(lines.join(''), MAX_STATES_TEXT)
+  }
+
+  #evaluate(
+    type: 'invariant' | 'sometimes',
+    key: string,
+    condition: (context: InvariantContext<Shared>) => unknown,
+    shared: Shared,
+    changed: readonly string[],
+  ): unknown {
+    const read = new Set<DurableActor>()
+    const evidence = () => ({ keys: changed, details: this.describe(read) })
+    const step = { invariant: `${type}.${key}`, name: `${type} ${key}`, evidence }
+    try {
+      const result = this.#tasks.guard(step.name, () => condition(this.view(shared, read)))
+      if (result === false && type === 'invariant') this.#tasks.report(step, 'returned false')
+      if (!(result instanceof Promise)) return result
+      result.catch(() => {})
+      this.#tasks.report(step, 'must not be async; use check for calls')
+    } catch (error) {
+      this.#tasks.reportThrown(step, error)
+    }
+    return false
+  }
+}

@@ -1,0 +1,95 @@
+/** The two things that a user's simulation can run on: simulated nodes, or a model of the cluster. */
+
+import type { UserCode } from '../../src/actors/durable/invoke.ts'
+import type { OutboxMessage } from '../../src/core/durable/record.ts'
+import type { ActorId } from '../../src/core/durable/types.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import { RandomStream } from '../engine/world/random.ts'
+import type { Fakes } from './fakes.ts'
+import type { Connection, FaultyServices } from './faulty-transport.ts'
+import { latencyUs, modelDateMs } from './model/context.ts'
+import { Model } from './model/model.ts'
+import { ModelTransport } from './model/transport.ts'
+import { type CommittedStates, nameOf } from './states.ts'
+import { SimulatedTransport } from './transport.ts'
+import type { Upgrade } from './upgrade.ts'
+
+const POLL_US = 100_000
+const ANY_ACTOR = { kind: 'any', key: 'any' }
+const MESSAGE = { node: '', kind: 'model.message' }
+
+export interface Level {
+  /** Returns once calls can be served, so that a run without faults has no timeouts. */
+  start(): Promise<void>
+  connect(client: string, timing: () => RandomStream): Connection
+  /** Cluster time in Unix milliseconds. */
+  dateMs(): number
+  /** Timers that were postponed may run now. */
+  wakeStalled(): void
+  /** Returns what has yet to heal. */
+  unmet(): string[]
+}
+
+export interface LevelOptions extends FaultyServices {
+  readonly sim: Simulation
+  readonly upgrade: Upgrade
+  readonly committed: CommittedStates
+  readonly fakes: Pick<Fakes<unknown>, 'start'>
+  readonly code: Omit<UserCode, 'kinds'>
+}
+
+export const describeDelayed = (from: ActorId, to: ActorId, handler: string): string =>
+  `${handler ? `the message ${handler}` : 'a reply'} from ${nameOf(from)} to ${nameOf(to)} is delayed`
+
+export function actorLevel(options: LevelOptions): Level {
+  const { sim, tasks, faults, runs, upgrade, committed, fakes, code } = options
+  const { scheduler, randomness } = sim.world
+  const transmit = (from: ActorId, message: OutboxMessage, arrive: () => void): void => {
+    const origin = runs.originOfMessage(from, message)
+    const describe = (): string => describeDelayed(from, message.to, message.handler)
+    if (faults.holds('delay-messages', origin, nameOf(message.to), describe, arrive)) return
+    scheduler.after(latencyUs(new RandomStream(origin.id ^ randomness.seed)), MESSAGE, arrive)
+  }
+  const model = new Model({
+    ...{ ...code, scheduler, randomness, transmit },
+    kindsOf: (actor, record) => upgrade.kindsOf(actor, record),
+    startAttempt: (claim, done) => fakes.start(claim, done),
+    onCommit: ({ id, record }, writes) => committed.add(id, record, writes),
+  })
+  let sessions = 0
+  const connection = { model, scheduler, tasks, kinds: upgrade.merged.durableActors }
+  return {
+    start: async () => {},
+    connect: (_, timing) =>
+      new ModelTransport({ ...connection, timing, nextSession: () => ++sessions }),
+    dateMs: () => modelDateMs(scheduler),
+    wakeStalled: () => model.wakeStalled(),
+    unmet: () => [],
+  }
+}
+
+/** `transports` receives the clients' connections. */
+export function clusterLevel(
+  { sim, tasks, upgrade }: LevelOptions,
+  transports: SimulatedTransport[],
+): Level {
+  const connect = (client: string): SimulatedTransport => {
+    const transport = new SimulatedTransport(sim, tasks, client, upgrade.merged)
+    transports.push(transport)
+    return transport
+  }
+  return {
+    connect,
+    async start() {
+      const transport = connect('start')
+      while (!(await transport.inspect(ANY_ACTOR, 1000)).ok) await tasks.sleep(POLL_US, 'poll')
+    },
+    dateMs() {
+      const dates = sim.world.clusterTimesMs().sort((a, b) => a - b)
+      return dates[dates.length >> 1] ?? 0
+    },
+    // Hosts try again by themselves.
+    wakeStalled() {},
+    unmet: () => sim.unmetMembership(),
+  }
+}

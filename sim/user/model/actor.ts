@@ -1,0 +1,185 @@
+/**
+ * One durable actor of the model. It has the shipped executor to itself, as if it had its own region and thread,
+ * and every job is one commit.
+ */
+
+import { ActiveActor, type Job } from '../../../src/actors/durable/active-actor.ts'
+import type { Claim } from '../../../src/actors/durable/attempt.ts'
+import { Chores } from '../../../src/actors/durable/chores.ts'
+import { Claims } from '../../../src/actors/durable/claims.ts'
+import { EffectRunner } from '../../../src/actors/durable/effect-runner.ts'
+import { HostEnvironment } from '../../../src/actors/durable/environment.ts'
+import type { UserCode } from '../../../src/actors/durable/invoke.ts'
+import { runDelivery, runWakeUp } from '../../../src/actors/durable/jobs.ts'
+import { applyCall } from '../../../src/core/durable/apply.ts'
+import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
+import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
+import { actorRow, afterActor, eventRow } from '../../../src/core/durable/keys.ts'
+import { DURABLE_LIMITS, RETENTION_MS } from '../../../src/core/durable/limits.ts'
+import { acknowledge } from '../../../src/core/durable/outbox.ts'
+import {
+  type ActorRecord,
+  eventRecord,
+  NEW_RECORD,
+  type OutboxMessage,
+} from '../../../src/core/durable/record.ts'
+import type { CallOutcome } from '../../../src/core/durable/run.ts'
+import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
+import type { ActorId, CallResult, EventPage } from '../../../src/core/durable/types.ts'
+import type { Timer } from '../../../src/runtime/index.ts'
+import type { RandomStream } from '../../engine/world/random.ts'
+import type { Scheduler } from '../../engine/world/scheduler.ts'
+import { ModelContext } from './context.ts'
+
+const YEAR_MS = 365 * 86_400_000
+/** No thread is lost, so renewing leases would only cost time. */
+const LIMITS = { ...DURABLE_LIMITS, leaseMs: YEAR_MS }
+const ONE_HANDLER_PER_JOB = { fits: () => false, countHandler() {} }
+
+/** What the actors of a model share. */
+export interface ModelServices extends Omit<UserCode, 'kinds'> {
+  readonly scheduler: Scheduler
+  /** The code that runs an actor's next job. */
+  kindsOf(actor: ActorId, record: ActorRecord): UserCode['kinds']
+  /** Returns a function that aborts the attempt. */
+  startAttempt(
+    claim: Claim,
+    done: (result: CallResult) => void,
+  ): (reason: 'timeout' | 'cancelled') => void
+  onCommit(actor: ModelActor, writes: RowWrites): void
+}
+
+export class ModelActor {
+  readonly id: ActorId
+  readonly active: ActiveActor
+  readonly #services: ModelServices
+  readonly #context: ModelContext
+  readonly #code: { -readonly [Key in keyof UserCode]: UserCode[Key] }
+  readonly #environment: HostEnvironment
+  readonly #chores: Chores
+  /** By number. */
+  readonly #events = new Map<number, EventPage['events'][number] & { readonly atMs: number }>()
+  readonly #wakeUp: Timer
+  #wakeMs: number | undefined
+
+  constructor(id: ActorId, services: ModelServices, random: RandomStream) {
+    const { run, stackOf, intercept } = services
+    const context = new ModelContext(services.scheduler, random)
+    const start = (claim: Claim, _: unknown, token: number) =>
+      services.startAttempt(claim, (result) => context.later(() => effects.onEnded(token, result)))
+    const effects: EffectRunner = new EffectRunner(context, LIMITS, start, ({ onReply }) => ({
+      send: (reports) => {
+        for (const each of reports) onReply(each, this.report(each.content))
+      },
+    }))
+    const submit = (job: Pick<Job, 'run' | 'done'>): unknown =>
+      context.later(() => this.#run(job.run, () => job.done(undefined)))
+    const claims = new Claims(effects, (_, queue, done) =>
+      submit({
+        run: (batch, actor) =>
+          batch.setRecord(actor, applyQueue(actor.record, id, queue, this.#environment)),
+        done,
+      }),
+    )
+    this.id = id
+    this.#services = services
+    this.#context = context
+    this.#code = { kinds: services.kindsOf(id, NEW_RECORD), run, stackOf, intercept }
+    const shared = { code: this.#code, limits: LIMITS, scheduler: ONE_HANDLER_PER_JOB }
+    this.#environment = new HostEnvironment(context, shared, claims)
+    this.#chores = new Chores(this.#environment, submit)
+    this.#wakeUp = context.createTimer(() => this.wake())
+    this.active = new ActiveActor(actorRow(id))
+    this.active.record = NEW_RECORD
+    this.active.rows.markComplete({ from: this.active.row, to: afterActor(this.active.row) })
+  }
+
+  get record(): ActorRecord {
+    return this.active.record
+  }
+
+  /** Whether a timer is due, but could not run. */
+  get isStalled(): boolean {
+    return this.record.timers.some(({ dueMs }) => dueMs <= this.#context.wallMs)
+  }
+
+  call(call: RoutedCall): CallOutcome {
+    return this.#run((batch, actor) => {
+      const isQuery = roleOf(this.#code.kinds.get(this.id.kind), call.handler) === 'query'
+      const { record, outcome } = applyCall(actor.record, call, isQuery, this.#environment)
+      batch.setRecord(actor, record)
+      // All rows are in memory, so none is missed.
+      return outcome as CallOutcome
+    })
+  }
+
+  /** Returns false if the message must be delivered again. */
+  receive(from: ActorId, message: OutboxMessage): boolean {
+    const delivery = { from, to: this.id, messages: [message] }
+    const applied = this.#run((batch, actor) =>
+      runDelivery(this.#environment, batch, actor, delivery),
+    )
+    return applied === message.sequence
+  }
+
+  acknowledge({ to, sequence }: OutboxMessage): void {
+    this.#run((batch, actor) => batch.setRecord(actor, acknowledge(actor.record, to, sequence)))
+  }
+
+  /** Runs the first timer that is due, and the first task of each queue. */
+  wake(): void {
+    const { wakeMs = 0 } = this.record
+    this.#wakeMs = undefined
+    this.#run((batch, actor) => runWakeUp(this.#environment, batch, actor, wakeMs))
+  }
+
+  /** Returns whether the effect had no outcome yet. */
+  report(report: AttemptReport): boolean | undefined {
+    return this.#run((batch, actor) => {
+      const after = applyReport(actor.record, report, this.#environment)
+      if (after !== undefined) batch.setRecord(actor, after.record)
+      return after?.isWanted
+    })
+  }
+
+  /** Returns undefined if the event is not kept. */
+  event(number: number): EventPage['events'][number] | undefined {
+    const { atMs = 0, ...event } = this.#events.get(number) ?? {}
+    return atMs + RETENTION_MS > this.#context.wallMs
+      ? (event as EventPage['events'][number])
+      : undefined
+  }
+
+  #run<T>(job: (batch: Batch, actor: ActiveActor) => T, done?: () => void): T {
+    const actor = this.active
+    const nowMs = this.#context.wallMs
+    const { lastEvent } = actor.record
+    const kinds = this.#services.kindsOf(this.id, actor.record)
+    if (kinds !== this.#code.kinds) actor.state = undefined
+    this.#code.kinds = kinds
+    const batch = new Batch('')
+    const result = this.#environment.run({ actor, replay: undefined }, batch, job)
+    // Work that is stalled is tried again after as long as it has waited, so that waiting for days costs little.
+    const dueMs = Math.min(...actor.record.timers.map((timer) => timer.dueMs))
+    const writes = batch.finish(
+      nowMs,
+      dueMs > nowMs ? YEAR_MS : Math.min(YEAR_MS, LIMITS.retryMs + nowMs - dueMs),
+    )
+    this.#environment.endBatch(true)
+    actor.rows.endBatch(true)
+    done?.()
+    if (writes.size === 0) return result
+    for (let number = lastEvent + 1; number <= actor.record.lastEvent; number++) {
+      const value = writes.get(eventRow(actor.row, number))
+      if (value) this.#events.set(number, { number, ...eventRecord.decode(value), atMs: nowMs })
+      this.#events.delete(number - LIMITS.keptEvents)
+    }
+    const { wakeMs } = actor.record
+    if (wakeMs === undefined) this.#wakeUp.cancel()
+    else if (wakeMs !== this.#wakeMs) this.#wakeUp.start(wakeMs - nowMs)
+    this.#wakeMs = wakeMs
+    this.#chores.offer(actor)
+    this.#services.onCommit(this, writes)
+    return result
+  }
+}

@@ -1,0 +1,20 @@
+/** A helper for workloads that must know the outcome of each call. */
+
+import { ActorError } from '../../src/client/actors/error.ts'
+import { FAULT_ERRORS } from './tasks.ts'
+
+/**
+ * Makes a call until it has a definite result, which it returns or throws. The call is applied once:
+ * an `undetermined` one is repeated with `error.retry()`.
+ */
+export async function retrying<T>(call: () => Promise<T>): Promise<T> {
+  for (let attempt = call; ; ) {
+    try {
+      return await attempt()
+    } catch (error) {
+      if (!(error instanceof ActorError && FAULT_ERRORS.includes(error.code))) throw error
+      if (error.callId !== undefined) attempt = () => error.retry() as Promise<T>
+      else if (error.code === 'undetermined') throw error
+    }
+  }
+}

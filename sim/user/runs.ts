@@ -1,0 +1,260 @@
+/**
+ * Follows the runs of users' handlers: it finds the origin of each, lets faults postpone it, and once it is
+ * committed adds it to the journal and reports what no correct program does.
+ */
+
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import type { Intercept } from '../../src/actors/durable/invoke.ts'
+import { hostActor, type LinkProtocol } from '../../src/actors/durable/protocol.ts'
+import { type Bytes, keyText } from '../../src/base/bytes.ts'
+import { actorOfRow, taskRow } from '../../src/core/durable/keys.ts'
+import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
+import type { Invocation, InvocationResult, Rejected } from '../../src/core/durable/run.ts'
+import type { ActorCall, ActorId } from '../../src/core/durable/types.ts'
+import {
+  type ActorDefinition,
+  type Context,
+  type MessageOf,
+  ScopedContext,
+} from '../../src/runtime/index.ts'
+import type { World } from '../engine/world/world.ts'
+import { nameOf } from './states.ts'
+import { describeRun } from './story/describe-run.ts'
+import { childId, type Entry, type Journal, type Origin } from './story/journal.ts'
+import type { SimulationOptions } from './types.ts'
+import { frameLine } from './user-stack.ts'
+
+/** A handler's run that may yet be committed. */
+interface Run {
+  readonly invocation: Invocation
+  readonly result: InvocationResult
+  readonly origin: Origin
+  /** Those of the timers, messages and tasks that it has created. */
+  readonly keys: readonly (readonly [key: string, step: string])[]
+  readonly description: ReturnType<typeof describeRun> | undefined
+}
+
+export interface CallOrigin extends Origin {
+  readonly client: string
+  /** Of a query, which is never committed and counts once its client has the reply. */
+  run?: Run
+}
+
+export interface RunsOptions {
+  readonly world: World
+  readonly journal: Journal
+  readonly allowed: NonNullable<SimulationOptions['allow']>
+  definitionOf(kind: string): DurableActor | undefined
+  /** Returns a reason if the handler may not run yet. */
+  postpone(invocation: Invocation, origin: Origin): Rejected | undefined
+  /** Whether a handler that is missing or cannot load its state may still get other code. */
+  isUpgrading(): boolean
+}
+
+const callKey = (actor: ActorId, id: ActorCall['id']) =>
+  `${nameOf(actor)}\0c${id.session} ${id.sequence}`
+const taskKey = (actor: ActorId, task: number) => `${nameOf(actor)}\0t${task}`
+const timerKey = (actor: ActorId, name: string, id: string) => `${nameOf(actor)}\0w${name} ${id}`
+const messageKey = (
+  from: ActorId,
+  { to, handler, input }: Pick<Send, 'to' | 'handler' | 'input'>,
+) => `${nameOf(to)}\0m${nameOf(from)}\0${handler} ${input}`
+
+function keyOf(invocation: Invocation): string {
+  const { source, id, task, caller, handler, input } = invocation
+  if (id !== undefined) return callKey(invocation, id)
+  if (source === 'timer') return timerKey(invocation, handler, input)
+  if (source === 'result' || caller.actor === undefined) return taskKey(invocation, task ?? 0)
+  return messageKey(caller.actor, { to: invocation, handler, input })
+}
+
+export class Runs {
+  /** Whether the handler that runs has no caller to get its exception. */
+  mayBeDeadLetter = false
+  readonly #options: RunsOptions
+  /** Equal messages between two actors share a key, and arrive in order. */
+  readonly #origins = new Map<string, Origin[]>()
+  /** The runs of the batch that is open, by actor. */
+  readonly #open = new Map<string, Run[]>()
+  /** The runs that a host has tried to commit, by the record that would result. */
+  readonly #proposed = new Map<string, Run[]>()
+
+  constructor(options: RunsOptions) {
+    this.#options = options
+  }
+
+  readonly intercept: Intercept = (run, invoke) => {
+    const { invocation, actor, record } = run
+    const { journal, postpone, definitionOf, isUpgrading } = this.#options
+    const origin = this.#originOf(keyOf(invocation))
+    const postponed = postpone(invocation, origin)
+    if (postponed !== undefined) return postponed
+    this.mayBeDeadLetter = invocation.source !== 'call' && invocation.source !== 'request'
+    const result = invoke()
+    if (result.type === 'missed') return result
+    const isCall = invocation.source === 'call'
+    // The caller gets these. An input from another actor that is invalid counts as an exception.
+    if (result.type === 'rejected' && isCall && result.code !== 'incompatible') return result
+    if (result.type === 'rejected' && result.code !== 'invalid' && isUpgrading()) return result
+    const definition = definitionOf(invocation.kind)
+    const description = journal.isRecording
+      ? describeRun(run, result, definition, (origin as CallOrigin).client)
+      : undefined
+    const keys: [string, string][] = []
+    if (result.type === 'returned') {
+      for (const timer of result.record.timers) {
+        if (!record.timers.includes(timer))
+          keys.push([timerKey(invocation, timer.name, timer.id), timer.name])
+      }
+      for (const send of result.sends) keys.push([messageKey(invocation, send), send.handler])
+      const tasks = taskRow(actor.row, 0).replace(/0+$/, '')
+      for (const [row, old, value] of result.record.lastSequence > record.lastSequence
+        ? actor.rows.changes()
+        : []) {
+        if (old || !value || !row.startsWith(tasks)) continue
+        keys.push([taskKey(invocation, Number.parseInt(row.slice(tasks.length), 16)), 'task'])
+      }
+    }
+    const made = { invocation, result, origin, keys, description }
+    const name = nameOf(invocation)
+    if (result.type === 'rejected' && result.code !== 'invalid') this.#commit(made)
+    else if (isCall && definition?.handlers[invocation.handler]?.role === 'query')
+      Object.assign(origin, { run: made, latest: this.#add(made) })
+    else this.#open.set(name, [...(this.#open.get(name) ?? []), made])
+    return result
+  }
+
+  /** Returns a definition of the same actor, whose commits are observed if it is a host. */
+  observe(definition: ActorDefinition): ActorDefinition {
+    if (definition.kind !== hostActor.kind) return definition
+    return {
+      ...definition,
+      create: (context) => {
+        const ask: Context['ask'] = (to, message, options, onResult) => {
+          if (message.kind === 'commit-rows') this.#propose(message as never)
+          context.ask(to, message, options, onResult)
+        }
+        return definition.create(Object.assign(new ScopedContext(context), { ask }))
+      },
+    }
+  }
+
+  /** See `CommitListener`. */
+  onRecord(
+    name: string,
+    record: ActorRecord,
+    before: ActorRecord | undefined,
+    stored?: Bytes,
+  ): void {
+    const [runs, key] = stored
+      ? [this.#proposed, `${name}\0${keyText(stored)}`]
+      : [this.#open, name]
+    const committed = runs.get(key) ?? []
+    runs.delete(key)
+    for (const run of committed) this.#commit(run)
+    const last = committed.findLast(({ result }) => result.type !== 'returned')
+    if (last === undefined || record.deadLetters <= (before?.deadLetters ?? 0)) return
+    if (!this.#options.allowed.includes('dead-letters')) {
+      this.#report(
+        'dead-letter',
+        last,
+        'No caller gets this error, so its input is now a dead letter.',
+        'dead-letters',
+      )
+    }
+  }
+
+  onCall({ actor, id }: ActorCall, origin: CallOrigin): void {
+    this.#origins.set(callKey(actor, id), [origin])
+  }
+
+  /** A query on a deposed host may throw without any client seeing it. */
+  onReply({ run }: CallOrigin): void {
+    if (run !== undefined) this.#check(run)
+  }
+
+  originOfTask(actor: ActorId, task: number): Origin {
+    return this.#originOf(taskKey(actor, task))
+  }
+
+  originOfMessage(from: ActorId, message: Send): Origin {
+    const isReply = message.handler === ''
+    return this.#originOf(isReply ? taskKey(message.to, message.task) : messageKey(from, message))
+  }
+
+  #originOf(key: string): Origin {
+    const known = this.#origins.get(key)?.[0]
+    return known ?? { id: childId(0, key), entry: undefined, hold: 'released' }
+  }
+
+  /** A host runs a batch and proposes it in one input. */
+  #propose({ ops }: MessageOf<LinkProtocol, 'commit-rows'>): void {
+    for (const { key, value } of this.#open.size > 0 ? ops : []) {
+      const name = key.includes(0) ? '' : nameOf(actorOfRow(keyText(key)))
+      const runs = this.#open.get(name)
+      if (runs !== undefined) this.#proposed.set(`${name}\0${keyText(value)}`, runs)
+    }
+    this.#open.clear()
+  }
+
+  #add({ description, origin, invocation }: Run): Entry | undefined {
+    this.#options.journal.activity++
+    return (
+      description &&
+      this.#options.journal.add(() => ({
+        ...description,
+        cause: (invocation.id ? undefined : origin.latest) ?? origin.entry,
+      }))
+    )
+  }
+
+  #commit(run: Run): void {
+    const { invocation, origin, keys } = run
+    const { source, caller, task = 0 } = invocation
+    const entry = this.#add(run)
+    const child = (step: string, index = 0): Origin => ({
+      id: childId(origin.id, step, index),
+      entry,
+    })
+    const key = keyOf(invocation)
+    if (source === 'call') origin.latest = entry
+    else if (source === 'message' || source === 'request') this.#origins.get(key)?.shift()
+    // A repetition or a retry.
+    else this.#origins.set(key, [child('again')])
+    if (source === 'request' && caller.actor)
+      this.#origins.set(taskKey(caller.actor, task), [child('reply')])
+    for (const [index, [created, step]] of keys.entries()) {
+      const earlier = created.includes('\0m') ? (this.#origins.get(created) ?? []) : []
+      this.#origins.set(created, [...earlier, child(step, index)])
+    }
+    this.#check(run)
+  }
+
+  #check(run: Run): void {
+    const { result } = run
+    const isUnexpected =
+      result.type === 'rejected' || (result.type === 'threw' && result.code === undefined)
+    if (!isUnexpected || this.#options.allowed.includes('exceptions')) return
+    const advice =
+      result.type === 'threw' ? 'To refuse an input on purpose, throw an ApplicationError.' : ''
+    this.#report('exception', run, advice, 'exceptions')
+  }
+
+  #report(invariant: string, { invocation, result }: Run, advice: string, option: string): void {
+    const { world } = this.#options
+    if (world.hasViolation || (result.type !== 'threw' && result.type !== 'rejected')) return
+    const frames = (result.type === 'threw' && result.stack?.split('\n').filter(Boolean)) || []
+    const problem =
+      result.type === 'threw'
+        ? `threw ${result.name}: ${result.message}`
+        : `cannot run: ${result.text}`
+    const lines = [
+      `handler ${invocation.handler} of ${nameOf(invocation)} ${problem}`,
+      ...frames.map((frame) => `  ${frame}`),
+      `${advice} If this is intended, set allow: ['${option}'].`.trim(),
+    ]
+    // The place is part of the name, so that shrinking keeps to the same failure.
+    const place = frameLine(frames[0]) ?? `${invocation.kind}.${invocation.handler}`
+    world.reportViolation(`${invariant} (${place})`, lines.join('\n'))
+  }
+}

@@ -1,0 +1,127 @@
+/** Describes one run of a handler: its input and sender, and everything that it did besides changing the state. */
+
+import type { DurableActor } from '../../../src/actors/durable/definition.ts'
+import type { Intercept } from '../../../src/actors/durable/invoke.ts'
+import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
+import { decodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { collectionRange, parseRow } from '../../../src/core/durable/keys.ts'
+import {
+  type ActorRecord,
+  eventRecord,
+  type PendingTimer,
+  rowRecord,
+  taskRecord,
+} from '../../../src/core/durable/record.ts'
+import type { Invocation, InvocationResult } from '../../../src/core/durable/run.ts'
+import { formatTime } from '../../engine/trace/event-log.ts'
+import { nameOf } from '../states.ts'
+import type { Entry } from './journal.ts'
+import { show, showChanges, showJson } from './values.ts'
+
+const MAX_NOTES = 12
+const MAX_FRAMES = 3
+
+type Run = Parameters<Intercept>[0]
+type Returned = Extract<InvocationResult, { type: 'returned' }>
+
+/** Call it before the run is settled. `client` is the sender of a call. */
+export function describeRun(
+  run: Run,
+  result: InvocationResult,
+  definition: DurableActor | undefined,
+  client: string | undefined,
+): Omit<Entry, 'atUs' | 'isSetup' | 'cause'> {
+  const { invocation, actor } = run
+  const { source, handler, caller } = invocation
+  const effect = definition?.handlers[handler]?.effect
+  const sender = caller.actor
+    ? nameOf(caller.actor)
+    : (client ?? (effect && `effect ${effect.name}`))
+  const notes = [...notesOf(run, result, definition)]
+  const more = notes.length - MAX_NOTES
+  const isDeleted = result.type === 'returned' && result.record.stateVersion === 0
+  return {
+    lane: nameOf(invocation),
+    type: source === 'timer' ? 'timer' : 'message',
+    name: handler,
+    detail: `(${showInput(invocation)}) ${source === 'timer' ? 'from its timer' : `from ${sender}`}`,
+    notes: more > 1 ? [...notes.slice(0, MAX_NOTES), `and ${more} more`] : notes,
+    state: isDeleted ? '' : result.type === 'returned' ? actor.state?.text : undefined,
+    isRun: true,
+  }
+}
+
+function showInput({ source, input }: Invocation): string {
+  if (source === 'timer') return input && show(input)
+  if (source !== 'result') return showJson(input)
+  const { id: _, ...result } = JSON.parse(input)
+  // The reason says the same, and the data must not be cut off.
+  if (result.error?.reason !== 'threw') delete result.error?.message
+  return Object.entries(result)
+    .map(([name, value]) => `${name}: ${show(value)}`)
+    .join(', ')
+}
+
+function* notesOf(run: Run, result: InvocationResult, definition: DurableActor | undefined) {
+  if (result.type === 'rejected') yield `cannot run: ${result.text}`
+  if (result.type === 'threw') {
+    const { name, code, message, stack = '' } = result
+    yield `throws ${name}${code ? ` ${code}` : ''}: ${message}`
+    yield* stack
+      .split('\n', code ? 1 : MAX_FRAMES)
+      .filter(Boolean)
+      .map((frame) => `  ${frame}`)
+  }
+  if (result.type === 'returned') {
+    const [old, version] = [run.record.stateVersion, result.record.stateVersion]
+    if (old > 0 && version > old) yield `migrates from version ${old} to ${version}`
+    if (version === 0) yield 'deletes itself'
+    yield* rowNotes(run, result.record, definition)
+    yield* timerNotes(run, result)
+    for (const { to, handler, input, task } of result.sends) {
+      yield `${task ? 'requests' : 'sends'} ${handler}(${showJson(input)}) ${task ? 'from' : 'to'} ${nameOf(to)}`
+    }
+    for (const { name, data } of result.events.map(eventRecord.decode)) {
+      yield `emits ${name}(${showJson(data)})`
+    }
+  }
+  if ('reply' in result && result.reply !== '') yield `returns ${showJson(result.reply)}`
+}
+
+function* rowNotes(
+  { actor, record }: Run,
+  after: ActorRecord,
+  definition: DurableActor | undefined,
+) {
+  const parse = (stored: Bytes | undefined): unknown =>
+    stored && JSON.parse(rowRecord.decode(stored).json)
+  for (const { name, id } of record.collections) {
+    if (!after.collections.some((each) => each.id === id)) yield `clears ${name}`
+  }
+  for (const [row, old, value] of actor.usedRows?.changes() ?? []) {
+    const task = value && parseRow(keyBytes(row)).type === 'task' && taskRecord.decode(value)
+    if (task && task.type === 'effect') {
+      yield `runs the effect ${definition?.handlers[task.handler]?.effect?.name}(${showJson(task.input)})`
+    } else if (task && task.type === 'result') yield `cancels the wait of ${task.handler}`
+    for (const { name, id } of after.collections) {
+      const { from } = collectionRange(actor.row, id)
+      if (!row.startsWith(from)) continue
+      yield* showChanges(
+        parse(old),
+        parse(value),
+        `${name}[${show(decodeRowKey(row.slice(from.length)))}]`,
+      )
+    }
+  }
+}
+
+function* timerNotes({ record: { timers: before }, nowMs }: Run, { record: { timers } }: Returned) {
+  const label = ({ name, id }: PendingTimer): string => `the timer ${name}(${id && show(id)})`
+  for (const timer of before) {
+    if (!timers.some((each) => label(each) === label(timer))) yield `cancels ${label(timer)}`
+  }
+  for (const timer of timers.filter((each) => !before.includes(each))) {
+    const delay = formatTime((timer.dueMs - nowMs) * 1000, 3).replace(/ 0\.000s$|\.000(?=s)/, '')
+    yield `sets ${label(timer)} to run in ${delay}${timer.repeat && ', and to repeat'}`
+  }
+}

@@ -1,0 +1,104 @@
+/** Turns a journal into the text of a report, and into a trace with a lane for each client, actor and effect. */
+
+import type { DurableActor } from '../../../src/actors/durable/definition.ts'
+import { formatTime } from '../../engine/trace/event-log.ts'
+import type { Trace, TraceEvent } from '../../engine/trace/types.ts'
+import { type Entry, SHARED } from './journal.ts'
+import { showChanges } from './values.ts'
+
+/** Of a longer story, the text has the beginning and the end. */
+const [FIRST_ENTRIES, LAST_ENTRIES] = [15, 25]
+/** Of a timer that runs again and again. */
+const MAX_REPETITIONS = 3
+
+/** `nodes` is the recording of the same run on the nodes. `definitions` tell the states of new actors. */
+export function retell(
+  nodes: Trace,
+  entries: readonly Entry[],
+  definitions: readonly DurableActor[],
+): Trace {
+  const ids = new Map(entries.map((entry, id) => [entry, id]))
+  const states: unknown[] = []
+  const latest = new Map<string, unknown>()
+  const initialState = (lane: string): unknown =>
+    definitions.find(({ kind }) => lane.startsWith(`${kind}/`))?.state.safeParse({}).data
+  const events = entries.map((entry, id): TraceEvent => {
+    const { atUs, lane, type, name, detail, notes = [], cause, invoke } = entry
+    const state = entry.state ? JSON.parse(entry.state) : undefined
+    const before = latest.get(lane) ?? initialState(lane)
+    if (entry.state !== undefined) latest.set(lane, state)
+    return {
+      ...{ id, atUs, process: lane, type, name, detail },
+      notes: state === undefined ? notes : [...showChanges(before, state), ...notes],
+      ...(cause && { cause: ids.get(cause) as number }),
+      ...(invoke && { invoke: ids.get(invoke) as number }),
+      ...(entry.state !== undefined && { state: states.push(state ?? null) - 1 }),
+    }
+  })
+  const hasStarted = entries.some(({ isSetup, isRun }) => isRun && !isSetup)
+  const told = events.filter(({ id }) => !(hasStarted && entries[id]?.isSetup))
+  const faults = nodes.events.filter(({ type }) => type === 'fault')
+  const major = [...told.filter(({ id }) => !entries[id]?.isMinor), ...faults]
+  const runs = told.filter(({ id }) => entries[id]?.isRun).length
+  const clients = new Set(events.flatMap(({ type, process }) => (type === 'invoke' ? process : [])))
+  const lanes = new Set(events.map(({ process }) => process))
+  return {
+    ...nodes,
+    clients: [...clients].sort(),
+    nodes: [...lanes]
+      .filter((lane) => !clients.has(lane))
+      .sort((a, b) => Number(a === SHARED) - Number(b === SHARED)),
+    events,
+    omitted: 0,
+    states,
+    spans: [],
+    explanation: told.map(({ id }) => id),
+    story:
+      major.length === 0
+        ? []
+        : [
+            `what happened${hasStarted && told.length < events.length ? ' after the setup' : ''} (${runs} handler ${runs === 1 ? 'run' : 'runs'}):`,
+            ...linesOf(major.sort((a, b) => a.atUs - b.atUs)),
+          ],
+    ...(nodes.nodes.length > 0 && { internals: nodes }),
+  }
+}
+
+function linesOf(events: readonly TraceEvent[]): string[] {
+  const keyOf = ({ process, name, detail }: TraceEvent): string => `${process} ${name}${detail}`
+  const ticks = Map.groupBy(
+    events.filter(({ type }) => type === 'timer'),
+    keyOf,
+  )
+  const isShown = (event: TraceEvent): boolean => {
+    const same = event.type === 'timer' ? (ticks.get(keyOf(event)) ?? []) : []
+    return (
+      same.length <= MAX_REPETITIONS + 1 ||
+      same.indexOf(event) < MAX_REPETITIONS - 1 ||
+      same.at(-1) === event
+    )
+  }
+  const shown = events.filter(isShown)
+  shown.splice(FIRST_ENTRIES, Math.max(0, shown.length - FIRST_ENTRIES - LAST_ENTRIES))
+  const width = Math.max(...shown.map(({ atUs }) => formatTime(atUs, 3).length))
+  const indent = ' '.repeat(width + 6)
+  return shown.flatMap((event, i) => {
+    const { atUs, notes = [] } = event
+    const omitted = events.indexOf(event) - events.indexOf(shown[i - 1] as TraceEvent) - 1
+    const [headline, ...rest] =
+      event.process === SHARED
+        ? notes.map((note) => `shared ${note}`)
+        : [headlineOf(event), ...notes]
+    return [
+      ...(omitted > 0 ? [`${indent.slice(2)}… ${omitted} more, which the page shows`] : []),
+      `  ${formatTime(atUs, 3).padStart(width)}  ${headline}`,
+      ...rest.map((line) => (event.process === SHARED ? indent.slice(2) : indent) + line),
+    ]
+  })
+}
+
+function headlineOf({ process, type, name, detail }: TraceEvent): string {
+  if (type === 'fault') return `FAULT ${name}: ${detail}`
+  if (type === 'return') return `${process} gets ${detail}`
+  return process === `effect ${name}` ? process + detail : `${process} ${name}${detail}`
+}

@@ -1,0 +1,106 @@
+/** Decides where and when the old code of an `upgrade` runs, and where the new code. */
+
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import { type UserActorDeps, userActorDeps } from '../../src/actors/user/definitions.ts'
+import type { ActorRecord } from '../../src/core/durable/record.ts'
+import type { ActorId } from '../../src/core/durable/types.ts'
+import { userShards } from '../../src/runtime/index.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import { nameOf } from './states.ts'
+import type { Journal } from './story/journal.ts'
+import type { SimulationOptions } from './types.ts'
+
+/** In the model, an actor may move to a node with the other code so many times. */
+const MOVES = 4
+const SWITCH = { node: '', kind: 'upgrade' }
+
+type Kinds = ReadonlyMap<string, DurableActor>
+
+const kindsOf = (actors: readonly DurableActor[]): Kinds =>
+  new Map(actors.map((each) => [each.kind, each]))
+
+export class Upgrade {
+  /** For routing calls: each kind has the handlers of both versions. */
+  readonly merged: UserActorDeps
+  readonly #sim: Simulation
+  readonly #next: UserActorDeps
+  readonly #kinds: { readonly old: Kinds; readonly next: Kinds }
+  readonly #upgradedNodes = new Set<string>()
+  #stage: 'setup' | 'pending' | 'mixed' | 'done'
+  #window = { fromUs: 0, lengthUs: 0 }
+
+  constructor(sim: Simulation, { actors, upgrade }: Pick<SimulationOptions, 'actors' | 'upgrade'>) {
+    this.#sim = sim
+    this.#next = userActorDeps(actors)
+    const next = kindsOf(this.#next.durableActors)
+    const old = upgrade ? kindsOf(upgrade.from) : next
+    const merged = [...new Map([...old, ...next]).values()].map((actor) =>
+      upgrade
+        ? { ...actor, handlers: { ...old.get(actor.kind)?.handlers, ...actor.handlers } }
+        : actor,
+    )
+    this.#kinds = { old, next }
+    this.#stage = upgrade ? 'setup' : 'done'
+    this.merged = { ...this.#next, durableActors: merged }
+  }
+
+  /** Whether the workload has started, and the old code may still run. */
+  get isPending(): boolean {
+    return this.#stage === 'pending' || this.#stage === 'mixed'
+  }
+
+  /** The code that a node loads now. */
+  actorsOn(node: string): UserActorDeps {
+    const isNew = this.#stage === 'done' || this.#upgradedNodes.has(node)
+    return isNew ? this.#next : { ...this.#next, durableActors: [...this.#kinds.old.values()] }
+  }
+
+  /** The code that runs an actor's next job in the model. */
+  kindsOf(actor: ActorId, { stateVersion }: ActorRecord): Kinds {
+    const { old, next } = this.#kinds
+    if (this.#stage !== 'mixed') return this.#stage === 'done' ? next : old
+    // Older code does not touch a newer state, so its calls and messages wait for the new code.
+    if (stateVersion > (old.get(actor.kind)?.version ?? 0)) return next
+    const { scheduler, randomness } = this.#sim.world
+    const move = Math.floor(
+      (MOVES * (scheduler.nowUs - this.#window.fromUs)) / this.#window.lengthUs,
+    )
+    return randomness.stream('upgrade', `${nameOf(actor)} ${move}`).below(MOVES + 1) <= move
+      ? next
+      : old
+  }
+
+  /** Call it when the workload starts. */
+  start(journal: Journal, onDone: () => void): void {
+    if (this.#stage !== 'setup') return
+    const { world, schedule } = this.#sim
+    const { scheduler, randomness } = world
+    const [fromUs, toUs] = schedule.workload.upgradeUs ?? [0, 0]
+    const note = (text: string): void => journal.addFault('upgrade', 'upgrade', () => text)
+    this.#stage = 'pending'
+    this.#window = { fromUs: scheduler.nowUs + fromUs, lengthUs: toUs + 2 - fromUs }
+    scheduler.after(fromUs, SWITCH, () => {
+      this.#stage = 'mixed'
+      this.#sim.countFault('upgrade')
+      if (toUs > fromUs) note('the old and the new code begin to run side by side')
+    })
+    for (const node of world.nodes) {
+      scheduler.after(
+        1 + randomness.stream('upgrade', node.name).between(fromUs, toUs),
+        SWITCH,
+        () => {
+          this.#upgradedNodes.add(node.name)
+          for (const shard of userShards(node.setup)) {
+            node.crashShard(shard)
+            world.onExit(node.name, shard)
+          }
+        },
+      )
+    }
+    scheduler.after(toUs + 2, SWITCH, () => {
+      this.#stage = 'done'
+      note('only the new code runs from now on')
+      onDone()
+    })
+  }
+}

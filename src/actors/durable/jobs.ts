@@ -1,0 +1,54 @@
+/** What a host does with a delivery or a wake-up, once the actor is loaded. The simulator's model runs these too. */
+
+import { applyEviction, applyMessages, applyTimers } from '../../core/durable/apply.ts'
+import type { Batch } from '../../core/durable/batch.ts'
+import { actorOfRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
+import type { Delivery } from '../../core/durable/outbox.ts'
+import { numberRecord, overflowRecord } from '../../core/durable/record.ts'
+import type { Environment } from '../../core/durable/run.ts'
+import { applyQueue } from '../../core/durable/run-tasks.ts'
+import type { ActiveActor } from './active-actor.ts'
+
+/** Returns the sequence number of the sender's last applied message, or undefined if rows were missed. */
+export function runDelivery(
+  environment: Environment,
+  batch: Batch,
+  actor: ActiveActor,
+  delivery: Delivery,
+): number | undefined {
+  const { record, rows } = actor
+  const row = cursorRow(actor.row, delivery.from)
+  const stored = rows.get(row)
+  if (rows.hasMissed) return undefined
+  const cursor = stored === undefined ? 0 : numberRecord.decode(stored)
+  const after = applyMessages(record, cursor, delivery, environment)
+  batch.setRecord(actor, after.record)
+  if (after.cursor !== cursor) {
+    rows.set(row, numberRecord.encode(after.cursor))
+    batch.needsNewTimestamp = true
+  }
+  if (after.overflow !== undefined) {
+    rows.set(overflowRow(actor.row, record.overflowTo), overflowRecord.encode(after.overflow))
+  }
+  rows.commit(batch.write)
+  return after.cursor
+}
+
+/** Runs the timers and tasks that are due. `dueMs` is that of the actor's entry in the wake-up index. */
+export function runWakeUp(
+  environment: Environment,
+  batch: Batch,
+  actor: ActiveActor,
+  dueMs: number,
+): void {
+  const before = applyEviction(actor.record, environment.nowMs)
+  const id = actorOfRow(actor.row)
+  const after = applyTimers(before, id, environment)
+  batch.setRecord(actor, after)
+  const due = after.queues.filter(({ wakeMs }) => wakeMs <= environment.nowMs)
+  for (const { name } of due.sort((a, b) => a.wakeMs - b.wakeMs)) {
+    if (!batch.hasSpaceFor(actor)) break
+    batch.setRecord(actor, applyQueue(actor.record, id, name, environment))
+  }
+  if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
+}
