@@ -5,6 +5,7 @@ import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import { ACTOR_FAULTS, type Schedule } from '../engine/faults/schedule.ts'
+import { Randomness } from '../engine/world/random.ts'
 import { effectNames } from './fakes.ts'
 import { asCustom, generateActorSchedule, withActorFaults } from './generate.ts'
 import {
@@ -15,6 +16,8 @@ import {
 } from './types.ts'
 
 const FAULT_KINDS = [...ACTOR_FAULTS, ...NODE_FAULTS]
+/** At the actor level. Most bugs need few operations, and many short runs find them sooner than a few long ones. */
+const OPERATIONS = [3, 4, 5, 6, 6, 8, 8, 10, 12, 16, 24, 40]
 
 // biome-ignore lint/suspicious/noExplicitAny: nothing here depends on the type of `shared`
 type Options = SimulationOptions<any> & SeedOptions
@@ -133,13 +136,8 @@ export const hasNodes = (options: Options): boolean =>
 
 /** Returns the generator of schedules. Throws a `TypeError` if the timeline is invalid. */
 export function schedulesOf(options: Options): (seed: number) => Schedule {
-  const {
-    nodes = hasNodes(options) ? 3 : 0,
-    clients = 3,
-    operations = 30,
-    faults = FAULT_KINDS,
-  } = options
-  const shape = { name: nameOf(options), nodes, clients, operations }
+  const { nodes = hasNodes(options) ? 3 : 0, clients = 3, faults = FAULT_KINDS } = options
+  const shape = { name: nameOf(options), nodes, clients }
   const isEnabled = (kind: string): boolean => faults.includes(kind as never)
   const actorFaults = ACTOR_FAULTS.filter(isEnabled)
   const nodeFaults = nodes > 0 ? NODE_FAULTS.filter(isEnabled) : []
@@ -151,6 +149,9 @@ export function schedulesOf(options: Options): (seed: number) => Schedule {
     // The first seeds have the fewest faults, so that a simple bug gets a simple schedule.
     const base = generateActorSchedule(seed, {
       ...shape,
+      operations:
+        options.operations ??
+        (nodes > 0 ? 30 : new Randomness(seed).stream('operations', '').pick(OPERATIONS)),
       faults: nodeFaults,
       intensity: (seed + 9) % 10,
     })

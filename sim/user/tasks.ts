@@ -64,14 +64,16 @@ export class Tasks {
 
   reportThrown(step: UserStep, error: unknown): void {
     if (error instanceof NonDeterministicCall) return
-    // The line is part of the name, so that shrinking keeps to the same assertion.
+    // The line and the class are part of the name, so that shrinking keeps to the same assertion.
     const line = userLine(error)
+    const isOther = error instanceof Error && error.name !== 'AssertionError'
+    const place = isOther ? `${line}, ${error.name}` : line
     const hint =
       error instanceof ActorError && FAULT_ERRORS.includes(error.code)
         ? `\n  Faults make calls fail with the code "${error.code}", so catch it, or use retrying(() => call).`
         : ''
     this.report(
-      line === undefined ? step : { ...step, invariant: `${step.invariant} (${line})` },
+      line === undefined ? step : { ...step, invariant: `${step.invariant} (${place})` },
       withUserFrames(`threw ${describeThrown(error)}${hint}`, error),
     )
   }

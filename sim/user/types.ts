@@ -105,7 +105,7 @@ export interface SimulationOptions<Shared = undefined> {
   readonly nodes?: number
   /** The number of concurrent copies of `workload`, from 1 to 64. Default: 3. */
   readonly clients?: number
-  /** How often `running()` returns true, over all clients. Default: 30. */
+  /** How often `running()` returns true, over all clients. Default: 3 to 40 by seed, and 30 at the cluster level. */
   readonly operations?: number
   /** The kinds of faults that each seed chooses from, or steps that must all take effect. Default: all kinds. */
   readonly faults?: readonly FaultKind[] | readonly TimelineStep[]

@@ -146,7 +146,9 @@ class Search {
       const { schedule, report } = this.best
       hasShrunk = false
       for (const only of subsetsOfChoices(report.choices ?? [])) {
-        if (only.length === report.choices?.length || this.#isOverBudget()) continue
+        // A check may fail for another reason if nothing has happened.
+        const isEmpty = !only.some(isOperation) && report.choices?.some(isOperation)
+        if (isEmpty || only.length === report.choices?.length || this.#isOverBudget()) continue
         hasShrunk = await this.#run(withChoices(schedule, only))
         if (hasShrunk) break
       }

@@ -11,6 +11,7 @@ import { EffectRunner } from '../../../src/actors/durable/effect-runner.ts'
 import { HostEnvironment } from '../../../src/actors/durable/environment.ts'
 import type { UserCode } from '../../../src/actors/durable/invoke.ts'
 import { runDelivery, runWakeUp } from '../../../src/actors/durable/jobs.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
 import { applyCall } from '../../../src/core/durable/apply.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
@@ -161,10 +162,9 @@ export class ModelActor {
     const result = this.#environment.run({ actor, replay: undefined }, batch, job)
     // Work that is stalled is tried again after as long as it has waited, so that waiting for days costs little.
     const dueMs = Math.min(...actor.record.timers.map((timer) => timer.dueMs))
-    const writes = batch.finish(
-      nowMs,
-      dueMs > nowMs ? YEAR_MS : Math.min(YEAR_MS, LIMITS.retryMs + nowMs - dueMs),
-    )
+    const retryMs = dueMs > nowMs ? YEAR_MS : Math.min(YEAR_MS, LIMITS.retryMs + nowMs - dueMs)
+    // The record is never loaded again, so it need not be encoded.
+    const writes = batch.finish(nowMs, retryMs, () => EMPTY)
     this.#environment.endBatch(true)
     actor.rows.endBatch(true)
     done?.()

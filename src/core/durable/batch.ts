@@ -84,7 +84,7 @@ export class Batch {
   }
 
   /** Returns the rows to write. Each state is serialized here, once. */
-  finish(nowMs: number, retryMs: number): RowWrites {
+  finish(nowMs: number, retryMs: number, encode = actorRecord.encode): RowWrites {
     for (const actor of this.changed.keys()) {
       const state = actor.state?.takeText()
       if (state !== undefined) actor.record = { ...actor.record, state }
@@ -92,7 +92,7 @@ export class Batch {
       // An entry in the past would make the host scan again all that were deleted since.
       const wakeMs = Math.max(nowMs, dueMs)
       if (wakeMs < (actor.record.wakeMs ?? Number.POSITIVE_INFINITY)) this.#index(actor, wakeMs)
-      this.#writes.set(actor.row, actorRecord.encode(actor.record))
+      this.#writes.set(actor.row, encode(actor.record))
     }
     return this.#writes
   }
