@@ -14,6 +14,7 @@ import { describeStep } from '../engine/faults/step-results.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
+import { formatTime } from '../engine/trace/event-log.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { Operator } from '../flaredb/workload/operator.ts'
@@ -348,7 +349,7 @@ export class UserSuite<Shared> implements Suite {
       },
       ...(this.#isCustom && {
         choices: [...this.clients.choices, ...this.#faults.choices],
-        retell: (trace) => retell(trace, this.#journal.entries, durableActors),
+        retell: (trace) => retell(trace, this.#journal.entries, this.#upgrade.definitions),
       }),
     }
   }
@@ -426,7 +427,10 @@ export class UserSuite<Shared> implements Suite {
       fromMs = timers.nextMs
       if (!canJump || fromMs === Infinity || jumps === MAX_JUMPS) return
       const aheadMs = fromMs - this.#level.dateMs()
-      if (aheadMs > NEAR_MS) for (const { setup } of world.nodes) setup.clock.jump(aheadMs)
+      if (aheadMs <= NEAR_MS) continue
+      for (const { setup } of world.nodes) setup.clock.jump(aheadMs)
+      const detail = ` ahead by ${formatTime(aheadMs * 1000, 0)}, to the next timer`
+      this.#journal.add(() => ({ lane: 'clocks', type: 'start', name: 'jump', detail }))
     }
   }
 

@@ -49,6 +49,11 @@ export class Upgrade {
     return this.#stage === 'pending' || this.#stage === 'mixed'
   }
 
+  /** Those of the new code, and then those of the old. */
+  get definitions(): DurableActor[] {
+    return [...new Set([...this.#kinds.next.values(), ...this.#kinds.old.values()])]
+  }
+
   /** The code that a node loads now. */
   actorsOn(node: string): UserActorDeps {
     const isNew = this.#stage === 'done' || this.#upgradedNodes.has(node)

@@ -74,7 +74,7 @@ function* notesOf(run: Run, result: InvocationResult, definition: DurableActor |
   }
   if (result.type === 'returned') {
     const [old, version] = [run.record.stateVersion, result.record.stateVersion]
-    if (old > 0 && version > old) yield `migrates from version ${old} to ${version}`
+    if (old > 0 && version > old) yield `has migrated the state from version ${old} to ${version}`
     if (version === 0) yield 'deletes itself'
     yield* rowNotes(run, result.record, definition)
     yield* timerNotes(run, result)

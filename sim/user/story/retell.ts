@@ -20,16 +20,21 @@ export function retell(
   const ids = new Map(entries.map((entry, id) => [entry, id]))
   const states: unknown[] = []
   const latest = new Map<string, unknown>()
-  const initialState = (lane: string): unknown =>
-    definitions.find(({ kind }) => lane.startsWith(`${kind}/`))?.state.safeParse({}).data
+  const changesOf = (lane: string, state: unknown): string[] => {
+    if (latest.get(lane) !== undefined) return showChanges(latest.get(lane), state)
+    // A new actor starts with the defaults of the old code or the new, whichever is closer.
+    const own = definitions.filter(({ kind }) => lane.startsWith(`${kind}/`))
+    const candidates = own.map((actor) => showChanges(actor.state.safeParse({}).data, state))
+    return candidates.sort((a, b) => a.length - b.length)[0] ?? showChanges(undefined, state)
+  }
   const events = entries.map((entry, id): TraceEvent => {
     const { atUs, lane, type, name, detail, notes = [], cause, invoke } = entry
     const state = entry.state ? JSON.parse(entry.state) : undefined
-    const before = latest.get(lane) ?? initialState(lane)
+    const changes = state === undefined ? [] : changesOf(lane, state)
     if (entry.state !== undefined) latest.set(lane, state)
     return {
       ...{ id, atUs, process: lane, type, name, detail },
-      notes: state === undefined ? notes : [...showChanges(before, state), ...notes],
+      notes: [...changes, ...notes],
       ...(cause && { cause: ids.get(cause) as number }),
       ...(invoke && { invoke: ids.get(invoke) as number }),
       ...(entry.state !== undefined && { state: states.push(state ?? null) - 1 }),
