@@ -93,6 +93,16 @@ async function addNodeCommands(program: Command): Promise<void> {
     .action(async (directory: string) => (await import('./init/new.ts')).runNew(directory))
 
   program
+    .command('dev')
+    .description('Run one node, and deploy a file of actors to it after every change')
+    .argument('[file]', 'the file that exports the actors', 'actors.ts')
+    .option('--port <port>', 'client port, from which the others are derived', '2379')
+    .option('--set <key=value>', 'override a config key (repeatable)', collect)
+    .action(async (file: string, options) => {
+      process.exitCode = await (await import('./dev/command.ts')).runDev(file, options)
+    })
+
+  program
     .command('init')
     .description('Generate the config files of a new cluster')
     .argument('[directory]', 'output directory', '.')

@@ -1,0 +1,92 @@
+/** `plasma dev`: runs one node as a child process, and deploys a file to it after every change. */
+
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import colors from 'picocolors'
+import { connect, type PlasmaClient } from '../../client/connect.ts'
+import { CallFailed } from '../../client/failure.ts'
+import { parseFirstPort, portsOf } from '../../local/ports.ts'
+import { nodeArguments, READY_TIMEOUT_MS, startPlasma } from '../../local/process.ts'
+import { bundleActors } from '../deploy/bundle.ts'
+import { CommandError } from '../error.ts'
+import { initCluster } from '../init/command.ts'
+import { onParentExit, onShutdownSignal } from '../shutdown.ts'
+import { printLine, printLog, type Sources } from './log.ts'
+import { FileWatcher } from './watcher.ts'
+
+const DIRECTORY = '.plasma/dev'
+const RESET = `stop this command and delete ${DIRECTORY}`
+/** A failed build names no inputs, and its fix may be a file that does not exist yet. */
+const RETRY_MS = 300
+
+/** Resolves with an exit code when the node has exited. */
+export async function runDev(file: string, options: { port: string; set?: string[] }) {
+  if (!existsSync(file))
+    throw new CommandError(`${file} does not exist; name the file of your actors`)
+  const config = join(DIRECTORY, 'dev.yaml')
+  const cluster = { nodes: 'dev', name: 'dev', host: '127.0.0.1', access: 'open' } as const
+  if (!existsSync(config)) await initCluster(DIRECTORY, { ...cluster, port: options.port })
+  const ports = Object.entries(portsOf(parseFirstPort(options.port, 1), 0))
+  const sets = [...ports.map(([name, port]) => `${name}.port=${port}`), 'links.bootstrap=[]']
+  // More threads would only take longer to replace.
+  sets.push('shards=0', 'userThreads=1', ...(options.set ?? []), 'log.level=info')
+  const node = startPlasma(nodeArguments(config, sets))
+  const sources: Sources = { root: '', inputs: [] }
+  const ended = new AbortController()
+  const stop = (force = false): void => {
+    ended.abort()
+    node.kill(force ? 'SIGKILL' : 'SIGTERM')
+  }
+  onShutdownSignal(stop)
+  onParentExit(stop)
+  node.onLine((line) => printLog(line.replace(/change the port$/, 'pass another --port'), sources))
+  const ready = await node.waitForLine(/"msg":"ready"/, READY_TIMEOUT_MS).catch(() => undefined)
+  if (ready === undefined) return (await node.stop()).code ?? (ended.signal.aborted ? 0 : 1)
+  const { client: endpoint, http } = JSON.parse(ready)
+  console.log(`Actors     http://${endpoint}/v1/actors/KIND/KEY/HANDLER`)
+  console.log(`Inspector  http://${endpoint}/inspector`)
+  console.log(`Dashboard  http://${http}/dashboard`)
+  console.log(`The state is kept between runs. To reset it, ${RESET}.\n`)
+  const client = connect({ endpoints: [endpoint] })
+  const deploying = keepDeployed(file, client, sources, ended.signal)
+  const { code, signal } = await Promise.race([node.exit, deploying.then(() => node.exit)])
+  if (!ended.signal.aborted && code !== 0)
+    console.error(`plasma: the node ended (${code ?? signal})`)
+  ended.abort()
+  client.close()
+  return code ?? 1
+}
+
+async function keepDeployed(
+  file: string,
+  client: PlasmaClient,
+  sources: Sources,
+  signal: AbortSignal,
+) {
+  const watcher = new FileWatcher(signal)
+  /** An error that may end without a change of a watched file. It is printed once. */
+  let lasting: string | undefined
+  for (; !signal.aborted; await watcher.changed(lasting ? RETRY_MS : undefined)) {
+    const startMs = performance.now()
+    try {
+      const bundle = await bundleActors(file)
+      watcher.watch(bundle.inputs)
+      const { deployment, nodes } = await client.deployments.deploy(bundle, { removeKinds: true })
+      sources.root = resolve(file).slice(0, -bundle.file.length)
+      sources.inputs = bundle.inputs
+      lasting = undefined
+      const kinds = deployment.kinds.map(({ kind }) => kind).join(', ')
+      const took = colors.dim(`(${Math.round(performance.now() - startMs)} ms)`)
+      if (nodes[0]?.error) printLine(colors.red('not running:'), nodes[0].error)
+      else printLine(colors.green('running'), `${kinds} ${took}`)
+    } catch (error) {
+      if (signal.aborted) return
+      if (!(error instanceof CommandError || error instanceof CallFailed)) throw error
+      const text = error.message.replace(/^deploy: [a-z-]+: (nothing was changed\ndev: )?/, '')
+      // The code could not read what is stored.
+      const hint = /^deploy: in-use/.test(error.message) ? `\nOr, to drop the state, ${RESET}.` : ''
+      if (text !== lasting) printLine(colors.red('not deployed:'), text + hint)
+      lasting = error instanceof CallFailed && error.outcome === 'refused' ? undefined : text
+    }
+  }
+}

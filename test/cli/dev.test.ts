@@ -1,0 +1,111 @@
+/** `plasma dev`, as a real process in a project whose files change. */
+
+import assert from 'node:assert/strict'
+import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { Child, runProgram } from '../support/child.ts'
+import { until } from '../support/cluster.ts'
+import { PLASMA } from '../support/program.ts'
+
+const WAIT_MS = 60_000
+const ARGUMENTS = [PLASMA, 'dev', ...['client', 'http', 'links'].map((of) => `--set=${of}.port=0`)]
+
+const actors = (version: number): string => `
+import { defineDurableActor, defineEffect, handler, resultHandler, z } from 'plasma/actors'
+import { step } from './lib/step.ts'
+
+const ring = defineEffect({
+  name: 'ring',
+  input: z.void(),
+  output: z.void(),
+  retry: { attempts: 1 },
+  run: () => Promise.reject(new Error('no bell')),
+})
+
+export const counter = defineDurableActor({
+  kind: 'counter',
+  version: ${version},
+  migrations: { ${version > 1 ? '1: (state) => state' : ''} },
+  state: z.object({ count: z.number().default(0) }),
+  retry: { attempts: 1 },
+  handlers: {
+    add: handler(z.void(), (state) => {
+      console.log('adding', step)
+      return (state.count += step)
+    }),
+    ring: handler(z.void(), (_, __, context) => void context.run(ring, undefined, { onResult: 'rung' })),
+    rung: resultHandler(ring, () => {
+      throw new RangeError('a bug')
+    }),
+  },
+})`
+
+it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 }, async (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'plasma-dev-'))
+  const start = () =>
+    new Child(process.execPath, ARGUMENTS, { cwd, env: { NO_COLOR: '1' }, group: true })
+  writeFileSync(join(cwd, 'actors.ts'), actors(2))
+  let dev = start()
+  t.after(async () => {
+    await dev.stop()
+    rmSync(cwd, { recursive: true })
+  })
+  /** Waits for output that matches, and drops all output so far. */
+  async function prints(pattern: RegExp): Promise<string> {
+    await until(
+      WAIT_MS,
+      () => `no ${pattern} in:\n${dev.output}`,
+      () => pattern.test(dev.output),
+    )
+    return dev.lines.splice(0).join('\n')
+  }
+  function save(text: string): void {
+    writeFileSync(join(cwd, 'lib/step.tmp'), text)
+    renameSync(join(cwd, 'lib/step.tmp'), join(cwd, 'lib/step.ts'))
+  }
+  const urlIn = (output: string) => new URL(/(\S+)\/inspector/.exec(output)?.[1] ?? '')
+  const call = async (handler: string) =>
+    (await fetch(`${url}v1/actors/counter/a/${handler}`, { method: 'POST' })).text()
+
+  let url = urlIn(await prints(/not deployed: actors.ts:3: .*lib\/step.ts/))
+  mkdirSync(join(cwd, 'lib'))
+  save('export const step = 1')
+  await prints(/running counter/)
+  assert.equal(await call('add'), '1')
+  await prints(/^adding 1$/m)
+  save('export const step = 10')
+  await prints(/running counter/)
+  assert.equal(await call('add'), '11')
+
+  save('export const step = ')
+  await prints(/not deployed: lib\/step.ts:1: /)
+  save('export const step = 0\nthrow new Error("too early")')
+  await prints(/not deployed: lib\/step.ts:2: too early/)
+  assert.equal(await call('add'), '21')
+  save('export const step = 100')
+  await prints(/running counter/)
+
+  await call('ring')
+  const output = await prints(/counter\/a rung is now a dead letter/)
+  assert.match(output, /counter\/a effect ring, attempt 1, failed: no bell/)
+  assert.match(output, /counter\/a rung threw: a bug\n +actors.ts:26 +throw new RangeError/)
+  assert.doesNotMatch(output, /"level"/)
+
+  writeFileSync(join(cwd, 'actors.ts'), actors(1))
+  await prints(/not deployed: counter has version 1.*delete .plasma\/dev/s)
+  writeFileSync(join(cwd, 'actors.ts'), actors(2))
+  await prints(/running counter/)
+
+  const other = [...ARGUMENTS, `--set=client.port=${url.port}`, '--set=data=other']
+  const second = await runProgram(process.execPath, other, { cwd, timeoutMs: WAIT_MS })
+  assert.equal(second.code, 1)
+  assert.match(second.stdout, /is in use by .*pass another --port/)
+
+  assert.equal((await dev.stop('SIGINT', WAIT_MS)).code, 0, dev.output)
+  assert.equal(dev.output, '')
+  dev = start()
+  url = urlIn(await prints(/running counter/))
+  assert.equal(await call('add'), '121')
+})
