@@ -119,7 +119,9 @@ export async function startClientServer(
   const chainfire = chainfireRouter(spec, shard, ready.external)
   const access = createAccessControl(spec, { ...ready, ...actors, clock: platform.clock, roster })
   const { policy, tokens, audit, catalog } = access
-  ready.serve(DEPLOYED, () => catalog.refresh())
+  ready.serve(DEPLOYED, async () => {
+    catalog.isLoaded = await catalog.refresh()
+  })
   const flare = flareRouter(spec, ready.external)
   const health = nodeChecks(spec, () => platform.store.stats(), flare)
   const server = await openClientServer({

@@ -6,6 +6,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { setTimeout as pause } from 'node:timers/promises'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
@@ -53,8 +54,8 @@ export const counter = defineDurableActor({
 let cluster: TestCluster
 let client: PlasmaClient
 
-async function plasma(args: readonly string[], token = cluster.token, on = cluster) {
-  const env = { ...on.environment, PLASMA_TOKEN: token }
+async function plasma(args: readonly string[], token = cluster.token) {
+  const env = { ...cluster.environment, PLASMA_TOKEN: token }
   return runProgram(process.execPath, [PLASMA, ...args], { env, timeoutMs: WAIT_MS })
 }
 
@@ -91,6 +92,14 @@ async function post(node: number, key: string, handler: string): Promise<unknown
   assert.equal(response.status, 200, JSON.stringify(body))
   return body
 }
+
+const catchesUp = (node: number): Promise<void> =>
+  until(
+    WAIT_MS,
+    () => `node ${node} does not run the last deployment`,
+    async () =>
+      /^plasma_deployment_number 4$/m.test((await cluster.monitoringPage(node, '/metrics')).body),
+  )
 
 before(async () => {
   const started = await startIamCluster({ sets: SETS })
@@ -130,7 +139,7 @@ test('no call fails or runs twice while versions change, and a node that was dow
   let isRunning = true
   const load = async (add: () => Promise<unknown>): Promise<number> => {
     let count = 0
-    while (isRunning) assert.equal(await add(), ++count)
+    for (; isRunning; await pause(10)) assert.equal(await add(), ++count)
     return count
   }
   const loads = Promise.all([
@@ -175,9 +184,7 @@ test('no call fails or runs twice while versions change, and a node that was dow
   for (const [i, key] of ['grpc', 'http0', 'http1'].entries()) {
     assert.deepEqual(await call(key, 'get'), [counts[i], counts[i], 'v1'])
   }
-  const hasCaughtUp = async () =>
-    /^plasma_deployment_number 4$/m.test((await cluster.monitoringPage(2, '/metrics')).body)
-  await until(WAIT_MS, () => 'n3 has not caught up', hasCaughtUp)
+  await catchesUp(2)
   for (const i of [0, 1]) {
     // A thread that had restarted would have closed this connection.
     assert.ok(sessions[i]?.closed === false && !sessions[i].destroyed)
@@ -208,7 +215,22 @@ test('deploying needs its own system permission, and is audited', async () => {
   assert.deepEqual([author, file], ['user/root', 'counter.ts'])
 })
 
-test('a restored cluster has the code and its reverse migrations, unless it is disabled', async (t) => {
+test('a store that joins gets the code, and one that disables it stops deployments', async () => {
+  const node = await cluster.join({ role: 'store' })
+  await catchesUp(node)
+  await cluster.child(node).stop()
+  await cluster.startNode(node, '--set', 'deploy.enabled=false')
+  await cluster.waitForLinks()
+  await fails(/changed\nn4: deploy.enabled is false/, ['deploy', 'rollback'])
+  const metrics = async () => (await cluster.monitoringPage(node, '/metrics')).body
+  await until(
+    WAIT_MS,
+    () => 'n4 reports no failure',
+    async () => /^plasma_deployment_failed 1$/m.test(await metrics()),
+  )
+})
+
+test('a restored cluster has the code and its reverse migrations', async (t) => {
   const file = join(cluster.directory, 'plasma.backup')
   await succeeds('backup', file)
   const restored = await TestCluster.create({ nodes: 1, sets: SETS })
@@ -220,13 +242,4 @@ test('a restored cluster has the code and its reverse migrations, unless it is d
   const other = connect({ endpoints: restored.endpoints, token: cluster.token, timeoutMs: WAIT_MS })
   t.after(() => other.close())
   assert.deepEqual(await call('followed', 'get', other), [2, 2, 'v1'])
-
-  await restored.child(0).stop()
-  await restored.startNode(0, '--set', 'deploy.enabled=false')
-  const hasFailed = () => restored.child(0).lines.join().includes('cannot run the deployed code')
-  await until(WAIT_MS, () => 'the node has not logged an error', hasFailed)
-  const args = ['actor', 'call', 'counter', 'followed', 'get', '--timeout', '3']
-  assert.match((await plasma(args, cluster.token, restored)).stderr, /n1 .* cannot load/)
-  const { stderr } = await plasma(['deploy', 'rollback'], cluster.token, restored)
-  assert.match(stderr, /n1: deploy.enabled is false/)
 })

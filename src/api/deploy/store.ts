@@ -1,6 +1,7 @@
 /** Deployed code in the system group: the record of deployments, the current manifest, and the chunks of bundles. */
 
 import { hash as digest } from 'node:crypto'
+import { isDeepStrictEqual } from 'node:util'
 import type { AdminAuditInfo, RowWrite } from '../../actors/iam/rows.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { recordCodec } from '../../base/record-codec.ts'
@@ -82,7 +83,7 @@ export class DeploymentStore {
         return failure('invalid', 'an upload with this hash has another size')
       }
       const others = record.bundles.filter((each) => each.hash !== hash)
-      const bundles = [...others, { hash, bytes, atMs: Date.now() }]
+      const bundles = [...others, { hash, bytes }]
       const rows = [...rowsOf({ ...record, bundles }), { key: chunkKey(hash, index), value: chunk }]
       return success({ rows, value: false })
     })
@@ -110,12 +111,13 @@ export class DeploymentStore {
     return committed.ok ? success(committed.value.value) : committed
   }
 
-  /** Deletes abandoned uploads, if `seen` has any. */
+  /** Deletes all bundles that are not in use, unless the record has changed since it was `seen`. */
   async collectGarbage(seen: Deployments): Promise<void> {
-    if (withoutGarbage(seen, Date.now()).bundles.length === seen.bundles.length) return
-    await this.#store.changeUncached([RECORD_KEY], (found) =>
-      success({ rows: rowsOf(recordIn(found)), value: undefined }),
-    )
+    if (seen.bundles.every(({ hash }) => isInUse(seen, hash))) return
+    await this.#store.changeUncached([RECORD_KEY], (found) => {
+      const rows = isDeepStrictEqual(recordIn(found), seen) ? rowsOf(seen, 0) : []
+      return success({ rows, value: undefined })
+    })
   }
 }
 
@@ -125,8 +127,8 @@ function recordIn(found: StoredRows): Deployments {
 }
 
 /** Every write of the record deletes the bundles that it no longer needs. */
-function rowsOf(record: Deployments): RowWrite[] {
-  const kept = withoutGarbage(record, Date.now())
+function rowsOf(record: Deployments, uploads?: number): RowWrite[] {
+  const kept = withoutGarbage(record, uploads)
   const dropped = record.bundles.filter((each) => !kept.bundles.includes(each))
   return [
     { key: RECORD_KEY, value: deploymentsRecord.encode(kept) },

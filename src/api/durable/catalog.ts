@@ -13,7 +13,7 @@ export interface KnownKinds<Kind = KindManifest> {
 
 export class Catalog {
   current: KnownKinds
-  /** False until the deployed kinds were read once. */
+  /** False until the deployed kinds were read, and while a deployment is known to be missing. */
   isLoaded: boolean
   onChange: (before: KnownKinds) => void = () => {}
   readonly #configured: ReadonlyMap<string, KindManifest>

@@ -27,7 +27,7 @@ export function withCatalog(gate: Gate, catalog: Catalog): Gate {
     if (method.name === methods.listKinds.name) return catalog.isLoaded
     if (kind === undefined || method.name === methods.callLocal.name) return true
     if (!catalog.isDeployable(kind)) return true
-    const known = catalog.get(kind)
+    const known = catalog.isLoaded ? catalog.get(kind) : undefined
     if (known === undefined || handler === undefined || isRepair(handler)) return !!known
     return checkCallable(known, { actor: { kind, key }, handler }) === undefined
   }

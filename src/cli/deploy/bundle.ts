@@ -17,14 +17,15 @@ export interface Bundle {
   readonly inputs: readonly string[]
 }
 
-/** Packages load their addons by a computed path, through one of these. */
+/** Most packages load their addons by a computed path, through one of these. */
+const ADDON_LOADERS = /^(?:bindings|node-gyp-build.*|require-addon|(?:@mapbox\/)?node-pre-gyp)$/
+
 const NO_ADDONS: Plugin = {
   name: 'no-addons',
-  setup({ onResolve }) {
-    const filter =
-      /\.node$|^(?:bindings|node-gyp-build.*|require-addon|(?:@mapbox\/)?node-pre-gyp)$/
+  setup({ onResolve, onLoad }) {
     const text = 'a native addon cannot be deployed; use a package in plain JavaScript'
-    onResolve({ filter }, () => ({ errors: [{ text }] }))
+    onResolve({ filter: ADDON_LOADERS }, () => ({ errors: [{ text }] }))
+    onLoad({ filter: /\.node$/ }, () => ({ errors: [{ text }] }))
   },
 }
 

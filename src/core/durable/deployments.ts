@@ -14,9 +14,8 @@ export const MAX_FILE_LENGTH = 256
 const MAX_HISTORY = 20
 const MAX_HISTORY_BYTES = 64 * 1024 * 1024
 const MAX_KINDS = 256
-/** The bundles that are not deployed yet, and how long they are kept. */
+/** Bundles that are not in use, but may be about to be deployed. */
 const MAX_UPLOADS = 4
-const UPLOAD_MS = 600_000
 
 /** What a thread needs to know of a durable kind if it does not run its code. */
 export interface KindManifest extends KindAccess {
@@ -58,10 +57,7 @@ export const deploymentsSchema = struct({
   history: list(deploymentSchema, MAX_HISTORY),
   highest: list(highestSchema, MAX_KINDS),
   /** Every bundle that has stored chunks, oldest first. */
-  bundles: list(
-    struct({ hash: hashSchema, bytes: count, atMs: count }),
-    MAX_HISTORY + MAX_KINDS + MAX_UPLOADS,
-  ),
+  bundles: list(struct({ hash: hashSchema, bytes: count }), MAX_HISTORY + MAX_KINDS + MAX_UPLOADS),
 })
 export type Deployments = Infer<typeof deploymentsSchema>
 
@@ -76,14 +72,10 @@ export const isInUse = ({ history, highest }: Deployments, hash: string): boolea
   highest.some((each) => each.hash === hash && each.oldestVersion < each.version)
 
 /** Drops the bundles that are not in use, except for the latest uploads. */
-export function withoutGarbage(record: Deployments, nowMs: number): Deployments {
-  const uploads = record.bundles
-    .filter(({ hash, atMs }) => !isInUse(record, hash) && Math.abs(nowMs - atMs) < UPLOAD_MS)
-    .slice(-MAX_UPLOADS)
-  const bundles = record.bundles.filter(
-    (each) => uploads.includes(each) || isInUse(record, each.hash),
-  )
-  return { ...record, bundles }
+export function withoutGarbage(record: Deployments, uploads = MAX_UPLOADS): Deployments {
+  const unused = record.bundles.filter(({ hash }) => !isInUse(record, hash))
+  const dropped = unused.slice(0, Math.max(0, unused.length - uploads))
+  return { ...record, bundles: record.bundles.filter((each) => !dropped.includes(each)) }
 }
 
 /** For each kind that is below its highest version: the bundle that has the reverse migrations. */

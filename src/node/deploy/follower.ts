@@ -27,6 +27,8 @@ export const DEPLOYED = 'deployed'
 
 /** For a node that the coordinator of a deployment has not reached. */
 const CHECK_MS = 1000
+/** Uploads count as abandoned once the record has not changed for this long. */
+const GARBAGE_MS = 600_000
 const RETRY_MS = 30_000
 const LOAD_MS = 20_000
 /** How long loaded threads wait for the switch. */
@@ -111,18 +113,20 @@ export class DeploymentFollower {
 
   async #watch(): Promise<void> {
     const { store } = this.#deps
-    for (let isFirst = true; !this.#isClosed; await pause(CHECK_MS, undefined, { ref: false })) {
+    let seen: { readonly record: Deployments; readonly atMs: number } | undefined
+    for (; !this.#isClosed; await pause(CHECK_MS, undefined, { ref: false })) {
       if (performance.now() > (this.#staged?.untilMs ?? Infinity)) this.#discardStaged()
       if (performance.now() > this.#warmUntilMs) discard(this.#warm.splice(0))
       // The node's own replica may be far behind at the start. Later reads leave an idle group asleep.
-      const record = await store.read(!isFirst)
+      const record = await store.read(seen !== undefined)
       if (!record.ok) continue
-      isFirst = false
       const number = currentNumber(record.value)
       const isHopeless = number === this.#failed.number && performance.now() < this.#failed.untilMs
       if (number > this.#running && !isHopeless)
         await this.#enqueue(() => this.#follow()).catch(() => {})
-      await store.collectGarbage(record.value)
+      if (seen && performance.now() < seen.atMs + GARBAGE_MS) continue
+      if (seen) await store.collectGarbage(seen.record)
+      seen = { record: record.value, atMs: performance.now() }
     }
   }
 

@@ -22,9 +22,9 @@ const kind = (version: number, oldestVersion = version, more = {}) => ({
   ...more,
 })
 
-const upload = (record: Deployments, hash: string, bytes = 1, atMs = 0): Deployments => ({
+const upload = (record: Deployments, hash: string, bytes = 1): Deployments => ({
   ...record,
-  bundles: [...record.bundles.filter((each) => each.hash !== hash), { hash, bytes, atMs }],
+  bundles: [...record.bundles.filter((each) => each.hash !== hash), { hash, bytes }],
 })
 
 function deploy(
@@ -38,7 +38,7 @@ function deploy(
   const outcome = addDeployment(upload(record, hash, bytes), next)
   if (!outcome.ok) throw new Error(outcome.problem.text)
   encodeChecked(deploymentsSchema, outcome.value)
-  return withoutGarbage(outcome.value, 1e9)
+  return withoutGarbage(outcome.value, 0)
 }
 
 const hashesOf = (list: readonly { hash: string }[]): string[] => list.map(({ hash }) => hash)
@@ -82,9 +82,9 @@ test('the history is bounded, and only a bundle with reverse migrations outlives
   assert.deepEqual(hashesOf(record.bundles), hashesOf(record.history))
 })
 
-test('uploads that are not deployed are few, and expire', () => {
+test('uploads that are not deployed are few', () => {
   let record = deploy(NO_DEPLOYMENTS, 'a', [kind(1)])
-  for (const hash of '123456') record = upload(record, hash, 1, 1000)
-  assert.deepEqual(hashesOf(withoutGarbage(record, 2000).bundles), [...'a3456'])
-  assert.deepEqual(hashesOf(withoutGarbage(record, 601_000).bundles), ['a'])
+  for (const hash of '123456') record = upload(record, hash)
+  assert.deepEqual(hashesOf(withoutGarbage(record).bundles), [...'a3456'])
+  assert.deepEqual(hashesOf(withoutGarbage(record, 0).bundles), ['a'])
 })

@@ -255,8 +255,8 @@ formats:
     (sample):
       (key): deploy/record
       (value): |-
-        0x0193919701a2743203a27434a27435069192a27437089195a274390a0ba37431320d9193a3743134
-        0f10
+        0x0193919701a2743203a27434a27435069192a27437089195a274390a0ba37431320d9192a3743134
+        0f
     (schemas):
       - history:
           (list 20):
@@ -274,7 +274,7 @@ formats:
             oldestVersion: count
             hash: text 64
             iamVersion: { (optional): count }
-        bundles: { (list 280): { hash: text 64, bytes: count, atMs: count } }
+        bundles: { (list 280): { hash: text 64, bytes: count } }
   "durable actor: event":
     (sample): { (key): "kind/kÃ©\0e0000000000000c", (value): "0x0192a27431a27432" }
     (schemas): [ { name: text 63, data: text 65536 } ]

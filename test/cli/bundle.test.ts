@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { runProgram } from '../support/child.ts'
+import { PLASMA } from '../support/program.ts'
+
+test('plasma deploy explains why a file cannot be bundled', async (t) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'plasma-bundle-'))
+  t.after(() => rmSync(cwd, { recursive: true }))
+  writeFileSync(join(cwd, 'addon.node'), '')
+  const cases = [
+    ["\nimport './addon.node'", /^plasma: a\.ts:2: a native addon cannot be deployed/],
+    ['\n\nexport const = 1', /^plasma: a\.ts:3: Expected identifier/],
+    [`export default '${randomBytes(9e6).toString('base64')}'`, /the limit is .* 8\.0 MiB/],
+  ] as const
+  for (const [text, message] of cases) {
+    writeFileSync(join(cwd, 'a.ts'), text)
+    const { code, stderr } = await runProgram(process.execPath, [PLASMA, 'deploy', 'a.ts'], { cwd })
+    assert.match(stderr, message)
+    assert.equal(code, 1)
+  }
+})
