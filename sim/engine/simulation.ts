@@ -152,7 +152,7 @@ export class Simulation {
   heal(): void {
     this.#healedAtUs = this.world.scheduler.nowUs
     this.world.recorder?.spans.onHeal()
-    this.injector.heal()
+    if (this.schedule.cluster.nodes > 0) this.injector.heal()
   }
 
   /** Returns the liveness conditions of membership that are unmet. */

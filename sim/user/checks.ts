@@ -15,8 +15,16 @@ export class Checks<Shared> {
   readonly #options: SimulationOptions<Shared>
   readonly #committed: CommittedStates
   readonly #tasks: Tasks
+  /** Of the new code and the old. */
+  readonly #definitions: readonly DurableActor[]
 
-  constructor(options: SimulationOptions<Shared>, committed: CommittedStates, tasks: Tasks) {
+  constructor(
+    options: SimulationOptions<Shared>,
+    definitions: readonly DurableActor[],
+    committed: CommittedStates,
+    tasks: Tasks,
+  ) {
+    this.#definitions = definitions
     this.#options = options
     this.#committed = committed
     this.#tasks = tasks
@@ -36,24 +44,22 @@ export class Checks<Shared> {
 
   /** Adds the kinds whose states are used to `read`. */
   view(shared: Shared, read: Set<DurableActor>): InvariantContext<Shared> {
-    const { actors, upgrade } = this.#options
-    const check = (method: string, actor: DurableActor): void => {
-      const isKind = (each: object): boolean =>
-        'durable' in each && (each as DurableActor).kind === actor?.kind
-      if (actors.some(isKind) || upgrade?.from.some(isKind)) return
+    const resolve = (method: string, actor: DurableActor): DurableActor => {
+      const own = this.#definitions.filter(({ kind }) => kind === actor?.kind)
+      if (own.length > 0) return own.find(({ version }) => version === actor.version) ?? actor
       throw new TypeError(`${method}() takes a durable actor that is listed in actors`)
     }
     return {
       shared,
       states: (actor) => {
-        check('states', actor)
-        read.add(actor)
-        return this.#committed.statesOf(actor) as never
+        const definition = resolve('states', actor)
+        read.add(definition)
+        return this.#committed.statesOf(definition) as never
       },
       rows: (actor, key, collection) => {
-        check('rows', actor)
+        const definition = resolve('rows', actor)
         if (Object.hasOwn(actor.collections, collection))
-          return this.#committed.rowsOf(actor, key, collection) as never
+          return this.#committed.rowsOf(definition, key, collection) as never
         throw new TypeError(`${actor.kind} has no collection ${collection}`)
       },
     }

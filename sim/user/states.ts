@@ -66,7 +66,7 @@ class Committed {
 
   stateAs(definition: DurableActor | undefined): unknown {
     const { state, stateVersion } = this.record
-    const version = Math.max(stateVersion, definition?.version ?? 0)
+    const version = definition?.version ?? stateVersion
     if (state !== '' && !this.loaded.has(version)) {
       const format = definition && { ...definition, name: 'state', schema: definition.state }
       this.loaded.set(version, load(format, state, stateVersion))
@@ -75,10 +75,11 @@ class Committed {
   }
 }
 
-/** Migrates a value that older code has stored, as its next handler would. */
+/** Migrates a value that other code has stored, as its next handler would. */
 function load(format: ValueFormat | undefined, json: string, version: number): unknown {
-  const isOld = format !== undefined && version < format.version
-  return freeze(isOld ? loadValue(format, json, version) : JSON.parse(json))
+  const isOther = format !== undefined && version !== format.version
+  const isMigrated = isOther && (version < format.version || format.reverseMigrations[version - 1])
+  return freeze(isMigrated ? loadValue(format, json, version) : JSON.parse(json))
 }
 
 function freeze(value: unknown): unknown {

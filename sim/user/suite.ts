@@ -133,7 +133,7 @@ export class UserSuite<Shared> implements Suite {
     this.#fakes = fakes
     this.#code = code
     this.#level = hasNodes ? clusterLevel(parts, this.#transports) : actorLevel(parts)
-    this.#checks = new Checks(options, committed, tasks)
+    this.#checks = new Checks(options, upgrade.definitions, committed, tasks)
     this.clients = new Clients({ ...services, connect: this.#level.connect })
     this.#handlerTimes = world.randomness.stream('run', 'handlers')
     this.#random = world.randomness.stream('run', '')

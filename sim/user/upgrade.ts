@@ -1,6 +1,7 @@
 /** Decides where and when the old code of an `upgrade` runs, and where the new code. */
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import { withReverseMigrations } from '../../src/actors/durable/state.ts'
 import { type UserActorDeps, userActorDeps } from '../../src/actors/user/definitions.ts'
 import type { ActorRecord } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
@@ -31,7 +32,13 @@ export class Upgrade {
 
   constructor(sim: Simulation, { actors, upgrade }: Pick<SimulationOptions, 'actors' | 'upgrade'>) {
     this.#sim = sim
-    this.#next = userActorDeps(actors)
+    // A lower version is a rollback, which uses the reverse migrations of the code that it replaces.
+    this.#next = userActorDeps(
+      actors.map((actor) => {
+        const replaced = upgrade?.from.find(({ kind }) => kind === actor.kind)
+        return replaced && 'durable' in actor ? withReverseMigrations(actor, replaced) : actor
+      }),
+    )
     const next = kindsOf(this.#next.durableActors)
     const old = upgrade ? kindsOf(upgrade.from) : next
     const merged = [...new Map([...old, ...next]).values()].map((actor) =>

@@ -14,6 +14,7 @@ function ignoreFault(error: unknown): undefined {
 test('under faults, the registry and the clusters agree, within the limits', async () => {
   await simulate({
     actors: [plane, registry],
+    level: 'cluster',
     seeds: 4,
     async setup({ cluster }) {
       await cluster.actor(registry, 'main').heartbeat(LIMITS)

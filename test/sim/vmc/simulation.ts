@@ -16,6 +16,7 @@ import {
 import { DISK_KINDS, SCHEDULER_KEY } from '../../../apps/vmc/actors/protocol.ts'
 import { host, scheduler, vm, vmConsole } from '../../../apps/vmc/actors.ts'
 import { statusOf } from '../../../apps/vmc/status.ts'
+import { NODE_FAULTS } from '../../../sim/user/types.ts'
 import { AgentProcess } from './agent-process.ts'
 import { Datacenter } from './datacenter.ts'
 
@@ -46,6 +47,8 @@ export function vmcSimulation({ fence, onChecked }: Variant = {}): SimulationOpt
     actors: [vm, vmConsole, scheduler, host],
     clients: HOSTS.length + 1,
     operations: 400,
+    // The workload pauses and crashes the agents itself.
+    faults: [...NODE_FAULTS, 'lose-calls', 'delay-messages', 'delay-timers'],
     stageLimitMs: FAULTS_MS + 2 * SETTLE_MS,
     setup: ({ nowMs }) => ({ datacenter: new Datacenter(), faultsEndMs: nowMs() + FAULTS_MS }),
     workload(context) {
