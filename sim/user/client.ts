@@ -171,19 +171,17 @@ export class RecordingClient extends ActorClient {
     send: () => Promise<unknown>,
     repeat?: (callId: string) => Promise<unknown>,
   ): Promise<unknown> {
-    const site = new Error()
+    // Only a report needs the line of the call, and finding it takes a tenth of a run.
+    const site = this.#setup.journal.isRecording ? new Error() : undefined
     const result = this.#run(actor, request, send).catch((error: unknown) => {
-      if (!(error instanceof ActorError)) throw error
+      if (!(error instanceof ActorError && (site || error.callId))) throw error
       const { code, message, thrown, callId } = error
       const recorded = new ActorError(code, message, {
         ...(thrown && { thrown }),
         ...(callId !== undefined && repeat && { callId, retry: () => repeat(callId) }),
       })
-      // Formatting a stack is slow, and few of these errors are ever shown.
-      const get = (): string => `${recorded.name}: ${message}${site.stack?.replace(/^.*/, '')}`
-      const set = (value: unknown) =>
-        Object.defineProperty(recorded, 'stack', { value, writable: true })
-      throw Object.defineProperty(recorded, 'stack', { get, set, configurable: true })
+      if (site) recorded.stack = `${recorded.name}: ${message}${site.stack?.replace(/^.*/, '')}`
+      throw recorded
     })
     // A call that is not awaited must not fail whichever test is running when it rejects.
     result.catch(() => {})

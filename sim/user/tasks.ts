@@ -19,6 +19,14 @@ export interface UserStep {
   evidence?(): Pick<Violation, 'calls' | 'keys'> & { readonly details?: string }
 }
 
+/** It is part of a violation's name, so that shrinking keeps to the same failure. */
+function placeOf(error: unknown): string | undefined {
+  if (error instanceof ActorError) return error.thrown?.code ?? error.code
+  const line = userLine(error)
+  const isOther = line && error instanceof Error && error.name !== 'AssertionError'
+  return isOther ? `${line}, ${error.name}` : line
+}
+
 export class Tasks {
   readonly #world: World
   readonly #unfinished = new Set<string>()
@@ -64,16 +72,13 @@ export class Tasks {
 
   reportThrown(step: UserStep, error: unknown): void {
     if (error instanceof NonDeterministicCall) return
-    // The line and the class are part of the name, so that shrinking keeps to the same assertion.
-    const line = userLine(error)
-    const isOther = error instanceof Error && error.name !== 'AssertionError'
-    const place = isOther ? `${line}, ${error.name}` : line
+    const place = placeOf(error)
     const hint =
       error instanceof ActorError && FAULT_ERRORS.includes(error.code)
         ? `\n  Faults make calls fail with the code "${error.code}", so catch it, or use retrying(() => call).`
         : ''
     this.report(
-      line === undefined ? step : { ...step, invariant: `${step.invariant} (${place})` },
+      place === undefined ? step : { ...step, invariant: `${step.invariant} (${place})` },
       withUserFrames(`threw ${describeThrown(error)}${hint}`, error),
     )
   }

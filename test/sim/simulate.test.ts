@@ -122,7 +122,7 @@ const deposits = (finish: (call: Promise<unknown>) => Promise<unknown>) =>
 async function violationOf(options: Partial<SimulationOptions>): Promise<string> {
   const base = { actors: [account, counter], nodes: 1, clients: 1, faults: [] }
   const { run, scheduleForSeed } = defineSimulation({ ...base, async workload() {}, ...options })
-  const [first] = (await run(scheduleForSeed(1))).violations
+  const [first] = (await run(scheduleForSeed(1), { record: {} })).violations
   return first ? `${first.invariant}: ${first.message}` : 'none'
 }
 

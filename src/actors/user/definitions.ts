@@ -10,6 +10,8 @@ export type { UserActor } from './definition.ts'
 
 const MAX_KEY_LENGTH = 256
 
+let reserved: readonly string[] | undefined
+
 export type UserActorDeps = Required<Pick<NodeActorDeps, 'durableActors' | 'localActors'>>
 
 export class InvalidActor extends Error {
@@ -33,7 +35,7 @@ export function isUserActor(value: unknown): value is UserActor {
 /** Returns the part of `NodeActorDeps` that runs these actors. Throws `InvalidActor`. */
 export function userActorDeps(definitions: readonly UserActor[]): UserActorDeps {
   const actors = [...new Set(definitions)]
-  const reserved = builtInKinds()
+  reserved ??= builtInKinds()
   for (const [i, actor] of actors.entries()) {
     if (!isUserActor(actor)) {
       throw new TypeError(`actors[${i}] is not a result of defineDurableActor or defineActor`)
