@@ -32,7 +32,11 @@ interface Run {
   /** Those of the timers, messages and tasks that it has created. */
   readonly keys: readonly (readonly [key: string, step: string])[]
   readonly description: ReturnType<typeof describeRun> | undefined
+  readonly onAdd: ReturnType<WatchRun> | undefined
 }
+
+/** Sees a run before it is settled. The returned function is called when it commits, or at once for a query. */
+export type WatchRun = (run: Parameters<Intercept>[0], result: InvocationResult) => () => void
 
 export interface CallOrigin extends Origin {
   readonly client: string
@@ -49,6 +53,7 @@ export interface RunsOptions {
   postpone(invocation: Invocation, origin: Origin): Rejected | undefined
   /** Whether a handler that is missing or cannot load its state may still get other code. */
   isUpgrading(): boolean
+  readonly watch: WatchRun | undefined
 }
 
 const callKey = (actor: ActorId, id: ActorCall['id']) =>
@@ -85,7 +90,7 @@ export class Runs {
 
   readonly intercept: Intercept = (run, invoke) => {
     const { invocation, actor, record } = run
-    const { journal, postpone, definitionOf, isUpgrading } = this.#options
+    const { journal, postpone, definitionOf, isUpgrading, watch } = this.#options
     const origin = this.#originOf(keyOf(invocation))
     const postponed = postpone(invocation, origin)
     if (postponed !== undefined) return postponed
@@ -115,7 +120,7 @@ export class Runs {
         keys.push([taskKey(invocation, Number.parseInt(row.slice(tasks.length), 16)), 'task'])
       }
     }
-    const made = { invocation, result, origin, keys, description }
+    const made = { invocation, result, origin, keys, description, onAdd: watch?.(run, result) }
     const name = nameOf(invocation)
     if (result.type === 'rejected' && result.code !== 'invalid') this.#commit(made)
     else if (isCall && definition?.handlers[invocation.handler]?.role === 'query')
@@ -197,7 +202,8 @@ export class Runs {
     this.#open.clear()
   }
 
-  #add({ description, origin, invocation }: Run): Entry | undefined {
+  #add({ description, origin, invocation, onAdd }: Run): Entry | undefined {
+    onAdd?.()
     this.#options.journal.activity++
     return (
       description &&

@@ -27,7 +27,7 @@ import { FinalTimers } from './final-timers.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
 import { runGuarded } from './guards.ts'
 import { actorLevel, clusterLevel, describeDelayed, type Level } from './levels.ts'
-import { Runs } from './runs.ts'
+import { Runs, type WatchRun } from './runs.ts'
 import { CommittedStates, nameOf } from './states.ts'
 import { Journal, type Origin } from './story/journal.ts'
 import { retell } from './story/retell.ts'
@@ -95,7 +95,7 @@ export class UserSuite<Shared> implements Suite {
   /** The number of events before the latest operation or stage. */
   #progress = 0
 
-  constructor(sim: Simulation, options: SimulationOptions<Shared>) {
+  constructor(sim: Simulation, options: SimulationOptions<Shared>, watch?: WatchRun) {
     const { world, schedule } = sim
     const { committed } = this
     const hasNodes = schedule.cluster.nodes > 0
@@ -113,7 +113,7 @@ export class UserSuite<Shared> implements Suite {
       dateMs: () => this.#level.dateMs(),
     })
     const runs = new Runs({
-      ...{ world, journal, isUpgrading, allowed: options.allow ?? [] },
+      ...{ world, journal, isUpgrading, watch, allowed: options.allow ?? [] },
       definitionOf: (kind) => upgrade.merged.durableActors.find((actor) => actor.kind === kind),
       postpone: (invocation, origin) => this.#postpone(invocation, origin),
     })

@@ -10,9 +10,9 @@ import { Claims } from '../../../src/actors/durable/claims.ts'
 import { EffectRunner } from '../../../src/actors/durable/effect-runner.ts'
 import { HostEnvironment } from '../../../src/actors/durable/environment.ts'
 import type { UserCode } from '../../../src/actors/durable/invoke.ts'
-import { runDelivery, runWakeUp } from '../../../src/actors/durable/jobs.ts'
+import { runDelivery } from '../../../src/actors/durable/jobs.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { applyCall } from '../../../src/core/durable/apply.ts'
+import { applyCall, applyEviction, applyTimers } from '../../../src/core/durable/apply.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
 import { actorRow, afterActor, eventRow } from '../../../src/core/durable/keys.ts'
@@ -89,7 +89,10 @@ export class ModelActor {
     const shared = { code: this.#code, limits: LIMITS, scheduler: ONE_HANDLER_PER_JOB }
     this.#environment = new HostEnvironment(context, shared, claims)
     this.#chores = new Chores(this.#environment, submit)
-    this.#wakeUp = context.createTimer(() => this.wake())
+    this.#wakeUp = context.createTimer(() => {
+      const due = this.record.queues.filter(({ wakeMs }) => wakeMs <= context.wallMs)
+      this.wake(due[random.below(due.length + Number(this.isStalled) || 1)]?.name)
+    })
     this.active = new ActiveActor(actorRow(id))
     this.active.record = NEW_RECORD
     this.active.rows.markComplete({ from: this.active.row, to: afterActor(this.active.row) })
@@ -127,11 +130,20 @@ export class ModelActor {
     this.#run((batch, actor) => batch.setRecord(actor, acknowledge(actor.record, to, sequence)))
   }
 
-  /** Runs the first timer that is due, and the first task of each queue. */
-  wake(): void {
+  /** Runs the first task of a queue, or else the first timer, if it is due. A host may do these in any order. */
+  wake(queue?: string): void {
     const { wakeMs = 0 } = this.record
+    const environment = this.#environment
     this.#wakeMs = undefined
-    this.#run((batch, actor) => runWakeUp(this.#environment, batch, actor, wakeMs))
+    this.#run((batch, actor) => {
+      const before = applyEviction(actor.record, environment.nowMs)
+      const after =
+        queue === undefined
+          ? applyTimers(before, this.id, environment)
+          : applyQueue(before, this.id, queue, environment)
+      batch.setRecord(actor, after)
+      batch.wake(actor, wakeMs, after === before)
+    })
   }
 
   /** Returns whether the effect had no outcome yet. */

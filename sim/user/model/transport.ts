@@ -100,7 +100,8 @@ export class ModelTransport implements ActorTransport {
 
   list(kind: string, { prefix = '', after, withDeadLetters }: ListOptions): Result<'list'> {
     return this.#request(() => {
-      const error = checkKind(kind)
+      const bounds = [prefix || undefined, after].filter((key) => key !== undefined)
+      const error = checkKind(kind) ?? bounds.map(checkActorKey).find(Boolean)
       if (error !== undefined) return problem('invalid', error)
       const { from, to } = listRange(kind, prefix, after)
       const keys = [...this.#connection.model.actors]

@@ -1,4 +1,4 @@
-/** What a host does with a delivery or a wake-up, once the actor is loaded. The simulator's model runs these too. */
+/** What a host does with a delivery or a wake-up, once the actor is loaded. The simulator's model delivers so too. */
 
 import { applyEviction, applyMessages, applyTimers } from '../../core/durable/apply.ts'
 import type { Batch } from '../../core/durable/batch.ts'

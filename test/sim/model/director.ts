@@ -1,0 +1,219 @@
+/**
+ * Makes the model repeat a history of the cluster. The director chooses only what the simulator leaves to chance: the
+ * time, which enabled step is next, a retry's jitter, and what an effect returns.
+ */
+
+import assert from 'node:assert/strict'
+import { EPOCH_MS } from '../../../sim/engine/world/clock.ts'
+import { Randomness, RandomStream } from '../../../sim/engine/world/random.ts'
+import { Scheduler } from '../../../sim/engine/world/scheduler.ts'
+import type { ModelActor } from '../../../sim/user/model/actor.ts'
+import { Model } from '../../../sim/user/model/model.ts'
+import { CommittedStates, nameOf } from '../../../sim/user/states.ts'
+import type { DurableActor } from '../../../src/actors/durable/definition.ts'
+import type { Intercept } from '../../../src/actors/durable/invoke.ts'
+import { onceOf } from '../../../src/api/durable/idempotency.ts'
+import { must } from '../../../src/base/assert.ts'
+import { taskRow } from '../../../src/core/durable/keys.ts'
+import { type OutboxMessage, snapshotOf, taskRecord } from '../../../src/core/durable/record.ts'
+import type { Invocation } from '../../../src/core/durable/run.ts'
+import { awaitsOutcome } from '../../../src/core/durable/tasks.ts'
+import type { ActorId } from '../../../src/core/durable/types.ts'
+import { type History, outcomeOf, type Step } from './history.ts'
+
+const PAUSED = { type: 'rejected', code: 'unavailable', text: 'another timer is first' } as const
+
+const pairOf = (from: ActorId | undefined, to: ActorId): string =>
+  `${from && nameOf(from)} to ${nameOf(to)}`
+
+function taskOf({ active }: ModelActor, id = 0) {
+  const stored = active.rows.get(taskRow(active.row, id))
+  return stored && taskRecord.decode(stored)
+}
+
+function identify({ kind, key, source, handler, input, caller, task, dueMs }: Invocation) {
+  return { kind, key, source, handler, input, from: caller.actor, task, dueMs }
+}
+
+/** Returns the kind of each step. Throws if the model cannot take one, or if it has another outcome. */
+export function replay(definition: DurableActor, history: History): string[] {
+  const director = new Director(definition)
+  const inputs = history.calls.map(({ input }) => JSON.stringify(input))
+  const repliesTo = ({ input }: Invocation): string[] =>
+    history.calls.flatMap(({ outcome }, i) =>
+      outcome?.ok && inputs[i] === input ? JSON.stringify(outcome.value) : [],
+    )
+  const answered = new Set<string>()
+  for (const [index, step] of history.steps.entries()) {
+    const { invocation, outcome } = step
+    const replies = invocation.source === 'call' ? repliesTo(invocation) : []
+    // A deposed host may run a query on an old state, but must not reply.
+    if (outcome.type === 'answered' && !replies.includes(outcome.reply)) continue
+    try {
+      director.take(step)
+      for (const reply of replies) assert.equal(reply, Object(outcome).reply, 'the reply differs')
+      answered.add(invocation.input)
+    } catch (cause) {
+      const [reason] = (cause as Error).message.split('\n')
+      throw new Error(`${reason} in step ${index}: ${JSON.stringify(identify(invocation))}`, {
+        cause,
+      })
+    }
+  }
+  const unexplained = inputs.filter(
+    (input, i) => history.calls[i]?.outcome?.ok && !answered.has(input),
+  )
+  assert.deepEqual(unexplained, [], 'a call has a reply but no run')
+  director.end(history.committed)
+  return director.kinds
+}
+
+class Director {
+  readonly kinds: string[] = []
+  readonly #definition: DurableActor
+  readonly #model: Model
+  readonly #committed = new CommittedStates({ onRecord() {}, onChange() {} })
+  /** The first message of each pair, oldest first. */
+  readonly #inFlight = new Map<string, { message: OutboxMessage; arrive(): void }>()
+  /** The step that the model has yet to take. */
+  #expected: Step | undefined
+  #nowMs = EPOCH_MS
+  #random = 0
+
+  constructor(definition: DurableActor) {
+    const kinds = new Map([[definition.kind, definition]])
+    // It runs no event, so the model does nothing by itself.
+    const scheduler = Object.defineProperty(new Scheduler(new RandomStream(0)), 'nowUs', {
+      get: () => (this.#nowMs - EPOCH_MS) * 1000,
+    })
+    const below = (bound: number): number => this.#random % bound
+    const stream = () => Object.assign(new RandomStream(0), { below })
+    this.#definition = definition
+    this.#model = new Model({
+      scheduler,
+      randomness: Object.assign(new Randomness(0), { stream }),
+      kindsOf: () => kinds,
+      run: (_, code) => code(),
+      stackOf: () => '',
+      intercept: this.#intercept,
+      transmit: (from, message, arrive) =>
+        this.#inFlight.set(pairOf(from, message.to), { message, arrive }),
+      startAttempt: () => () => {},
+      onCommit: ({ id, record }, writes) => this.#committed.add(id, record, writes),
+    })
+  }
+
+  take(step: Step): void {
+    const { invocation, nowMs, outcome, after } = step
+    const actor = this.#model.actor(invocation)
+    this.#nowMs = after.nowMs ?? nowMs
+    this.#deliverLateReplies()
+    for (const id of step.attempted) this.#startAttempt(actor, id)
+    const { deadLetters } = actor.record
+    this.#nowMs = nowMs
+    this.#random = after.random ?? 0
+    this.#expected = step
+    this.kinds.push(this.#cause(actor, step))
+    assert.ok(this.#expected === undefined, 'the model runs no handler')
+    if (outcome.type === 'threw') this.kinds.push(`${invocation.source} that throws`)
+    if (outcome.type === 'returned' && outcome.state === '') this.kinds.push('deletion')
+    if (actor.record.deadLetters > deadLetters) this.kinds.push('dead letter')
+    if (after.nowMs !== nowMs) this.kinds.push('run after a load')
+  }
+
+  end(cluster: CommittedStates): void {
+    this.#deliverLateReplies()
+    assert.deepEqual([...this.#inFlight.keys()], [], 'the model has messages left')
+    const [left, expected] = [this.#committed, cluster].map((committed) =>
+      committed
+        .names()
+        .sort()
+        .map((name) => {
+          const { record } = must(committed.get(name), 'it has a name')
+          const failures = record.failures.map((failure) => ({ ...failure, stack: '' }))
+          const rows = Object.keys(this.#definition.collections).map((collection) =>
+            committed.rowsOf(this.#definition, name.replace(/.*?\//, ''), collection),
+          )
+          return { name, ...snapshotOf({ ...record, failures }), rows }
+        }),
+    )
+    assert.deepEqual(left, expected, 'the model ends differently')
+  }
+
+  /** Does what should make the model run the step's handler, and returns the kind of the step. */
+  #cause(actor: ModelActor, { invocation, outcome }: Step): string {
+    const { source, handler, input, id, caller } = invocation
+    if (id !== undefined) {
+      const once = onceOf({ handler, input, idempotencyKey: JSON.parse(input).once })
+      actor.call({ actor: actor.id, handler, input, id, once })
+      return outcome.type === 'answered' ? 'query' : once ? 'call with a key' : 'call'
+    }
+    if (source === 'timer') {
+      const timer = actor.record.timers.find((each) => each.name === handler && each.id === input)
+      actor.wake()
+      return timer?.attempts ? 'retry of a timer' : timer?.repeat ? 'repeating timer' : 'timer'
+    }
+    const task = source === 'request' ? undefined : taskOf(actor, invocation.task)
+    if (task === undefined) return this.#deliver(pairOf(caller.actor, actor.id), source)
+    const { id: _, data: __, ...result } = JSON.parse(input)
+    const reason = result.error?.reason ?? 'value'
+    if (task.type === 'request' && reason !== 'timeout')
+      return this.#deliver(pairOf(caller.actor, actor.id), 'reply')
+    if (task.type === 'effect') {
+      assert.ok(task.attempts > 0 && reason !== 'cancelled', 'no attempt can have this result')
+      const text = JSON.stringify(result)
+      actor.report({ actor: actor.id, task: task.id, attempt: 1, afterMs: undefined, text })
+      return `effect with ${reason}`
+    }
+    actor.wake('')
+    if (task.type === 'request') return 'timeout of a request'
+    return task.attempts > 0
+      ? `retry of a ${source}`
+      : `cancelled ${task.peer ? 'request' : 'effect'}`
+  }
+
+  #deliver(pair: string, kind: string): string {
+    const first = this.#inFlight.get(pair)
+    assert.ok(first, 'no message is in flight')
+    const older = [...this.#inFlight.values()].filter(
+      ({ message: { to, sentMs } }) =>
+        to.key === first.message.to.key && sentMs < first.message.sentMs,
+    )
+    if (older.length > 0) this.kinds.push('overtaking')
+    this.#inFlight.delete(pair)
+    first.arrive()
+    return kind
+  }
+
+  /** No handler runs for these, so a history does not have them. */
+  #deliverLateReplies(): void {
+    for (const [pair, { message }] of this.#inFlight) {
+      const task = taskOf(this.#model.actor(message.to), message.task)
+      if (message.handler === '' && !awaitsOutcome(task))
+        this.kinds.push(this.#deliver(pair, 'late reply'))
+    }
+  }
+
+  /** Attempts start in the order of their queue. Only the first matters to the actor. */
+  #startAttempt(actor: ModelActor, id: number): void {
+    for (let left = actor.record.tasks; left > 0; left--) {
+      const task = taskOf(actor, id)
+      if (task?.type === 'effect' && task.attempts === 0) actor.wake(task.handler)
+    }
+  }
+
+  readonly #intercept: Intercept = (run, invoke) => {
+    const step = this.#expected
+    assert.ok(step, 'the model runs a second handler')
+    const [actual, expected] = [identify(run.invocation), identify(step.invocation)]
+    // The simulator pauses some timers at both levels, and the others then pass them.
+    const isOther = actual.handler !== expected.handler || actual.input !== expected.input
+    if (actual.dueMs !== undefined && isOther) return PAUSED
+    assert.deepEqual(actual, expected, 'the model has another input next')
+    const result = invoke()
+    assert.deepEqual(outcomeOf(run, result), step.outcome, 'the outcome differs')
+    this.#expected = undefined
+    this.#nowMs = step.after.nowMs ?? step.nowMs
+    return result
+  }
+}

@@ -1,0 +1,99 @@
+/** Records the runs of handlers that simulated nodes commit. */
+
+import { runSuite } from '../../../sim/engine/run.ts'
+import type { Simulation } from '../../../sim/engine/simulation.ts'
+import { defineSimulation, type SimulationOptions } from '../../../sim/index.ts'
+import { withActors } from '../../../sim/user/generate.ts'
+import type { WatchRun } from '../../../sim/user/runs.ts'
+import { UserSuite } from '../../../sim/user/suite.ts'
+import { hostActor } from '../../../src/actors/durable/protocol.ts'
+import { keyBytes } from '../../../src/base/bytes.ts'
+import { parseRow } from '../../../src/core/durable/keys.ts'
+import { taskRecord } from '../../../src/core/durable/record.ts'
+import type { Invocation } from '../../../src/core/durable/run.ts'
+import { type ActorDefinition, ScopedContext } from '../../../src/runtime/index.ts'
+
+export interface Step {
+  readonly invocation: Invocation
+  /** The time that the handler saw. */
+  readonly nowMs: number
+  readonly outcome: ReturnType<typeof outcomeOf>
+  /** The effects that it has ended or cancelled after an attempt. */
+  readonly attempted: readonly number[]
+  /** What its host read next: the time, which is later if the handler had to load rows, and a retry's jitter. */
+  readonly after: { nowMs?: number; random?: number }
+}
+
+/** All that a run has done. */
+export function outcomeOf(...[{ actor }, result]: Parameters<WatchRun>) {
+  if (result.type === 'threw') return { type: result.type, message: result.message }
+  if (result.type !== 'returned') return result
+  const { type, reply, sends, events, record } = result
+  const rows = [...actor.rows.changes()]
+    .filter(([row]) => parseRow(keyBytes(row)).type !== 'queue')
+    .map(([row, , value]) => [row, value])
+  const state = record.stateVersion === 0 ? '' : actor.state?.text
+  return { type, reply, state, rows, sends, events, timers: record.timers }
+}
+
+const attemptedBy = ({ actor }: Parameters<WatchRun>[0]): number[] =>
+  [...actor.rows.changes()].flatMap(([row, old]) => {
+    const task = old && parseRow(keyBytes(row)).type === 'task' ? taskRecord.decode(old) : undefined
+    return task?.type === 'effect' && task.attempts > 0 ? task.id : []
+  })
+
+class RecordingSuite extends UserSuite<undefined> {
+  readonly #recording: { steps: Step[]; after: Step['after'] }
+
+  constructor(sim: Simulation, options: SimulationOptions) {
+    const recording = { steps: [] as Step[], after: {} }
+    super(sim, options, (run, result) => {
+      const { invocation, nowMs } = run
+      const outcome = outcomeOf(run, result)
+      const step = { invocation, nowMs, outcome, attempted: attemptedBy(run), after: {} }
+      recording.after = step.after
+      return () => recording.steps.push(step)
+    })
+    this.#recording = recording
+  }
+
+  get history() {
+    return { steps: this.#recording.steps, calls: this.clients.history, committed: this.committed }
+  }
+
+  override defineActors(...args: Parameters<UserSuite<undefined>['defineActors']>) {
+    const recording = this.#recording
+    const observe = (host: ActorDefinition): ActorDefinition => ({
+      ...host,
+      create(context) {
+        const wallMs = (): number => {
+          recording.after.nowMs ??= context.wallMs
+          return context.wallMs
+        }
+        const random = (bound: number): number => {
+          const value = context.random(bound)
+          recording.after.random ??= value
+          return value
+        }
+        const overrides = { wallMs: { get: wallMs }, random: { value: random } }
+        return host.create(Object.defineProperties(new ScopedContext(context), overrides))
+      },
+    })
+    return super
+      .defineActors(...args)
+      .map((each) => (each.kind === hostActor.kind ? observe(each) : each))
+  }
+}
+
+export type History = RecordingSuite['history']
+
+/** The steps are in the order of their commits. They include queries whose replies no client has got. */
+export async function recordHistory(options: SimulationOptions, seed: number) {
+  const definition = defineSimulation({ ...options, level: 'cluster' })
+  let suite: RecordingSuite | undefined
+  const report = await runSuite(
+    (sim) => (suite = new RecordingSuite(sim, definition)),
+    withActors(definition.scheduleForSeed(seed)),
+  )
+  return { report, history: (suite as RecordingSuite).history }
+}
