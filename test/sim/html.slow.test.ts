@@ -9,6 +9,14 @@ import { pathToFileURL } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { renderHtml } from '../../sim/engine/html/render.ts'
 import type { Trace, TraceEvent } from '../../sim/engine/trace/types.ts'
+import { retrying, SimulationFailure, simulate } from '../../sim/index.ts'
+import {
+  defineDurableActor,
+  defineEffect,
+  handler,
+  resultHandler,
+  z,
+} from '../../src/actors/index.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 
 const CHROMIUM = '/usr/bin/chromium'
@@ -58,6 +66,33 @@ const STALE_READ: Trace = {
   endUs: 10_000_000,
 }
 
+const mail = defineEffect({
+  name: 'mail',
+  input: z.string(),
+  output: z.void(),
+  run: async () => {},
+})
+/** A ping does not extend its life, as it should. */
+const lease = defineDurableActor({
+  kind: 'lease',
+  state: z.object({ status: z.string().default('new'), pings: z.int().default(0) }),
+  timers: {
+    expire(state) {
+      state.status = 'expired'
+      throw new Error(MARKUP)
+    },
+  },
+  handlers: {
+    ping: handler(z.void(), (state) => void state.pings++),
+    take: handler(z.string(), (state, text, context) => {
+      state.status = text
+      context.run(mail, text, { onResult: 'mailed' })
+      context.setTimer('expire', 30 * 86_400_000)
+    }),
+    mailed: resultHandler(mail, () => {}),
+  },
+})
+
 describe('the HTML page', { skip: unlessInstalled(CHROMIUM) }, () => {
   let directory: string
   let browser: Browser
@@ -84,6 +119,9 @@ describe('the HTML page', { skip: unlessInstalled(CHROMIUM) }, () => {
   async function open(trace: Trace): Promise<void> {
     const file = join(directory, 'run.html')
     writeFileSync(file, renderHtml(trace))
+    await openFile(file)
+  }
+  async function openFile(file: string): Promise<void> {
     await page.goto(pathToFileURL(file).href)
     await page.waitForSelector('#diagram[aria-label*=" from "]')
     assert.deepEqual(problems, [])
@@ -169,6 +207,79 @@ describe('the HTML page', { skip: unlessInstalled(CHROMIUM) }, () => {
     await page.keyboard.press('End')
     assert.equal((await rows()).at(-1), 'append #199999')
     assert.deepEqual(problems, [])
+  })
+
+  describe("of a user's failure", () => {
+    const key = `lease/${MARKUP}`
+    const texts = (selector: string): Promise<string[]> => page.locator(selector).allTextContents()
+    async function openFailure(options: object): Promise<void> {
+      const failure = await simulate({
+        ...{ actors: [lease], effects: { mail() {} }, clients: 1, faults: [] },
+        ...{ seed: 1, shrinkMs: 0, directory, ...options },
+        setup: ({ cluster }) => cluster.actor(lease, 'other').ping(),
+        async workload({ cluster, sleep }) {
+          await sleep(2000)
+          await retrying(() => cluster.actor(lease, MARKUP).take(MARKUP))
+          await sleep(1000)
+          await retrying(() => cluster.actor(lease, MARKUP).ping())
+        },
+      }).catch((error: unknown) => error)
+      assert.ok(failure instanceof SimulationFailure, String(failure))
+      await openFile(String(failure.htmlFile))
+    }
+
+    it('has a lane for each client, actor and effect, and none of Plasma', async () => {
+      await openFailure({})
+      assert.match(String(await page.textContent('h1')), /exception .* at 30d \d\.\d+ s$/)
+      assert.match(String(await page.textContent('#summary')), / · 2 actors · /)
+      const lanes = ['All lanes', 'c0', 'effect mail', key, 'lease/other', 'setup']
+      assert.deepEqual(await texts('#process option'), lanes)
+      for (const id of ['heartbeats', 'actor', 'to-internals', 'to-story'])
+        assert.ok(await page.isHidden(`#${id}`), id)
+      assert.equal(await selected(), 'expire() from its timer')
+      const [thrown, frame] = await texts('#detail .note')
+      assert.equal(thrown, `throws Error: ${MARKUP}`)
+      assert.match(String(frame), /html\.slow\.test\.ts:\d+/)
+    })
+
+    it('steps through the runs, and shows the states with their changes', async () => {
+      await page.keyboard.press('ArrowLeft')
+      assert.equal(await selected(), 'ping() from c0')
+      assert.deepEqual(await texts('#detail .note'), ['pings: 0 → 1'])
+      assert.deepEqual(await texts('#state h4'), [key, 'lease/other'])
+      assert.deepEqual(await texts('.changed td'), ['pings', '01'])
+      await page.keyboard.press('ArrowLeft')
+      assert.match(String(await selected()), /^mailed\(/)
+      assert.deepEqual(await texts('.changed td'), [])
+      assert.match(String(await page.textContent('#state .link')), /by take$/)
+      assert.ok((await texts('#state td')).includes(JSON.stringify(MARKUP)))
+      assert.equal(await page.locator('img').count(), 0)
+    })
+
+    it('searches the notes, and takes no handler for a heartbeat', async () => {
+      await page.uncheck('#explained')
+      await page.fill('#text', 'pings:')
+      assert.deepEqual(await rows(), [
+        'ping() from setuppings: 0 → 1',
+        'ping() from c0pings: 0 → 1',
+      ])
+      assert.deepEqual(problems, [])
+    })
+
+    it("shows the faults of nodes, and Plasma's own actors on request", async () => {
+      const crash = { on: { mark: 'workload.started' }, after: '100ms', crash: { node: 'n2' } }
+      await openFailure({ faults: [crash] })
+      await page.selectOption('#process', 'nodes')
+      assert.match(String((await rows())[0]), /^crash on n2/)
+      const replay = await page.textContent('#replay')
+      await page.click('#to-internals')
+      await page.waitForSelector('#summary:has-text("3 nodes")')
+      assert.ok((await texts('#actor option')).includes('region/1'))
+      assert.equal(await page.textContent('#replay'), replay)
+      await page.click('#to-story')
+      await page.waitForSelector('#summary:has-text("2 actors")')
+      assert.deepEqual(problems, [])
+    })
   })
 
   it('shows a run without events', async () => {

@@ -10,13 +10,19 @@ import { showChanges } from './values.ts'
 const [FIRST_ENTRIES, LAST_ENTRIES] = [15, 25]
 /** Of a timer that runs again and again. */
 const MAX_REPETITIONS = 3
+/** The lane of the nodes' faults. */
+const NODES = 'nodes'
 
 /** `nodes` is the recording of the same run on the nodes. `definitions` tell the states of new actors. */
 export function retell(
   nodes: Trace,
-  entries: readonly Entry[],
+  journal: readonly Entry[],
   definitions: readonly DurableActor[],
 ): Trace {
+  const faults = nodes.events.flatMap(({ atUs, type, name, detail }): Entry[] =>
+    type === 'fault' ? [{ atUs, lane: NODES, type, name, detail, isSetup: false }] : [],
+  )
+  const entries = [...journal, ...faults].sort((a, b) => a.atUs - b.atUs)
   const ids = new Map(entries.map((entry, id) => [entry, id]))
   const states: unknown[] = []
   const latest = new Map<string, unknown>()
@@ -31,39 +37,47 @@ export function retell(
     const { atUs, lane, type, name, detail, notes = [], cause, invoke } = entry
     const state = entry.state ? JSON.parse(entry.state) : undefined
     const changes = state === undefined ? [] : changesOf(lane, state)
-    if (entry.state !== undefined) latest.set(lane, state)
+    const isNew = entry.state !== undefined && (changes.length > 0 || !state || !latest.get(lane))
+    if (isNew) latest.set(lane, state)
     return {
       ...{ id, atUs, process: lane, type, name, detail },
       notes: [...changes, ...notes],
       ...(cause && { cause: ids.get(cause) as number }),
       ...(invoke && { invoke: ids.get(invoke) as number }),
-      ...(entry.state !== undefined && { state: states.push(state ?? null) - 1 }),
+      ...(isNew && { state: states.push(state ?? null) - 1 }),
     }
   })
   const hasStarted = entries.some(({ isSetup, isRun }) => isRun && !isSetup)
   const told = events.filter(({ id }) => !(hasStarted && entries[id]?.isSetup))
-  const faults = nodes.events.filter(({ type }) => type === 'fault')
-  const major = [...told.filter(({ id }) => !entries[id]?.isMinor), ...faults]
+  const major = told.filter(({ id }) => !entries[id]?.isMinor)
   const runs = told.filter(({ id }) => entries[id]?.isRun).length
   const clients = new Set(events.flatMap(({ type, process }) => (type === 'invoke' ? process : [])))
   const lanes = new Set(events.map(({ process }) => process))
+  const rankOf = (lane: string): number =>
+    lane.includes('/') ? 0 : lane.startsWith('effect ') ? 1 : 2
   return {
     ...nodes,
     clients: [...clients].sort(),
     nodes: [...lanes]
       .filter((lane) => !clients.has(lane))
-      .sort((a, b) => Number(a === SHARED) - Number(b === SHARED)),
+      .sort((a, b) => rankOf(a) - rankOf(b) || (a < b ? -1 : 1)),
     events,
     omitted: 0,
     states,
-    spans: [],
+    spans: nodes.spans
+      .filter(({ type }) => type === 'fault')
+      .map(({ processes, label, ...span }) => ({
+        ...span,
+        processes: [NODES],
+        label: processes.length === 1 ? `${processes} ${label}` : label,
+      })),
     explanation: told.map(({ id }) => id),
     story:
       major.length === 0
         ? []
         : [
             `what happened${hasStarted && told.length < events.length ? ' after the setup' : ''} (${runs} handler ${runs === 1 ? 'run' : 'runs'}):`,
-            ...linesOf(major.sort((a, b) => a.atUs - b.atUs)),
+            ...linesOf(major),
           ],
     ...(nodes.nodes.length > 0 && { internals: nodes }),
   }

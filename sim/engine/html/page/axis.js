@@ -120,12 +120,12 @@ export class Axis {
  * @param {readonly number[]} listed
  * @param {Run} run
  */
-function distancesOf(listed, { events, steps }) {
+function distancesOf(listed, { events, steps, isStory }) {
   const distances = new Float64Array(listed.length + 1).fill(1)
   const places = [...listed.keys()].filter((k) => steps[listed[k]] > 0)
   const stepWidth = (places[places.length - 1] - places[0]) / (places.length - 1)
   for (let i = 1; i < places.length; i++) {
-    const room = events[listed[places[i - 1]]].type === 'invoke' ? CALL_WIDTH : 1
+    const room = !isStory && events[listed[places[i - 1]]].type === 'invoke' ? CALL_WIDTH : 1
     distances.fill(
       (room * stepWidth) / (places[i] - places[i - 1]),
       places[i - 1] + 1,

@@ -8,6 +8,7 @@ import { placeOf, summaryOf } from './run.js'
 
 const MAX_EFFECTS = 50
 const MAX_FIELDS = 500
+const MAX_ACTORS = 50
 
 /** @param {View} view */
 export function drawDetail({ run, selected }) {
@@ -38,10 +39,12 @@ export function drawDetail({ run, selected }) {
       element('span', 'muted', ` · ${event.type} at ${formatTime(event.atUs)}`),
     ),
     element('code', '', summaryOf(event)),
+    ...(event.notes ?? []).map((note) => element('p', 'note', note)),
     ...links(partnerTitle, [partner]),
     ...links(`Cause, ${distance(cause)} earlier`, cause === partner ? [] : [cause]),
     ...(isCauseMissing ? [element('h3', '', 'Its cause is not in the recording.')] : []),
-    ...links(plural(effects.length, 'effect'), effects),
+    // To a user, an effect is a call of an API.
+    ...links(run.isStory ? 'Led to' : plural(effects.length, 'effect'), effects),
   )
 }
 
@@ -53,15 +56,26 @@ function link(run, index, text) {
   return button
 }
 
-/** @param {View} view */
+/** Shows the chosen actor, or else all, beginning with that of the selected event. @param {View} view */
 export function drawState({ run, selected }) {
-  const { previous, last } = run.lastChanges(control('state-actor').value, selected)
-  if (last < 0) {
-    byId('state').replaceChildren(element('p', 'muted', 'No state is recorded up to this event.'))
-    return
-  }
+  const { value } = control('state-actor')
+  const own = run.events[selected]?.process
+  const places = value ? [value] : [...new Set([own, ...run.processes])].slice(0, MAX_ACTORS)
+  const parts = places.flatMap((place) => {
+    const state = stateOf(run, place, selected)
+    return value || state.length === 0 ? state : [element('h4', '', place), ...state]
+  })
+  const none = element('p', 'muted', 'No state is recorded up to this event.')
+  byId('state').replaceChildren(...(parts.length > 0 ? parts : [none]))
+}
+
+/** @type {(run: Run, place: string, selected: number) => HTMLElement[]} */
+function stateOf(run, place, selected) {
+  const { previous, last } = run.lastChanges(place, selected)
+  if (last < 0) return []
   const after = fieldsOf(run.stateAfter(last))
-  const before = previous < 0 ? after : fieldsOf(run.stateAfter(previous))
+  const isUnchanged = previous < 0 || (run.isStory && last !== selected)
+  const before = isUnchanged ? after : fieldsOf(run.stateAfter(previous))
   const paths = [...new Set([...after.keys(), ...before.keys()])]
   const changed = paths.filter((path) => before.get(path) !== after.get(path))
   const rows = [...new Set([...changed, ...paths])].slice(0, MAX_FIELDS).map((path, i) => {
@@ -77,14 +91,15 @@ export function drawState({ run, selected }) {
     )
   })
   const { name, atUs } = run.events[last]
+  const by = place === 'shared' ? '' : ` by ${name}`
   const omitted = paths.length - rows.length
-  byId('state').replaceChildren(
+  return [
     last === selected
       ? element('p', 'muted', previous < 0 ? 'First recorded here' : 'Changed by this event')
-      : link(run, last, `Last changed at ${formatTime(atUs)} by ${name}`),
+      : link(run, last, `Last changed at ${formatTime(atUs, run.isStory ? 3 : 6)}${by}`),
     element('table', '', ...rows),
     element('p', 'muted', omitted > 0 ? `and ${plural(omitted, 'more field')}` : ''),
-  )
+  ]
 }
 
 /** Lets a long path wrap before its dots. @param {string} path */

@@ -1,6 +1,6 @@
 /** One drawing of the space-time diagram: a lane per process, with time running to the right. */
 
-import { countWhile, formatTime } from './display.js'
+import { countWhile, formatDuration, formatTime } from './display.js'
 import { Pen } from './pen.js'
 import { labelOf } from './run.js'
 
@@ -9,14 +9,13 @@ import { labelOf } from './run.js'
 /** @typedef {import('./axis.js').Axis} Axis */
 /** @typedef {{ run: Run, axis: Axis, listed: readonly number[], selected: number }} View */
 
-/** The width of the lanes' names. */
-export const GUTTER = 72
 const RULER = 24
 const MIN_LANE = 32
 /** A node's lane also holds its bands, so it is higher than a client's. */
 const NODE_LANE = 1.45
 const STEP_RADIUS = 8
 const BAND = 13
+const NOTE = 13
 /** More arrows or labels would be a solid area. */
 const MAX_ARROWS = 1600
 const MAX_LABELS = 400
@@ -31,6 +30,7 @@ export class Diagram {
   /** The listed events that are in view. */
   #inView
   #radius
+  #gutter
 
   /**
    * @param {HTMLCanvasElement} canvas
@@ -39,6 +39,7 @@ export class Diagram {
   constructor(canvas, view) {
     const { axis, listed, run } = view
     this.#view = view
+    this.#gutter = run.gutter
     canvas.style.height = `${this.#layOut(canvas.parentElement?.clientHeight ?? 0)}px`
     this.#pen = new Pen(canvas)
     this.#inView = listed.slice(
@@ -48,19 +49,21 @@ export class Diagram {
     const steps = this.#inView.filter((index) => run.steps[index] > 0)
     this.#radius = steps.length * STEP_RADIUS * 1.5 < this.#pen.width ? STEP_RADIUS : 3
     this.#drawLanes()
-    this.#drawRuler()
+    if (run.isStory) this.#drawPauses()
+    else this.#drawRuler()
     this.#drawCalls()
     this.#drawViolation()
     this.#drawArrows()
     this.#drawEvents(steps)
     this.#drawLabels(steps)
+    if (run.isStory && this.#inView.length <= MAX_LABELS) this.#drawNotes()
     this.#drawNames()
   }
 
   /** @param {number} x */
   positionAt(x) {
     const { from, to } = this.#view.axis
-    return from + ((x - GUTTER) / (this.#pen.width - GUTTER)) * (to - from)
+    return from + ((x - this.#gutter) / (this.#pen.width - this.#gutter)) * (to - from)
   }
 
   /** The event nearest to a point, or -1 if none is near. @type {(x: number, y: number) => number} */
@@ -72,6 +75,12 @@ export class Diagram {
       if (distance < least) [nearest, least] = [index, distance]
     }
     return nearest
+  }
+
+  /** Scrolls as little as possible to show an event's lane. @type {(box: HTMLElement, index: number) => void} */
+  reveal(box, index) {
+    const { top = 0, height = 0 } = this.#lanes.get(this.#view.run.lanes[index]) ?? {}
+    box.scrollTop = Math.max(Math.min(box.scrollTop, top - RULER), top + height - box.clientHeight)
   }
 
   /** Leaves out clients that have no listed event. Returns the height. @param {number} available */
@@ -96,7 +105,7 @@ export class Diagram {
   /** @param {number} position */
   #x(position) {
     const { from, to } = this.#view.axis
-    return GUTTER + ((position - from) / (to - from)) * (this.#pen.width - GUTTER)
+    return this.#gutter + ((position - from) / (to - from)) * (this.#pen.width - this.#gutter)
   }
 
   /** The y is NaN if the event's lane is left out. @param {number} index */
@@ -107,7 +116,7 @@ export class Diagram {
 
   /** The part of a range of positions that is in view. @type {(from: number, to: number) => number[]} */
   #clip(from, to) {
-    const left = Math.max(GUTTER, this.#x(from))
+    const left = Math.max(this.#gutter, this.#x(from))
     return [left, Math.min(this.#pen.width, this.#x(to)) - left]
   }
 
@@ -133,14 +142,17 @@ export class Diagram {
         const style = { size: 10, maxWidth: width - 8 }
         pen.text('ok', `leads ${band.label}`, x + 5, top + height - BAND / 2 + 0.5, style)
       }
-      pen.box('faint', GUTTER, y - 0.5, pen.width, 1, 0.6)
+      pen.box('faint', this.#gutter, y - 0.5, pen.width, 1, 0.6)
     }
   }
 
   #drawRuler() {
     const { axis } = this.#view
     const pen = this.#pen
-    const xs = Array.from({ length: Math.floor(pen.width / 130) }, (_, i) => GUTTER + 1 + i * 130)
+    const xs = Array.from(
+      { length: Math.floor(pen.width / 130) },
+      (_, i) => this.#gutter + 1 + i * 130,
+    )
     const times = xs.map((x) => axis.timeAt(this.positionAt(x)))
     const violationX = this.#violationX()
     for (const [i, x] of xs.entries()) {
@@ -148,6 +160,24 @@ export class Diagram {
       const isFine = [times[i - 1], times[i + 1]].some((us) => Math.abs(us - times[i]) < 2000)
       pen.box('faint', x, RULER - 16, 1, 16)
       pen.text('muted', formatTime(times[i], isFine ? 6 : 3), x + 5, RULER - 9)
+    }
+  }
+
+  /** A ruler would mostly show the idle time between two events, so this shows how long that was. */
+  #drawPauses() {
+    const { run } = this.#view
+    const pen = this.#pen
+    let right = 0
+    for (const [i, index] of this.#inView.slice(1).entries()) {
+      const us = run.events[index].atUs - run.events[this.#inView[i]].atUs
+      const x = (this.#point(index)[0] + this.#point(this.#inView[i])[0]) / 2
+      const isLong = us >= 600e6
+      if (us < 1e6 || (x < right && !isLong)) continue
+      const [text, style] = [`${formatDuration(us)} later`, { weight: isLong ? 650 : 400 }]
+      right = x + pen.measure(text, style) + 10
+      pen.box('background', x, 0, pen.width, RULER)
+      pen.box(isLong ? 'muted' : 'border', x, RULER - 16, 1, pen.height)
+      pen.text(isLong ? 'text' : 'muted', text, x + 5, RULER - 9, style)
     }
   }
 
@@ -196,7 +226,7 @@ export class Diagram {
       const cause = run.causes[index]
       if (cause < 0 || run.lanes[cause] === run.lanes[index]) return
       const [from, to] = [this.#point(cause), this.#point(index)]
-      if (to[0] < GUTTER || from[0] > pen.width) return
+      if (to[0] < this.#gutter || from[0] > pen.width) return
       pen.arrow(color, width, from, to, run.steps[index] ? this.#radius + 1 : 3)
     }
     const { axis } = this.#view
@@ -274,18 +304,20 @@ export class Diagram {
     for (const index of new Set(order)) {
       if (index < 0) continue
       const [x, y] = this.#point(index)
-      if (x < GUTTER || x > pen.width) continue
+      if (x < this.#gutter || x > pen.width) continue
       const event = run.events[index]
       const isStep = run.steps[index] > 0
-      const isFailure = index === run.explanation.at(-1) || event.detail.startsWith('ok=false')
-      const color = !isStep ? 'muted' : isFailure ? 'error' : 'text'
+      const isFailure =
+        index === run.explanation.at(-1) || /^(?:ok=false|the error )/.test(event.detail)
+      const usual = run.isStory && event.type === 'fault' ? 'warning' : 'text'
+      const color = !isStep ? 'muted' : isFailure ? 'error' : usual
       const weight = isStep ? 550 : 400
       // A call is above its bar, and its result below.
       const labelY = y + (event.type === 'return' ? 1 : -1) * (isStep ? 16 : 12)
       const text = labelOf(event)
       const wanted = Math.min(pen.measure(text, { weight }), MAX_LABEL_WIDTH)
       const indent = isCall(index) ? STEP_RADIUS : wanted / 2
-      const left = Math.max(GUTTER + 2, Math.min(x - indent, pen.width - wanted - 2))
+      const left = Math.max(this.#gutter + 2, Math.min(x - indent, pen.width - wanted - 2))
       const inTheWay = taken.filter((box) => Math.abs(box.y - labelY) < 11 && box.right > left)
       const width = Math.min(wanted, ...inTheWay.map((box) => box.left - left - 6))
       if (width < (isCall(index) ? Math.min(wanted, MIN_LABEL_WIDTH) : wanted)) continue
@@ -294,15 +326,35 @@ export class Diagram {
     }
   }
 
+  /** Writes what each run did below it, as far as there is room before the next one. */
+  #drawNotes() {
+    const { run } = this.#view
+    const ends = run.processes.map(() => this.#pen.width)
+    for (const index of this.#inView.toReversed()) {
+      const [[x, y], lane] = [this.#point(index), run.lanes[index]]
+      const { notes = [] } = run.events[index]
+      const lines = Math.max(1, Math.floor(((this.#lanes.get(lane)?.height ?? 0) / 2 - 11) / NOTE))
+      const left = Math.min(x - STEP_RADIUS, this.#pen.width - MAX_LABEL_WIDTH / 2)
+      for (const [i, note] of notes.slice(0, lines).entries()) {
+        const style = { maxWidth: ends[lane] - left, halo: true }
+        const color = /^(?:throws|cannot run)\b/.test(note) ? 'error' : 'muted'
+        this.#pen.text(color, note, left, y + 17 + i * NOTE, style)
+      }
+      if (notes.length > 0) ends[lane] = left - 6
+    }
+  }
+
   #drawNames() {
     const { run } = this.#view
     const pen = this.#pen
-    pen.box('background', 0, 0, GUTTER, pen.height)
+    pen.box('background', 0, 0, this.#gutter, pen.height)
     for (const [lane, { top, y }] of this.#lanes) {
       const name = run.processes[lane]
       const weight = run.trace.nodes.includes(name) ? 650 : 400
-      pen.box('border', 0, top, GUTTER, 1)
-      pen.text('text', name, 0, y, { weight, size: 13, maxWidth: GUTTER - 4 })
+      pen.box('border', 0, top, this.#gutter, 1)
+      // Keys often differ only at their ends.
+      const shown = name.length > 28 ? `${name.slice(0, 12)}…${name.slice(-14)}` : name
+      pen.text('text', shown, 0, y, { weight, size: 13, maxWidth: this.#gutter - 4 })
     }
   }
 }

@@ -18,13 +18,23 @@ export function element(tag, className, ...children) {
   return node
 }
 
-/** @param {number} us */
-export const formatTime = (us, digits = 6) => `${(us / 1e6).toFixed(digits)} s`
+const UNITS_US = { d: 86_400e6, h: 3600e6, m: 60e6 }
+
+/** From ten minutes on, as in `30d 2m 1.500 s`. @param {number} us */
+export function formatTime(us, digits = 6) {
+  let [text, restUs] = ['', us]
+  for (const [unit, each] of Object.entries(us < 600e6 ? {} : UNITS_US)) {
+    if (restUs >= each) text += `${Math.floor(restUs / each)}${unit} `
+    restUs %= each
+  }
+  return `${text}${(restUs / 1e6).toFixed(digits)} s`
+}
 
 /** @param {number} us */
 export function formatDuration(us) {
   if (us < 1000) return `${us} µs`
-  return us < 1e6 ? `${(us / 1000).toFixed(1)} ms` : formatTime(us, 2)
+  if (us < 1e6) return `${(us / 1000).toFixed(1)} ms`
+  return us < 600e6 ? formatTime(us, 2) : formatTime(Math.round(us / 60e6) * 60e6, 0).slice(0, -4)
 }
 
 /**

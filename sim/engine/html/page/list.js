@@ -1,7 +1,7 @@
 /** The list of events. Only the rows in view exist in the document. */
 
 import { byId, countWhile, element, formatTime } from './display.js'
-import { placeOf, titleOf } from './run.js'
+import { placeOf, restOf, titleOf } from './run.js'
 
 /** @typedef {import('./diagram.js').View} View */
 
@@ -17,13 +17,14 @@ export function drawList({ run, listed, selected }) {
   const count = Math.ceil(list.clientHeight / ROW_HEIGHT) + 1
   const shown = listed.slice(first, first + count).map((index) => {
     const event = run.events[index]
+    const notes = event.notes?.map((note) => element('span', 'note', note)) ?? []
     const row = element(
       'div',
       `row ${event.type} ${index === run.explanation.at(-1) ? 'error' : ''}`,
       element('span', 'step', String(run.steps[index] || '')),
-      element('time', '', formatTime(event.atUs)),
+      element('time', '', formatTime(event.atUs, run.isStory ? 3 : 6)),
       element('span', '', placeOf(event)),
-      element('span', '', element('b', '', titleOf(event)), ` ${event.detail}`),
+      element('span', '', element('b', '', titleOf(event)), restOf(event), ...notes),
     )
     row.dataset.event = String(index)
     row.ariaCurrent = String(index === selected)

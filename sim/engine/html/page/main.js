@@ -13,7 +13,9 @@ const ZOOM_STEP = 1.6
 
 const canvas = /** @type {HTMLCanvasElement} */ (byId('diagram'))
 const overview = /** @type {HTMLCanvasElement} */ (byId('overview'))
-const run = new Run(await loadTrace())
+/** @type {import('./run.js').Trace} */
+const whole = await loadTrace()
+const run = new Run((location.hash === '#internals' && whole.internals) || whole)
 /** @type {import('./diagram.js').View} */
 const view = { run, axis: new Axis(run, [], true), listed: [], selected: -1 }
 /** @type {Diagram} */
@@ -28,7 +30,8 @@ async function loadTrace() {
 }
 
 function drawHeader() {
-  const { name, violations, replay, nodes, clients, events, omitted } = run.trace
+  const { name, violations, nodes, clients, events, omitted } = run.trace
+  const actors = nodes.filter((lane) => /^[^ ]+\//.test(lane))
   const time = run.violationUs === undefined ? '' : ` at ${formatTime(run.violationUs, 3)}`
   const headline =
     violations.length === 0
@@ -38,7 +41,7 @@ function drawHeader() {
   document.title = `${name}: ${byId('headline').textContent}`
   byId('summary').textContent = [
     name,
-    plural(nodes.length, 'node'),
+    run.isStory ? plural(actors.length, 'actor') : plural(nodes.length, 'node'),
     plural(clients.length, 'client'),
     plural(events.length, 'event') +
       (omitted > 0 ? ` of ${(events.length + omitted).toLocaleString('en')}` : ''),
@@ -49,7 +52,10 @@ function drawHeader() {
       i === 0 ? element('li', '', message) : element('li', 'muted', `${invariant}: ${message}`),
     )
   byId('violations').replaceChildren(...items)
-  byId('replay').textContent = replay
+  byId('replay').textContent = whole.replay
+  byId('to-internals').hidden = run.trace.internals === undefined
+  byId('to-story').hidden = run.trace === whole
+  document.body.className = run.isStory ? 'story' : 'nodes'
 }
 
 /** @type {(id: string, values: Iterable<string | undefined>) => void} */
@@ -81,7 +87,7 @@ function filter() {
     actor: control('actor').value,
     kind: control('kind').value,
     onlyExplanation: control('explained').checked,
-    heartbeats: control('heartbeats').checked,
+    heartbeats: run.isStory || control('heartbeats').checked,
   })
   const axis = new Axis(run, view.listed, control('to-scale').checked)
   view.axis = axis
@@ -102,17 +108,21 @@ function select(index) {
   const position = axis.ofEvent(index)
   if (position < axis.from || position > axis.to) axis.center(position)
   const place = placeOf(run.events[index])
-  if (run.changes.has(place)) control('state-actor').value = place
+  if (!run.isStory && run.changes.has(place)) control('state-actor').value = place
   scrollToSelected(view)
   drawList(view)
   drawDetail(view)
   drawState(view)
   draw()
+  if (run.isStory) requestAnimationFrame(() => diagram.reveal(byId('lanes'), index))
 }
 
+/** Leaves out the steps of a user's clients, between the runs of handlers and fakes. @param {number} index */
+const isRun = (index) => !run.isStory || !['invoke', 'return'].includes(run.events[index].type)
+
 /** @param {1 | -1} direction */
-function step(direction) {
-  const { listed, selected } = view
+function step(direction, listed = view.listed) {
+  const { selected } = view
   const before = countWhile(listed.length, (i) => listed[i] < selected + (direction > 0 ? 1 : 0))
   select(listed[direction > 0 ? before : before - 1])
 }
@@ -154,9 +164,9 @@ function zoom(factor) {
 
 /** @type {Readonly<Record<string, () => void>>} */
 const KEYS = {
-  ArrowLeft: () => step(-1),
+  ArrowLeft: () => step(-1, view.listed.filter(isRun)),
   ArrowUp: () => step(-1),
-  ArrowRight: () => step(1),
+  ArrowRight: () => step(1, view.listed.filter(isRun)),
   ArrowDown: () => step(1),
   Home: () => select(view.listed[0]),
   End: () => select(view.listed.at(-1)),
@@ -195,8 +205,9 @@ function listenToControls() {
   byId('zoom-out').onclick = KEYS['-']
   byId('zoom-violation').onclick = showViolation
   byId('zoom-all').onclick = showAll
-  byId('copy').onclick = () => navigator.clipboard.writeText(run.trace.replay)
+  byId('copy').onclick = () => navigator.clipboard.writeText(whole.replay)
   matchMedia('(prefers-color-scheme: dark)').onchange = draw
+  addEventListener('hashchange', () => location.reload())
   addEventListener('resize', () => {
     drawList(view)
     draw()
@@ -235,12 +246,16 @@ function listenToPointer() {
   overview.onpointerdown = overview.onpointermove = ({ buttons, offsetX }) => {
     if (buttons !== 1) return
     const { axis } = view
-    axis.center(axis.ofTime(shareAt(overview, offsetX) * axis.timeAt(axis.end)))
+    axis.center(axis.ofTime(shareAt(overview, offsetX, run.gutter) * axis.timeAt(axis.end)))
     draw()
   }
 }
 
 drawHeader()
+if (run.isStory) {
+  byId('state-actor').append(new Option('all actors', ''))
+  byId('process').replaceChildren(new Option('All lanes', ''))
+}
 addOptions('process', run.processes)
 addOptions(
   'actor',
@@ -254,7 +269,7 @@ addOptions('state-actor', run.changes.keys())
 const lastActor = run.explanation
   .map((index) => placeOf(run.events[index]))
   .findLast((place) => run.changes.has(place))
-if (lastActor !== undefined) control('state-actor').value = lastActor
+if (lastActor !== undefined && !run.isStory) control('state-actor').value = lastActor
 control('explained').checked = run.explanation.length > 0
 control('explained').disabled = run.explanation.length === 0
 byId('zoom-violation').hidden = run.violationUs === undefined

@@ -24,6 +24,11 @@ export class Run {
     const { events } = trace
     this.trace = trace
     this.events = events
+    /** Whether the lanes are a user's actors and effects. Otherwise they are nodes. */
+    this.isStory = trace.story !== undefined
+    const longest = Math.max(0, ...trace.nodes.map(({ length }) => length))
+    /** The width of the lanes' names. */
+    this.gutter = this.isStory ? Math.min(Math.max(8 * longest + 12, 110), 240) : 72
     const indexes = new Map(events.map(({ id }, index) => [id, index]))
     /** @param {number | undefined} id */
     const indexOf = (id) => indexes.get(id ?? -1) ?? -1
@@ -67,7 +72,7 @@ export class Run {
       if (kind !== '' && event.name !== kind) continue
       if (!heartbeats && kind === '' && !isExplained && HEARTBEAT.test(event.name)) continue
       if (words.length > 0) {
-        const line = `${placeOf(event)} ${summaryOf(event)}`.toLowerCase()
+        const line = `${placeOf(event)} ${summaryOf(event)} ${event.notes ?? ''}`.toLowerCase()
         if (!words.every((word) => line.includes(word))) continue
       }
       found.push(index)
@@ -105,14 +110,31 @@ export class Run {
 export const placeOf = ({ process, actor }) => (actor ? `${process} ${actor}` : process)
 
 /** @param {TraceEvent} event */
-export const titleOf = ({ type, name }) =>
-  type === 'reply' ? `reply to ${name}` : type === 'return' ? `${name} returns` : name
+export function titleOf({ type, name, notes }) {
+  if (type === 'return') return notes ? 'gets' : `${name} returns`
+  return type === 'reply' ? `reply to ${name}` : name
+}
+
+/** What follows the title. The input of a user's handler begins with a parenthesis. @param {TraceEvent} event */
+export const restOf = ({ detail, notes }) => (notes && /^[( ]/.test(detail) ? detail : ` ${detail}`)
 
 /** @param {TraceEvent} event */
-export const summaryOf = (event) => `${titleOf(event)} ${event.detail}`
+export const summaryOf = (event) => titleOf(event) + restOf(event)
+
+/** In a user's terms. The arrows show the sender and the receiver. @param {TraceEvent} event */
+function storyLabelOf({ type, name, detail }) {
+  if (type === 'return')
+    return detail
+      .split(` from ${name} on `)[0]
+      .replace(/^the error /, '')
+      .replace(/^undefined$/, 'ok')
+  const [input = ''] = detail.match(/^\(.*\)(?= (?:from|on) )/) ?? []
+  return `${type === 'timer' ? 'timer ' : ''}${name}${input}`
+}
 
 /** Short enough for the diagram. A call loses its node and the obvious field names. @param {TraceEvent} event */
 export function labelOf(event) {
+  if (event.notes) return storyLabelOf(event)
   if (event.type !== 'invoke' && event.type !== 'return') return titleOf(event)
   const text = event.detail
     .replace(/^to \S+: | message=.*/g, '')
