@@ -20,20 +20,20 @@ import { wiki } from './bugs/wiki.ts'
 const directory = mkdtempSync(join(tmpdir(), 'plasma-bugs-'))
 after(() => rmSync(directory, { recursive: true, force: true }))
 
-/** The report must match `cause` in that order. `skip` says why the simulator cannot pass one of the two tests yet. */
+/** The report must match `cause` in that order. `skip` says why the simulator does not find the bug yet. */
 function testApplication<Shared>(
   create: (isFixed: boolean) => SimulationOptions<Shared>,
   cause: RegExp[],
-  skip: { buggy?: string; fixed?: string } = {},
+  skip: string | false = false,
 ) {
-  test(`${create.name}: the report shows the bug`, { skip: skip.buggy ?? false }, async () => {
+  test(`${create.name}: the report shows the bug`, { skip }, async () => {
     await assert.rejects(simulate({ ...create(false), directory }), (error) => {
       assert.ok(error instanceof SimulationFailure, String(error))
       assert.match(error.message, new RegExp(cause.map(({ source }) => source).join('[^]*')))
       return true
     })
   })
-  test(`${create.name}: the fixed version passes`, { skip: skip.fixed ?? false }, async () => {
+  test(`${create.name}: the fixed version passes`, async () => {
     await simulate({ ...create(true), seeds: 150, directory })
   })
 }
@@ -50,12 +50,12 @@ testApplication(leases, [
   /expire\(.*\) from its timer\s+holder: '.*' → null/,
 ])
 
-const DISTANT = 'a timer that is more than 11 hours away does not run before check'
-testApplication(
-  invoices,
-  [/invariant chargedOnce/, /isUndetermined: true/, /serial: \d → \d/, /shared charges: /],
-  { buggy: DISTANT, fixed: DISTANT },
-)
+testApplication(invoices, [
+  /invariant chargedOnce/,
+  /isUndetermined: true/,
+  /serial: \d → \d/,
+  /shared charges: /,
+])
 
 testApplication(metering, [
   /FAULT delay-messages/,
@@ -94,7 +94,7 @@ testApplication(wallets, [
 testApplication(
   trips,
   [/has the wrong guests/, /FAULT delay-messages/, /reason: 'timeout', isUndetermined: true/],
-  { buggy: 'no message is delayed beyond a timeout of ten minutes' },
+  'no message is delayed beyond a timeout of ten minutes',
 )
 
 testApplication(jobs, [
