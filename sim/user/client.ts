@@ -106,7 +106,6 @@ export class RecordingClient extends ActorClient {
     }))
     try {
       for await (const event of super.subscribe(kind, key, options)) {
-        if (this.#hasCrashed) await forever()
         const { number, name, data } = event
         const detail = () =>
           `event ${number} of ${open.actor}: ${name}(${data === undefined ? '' : show(data)})`
@@ -266,11 +265,12 @@ export class RecordingClient extends ActorClient {
   #crashes(operation: Operation, id: number, call: string): boolean {
     const { name, faults, journal, onCrash } = this.#setup
     if (this.#hasCrashed) return true
-    if (this.isBusy || this.#succeeded !== operation || !faults.strike('crash-clients', id))
+    // Code outside of `running()` and subscribers stand for long-lived programs, which would be restarted.
+    const isPlain = operation.name !== name && this.subscriptions.size === 0 && !this.isBusy
+    if (!isPlain || this.#succeeded !== operation || !faults.strike('crash-clients', id))
       return false
     journal.addFault(name, 'crash-clients', () => `${name} crashes before it calls ${call}`)
     this.#hasCrashed = true
-    this.subscriptions.clear()
     onCrash()
     return true
   }

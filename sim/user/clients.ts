@@ -54,7 +54,7 @@ export class Clients {
       client.stayActive(scheduler.nowUs + us)
       return tasks.sleep(us, 'sleep')
     }
-    const services = simulatedServices(scheduler, () => operations.current.random, sleep)
+    const services = simulatedServices(this.#options.nowMs, () => operations.current.random, sleep)
     return [{ cluster: client, ...services }, operations]
   }
 

@@ -3,6 +3,7 @@
 import type { Claim, StartAttempt } from '../../src/actors/durable/attempt.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import { hostActor } from '../../src/actors/durable/protocol.ts'
+import { describeIssues } from '../../src/actors/durable/values.ts'
 import type { UserActor } from '../../src/actors/user/definitions.ts'
 import type { CallResult } from '../../src/core/durable/types.ts'
 import { runAttempt } from '../../src/node/actors/effects.ts'
@@ -30,7 +31,8 @@ const MADE_UP_SECRETS = new Proxy({}, { get: (_, name) => `made-up-secret-${Stri
 const TOKENS_PER_RUNNER = 2 ** 26
 /** More than the attempts of most effects, unless they retry forever. */
 const MAX_LOST_RESULTS = 10
-const MISTAKES = ['AssertionError', 'ReferenceError']
+/** A fake throws any other exception on purpose, to fail its attempt. */
+const MISTAKES = ['AssertionError', 'TypeError', 'ReferenceError', 'RangeError', 'SyntaxError']
 
 export const effectNames = (actors: readonly UserActor[]): string[] =>
   actors.flatMap((actor) =>
@@ -131,7 +133,9 @@ export class Fakes<Shared> {
         origin.entry,
       )
     const delay = (random: RandomStream): Promise<void> =>
-      tasks.wait((resolve) => faults.after(faults.delayUs(random, actor), resolve))
+      tasks.wait((resolve) =>
+        faults.after(faults.delayUs(random, actor, effect.timeoutMs * 1000), resolve),
+      )
     const late = faults.strike('delay-effects', id)
     const isSlowToStart = late?.below(2) === 0
     if (late && isSlowToStart) {
@@ -204,17 +208,20 @@ export class Fakes<Shared> {
       onEnd()
     }
     try {
-      const services = simulatedServices(scheduler, () => random, sleep)
+      const services = simulatedServices(this.#options.nowMs, () => random, sleep)
       const output = await fakes[name]?.(input, {
         ...context,
         ...services,
         ...this.#shared,
       } as never)
       end(() => (output === undefined ? 'succeeds' : `returns ${show(output)}`))
+      const { error } = claim.effect.output.safeParse(output)
+      const step = stepOf(claim, `the fake of ${name}`)
+      if (error)
+        tasks.report(step, `returned what its effect cannot: ${describeIssues('output', error)}`)
       return output
     } catch (error) {
       end(() => `throws ${describeThrown(error).split('\n')[0]}`)
-      // Any other exception is how a fake fails on purpose.
       if (error instanceof Error && MISTAKES.includes(error.name)) {
         tasks.reportThrown(stepOf(claim, `the fake of ${name}`), error)
       }

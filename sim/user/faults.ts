@@ -1,5 +1,6 @@
 /** Decides which calls, messages, timers and effects the faults of a user's simulation strike, and for how long. */
 
+import { findQueue } from '../../src/core/durable/tasks.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { mixWords } from '../engine/world/hash.ts'
@@ -14,7 +15,7 @@ const CRASH_FACTOR = 0.3
 const SECOND = 1_000_000
 const MAX_DELAY_US = 120 * SECOND
 /** How close to a timer a fault aims, and how far ahead for anything but a client. */
-const [MAX_MISS_US, MAX_AIM_US] = [3 * SECOND, 3600 * SECOND]
+const [MAX_MISS_US, MAX_AIM_US] = [3 * SECOND, 86_400 * SECOND]
 /** A delay ends early after so many calls and runs without a new operation, as when a client polls. */
 const MAX_ACTIVITY = 150
 const DELAY = { node: '', kind: 'fault.delay' }
@@ -74,28 +75,31 @@ export class Faults {
     return random
   }
 
-  /** Chooses a delay for something on its way to an actor. */
-  delayUs(random: RandomStream, actor: string): number {
-    const [isAimed, us] = [
-      random.below(3) === 0,
-      spanUs(random, Math.min(MAX_DELAY_US, this.maxUs)),
-    ]
-    const timersUs =
-      isAimed && this.#kinds.has('race-timers') ? this.timersUs(actor, MAX_AIM_US) : []
-    return timersUs.length > 0 ? this.aimUs(random, timersUs) : us
+  /** Chooses a delay for something on its way to an actor. It may aim at a timer or a timeout, such as `timeoutUs`. */
+  delayUs(random: RandomStream, actor: string, timeoutUs = 0): number {
+    const isAimed = random.below(3) === 0
+    const us = spanUs(random, Math.min(MAX_DELAY_US, this.maxUs))
+    if (!isAimed) return us
+    const records = [...this.#options.committed.busy.values()].map(({ record }) => record)
+    const requests = records.flatMap((record) => findQueue(record, '')?.firstMs ?? [])
+    const timesUs = [...this.timersUs(actor), ...this.#untilUs(requests), timeoutUs].filter(
+      (each) => each > 0 && each <= Math.min(MAX_AIM_US, this.maxUs),
+    )
+    return timesUs.length > 0 ? this.aimUs(random, timesUs) : us
   }
 
-  /** The times until the actor's timers are due, or else those of all actors. */
-  timersUs(actor: string, maxUs = Infinity): number[] {
-    const { committed, dateMs } = this.#options
+  /** With `race-timers`, the times until the actor's timers are due, or else those of all actors. */
+  timersUs(actor: string): number[] {
     if (!this.#kinds.has('race-timers')) return []
-    const own = committed.busy.get(actor)?.record.timers ?? []
-    const timers =
-      own.length > 0 ? own : [...committed.busy.values()].flatMap(({ record }) => record.timers)
-    const nowMs = timers.length > 0 ? dateMs() : 0
-    return timers
-      .map(({ dueMs }) => (dueMs - nowMs) * 1000)
-      .filter((us) => us > 0 && us <= Math.min(maxUs, this.maxUs))
+    const { busy } = this.#options.committed
+    const own = busy.get(actor)?.record.timers ?? []
+    const timers = own.length > 0 ? own : [...busy.values()].flatMap(({ record }) => record.timers)
+    return this.#untilUs(timers.map(({ dueMs }) => dueMs))
+  }
+
+  #untilUs(datesMs: readonly number[]): number[] {
+    const nowMs = datesMs.length > 0 ? this.#options.dateMs() : 0
+    return datesMs.map((ms) => (ms - nowMs) * 1000).filter((us) => us > 0 && us <= this.maxUs)
   }
 
   /** Returns a time just before or after one of these. */

@@ -40,6 +40,8 @@ export interface FaultyServices {
   readonly faults: Faults
   readonly journal: Journal
   readonly runs: Runs
+  /** See `SimulatedServices`. */
+  nowMs(): number
   /** Whether some nodes still lack the new code. */
   isUpgrading(): boolean
 }

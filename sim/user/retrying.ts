@@ -4,10 +4,15 @@ import { ActorError } from '../../src/client/actors/error.ts'
 import { FAULT_ERRORS } from './tasks.ts'
 
 /**
- * Makes a call until it has a definite result, which it returns or throws. The call is applied once:
- * an `undetermined` one is repeated with `error.retry()`.
+ * Makes a call until it has a definite result, which it returns or throws. The call is applied once: an
+ * `undetermined` one is repeated with `error.retry()`. So `call` must return that one call, and do nothing after it.
  */
 export async function retrying<T>(call: () => Promise<T>): Promise<T> {
+  if (call.constructor.name !== 'Function') {
+    throw new TypeError(
+      'retrying() takes a plain function that returns one call, such as () => cart.add(item)',
+    )
+  }
   for (let attempt = call; ; ) {
     try {
       return await attempt()

@@ -7,6 +7,7 @@ import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { Intercept } from '../../src/actors/durable/invoke.ts'
 import { hostActor, type LinkProtocol } from '../../src/actors/durable/protocol.ts'
 import { type Bytes, keyText } from '../../src/base/bytes.ts'
+import { unknownKind } from '../../src/core/durable/iam.ts'
 import { actorOfRow, taskRow } from '../../src/core/durable/keys.ts'
 import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult, Rejected } from '../../src/core/durable/run.ts'
@@ -249,11 +250,11 @@ export class Runs {
   #report(invariant: string, { invocation, result }: Run, advice: string, option: string): void {
     const { world } = this.#options
     if (world.hasViolation || (result.type !== 'threw' && result.type !== 'rejected')) return
-    const frames = (result.type === 'threw' && result.stack?.split('\n').filter(Boolean)) || []
+    const frames = result.stack?.split('\n').filter(Boolean) ?? []
     const problem =
       result.type === 'threw'
         ? `threw ${result.name}: ${result.message}`
-        : `cannot run: ${result.text}`
+        : `cannot run: ${result.text.replace(unknownKind(invocation.kind), `${invocation.kind} is not listed in actors`)}`
     const lines = [
       `handler ${invocation.handler} of ${nameOf(invocation)} ${problem}`,
       ...frames.map((frame) => `  ${frame}`),

@@ -1,16 +1,15 @@
 /** What clients and fakes use instead of real clocks and randomness. */
 
 import type { RandomStream } from '../engine/world/random.ts'
-import type { Scheduler } from '../engine/world/scheduler.ts'
 import type { SimulatedRandom, SimulatedServices } from './types.ts'
 
 export const simulatedServices = (
-  scheduler: Scheduler,
+  nowMs: () => number,
   stream: () => RandomStream,
   sleep: (us: number) => Promise<void>,
 ): SimulatedServices => ({
   random: simulatedRandom(stream),
-  nowMs: () => scheduler.nowUs / 1000,
+  nowMs,
   sleep: (ms) => {
     if (!(typeof ms === 'number' && ms >= 0 && ms < 1e12)) {
       throw new RangeError(`sleep() takes a number of milliseconds, not ${String(ms)}`)

@@ -51,7 +51,7 @@ const STAGE_LIMIT_MS = 60_000
 /** A fault on nodes delays something by at most this share of a stage's limit. */
 const DELAY_SHARE = 1 / 16
 /** Without `stageLimitMs`, the model has 150 years, and so many events without a new operation. */
-const [END_OF_MODEL_US, MAX_EVENTS] = [150 * 365 * 86_400e6, 20_000]
+const [END_OF_MODEL_US, MAX_EVENTS] = [150 * 365 * 86_400e6, 10_000]
 /** Nodes wait for the timers that are due this soon. For later ones their clocks are set ahead, so many times. */
 const [NEAR_MS, MAX_JUMPS] = [10_000, 40]
 
@@ -89,6 +89,8 @@ export class UserSuite<Shared> implements Suite {
   readonly #handlerTimes: RandomStream
   /** Set once the setup has returned. */
   #setup: { readonly shared: Shared } | undefined
+  /** The date at the virtual time 0. The clocks of clients and fakes neither drift nor go back. */
+  #epochMs = 0
   #started = false
   /** When the latest workload returned. */
   #returnedUs = 0
@@ -117,7 +119,8 @@ export class UserSuite<Shared> implements Suite {
       definitionOf: (kind) => upgrade.merged.durableActors.find((actor) => actor.kind === kind),
       postpone: (invocation, origin) => this.#postpone(invocation, origin),
     })
-    const services = { sim, tasks, journal, faults, runs, isUpgrading }
+    const nowMs = (): number => this.#epochMs + Math.floor(world.scheduler.nowUs / 1000)
+    const services = { sim, tasks, journal, faults, runs, isUpgrading, nowMs }
     const onEnd = (): void => this.#checkInvariants([])
     const fakes = new Fakes<Shared>({ ...services, fakes: options.effects ?? {}, onEnd })
     const code = { run: this.#runUserCode, intercept: runs.intercept, stackOf: this.#stackOf }
@@ -175,6 +178,8 @@ export class UserSuite<Shared> implements Suite {
   *setup(): Iterable<Phase> {
     this.#tasks.start({ invariant: 'setup', name: 'the start of the cluster' }, this.#level.start)
     yield this.#returned()
+    const elapsedMs = Math.floor(this.sim.world.scheduler.nowUs / 1000)
+    if (this.#isCustom) this.#epochMs = this.#level.dateMs() - elapsedMs
     const [context] = this.clients.create('setup', this.#limitMs ?? STAGE_LIMIT_MS, 0)
     const evidence = () => ({ calls: this.clients.suspects('setup') })
     this.#tasks.start({ invariant: 'setup', name: 'setup', evidence }, async () => {
@@ -429,6 +434,7 @@ export class UserSuite<Shared> implements Suite {
       const aheadMs = fromMs - this.#level.dateMs()
       if (aheadMs <= NEAR_MS) continue
       for (const { setup } of world.nodes) setup.clock.jump(aheadMs)
+      this.#epochMs += aheadMs
       const detail = ` ahead by ${formatTime(aheadMs * 1000, 0)}, to the next timer`
       this.#journal.add(() => ({ lane: 'clocks', type: 'start', name: 'jump', detail }))
     }
@@ -450,7 +456,7 @@ export class UserSuite<Shared> implements Suite {
     const isOver = (): boolean => isHopeless() || this.#isEndless
     const limit = (): string => {
       if (this.#isEndless)
-        return ` after ${MAX_EVENTS} events; if that is no endless loop, set stageLimitMs`
+        return ` after ${MAX_EVENTS} events; look for an endless loop, or limit the time instead with stageLimitMs`
       return this.#limitMs === undefined ? '' : ` after ${this.#limitMs} ms (stageLimitMs)`
     }
     return {

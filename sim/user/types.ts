@@ -45,7 +45,7 @@ export interface SimulatedServices {
   readonly random: SimulatedRandom
   /** Waits in virtual time. */
   sleep(ms: number): Promise<void>
-  /** Returns the virtual time since the start of the run. */
+  /** Returns the date in Unix milliseconds, as handlers see it in `context.nowMs`. */
   nowMs(): number
 }
 
@@ -87,7 +87,7 @@ export interface CheckContext<Shared> extends ClientContext, InvariantContext<Sh
  * What to simulate. The functions run again for every seed, and many times while a failure is shrunk,
  * so they must keep their variables in `shared` and not outside.
  */
-export interface SimulationOptions<Shared = undefined> {
+export interface SimulationOptions<Shared = unknown> {
   /** Shown in reports, and used in file names. Default: the kind of the first actor. */
   readonly name?: string
   /** The durable and node-local actors that every node loads. */
@@ -114,7 +114,7 @@ export interface SimulationOptions<Shared = undefined> {
   /**
    * The limit for each stage: `setup`, the workloads, the remaining messages, the other remaining work, and `check`.
    * If it is set, `check` waits only for timers that are due within half of it. Default: 60 000 at the cluster level.
-   * At the actor level, a stage has any time, but at most 20 000 events without a new operation.
+   * At the actor level, a stage has any time, but at most 10 000 events without a new operation.
    */
   readonly stageLimitMs?: number
   /** Runs once, before the generated faults. It returns the value of `shared`. */
@@ -123,7 +123,7 @@ export interface SimulationOptions<Shared = undefined> {
   workload(context: WorkloadContext<NoInfer<Shared>>): Promise<unknown>
   /**
    * By name, what runs instead of each effect's `run`, once `setup` has returned. A fake throws to fail its attempt,
-   * but an `AssertionError` fails the run. So does an effect without a fake.
+   * but an `AssertionError`, a `TypeError` and the like fail the run. So does a wrong output, or a missing fake.
    */
   readonly effects?: Readonly<
     // biome-ignore lint/suspicious/noExplicitAny: a name does not tell the type of the input

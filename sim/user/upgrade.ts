@@ -88,13 +88,14 @@ export class Upgrade {
     const { world, schedule } = this.#sim
     const { scheduler, randomness } = world
     const [fromUs, toUs] = schedule.workload.upgradeUs ?? [0, 0]
-    const note = (text: string): void => journal.addFault('upgrade', 'upgrade', () => text)
+    const note = (name: string, detail: string) =>
+      journal.add(() => ({ lane: 'upgrade', type: 'start', name, detail }))
     this.#stage = 'pending'
     this.#window = { fromUs: scheduler.nowUs + fromUs, lengthUs: toUs + 2 - fromUs }
     scheduler.after(fromUs, SWITCH, () => {
       this.#stage = 'mixed'
       this.#sim.countFault('upgrade')
-      if (toUs > fromUs) note('the old and the new code begin to run side by side')
+      if (toUs > fromUs) note('begins', ': the old and the new code run side by side')
     })
     for (const node of world.nodes) {
       scheduler.after(
@@ -111,7 +112,7 @@ export class Upgrade {
     }
     scheduler.after(toUs + 2, SWITCH, () => {
       this.#stage = 'done'
-      note('only the new code runs from now on')
+      note('is complete', ': only the new code runs')
       onDone()
     })
   }

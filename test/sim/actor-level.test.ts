@@ -128,7 +128,8 @@ const FAULTS: Record<
     (_, notes) => notes === 'paused',
   ],
   'crash-clients': [
-    (context) =>
+    async (context) =>
+      context.running() &&
       a(context)
         .note('x')
         .then(() => a(context).note('y')),
@@ -196,7 +197,8 @@ describe('checks', () => {
         ...{ ...base, level, seed: 1 },
         workload: (context) =>
           Promise.all([a(context).arm(30 * DAY_MS), context.cluster.actor(diary, 'b').loop()]),
-        async check({ states, sleep }) {
+        async check({ states, sleep, nowMs }) {
+          assert.ok(Math.abs(nowMs() - Number(states(diary).get('a')?.dueMs)) < 30_000)
           assert.equal(states(diary).get('a')?.log.length, 1)
           assert.equal(states(diary).get('b')?.log.length, 26)
           await sleep(15_000)
@@ -258,6 +260,14 @@ describe('checks', () => {
     )
   })
 
+  it('fail on a fake with a mistake', async () => {
+    const workload = (context: Context) => a(context).start()
+    const typo = await failureOf({ workload, effects: { ping: (input) => input.id } })
+    assert.match(typo.message, /the fake of ping threw TypeError/)
+    const shape = await failureOf({ workload, effects: { ping: () => 'pong' } })
+    assert.match(shape.message, /the fake of ping returned what its effect cannot/)
+  })
+
   it('fail a test whose seeds never reach a situation', async () => {
     const has = (text: string): Options['sometimes'] => ({
       [text]: ({ states }) => states(diary).get('a')?.log.includes(text),
@@ -283,7 +293,7 @@ describe('checks', () => {
         for (;;) await sleep(10)
       },
     })
-    assert.match(message, /the workload of c0 has not returned after 20000 events/)
+    assert.match(message, /the workload of c0 has not returned after 10000 events/)
   })
 })
 
@@ -337,6 +347,14 @@ describe('upgrades', () => {
     assert.equal((await run(version1, good)).faults.upgrade, 50)
     await run(version1, good, { level: 'cluster', seeds: 1 })
     await run(good, version1)
+  })
+
+  it('name the line of a migration that throws', async () => {
+    const broken = { ...good, migrations: { 1: (state: unknown) => Object(state).items.length } }
+    await assert.rejects(
+      run(version1, broken, { check() {} }),
+      /cannot be loaded: .*\n +at .*actor-level\.test\.ts:\d+/,
+    )
   })
 
   it('find a timer that was removed, and a wrong reverse migration', async () => {

@@ -20,13 +20,12 @@ import { wiki } from './bugs/wiki.ts'
 const directory = mkdtempSync(join(tmpdir(), 'plasma-bugs-'))
 after(() => rmSync(directory, { recursive: true, force: true }))
 
-/** The report must match `cause` in that order. `skip` says why the simulator does not find the bug yet. */
+/** The report must match `cause` in that order. */
 function testApplication<Shared>(
   create: (isFixed: boolean) => SimulationOptions<Shared>,
   cause: RegExp[],
-  skip: string | false = false,
 ) {
-  test(`${create.name}: the report shows the bug`, { skip }, async () => {
+  test(`${create.name}: the report shows the bug`, async () => {
     await assert.rejects(simulate({ ...create(false), directory }), (error) => {
       assert.ok(error instanceof SimulationFailure, String(error))
       assert.match(error.message, new RegExp(cause.map(({ source }) => source).join('[^]*')))
@@ -87,15 +86,15 @@ testApplication(newsletter, [
 
 testApplication(wallets, [
   /sends credit\(\{ amount: \d \}\)/,
-  /FAULT upgrade/,
+  /upgrade begins/,
   /credit\(\{ amount: \d \}\) from wallet/,
 ])
 
-testApplication(
-  trips,
-  [/has the wrong guests/, /FAULT delay-messages/, /reason: 'timeout', isUndetermined: true/],
-  'no message is delayed beyond a timeout of ten minutes',
-)
+testApplication(trips, [
+  /has the wrong guests/,
+  /FAULT delay-messages/,
+  /reason: 'timeout', isUndetermined: true/,
+])
 
 testApplication(jobs, [
   /never ends/,

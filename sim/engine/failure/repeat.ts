@@ -55,7 +55,10 @@ async function traceDivergence(
     `${MAX_COMPARISONS + 1} more runs agreed in all ${first.length} recorded events; ` +
     'look for state that outlives a run, such as a cache in a module'
   const outcomes = [report, repeat].map(({ hash, verdict }) => `${hash} (${verdict})`).join(' and ')
-  const message = `two runs of one schedule had the trace hashes ${outcomes}\n${difference}`
+  const message =
+    report.hash === repeat.hash
+      ? `two runs of one schedule did the same, but ended with ${outcomes}; look for a variable that outlives a run`
+      : `two runs of one schedule had the trace hashes ${outcomes}\n${difference}`
   return {
     ...report,
     verdict: 'non-determinism',

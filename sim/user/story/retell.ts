@@ -7,7 +7,7 @@ import { type Entry, SHARED } from './journal.ts'
 import { showChanges } from './values.ts'
 
 /** Of a longer story, the text has the beginning and the end. */
-const [FIRST_ENTRIES, LAST_ENTRIES] = [15, 25]
+const [FIRST_ENTRIES, LAST_ENTRIES] = [10, 15]
 /** Of a timer that runs again and again. */
 const MAX_REPETITIONS = 3
 /** The lane of the nodes' faults. */
@@ -29,7 +29,9 @@ export function retell(
   const changesOf = (lane: string, state: unknown): string[] => {
     if (latest.get(lane) !== undefined) return showChanges(latest.get(lane), state)
     // A new actor starts with the defaults of the old code or the new, whichever is closer.
-    const own = definitions.filter(({ kind }) => lane.startsWith(`${kind}/`))
+    const own = definitions.filter(
+      (actor) => lane.startsWith(`${actor.kind}/`) && actor.state.safeParse(state).success,
+    )
     const candidates = own.map((actor) => showChanges(actor.state.safeParse({}).data, state))
     return candidates.sort((a, b) => a.length - b.length)[0] ?? showChanges(undefined, state)
   }

@@ -6,7 +6,7 @@
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../core/durable/iam.ts'
 import { abbreviate, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer } from '../../core/durable/record.ts'
-import type { Invocation, InvocationResult } from '../../core/durable/run.ts'
+import type { Invocation, InvocationResult, Rejected } from '../../core/durable/run.ts'
 import type { ActorErrorCode, RunUserCode } from '../../core/durable/types.ts'
 import type { ActiveActor } from './active-actor.ts'
 import type { DurableActor } from './definition.ts'
@@ -70,7 +70,7 @@ export function invoke(
   let result: InvocationResult
   try {
     result = code.run({ kind, key, handler, input }, () =>
-      run(actor, invocation, { record, active }, services, code.kinds),
+      run(actor, invocation, { record, active }, services, code),
     )
     if (result.type === 'returned') {
       result = { ...result, record: scheduleTimers(result.record, services.nowMs) }
@@ -87,7 +87,7 @@ function run(
   invocation: Invocation,
   { record, active }: { readonly record: ActorRecord; readonly active: ActiveActor },
   services: HandlerServices,
-  kinds: UserCode['kinds'],
+  { kinds, stackOf }: UserCode,
 ): InvocationResult {
   const { kind, key, handler, source } = invocation
   const name = `${kind}.${handler}`
@@ -100,7 +100,8 @@ function run(
     active.state ??= loadState(actor, record)
   } catch (error) {
     const { message } = exceptionOf(error)
-    return rejected('incompatible', `the state of ${kind}/${key} cannot be loaded: ${message}`)
+    const text = `the state of ${kind}/${key} cannot be loaded: ${message}`
+    return { ...rejected('incompatible', text), stack: stackOf(error) }
   }
   const { state } = active
   const isQuery = method?.role === 'query'
@@ -151,7 +152,7 @@ function scheduleTimers(record: ActorRecord, nowMs: number): ActorRecord {
   return { ...record, timers }
 }
 
-const rejected = (code: ActorErrorCode, text: string): InvocationResult => ({
+const rejected = (code: ActorErrorCode, text: string): Rejected => ({
   type: 'rejected',
   code,
   text: abbreviate(text),

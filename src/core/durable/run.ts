@@ -52,8 +52,7 @@ export type InvocationResult =
       readonly events: readonly Bytes[]
     }
   | { readonly type: 'answered'; readonly reply: string }
-  | (Threw & { readonly stack?: string })
-  | Rejected
+  | ((Threw | Rejected) & { readonly stack?: string })
   | Missed
 
 export interface Environment {
@@ -150,7 +149,7 @@ export function outcomeFor(result: InvocationResult, { source }: Invocation): Ap
   if (result.type === 'returned' || result.type === 'answered') {
     return { type: 'returned', reply: result.reply }
   }
-  if (result.type === 'threw') {
+  if ('stack' in result) {
     const { stack: _, ...exception } = result
     return exception
   }

@@ -42,7 +42,7 @@ const attemptedBy = ({ actor }: Parameters<WatchRun>[0]): number[] =>
     return task?.type === 'effect' && task.attempts > 0 ? task.id : []
   })
 
-class RecordingSuite extends UserSuite<undefined> {
+class RecordingSuite extends UserSuite<unknown> {
   readonly #recording: { steps: Step[]; after: Step['after'] }
 
   constructor(sim: Simulation, options: SimulationOptions) {
@@ -61,7 +61,7 @@ class RecordingSuite extends UserSuite<undefined> {
     return { steps: this.#recording.steps, calls: this.clients.history, committed: this.committed }
   }
 
-  override defineActors(...args: Parameters<UserSuite<undefined>['defineActors']>) {
+  override defineActors(...args: Parameters<UserSuite<unknown>['defineActors']>) {
     const recording = this.#recording
     const observe = (host: ActorDefinition): ActorDefinition => ({
       ...host,
