@@ -51,9 +51,10 @@ export async function simulate<Shared = undefined>(
   const { run, scheduleForSeed } = atCallSite(site, () => defineSimulation(options))
   const read = (file: string | undefined): Schedule | undefined =>
     file ? atCallSite(site, () => readSchedule(file)) : undefined
+  const totals = new Totals()
   const call = identifyCall()
   const requested = read(process.env[REPLAY_VARIABLE])
-  if (requested && call.skipUnlessNeededBy(requested)) return totalsOf([], {})
+  if (requested && call.skipUnlessNeededBy(requested)) return totals.result
   const replayed = requested && call.owns(requested) ? requested : undefined
   const written = replayed ?? read(options.schedule)
   const defaults = hasNodes(options) ? CLUSTER_LEVEL : ACTOR_LEVEL
@@ -63,8 +64,6 @@ export async function simulate<Shared = undefined>(
     directory = '.plasma/sim',
     shrinkMs = defaults.shrinkMs,
   } = options
-  const reports: RunReport[] = []
-  const vacuity = new Vacuity()
   const isSingle = written !== undefined || seed !== undefined
   for (let i = 1; i <= (isSingle ? 1 : seeds); i++) {
     const base = written ?? scheduleForSeed(seed ?? i)
@@ -73,8 +72,7 @@ export async function simulate<Shared = undefined>(
     // A repeat exposes the sources of non-determinism that the guards cannot see.
     if (i === 1 && !isSingle && report.verdict === 'pass')
       report = await confirmRun(run, schedule, report)
-    reports.push({ ...report, choices: undefined })
-    vacuity.add(report)
+    totals.add(report)
     if (report.verdict === 'pass') continue
     const test = userFile(site) ?? relative('', process.argv[1] ?? '')
     const replay = (path: string): string =>
@@ -103,10 +101,10 @@ export async function simulate<Shared = undefined>(
     throw withStackOf(site, failure)
   }
   // A schedule that was shrunk may have no calls left.
-  const problem = written ? undefined : vacuity.problem
+  const problem = written ? undefined : totals.problem
   if (problem !== undefined) throw withStackOf(site, invalidOptions(problem))
-  if (vacuity.unreached) throw withStackOf(site, new Error(vacuity.unreached))
-  return totalsOf(reports, vacuity.sometimes)
+  if (totals.unreached) throw withStackOf(site, new Error(totals.unreached))
+  return totals.result
 }
 
 /** The `node` on a user's PATH may be older than the project's, which runs this test. */
@@ -127,24 +125,27 @@ function readSchedule(file: string): Schedule {
   }
 }
 
-function totalsOf(
-  reports: readonly RunReport[],
-  sometimes: Record<string, number>,
-): SimulationResult {
-  const faults = new Counters()
-  for (const report of reports) faults.merge(report.faults)
-  return {
-    operations: reports.reduce((sum, { counts }) => sum + counts.operations, 0),
-    undetermined: reports.reduce((sum, { counts }) => sum + counts.indeterminate, 0),
-    faults: faults.counts(),
-    sometimes,
-    longestOutageMs: reports.reduce((ms, report) => Math.max(ms, outageMs(report)), 0),
-    hashes: reports.map((report) => report.hash),
-  }
-}
+/** Keeps no reports, because there may be a million. */
+class Totals extends Vacuity {
+  readonly #faults = new Counters()
+  readonly #hashes: string[] = []
+  readonly #counts = { operations: 0, undetermined: 0, longestOutageMs: 0 }
 
-function outageMs({ service: { longestOutage } }: RunReport): number {
-  return Math.round((longestOutage.toUs - longestOutage.fromUs) / 1000)
+  get result(): SimulationResult {
+    const { sometimes } = this
+    return { ...this.#counts, faults: this.#faults.counts(), sometimes, hashes: this.#hashes }
+  }
+
+  override add(report: RunReport): void {
+    const counts = this.#counts
+    const { fromUs, toUs } = report.service.longestOutage
+    super.add(report)
+    counts.operations += report.counts.operations
+    counts.undetermined += report.counts.indeterminate
+    counts.longestOutageMs = Math.max(counts.longestOutageMs, Math.round((toUs - fromUs) / 1000))
+    this.#faults.merge(report.faults)
+    this.#hashes.push(report.hash)
+  }
 }
 
 function atCallSite<T>(site: Error, run: () => T): T {
