@@ -9,10 +9,19 @@ import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
 import { Child, type ProgramResult, runProgram } from '../support/child.ts'
 import { isAlive, until } from '../support/cluster.ts'
+import { unlessInstalled } from '../support/etcd.ts'
 import { codeBlocks } from '../support/guide.ts'
 import { fetchPage } from '../support/page.ts'
 import { freePorts } from '../support/ports.ts'
-import { findAndFixBug, payThroughKills, STEPS, shell, USER_ENV } from './tutorial.ts'
+import {
+  CHROMIUM,
+  deployUnderLoad,
+  develop,
+  findAndFixBug,
+  STEPS,
+  shell,
+  USER_ENV,
+} from './tutorial.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const { PATH } = USER_ENV
@@ -226,24 +235,26 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
     assert.match((await plasma('bench', '--help')).stderr, /Usage: plasma bench/)
   })
 
-  describe('the tutorial', () => {
-    const project = () => join(directory, 'bank')
+  describe('the tutorial', { skip: unlessInstalled(CHROMIUM) }, () => {
+    const project = () => join(directory, 'shop')
 
-    it('creates a project that type-checks and passes its test and that of the README', async () => {
-      assert.match(await shell(directory, STEPS.create), /created bank/)
-      assert.match((await plasma('new', 'bank')).stderr, /bank is not empty/)
-      const [actor, test = ''] = codeBlocks('../../README.md', 'ts')
-      assert.equal(readFileSync(join(project(), 'actors.ts'), 'utf8'), `${actor}\n`)
-      writeFileSync(join(project(), 'readme.test.ts'), test)
+    it("creates a project with the README's code, which type-checks and passes its test", async () => {
+      assert.match(await shell(directory, STEPS.create), /created shop/)
+      assert.match((await plasma('new', 'shop')).stderr, /shop is not empty/)
+      assert.deepEqual(
+        ['actors.ts', 'actors.test.ts'].map((file) => readFileSync(join(project(), file), 'utf8')),
+        codeBlocks('../../README.md', 'ts').map((block) => `${block}\n`),
+      )
       await shell(project(), 'npm run check -- --skipLibCheck false')
-      assert.match(await shell(project(), 'npm test'), /pass 2/)
-      rmSync(join(project(), 'readme.test.ts'))
+      assert.match(await shell(project(), 'npm test'), /pass 1/)
     })
 
-    it('finds, shrinks, draws and replays the bug, and passes with the fix', () =>
-      findAndFixBug(project()))
+    it('reloads the shop when it is saved, and pays in the inspector', (t) => develop(t, project()))
 
-    it('applies every payment once through kill -9', (t) => payThroughKills(t, project()))
+    it('finds, draws, replays and debugs the bug, and passes with the fix', (t) =>
+      findAndFixBug(t, project()))
+
+    it('deploys and rolls back under load, with a node down', (t) => deployUnderLoad(t, project()))
   })
 })
 

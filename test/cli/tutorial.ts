@@ -7,11 +7,14 @@ import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { TestContext } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import { chromium, type Page } from 'playwright-core'
 import { Child, runProgram } from '../support/child.ts'
 import { until } from '../support/cluster.ts'
 import { codeBlocks, stepsOf } from '../support/guide.ts'
 import { freePorts } from '../support/ports.ts'
 
+export const CHROMIUM = '/usr/bin/chromium'
 const PAGE = '../tutorial.md'
 const WAIT_MS = 90_000
 const NODES = ['n1', 'n2', 'n3']
@@ -21,15 +24,15 @@ export const STEPS = stepsOf(
   PAGE,
   'install',
   'create',
+  'dev',
+  'call',
   'test',
-  'replay',
   'testFixed',
   'start',
-  'deposit',
-  'pay',
-  'killOne',
-  'killRest',
-  'inspect',
+  'deploy',
+  'buy',
+  'kill',
+  'rollback',
 )
 
 /** A user's environment: the PATH does not have this repository's node_modules. */
@@ -50,96 +53,160 @@ export async function shell(cwd: string, commands: string, { code = 0, env = {} 
   return result.stdout
 }
 
-const FILES = codeBlocks(PAGE, 'ts')
-const BUGGY = FILES.slice(0, 3)
-const FIXED = FILES.slice(3)
+/** In a pipe, the commands would print JSON. */
+const inTerminal = (cwd: string, commands: string, env = {}): Promise<string> =>
+  shell(cwd, 'script -qec "$COMMANDS" /dev/null', {
+    env: {
+      ...env,
+      COMMANDS: `set -e\n${commands}`,
+      SHELL: '/bin/sh',
+      npm_config_progress: 'false',
+    },
+  })
 
-/** The first line of each block names its file. */
-function writeFiles(project: string, blocks: readonly string[]): void {
-  for (const block of blocks) {
-    const [, name = ''] = /^\/\/ (\S+)\n/.exec(block) ?? assert.fail(`no file name in ${block}`)
-    writeFileSync(join(project, name), `${block}\n`)
-  }
+const [SHOP, TEST, CUSTOMER] = codeBlocks(PAGE, 'ts')
+const [IN_CENTS, FIX, IN_DOLLARS] = codeBlocks(PAGE, 'diff')
+
+/** The first line of a block names its file. */
+function write(project: string, block = ''): void {
+  const [, name = ''] = /^\/\/ (\S+)\n/.exec(block) ?? assert.fail(`no file name in ${block}`)
+  writeFileSync(join(project, name), `${block}\n`)
 }
 
-export async function findAndFixBug(project: string): Promise<void> {
-  writeFiles(project, BUGGY)
-  await shell(project, 'npm run check')
+/** Replaces one line of the shop. */
+function edit(project: string, diff = ''): void {
+  const [removed, added] = diff.split('\n').map((line) => line.slice(1))
+  const lines = readFileSync(join(project, 'actors.ts'), 'utf8').trimEnd().split('\n')
+  assert.ok(lines.includes(removed ?? ''), `cannot apply ${diff}`)
+  write(project, lines.map((line) => (line === removed ? added : line)).join('\n'))
+}
+
+function openTerminal(t: TestContext, cwd: string, commands: string): Child {
+  const child = new Child('sh', ['-ec', commands], { cwd, env: USER_ENV, group: true })
+  t.after(() => child.stop('SIGKILL'))
+  return child
+}
+
+/** Waits until the output after the first `skipped` lines matches. */
+const waitForOutput = (child: Child, pattern: RegExp, skipped = child.lines.length) =>
+  until(
+    WAIT_MS,
+    () => `no ${pattern} after line ${skipped} of ${child.output}`,
+    () => pattern.test(child.lines.slice(skipped).join('\n')),
+  )
+
+async function browse(url: string, use: (page: Page) => Promise<void>): Promise<void> {
+  await using browser = await chromium.launch({ executablePath: CHROMIUM })
+  const page = await browser.newPage()
+  const errors: Error[] = []
+  page.on('pageerror', (error) => errors.push(error))
+  page.setDefaultTimeout(WAIT_MS)
+  await page.goto(url)
+  await use(page)
+  assert.deepEqual(errors, [])
+}
+
+const shows = (page: Page, selector: string, hasText: string | RegExp): Promise<void> =>
+  page.locator(selector, { hasText }).first().waitFor()
+
+export async function develop(t: TestContext, project: string): Promise<void> {
+  const ports = await freePorts(3)
+  const sets = ['client', 'http', 'links'].map((name, i) => `--set ${name}.port=${ports[i]}`)
+  const env = { PLASMA_ENDPOINTS: `127.0.0.1:${ports[0]}` }
+  write(project, SHOP)
+  const dev = openTerminal(t, project, `${STEPS.dev} -- ${sets.join(' ')}`)
+  await waitForOutput(dev, /running order/)
+  assert.match(await inTerminal(project, STEPS.call, env), /^500\r/)
+  edit(project, IN_CENTS)
+  await waitForOutput(dev, /running order/)
+  assert.match(await inTerminal(project, STEPS.call, env), /^"1000 cents"\r/)
+
+  await browse(`http://${env.PLASMA_ENDPOINTS}/inspector`, async (page) => {
+    await page.getByRole('link', { name: 'ada', exact: true }).click()
+    await shows(page, '#state', '"open"')
+    await page.selectOption('#handler', 'pay')
+    await page.getByRole('button', { name: 'Call', exact: true }).click()
+    await shows(page, '#state', '"paid"')
+  })
+  await waitForOutput(dev, /^charged 1000 cents/m, 0)
+  await dev.stop('SIGINT')
+}
+
+export async function findAndFixBug(t: TestContext, project: string): Promise<void> {
+  write(project, TEST)
   const report = await shell(project, STEPS.test, { code: 1 })
-  // Numbers, plurals and the failing call change with the simulated code.
-  const shape = (text: string) =>
-    text.replace(/\d+|ada|bob|withdraw|deposit|s\b/g, '').replace(/ +/g, ' ')
-  for (const line of codeBlocks(PAGE, 'text')[0]?.split('\n') ?? []) {
-    const [start = ''] = line.trim().split('…')
-    assert.ok(shape(report).includes(shape(start)), `no "${start}" in ${report}`)
+  // The numbers and the order's key change with the simulator.
+  const shape = (text: string) => text.replace(/\d+|ada|bob|eve/g, '').replace(/\s+/g, ' ')
+  for (const part of codeBlocks(PAGE, 'text')[0]?.split(/[…\n]/) ?? []) {
+    assert.ok(shape(report).includes(shape(part.trim())), `no "${part}" in ${report}`)
   }
-  const [, diagram = ''] = /diagram: (\S+)/.exec(report) ?? []
-  assert.match(readFileSync(join(project, diagram), 'utf8'), /^<!doctype html>/i)
+  assert.doesNotMatch(report, /node_modules|dist\//)
+  const printed = (label: string): string =>
+    new RegExp(`^ *${label}: (.+)`, 'm').exec(report)?.[1] ?? assert.fail(report)
 
-  assert.ok(report.includes(`replay: ${STEPS.replay}\n`), report)
-  const violation = (text: string) => /check \(.*the bank holds \d+/.exec(text)?.[0]
-  const replayed = await shell(project, STEPS.replay, { code: 1 })
-  assert.equal(violation(replayed), violation(report))
+  await browse(pathToFileURL(join(project, printed('diagram'))).href, async (page) => {
+    await shows(page, '#violations', /is open; charges: 1/)
+    await shows(page, '#process', /effect charge.*order\//)
+    await shows(page, '#detail code', /^charged/)
+    await shows(page, '#state .changed', /"paying".*"open"/)
+    await page.keyboard.press('ArrowLeft')
+    await shows(page, '#detail code', 'loses its result')
+    await shows(page, '#state td', /^"paying"$/)
+  })
 
-  writeFiles(project, FIXED)
+  const story = (text: string) => /violations:.*replay:/s.exec(text)?.[0] ?? assert.fail(text)
+  assert.equal(story(await shell(project, printed('replay'), { code: 1 })), story(report))
+
+  const [port] = await freePorts(1)
+  const debug = openTerminal(t, project, printed('debug').replace(' inspect ', `$&--port=${port} `))
+  await waitForOutput(debug, /Break on start/)
+  for (const command of ['c', 's', 's', 's']) {
+    debug.process.stdin?.write(`${command}\n`)
+    await waitForOutput(debug, /(break|step) in /)
+  }
+  await waitForOutput(debug, /step in actors\.ts:\d+.*handler\(.*^> ?\d+ +if \(state\.status/ms, 0)
+  debug.process.stdin?.write('.exit\n')
+  await debug.exit
+
+  edit(project, FIX)
+  // For the type check.
+  write(project, CUSTOMER)
   assert.match(await shell(project, STEPS.testFixed), /pass 1/)
 }
 
-export async function payThroughKills(t: TestContext, project: string): Promise<void> {
+export async function deployUnderLoad(t: TestContext, project: string): Promise<void> {
   const ports = await freePorts(PORTS.length)
-  for (const file of ['pay.ts', ...NODES.map((node) => `cluster/${node}.yaml`)]) {
+  for (const file of ['buy.ts', 'package.json', ...NODES.map((node) => `cluster/${node}.yaml`)]) {
     const path = join(project, file)
     const text = readFileSync(path, 'utf8').replace(/\b\d{4,5}\b/g, (found) =>
       String(ports[PORTS.indexOf(Number(found))] ?? found),
     )
     writeFileSync(path, text)
   }
-  const env = { PLASMA_ENDPOINTS: `127.0.0.1:${ports[0]}` }
-  const openTerminal = (commands: string): Child => {
-    const child = new Child('sh', ['-ec', commands], { cwd: project, env: USER_ENV, group: true })
-    t.after(() => child.stop('SIGKILL'))
-    return child
+  const cluster = openTerminal(t, project, STEPS.start)
+  for (const node of NODES) {
+    await cluster.waitForLine(new RegExp(`"node":"${node}".*"msg":"ready"`), WAIT_MS)
   }
-  const startCluster = async (): Promise<Child> => {
-    const child = openTerminal(STEPS.start)
-    for (const node of NODES) {
-      await child.waitForLine(new RegExp(`"node":"${node}".*"msg":"ready"`), WAIT_MS)
-    }
-    return child
-  }
+  assert.match(await inTerminal(project, STEPS.deploy), /deployment 1 is current/)
+  const customer = openTerminal(t, project, STEPS.buy)
+  await waitForOutput(customer, /cents/)
 
-  const cluster = await startCluster()
-  await shell(project, STEPS.deposit, { env })
-  const payer = openTerminal(STEPS.pay)
-  // The next line may count payments that were made earlier.
-  const waitForPayments = (count = payer.lines.length + 2) =>
-    until(
-      WAIT_MS,
-      () => payer.output,
-      () => payer.lines.length >= count,
-    )
-  await waitForPayments()
-  await shell(project, STEPS.killOne)
-  await waitForPayments()
-  await shell(project, STEPS.killRest)
-  await cluster.exit
-  await startCluster()
-  await waitForPayments()
-  payer.process.stdin?.write('\n')
-  const paid = Number(/\d+/.exec(await payer.waitForLine(/^paid \d+ in total$/, WAIT_MS)))
-  assert.equal((await payer.exit).code, 0, payer.output)
-
-  // The last deposit may still be on its way.
-  let balances: number[] = []
-  await until(
-    WAIT_MS,
-    () => `paid ${paid}, but the balances are ${balances}`,
-    async () => {
-      const lines = (await shell(project, STEPS.inspect, { env })).trim().split('\n')
-      balances = lines.map((line) => JSON.parse(line).state.balance)
-      return (balances[1] ?? 0) >= paid
-    },
+  await shell(project, STEPS.kill)
+  edit(project, IN_DOLLARS)
+  assert.match(
+    await inTerminal(project, STEPS.deploy),
+    /n2 is down, and will load it when it returns/,
   )
-  t.diagnostic(`paid ${paid}`)
-  assert.deepEqual(balances, [1_000_000 - paid, paid])
+  await waitForOutput(customer, /dollars/)
+
+  const env = { PLASMA_ENDPOINTS: `127.0.0.1:${ports[0]}` }
+  const output = await inTerminal(project, STEPS.rollback, env)
+  assert.match(output, /actors\.ts.*actors\.ts.*deployment 3 is current/s)
+  await waitForOutput(customer, /cents/)
+
+  assert.ok(customer.isRunning, customer.output)
+  for (const [i, line] of customer.lines.entries()) {
+    const totals = [`${i + 1} cents`, `${(i + 1) / 100} dollars`]
+    assert.ok(totals.includes(line.replace(`call ${i + 1}: `, '')), customer.output)
+  }
 }

@@ -38,8 +38,6 @@ export interface InitOptions {
   readonly caKey?: string
   /** Comma-separated applications whose actors the nodes load. */
   readonly apps?: string
-  /** Actor files, relative to the config files. */
-  readonly actors?: readonly string[]
 }
 
 interface NewCluster {
@@ -161,16 +159,13 @@ ${tls ? tlsText(names[i] as string) : ''}`
 }
 
 /** The sections of a config that load actors. Throws `NodeError`. */
-export function actorsText({
-  actors = [],
-  apps: names,
-}: Pick<InitOptions, 'actors' | 'apps'>): string {
+export function actorsText({ apps: names }: Pick<InitOptions, 'apps'>): string {
   const apps = (names ? names.split(',') : []).map((name) => {
     const app = APPS.find((each) => each === name.trim())
     if (app !== undefined) return app
     throw new NodeError(`unknown application ${name} in --apps; expected one of ${APPS.join(', ')}`)
   })
-  const entries = new Set([...apps.map(appActors), ...actors])
+  const entries = new Set(apps.map(appActors))
   if (entries.size === 0) return ''
   return `actors: [${[...entries].join(', ')}]\n${apps.includes('k8shost') ? COMPACTION : ''}`
 }

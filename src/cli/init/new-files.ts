@@ -15,57 +15,44 @@ export const counter = defineDurableActor({
 })
 `
 
-export const ACTOR_TEST = `import assert from 'node:assert/strict'
-import { test } from 'node:test'
-import { ActorError, simulate } from 'plasma/sim'
+export const ACTOR_TEST = `import { test } from 'node:test'
+import { retrying, simulate } from 'plasma/sim'
 import { counter } from './actors.ts'
 
-const FAULT_CODES = ['unavailable', 'overloaded', 'undetermined']
-
-test('every acknowledged call counts once, through crashes and partitions', async () => {
+test('every call counts once', async () => {
   await simulate({
     actors: [counter],
-    seeds: 3,
-    setup: () => ({ started: 0, acknowledged: 0 }),
+    setup: () => ({ calls: 0 }),
     async workload({ cluster, running, shared }) {
       while (running()) {
-        shared.started++
-        try {
-          await cluster.actor(counter, 'visits').add({ by: 1 })
-          shared.acknowledged++
-        } catch (error) {
-          // A fault can outlast the call's timeout. The call may then have been applied or not.
-          if (!(error instanceof ActorError && FAULT_CODES.includes(error.code))) throw error
-        }
+        await retrying(() => cluster.actor(counter, 'visits').add({ by: 1 }))
+        shared.calls++
       }
     },
-    async check({ cluster, shared }) {
-      const count = await cluster.actor(counter, 'visits').get()
-      assert.ok(count >= shared.acknowledged, 'a call was lost')
-      assert.ok(count <= shared.started, 'a call was applied twice')
-    },
+    check: ({ states, shared }) => (states(counter).get('visits')?.count ?? 0) === shared.calls,
   })
 })
 `
 
 export const COMMANDS = `npm install
-npm test     # runs the actor in the simulator
-npm start    # runs it on three local nodes; then, in another terminal:
+npm test       # simulates the actor under faults
+npm run dev    # runs it, and reloads it when you save; then, in another terminal:
 npx plasma actor call counter visits add '{"by": 1}'`
 
 export const readme = (name: string): string => `# ${name}
 
 | File | Contents |
 | --- | --- |
-| \`actors.ts\` | A durable actor. The nodes run every actor that this file exports. |
-| \`actors.test.ts\` | Its test, which runs a cluster in the simulator and injects faults |
+| \`actors.ts\` | A durable actor. Every actor that this file exports is deployed. |
+| \`actors.test.ts\` | Its test, which runs it 1,000 times in the simulator |
 | \`cluster\` | The configs of three nodes on this machine, without access control |
 
 \`\`\`sh
 ${COMMANDS}
 \`\`\`
 
-\`npm run check\` checks the types. Restart the nodes after you change an actor.
+\`npm run check\` checks the types. With \`npm run dev\` stopped, \`npm start\` runs the three nodes, and \`npm run deploy\`
+deploys the actors to them.
 
 The dependency \`plasma\` is a link to the copy that created this project. On another machine, run \`npm install PATH\`
 with the path of a copy or of its tarball. The documentation is in \`node_modules/plasma/docs\`; start with \`tutorial.md\`.

@@ -2,6 +2,7 @@
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
+import { portsOf } from '../../local/ports.ts'
 import { PACKAGE_ROOT, RUNS_FROM_SOURCE } from '../../node/config/own-files.ts'
 import { NodeError } from '../../node/error.ts'
 import { makeDirectory } from '../../node/os/directories.ts'
@@ -10,6 +11,8 @@ import { ACTOR, ACTOR_TEST, COMMANDS, GITIGNORE, readme } from './new-files.ts'
 
 /** In a clone, the package's exports lead to the sources under this condition, so it needs no build. */
 const SOURCES = 'plasma-source'
+const NODES = ['n1', 'n2', 'n3']
+const PORT = 2379
 
 /** Throws `NodeError` unless `directory` is empty or can be created. */
 export async function runNew(directory: string): Promise<void> {
@@ -33,11 +36,10 @@ export async function runNew(directory: string): Promise<void> {
     throw new NodeError(`cannot create a project in ${directory}: ${(error as Error).message}`)
   }
   await initCluster(join(directory, 'cluster'), {
-    nodes: 'n1,n2,n3',
+    nodes: NODES.join(),
     name: 'plasma',
-    port: '2379',
+    port: String(PORT),
     access: 'open',
-    actors: ['../actors.ts'],
   })
   const path = /^[\w./-]+$/.test(directory) ? directory : `'${directory.replaceAll("'", "'\\''")}'`
   console.log(`created ${directory}. Next:\n\n${`cd ${path}\n${COMMANDS}`.replace(/^/gm, '  ')}`)
@@ -57,14 +59,17 @@ function packageName(directory: string): string {
 function manifest(name: string): object {
   const own = JSON.parse(readFileSync(join(PACKAGE_ROOT, 'package.json'), 'utf8'))
   const { typescript, '@types/node': nodeTypes } = own.devDependencies
+  const endpoints = NODES.map((_, i) => `127.0.0.1:${portsOf(PORT, i).client}`)
   return {
     name,
     private: true,
     type: 'module',
     scripts: {
       check: 'tsc',
+      dev: 'plasma dev',
       test: RUNS_FROM_SOURCE ? `node --conditions=${SOURCES} --test` : 'node --test',
       start: 'plasma up cluster',
+      deploy: `plasma deploy actors.ts --endpoints ${endpoints.join()}`,
     },
     // The name `plasma` belongs to another package on the registry.
     dependencies: { plasma: `file:${PACKAGE_ROOT}` },
