@@ -96,14 +96,18 @@ const waitForOutput = (child: Child, pattern: RegExp, skipped = child.lines.leng
   )
 
 async function browse(url: string, use: (page: Page) => Promise<void>): Promise<void> {
-  await using browser = await chromium.launch({ executablePath: CHROMIUM })
-  const page = await browser.newPage()
-  const errors: Error[] = []
-  page.on('pageerror', (error) => errors.push(error))
-  page.setDefaultTimeout(WAIT_MS)
-  await page.goto(url)
-  await use(page)
-  assert.deepEqual(errors, [])
+  const browser = await chromium.launch({ executablePath: CHROMIUM })
+  try {
+    const page = await browser.newPage()
+    const errors: Error[] = []
+    page.on('pageerror', (error) => errors.push(error))
+    page.setDefaultTimeout(WAIT_MS)
+    await page.goto(url)
+    await use(page)
+    assert.deepEqual(errors, [])
+  } finally {
+    await browser.close()
+  }
 }
 
 const shows = (page: Page, selector: string, hasText: string | RegExp): Promise<void> =>
