@@ -32,6 +32,7 @@ export const counter = defineDurableActor({
   retry: { attempts: 1 },
   handlers: {
     add: handler(z.void(), (state) => {
+      while (step < 0);
       console.log('adding', step)
       return (state.count += step)
     }),
@@ -44,10 +45,17 @@ export const counter = defineDurableActor({
 
 it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 }, async (t) => {
   const cwd = mkdtempSync(join(tmpdir(), 'plasma-dev-'))
-  const start = () =>
-    new Child(process.execPath, ARGUMENTS, { cwd, env: { NO_COLOR: '1' }, group: true })
+  const start = (...more: string[]) =>
+    new Child(process.execPath, [...ARGUMENTS, ...more], {
+      cwd,
+      env: { NO_COLOR: '1' },
+      group: true,
+    })
   writeFileSync(join(cwd, 'actors.ts'), actors(2))
-  let dev = start()
+  const configured = join(cwd, 'configured.mjs')
+  const chat = `export * from '${import.meta.resolve('../../examples/chat/chat.ts')}'`
+  writeFileSync(configured, chat)
+  let dev = start(`--set=actors=[${configured}]`)
   t.after(async () => {
     await dev.stop()
     rmSync(cwd, { recursive: true })
@@ -75,6 +83,10 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
   await prints(/running counter/)
   assert.equal(await call('add'), '1')
   await prints(/^adding 1$/m)
+  // The fix of a handler that got stuck runs at once.
+  save('export const step = -1')
+  await prints(/running counter/)
+  assert.match(await call('add'), /HandlerStuck/)
   save('export const step = 10')
   await prints(/running counter/)
   assert.equal(await call('add'), '11')
@@ -83,6 +95,11 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
   await prints(/not deployed: lib\/step.ts:1: /)
   save('export const step = 0\nthrow new Error("too early")')
   await prints(/not deployed: lib\/step.ts:2: too early/)
+  // The new threads would need the config's files too.
+  rmSync(configured)
+  save('export const step = 50')
+  await prints(/not deployed: .*configured.mjs is not a file/)
+  writeFileSync(configured, chat)
   assert.equal(await call('add'), '21')
   save('export const step = 100')
   await prints(/running counter/)
@@ -90,7 +107,7 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
   await call('ring')
   const output = await prints(/counter\/a rung is now a dead letter/)
   assert.match(output, /counter\/a effect ring, attempt 1, failed: no bell/)
-  assert.match(output, /counter\/a rung threw: a bug\n +actors.ts:26 +throw new RangeError/)
+  assert.match(output, /counter\/a rung threw: a bug\n +actors.ts:27 +throw new RangeError/)
   assert.doesNotMatch(output, /"level"/)
 
   writeFileSync(join(cwd, 'actors.ts'), actors(1))

@@ -178,7 +178,8 @@ export class DeploymentFollower {
       bytes: unwrap(await store.bundle(record, hash)),
     })
     const load = async (code: DeployedCode): Promise<string> => {
-      const all = threads.map((thread) => thread.call('describeDeployed', code, LOAD_MS))
+      const task = { ...code, files: spec.actorFiles }
+      const all = threads.map((thread) => thread.call('describeDeployed', task, LOAD_MS))
       return (await Promise.all(all))[0] as string
     }
     try {
@@ -217,6 +218,8 @@ export class DeploymentFollower {
     }
     if (shards.hasUserThreads) await Promise.all(userShards(spec.tree).map(finishEffects))
     spec.deployed.code = loaded?.code
+    // The new code may be the fix of a handler that got stuck.
+    spec.incidents.current = []
     await shards.replaceUserThreads(loaded?.threads ?? [])
   }
 

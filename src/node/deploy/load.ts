@@ -9,6 +9,7 @@ import { isUserActor, userActorDeps } from '../../actors/user/definitions.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { MAX_SOURCE_BYTES } from '../../core/durable/deployments.ts'
 import { DEPLOYED_ROOT, runAs } from '../actors/guard.ts'
+import { loadActors } from '../actors/load.ts'
 import { manifestOf } from '../actors/manifest.ts'
 
 export interface Bundle {
@@ -40,8 +41,12 @@ export async function loadDeployed({ bundle, newer }: DeployedCode): Promise<Dur
   return actors
 }
 
-/** Returns the manifest as JSON. The message of an error has the source line, if there is one. */
-export async function describeDeployed(code: DeployedCode): Promise<string> {
+/**
+ * Loads all that a user thread needs, including the config's `files`, which may have changed. Returns the manifest as
+ * JSON. The message of an error has the source line, if there is one.
+ */
+export async function describeDeployed(code: DeployedCode & { files: readonly string[] }) {
+  await loadActors(code.files)
   try {
     const actors = await loadDeployed(code)
     // A promise that the top level has left behind may still end the thread.
