@@ -7,6 +7,7 @@ import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
@@ -215,19 +216,36 @@ test('deploying needs its own system permission, and is audited', async () => {
   assert.deepEqual([author, file], ['user/root', 'counter.ts'])
 })
 
-test('a store that joins gets the code, and one that disables it stops deployments', async () => {
-  const node = await cluster.join({ role: 'store' })
-  await catchesUp(node)
-  await cluster.child(node).stop()
-  await cluster.startNode(node, '--set', 'deploy.enabled=false')
+test('a node that disables deployed code stops deployments, and hands its actors over', async (t) => {
+  await cluster.child(2).stop()
+  await cluster.startNode(2, '--set', 'deploy.enabled=false')
   await cluster.waitForLinks()
-  await fails(/changed\nn4: deploy.enabled is false/, ['deploy', 'rollback'])
-  const metrics = async () => (await cluster.monitoringPage(node, '/metrics')).body
+  await fails(/changed\nn3: deploy.enabled is false/, ['deploy', 'rollback'])
+  const metrics = async () => (await cluster.monitoringPage(2, '/metrics')).body
   await until(
     WAIT_MS,
-    () => 'n4 reports no failure',
+    () => 'n3 reports no failure',
     async () => /^plasma_deployment_failed 1$/m.test(await metrics()),
   )
+
+  const db = connectFlare({ endpoints: cluster.endpoints, token: cluster.token })
+  t.after(() => db.close())
+  async function region() {
+    for await (const first of db.admin.regions('_actors')) return first
+    assert.fail('the actors have no region')
+  }
+  const { id, term } = await region()
+  await db.admin.transfer(id, 'n3')
+  await until(
+    WAIT_MS,
+    () => 'n3 keeps the region',
+    () => region().then((now) => now.term > term && !['', 'n3'].includes(now.leader)),
+  )
+  assert.equal(await call('idle', 'add'), 3)
+})
+
+test('a store that joins gets the code', async () => {
+  await catchesUp(await cluster.join({ role: 'store' }))
 })
 
 test('a restored cluster has the code and its reverse migrations', async (t) => {

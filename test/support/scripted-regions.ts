@@ -71,7 +71,15 @@ const STORES: readonly StoreView[] = NODES.map((name, index) => ({
   contact: 'live',
   heartbeatAgeMs: 5,
   labels: [{ name: 'zone', value: `z${index + 1}` }],
-  load: { peers: 3, leaders: 1, bytes: 4096, freeBytes: 2 ** 34, writes: 5, reads: 7 },
+  load: {
+    peers: 3,
+    leaders: 1,
+    bytes: 4096,
+    freeBytes: 2 ** 34,
+    writes: 5,
+    reads: 7,
+    lacksCode: false,
+  },
 }))
 
 export interface ScriptedRegion {

@@ -822,6 +822,7 @@ formats:
               freeBytes: count
               writes: count
               reads: count
+              lacksCode: bool
         driver: text 64
         driverEpoch: count
       (error):
@@ -1017,6 +1018,7 @@ formats:
           freeBytes: count
           writes: count
           reads: count
+          lacksCode: bool
         driverEpoch: count
         reports:
           (list 1024):

@@ -234,7 +234,8 @@ export class Admin {
         const heartbeat = cluster.lastHeartbeat(name)
         // Until a store sends a heartbeat, its load is estimated from the region descriptors.
         const { peers, leaders, bytes } = view.load(name)
-        const load = heartbeat?.load ?? { peers, leaders, bytes, freeBytes: 0, writes: 0, reads: 0 }
+        const unknown = { freeBytes: 0, writes: 0, reads: 0, lacksCode: false }
+        const load = heartbeat?.load ?? { peers, leaders, bytes, ...unknown }
         const heartbeatAgeMs = this.#ageMs(heartbeat?.atMs)
         return {
           name,

@@ -180,7 +180,8 @@ export class StoreHeartbeat {
     meter.gauge('plasma_store_region_bytes', bytes)
     meter.gauge('plasma_flare_eventual_lag_seconds', lagMs / 1000)
     const { freeBytes } = this.#nodeDeps.disk()
-    return { peers: peers.length, leaders, bytes, ...this.#previousRequests, freeBytes }
+    const lacksCode = this.#nodeDeps.codeStatus?.().hasFailed ?? false
+    return { peers: peers.length, leaders, bytes, ...this.#previousRequests, freeBytes, lacksCode }
   }
 
   /**

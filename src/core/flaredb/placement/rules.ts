@@ -6,7 +6,8 @@
  * own measure without worsening that of an earlier rule, so scheduling converges.
  */
 
-import type { PeerId } from '../../../base/ids.ts'
+import type { NodeName, PeerId } from '../../../base/ids.ts'
+import { ACTORS_NAMESPACE_ID } from '../region/actors-namespace.ts'
 import type { RegionId, RegionPeer } from '../region/types.ts'
 import { bestStore, type ClusterView, labelOverlap, scoreOf, voterStores } from './cluster-view.ts'
 import { storeOf } from './heartbeats.ts'
@@ -252,7 +253,7 @@ const balanceWork: Rule = {
   },
 }
 
-/** Evens out the number of leaders per store, and evicts leaders from draining stores. */
+/** Evens out the number of leaders per store, and evicts leaders from stores that are draining or lack code. */
 const balanceLeaders: Rule = {
   name: 'balance-leaders',
   check(region, view) {
@@ -264,6 +265,9 @@ const balanceLeaders: Rule = {
     if (view.cluster.stores.get(leader)?.state === 'draining') {
       return { type: 'transfer', to: to.peer, reason: `store ${leader} is draining` }
     }
+    if (lacksCode(leader, region, view)) {
+      return { type: 'transfer', to: to.peer, reason: `${leader} cannot run the deployed code` }
+    }
     if (view.busyMs(region, WORK_MEMORY_MS) > 0) return noOperator('it is placed by its work')
     const reason = `${leader} leads ${from} regions, ${to.store} ${target}`
     return from - target < 2 ? noOperator(reason) : { type: 'transfer', to: to.peer, reason }
@@ -273,12 +277,16 @@ const balanceLeaders: Rule = {
 const canLead = (peer: RegionPeer, view: ClusterView): boolean =>
   view.isLive(peer) && storeOf(view.cluster, peer)?.state === 'up'
 
+const lacksCode = (store: NodeName, { descriptor }: RegionInfo, { cluster }: ClusterView) =>
+  descriptor.namespace === ACTORS_NAMESPACE_ID && cluster.lastHeartbeat(store)?.load.lacksCode
+
 const NO_SUCCESSOR = 'no other replica is eligible to lead'
 
 /** The eligible follower whose store has the least of a measure. */
 const bestSuccessor = (region: RegionInfo, view: ClusterView, measure: 'leaders' | 'busyMs') =>
   votersOf(region)
     .filter((peer) => peer.store !== region.leader && canLead(peer, view))
+    .filter((peer) => !lacksCode(peer.store, region, view))
     .sort((a, b) => view.load(a.store)[measure] - view.load(b.store)[measure] || a.peer - b.peer)[0]
 
 const storeScore = (peer: RegionPeer, view: ClusterView): number => view.load(peer.store).score

@@ -52,6 +52,8 @@ export const storeLoad = struct({
   /** Requests per second since the last heartbeat. */
   writes: count,
   reads: count,
+  /** Its node cannot run the deployed code, so it should lead no region of actors. */
+  lacksCode: bool,
 })
 
 /** A region heartbeat, sent by the region's leader. */

@@ -36,7 +36,15 @@ import {
 
 export const NAMESPACE = namespaceId(1)
 export const LIMITS: PlacementLimits = { ...PLACEMENT_LIMITS, warmUpMs: 0 }
-export const LOAD = { peers: 0, leaders: 0, bytes: 0, freeBytes: 2 ** 40, writes: 0, reads: 0 }
+export const LOAD = {
+  peers: 0,
+  leaders: 0,
+  bytes: 0,
+  freeBytes: 2 ** 40,
+  writes: 0,
+  reads: 0,
+  lacksCode: false,
+}
 
 export interface ModelStore {
   readonly name: NodeName
