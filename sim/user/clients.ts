@@ -103,11 +103,13 @@ export class Clients {
     if (pinnedUs !== undefined) return
     if (firstCallUs === 0 && this.#lull) return this.#lull
     const timersUs = faults.timersUs(actor)
-    const racing = timersUs.length > 0 ? faults.strike('race-timers', id) : undefined
+    const targetsUs = timersUs.length > 0 ? timersUs : faults.midnightUs()
+    const racing = targetsUs.length > 0 ? faults.strike('race-timers', id) : undefined
     const random = racing ?? faults.strike('pause-clients', id)
     if (random === undefined) return
-    const delayUs = racing ? faults.aimUs(random, timersUs) : faults.delayUs(random, actor)
-    const describe = () => `${client} is paused${racing ? ' until a timer is about due' : ''}`
+    const delayUs = racing ? faults.aimUs(random, targetsUs) : faults.delayUs(random, actor)
+    const target = timersUs.length > 0 ? 'a timer is about due' : 'about midnight'
+    const describe = () => `${client} is paused${racing ? ` until ${target}` : ''}`
     journal.addFault(client, racing ? 'race-timers' : 'pause-clients', describe)
     const pause = tasks.wait<void>((resolve) => faults.after(delayUs, resolve))
     if (racing && random.below(4) > 0) this.#lull ??= pause

@@ -191,7 +191,9 @@ export class Fakes<Shared> {
     }))
     const end = (note: () => string): void => {
       const since = scheduler.nowUs > startUs ? `, started at ${formatTime(startUs, 3)}` : ''
-      const late = context.signal.aborted ? ', too late to count' : ''
+      const late = context.signal.aborted
+        ? ', after this attempt has timed out or been cancelled'
+        : ''
       const entry = journal.add(
         () => ({
           lane,

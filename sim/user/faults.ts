@@ -13,6 +13,7 @@ const SHARES_PPM = [30_000, 100_000, 250_000, 500_000]
 /** A crashed client does not return. */
 const CRASH_FACTOR = 0.3
 const SECOND = 1_000_000
+const DAY_MS = 86_400_000
 const MAX_DELAY_US = 120 * SECOND
 /** How close to a timer a fault aims, and how far ahead for anything but a client. */
 const [MAX_MISS_US, MAX_AIM_US] = [3 * SECOND, 86_400 * SECOND]
@@ -95,6 +96,12 @@ export class Faults {
     const own = busy.get(actor)?.record.timers ?? []
     const timers = own.length > 0 ? own : [...busy.values()].flatMap(({ record }) => record.timers)
     return this.#untilUs(timers.map(({ dueMs }) => dueMs))
+  }
+
+  /** With `race-timers`, the time until midnight in UTC, at which code may act although it has no timer. */
+  midnightUs(): number[] {
+    if (!this.#kinds.has('race-timers')) return []
+    return this.#untilUs([(Math.floor(this.#options.dateMs() / DAY_MS) + 1) * DAY_MS])
   }
 
   #untilUs(datesMs: readonly number[]): number[] {

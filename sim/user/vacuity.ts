@@ -9,6 +9,8 @@ const READS = 'reads that succeeded'
 const FAILED = 'that failed with '
 const LATE_FAULTS = 'faults after the workload'
 const SOMETIMES = 'sometimes '
+/** Faults may make every call of one run fail in these ways. */
+const FAULT_CODES = new Set(['undetermined', 'unavailable'])
 
 export const sometimesTotals = (names: readonly string[], reached: ReadonlySet<string>) =>
   Object.fromEntries(names.map((name) => [SOMETIMES + name, Number(reached.has(name))]))
@@ -71,6 +73,8 @@ export class Vacuity {
   get problem(): string | undefined {
     if (this.#runs === 0 || this.#hasFailure) return undefined
     if (!this.#hasSuccess) {
+      if (this.#runs === 1 && this.#codes.size > 0 && this.#codes.isSubsetOf(FAULT_CODES))
+        return undefined
       const calls = this.#hasReads ? 'call of the workload that writes' : 'call of the workload'
       return this.#codes.size === 0
         ? 'the workload made no calls; await them in a loop: while (running()) { … }'
