@@ -73,8 +73,8 @@ export class Vacuity {
   get problem(): string | undefined {
     if (this.#runs === 0 || this.#hasFailure) return undefined
     if (!this.#hasSuccess) {
-      if (this.#runs === 1 && this.#codes.size > 0 && this.#codes.isSubsetOf(FAULT_CODES))
-        return undefined
+      const isUnlucky = [...this.#codes].every((code) => FAULT_CODES.has(code))
+      if (this.#runs === 1 && this.#codes.size > 0 && isUnlucky) return undefined
       const calls = this.#hasReads ? 'call of the workload that writes' : 'call of the workload'
       return this.#codes.size === 0
         ? 'the workload made no calls; await them in a loop: while (running()) { … }'

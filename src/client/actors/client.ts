@@ -100,6 +100,7 @@ export class ActorClient {
   readonly #timeoutMs: number
   readonly #sequencer = new Sequencer()
   #session: Timestamp | undefined
+  #sessionSinceMs = 0
   #opening: Promise<TransportOutcome<Timestamp>> | undefined
 
   constructor(transport: ActorTransport, { timeoutMs = 10_000 }: ActorClientOptions = {}) {
@@ -291,6 +292,7 @@ export class ActorClient {
     // Set once an attempt may have been applied. The call must then keep this ID.
     let pending: IdempotencyKey | undefined
     const attempt = async (timeoutMs: number): Promise<TransportOutcome<CallResult>> => {
+      if (this.#transport.nowMs() - this.#sessionSinceMs > MAX_SESSION_MS) this.#session = undefined
       let session = pending?.session ?? this.#session
       let leftMs = timeoutMs
       if (session === undefined) {
@@ -341,6 +343,7 @@ export class ActorClient {
     this.#opening ??= this.#transport.openSession(timeoutMs).then((outcome) => {
       this.#opening = undefined
       if (outcome.ok) this.#session = outcome.value
+      this.#sessionSinceMs = this.#transport.nowMs()
       return outcome
     })
     return this.#opening
@@ -410,6 +413,8 @@ const decodeJson = (text: string): unknown => (text === '' ? undefined : JSON.pa
 
 /** Fails over from a node that is paused or partitioned. */
 const ATTEMPT_TIMEOUT_MS = 4000
+/** A deleted actor forgets an old session. If it said so and that reply were lost, the call would stay undetermined. */
+const MAX_SESSION_MS = 600_000
 const FIRST_BACKOFF_MS = 25
 const MAX_BACKOFF_MS = 400
 const MAX_RESUBSCRIBE_MS = 2000
