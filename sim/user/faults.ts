@@ -3,6 +3,7 @@
 import { findQueue } from '../../src/core/durable/tasks.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
 import type { Simulation } from '../engine/simulation.ts'
+import { EPOCH_MS } from '../engine/world/clock.ts'
 import { mixWords } from '../engine/world/hash.ts'
 import { RandomStream } from '../engine/world/random.ts'
 import type { CommittedStates } from './states.ts'
@@ -98,10 +99,10 @@ export class Faults {
     return this.#untilUs(timers.map(({ dueMs }) => dueMs))
   }
 
-  /** With `race-timers`, the time until midnight in UTC, at which code may act although it has no timer. */
+  /** With `race-timers`, the time until the first midnight in UTC, at which code may act although it has no timer. */
   midnightUs(): number[] {
     if (!this.#kinds.has('race-timers')) return []
-    return this.#untilUs([(Math.floor(this.#options.dateMs() / DAY_MS) + 1) * DAY_MS])
+    return this.#untilUs([EPOCH_MS + DAY_MS])
   }
 
   #untilUs(datesMs: readonly number[]): number[] {

@@ -15,7 +15,10 @@ const JOB = { node: '', kind: 'model.job' }
 /** The time that one hop or commit takes without faults. */
 export const latencyUs = (random: RandomStream): number => random.between(200, 5000)
 
-export const modelDateMs = ({ nowUs }: Scheduler): number => EPOCH_MS + Math.floor(nowUs / 1000)
+/** A run that reaches midnight is then still shorter than the life of an idempotency key. */
+export const NOON_MS = EPOCH_MS + 12 * 3_600_000
+
+export const modelDateMs = ({ nowUs }: Scheduler): number => NOON_MS + Math.floor(nowUs / 1000)
 
 export class ModelContext implements HostContext {
   readonly self = SELF

@@ -4,10 +4,10 @@
  */
 
 import assert from 'node:assert/strict'
-import { EPOCH_MS } from '../../../sim/engine/world/clock.ts'
 import { Randomness, RandomStream } from '../../../sim/engine/world/random.ts'
 import { Scheduler } from '../../../sim/engine/world/scheduler.ts'
 import type { ModelActor } from '../../../sim/user/model/actor.ts'
+import { NOON_MS } from '../../../sim/user/model/context.ts'
 import { Model } from '../../../sim/user/model/model.ts'
 import { CommittedStates, nameOf } from '../../../sim/user/states.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
@@ -77,14 +77,14 @@ class Director {
   readonly #inFlight = new Map<string, { message: OutboxMessage; arrive(): void }>()
   /** The step that the model has yet to take. */
   #expected: Step | undefined
-  #nowMs = EPOCH_MS
+  #nowMs = NOON_MS
   #random = 0
 
   constructor(definition: DurableActor) {
     const kinds = new Map([[definition.kind, definition]])
     // It runs no event, so the model does nothing by itself.
     const scheduler = Object.defineProperty(new Scheduler(new RandomStream(0)), 'nowUs', {
-      get: () => (this.#nowMs - EPOCH_MS) * 1000,
+      get: () => (this.#nowMs - NOON_MS) * 1000,
     })
     const below = (bound: number): number => this.#random % bound
     const stream = () => Object.assign(new RandomStream(0), { below })
