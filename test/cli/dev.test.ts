@@ -12,6 +12,14 @@ import { PLASMA } from '../support/program.ts'
 const WAIT_MS = 60_000
 const ARGUMENTS = [PLASMA, 'dev', ...['client', 'http', 'links'].map((of) => `--set=${of}.port=0`)]
 
+const IDLE_ACTOR = `
+import { defineDurableActor, handler, z } from '${import.meta.resolve('../../src/actors/index.ts')}'
+export const idle = defineDurableActor({
+  kind: 'idle',
+  state: z.object({}),
+  handlers: { wait: handler(z.void(), () => {}) },
+})`
+
 const actors = (version: number): string => `
 import { defineDurableActor, defineEffect, handler, resultHandler, z } from 'plasma/actors'
 import { step } from './lib/step.ts'
@@ -53,8 +61,7 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
     })
   writeFileSync(join(cwd, 'actors.ts'), actors(2))
   const configured = join(cwd, 'configured.mjs')
-  const chat = `export * from '${import.meta.resolve('../../examples/chat/chat.ts')}'`
-  writeFileSync(configured, chat)
+  writeFileSync(configured, IDLE_ACTOR)
   let dev = start(`--set=actors=[${configured}]`)
   t.after(async () => {
     await dev.stop()
@@ -99,7 +106,7 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
   rmSync(configured)
   save('export const step = 50')
   await prints(/not deployed: .*configured.mjs is not a file/)
-  writeFileSync(configured, chat)
+  writeFileSync(configured, IDLE_ACTOR)
   assert.equal(await call('add'), '21')
   save('export const step = 100')
   await prints(/running counter/)

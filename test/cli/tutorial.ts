@@ -35,8 +35,9 @@ export const STEPS = stepsOf(
   'rollback',
 )
 
-/** A user's environment: the PATH does not have this repository's node_modules. */
+/** A user's environment: no `CI`, which colours even a pipe, and none of this repository's node_modules. */
 export const USER_ENV = {
+  CI: '',
   PATH: (process.env.PATH ?? '')
     .split(delimiter)
     .filter((folder) => !folder.includes('node_modules'))
