@@ -47,6 +47,8 @@ export class Cluster {
   readonly processes: readonly NodeProcess[]
   /** The number of keys that rows have loaded, by prefix. Later rows reuse them. */
   readonly loaded = new Map<string, number>()
+  /** Whether a row has warmed it up. */
+  isWarm = false
   /** The bootstrap credential, if IAM is on. */
   credential: string | undefined
   readonly #local: LocalCluster
@@ -130,6 +132,18 @@ export class Cluster {
       terms.set(`region ${id}`, Number(term))
     }
     return terms
+  }
+
+  /** The Prometheus text of all running nodes. Empty for other systems than Plasma and etcd. */
+  async metrics(): Promise<string> {
+    const scrape = async ({ http, endpoint }: NodeProcess): Promise<string> => {
+      const response = await fetch(`http://${this.isPlasma ? http : endpoint}/metrics`)
+      if (!response.ok) throw new Error(`/metrics has the status ${response.status}`)
+      return response.text()
+    }
+    const nodes = this.nodes.filter(({ isRunning }) => isRunning && this.#servesEtcd)
+    const texts = nodes.map((node) => retry(READY_TIMEOUT_SECONDS, () => scrape(node)))
+    return (await Promise.all(texts)).join('\n')
   }
 
   cpuSeconds(): number {

@@ -60,6 +60,13 @@ const RULES: readonly Rule[] = [
   { rows: ['put-4k'], floor: 0.8, target: 1.5 },
   { rows: ['kubernetes'], target: 2 },
   { rows: LARGE_REQUESTS, floor: 0.5, target: 1 },
+  {
+    rows: ['idle-voter'],
+    target: 1,
+    subject: 'CPU, to 2 % of a core',
+    score: (m) => 1 / m.coresPerNode,
+    reference: 1 / 0.02,
+  },
   { rows: ['backup-save'], target: 1 },
   {
     rows: ['backup-puts'],
@@ -115,7 +122,7 @@ const RULES: readonly Rule[] = [
     rows: ['durable-events-idle', 'durable-events-iam'],
     target: 1,
     subject: 'CPU, to 5 % of a core',
-    score: (m) => 1e6 / (m.cpuMicros * rateOf(m)),
+    score: (m) => 1 / m.coresPerNode,
     reference: 1 / 0.05,
   },
   {

@@ -14,6 +14,8 @@ const RESET_PEAK = '5'
 export class NodeProcess {
   /** The client address, as `host:port`. */
   readonly endpoint: string
+  /** The address of the HTTP listener, which only Plasma has. */
+  readonly http: string
   readonly #cluster: LocalCluster
   readonly #node: LocalNode
   readonly #command: readonly string[]
@@ -22,6 +24,7 @@ export class NodeProcess {
 
   constructor(cluster: LocalCluster, node: LocalNode, command: readonly string[]) {
     this.endpoint = node.endpoint
+    this.http = node.http
     this.#cluster = cluster
     this.#node = node
     this.#command = command
@@ -60,6 +63,26 @@ export class NodeProcess {
     const stat = readFileSync(this.#procFile('stat'), 'utf8')
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
+  }
+
+  /** The CPU time of each thread, by its ID. */
+  threadMicros(): Map<string, number> {
+    const micros = new Map<string, number>()
+    for (const id of this.isRunning ? readdirSync(this.#procFile('task')) : []) {
+      try {
+        const nanos = readFileSync(this.#procFile(`task/${id}/schedstat`), 'utf8').split(' ')[0]
+        micros.set(id, Number(nanos) / 1000)
+      } catch {
+        // The thread has exited.
+      }
+    }
+    return micros
+  }
+
+  /** Bytes sent to the disk, in whole pages. */
+  writtenBytes(): number {
+    const io = this.isRunning ? readFileSync(this.#procFile('io'), 'utf8') : ''
+    return Number(/^write_bytes: (\d+)/m.exec(io)?.[1] ?? 0)
   }
 
   /** In bytes. Resident memory includes mapped files, which most systems use. */

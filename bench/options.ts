@@ -7,9 +7,11 @@ import { ACTOR_ROWS } from './rows/actors.ts'
 import { BACKUP_ROWS } from './rows/backup.ts'
 import { CONTENTION_ROWS } from './rows/contention.ts'
 import { COMPUTE_ROWS, COUNTER_ROWS } from './rows/counters.ts'
+import { GET_ROW } from './rows/gets.ts'
 import { GROWTH_ROWS } from './rows/growth.ts'
 import { IAM_ROW } from './rows/iam.ts'
 import { IDLE_REGION_ROWS } from './rows/idle-regions.ts'
+import { IDLE_VOTER_ROW } from './rows/idle-voter.ts'
 import { KUBERNETES_ROW } from './rows/kubernetes.ts'
 import { LARGE_ROWS } from './rows/large.ts'
 import { LEADERBOARD_ROWS } from './rows/leaderboard.ts'
@@ -22,6 +24,8 @@ import { YCSB_ROWS } from './rows/ycsb.ts'
 /** In running order. */
 export const DEFAULT_ROWS: readonly Row[] = [
   ...PUT_ROWS,
+  GET_ROW,
+  IDLE_VOTER_ROW,
   KUBERNETES_ROW,
   ...LARGE_ROWS,
   ...YCSB_ROWS,

@@ -34,6 +34,8 @@ const CURVES: readonly { title: string; row?: string; value(m: Measurement): num
   { title: 'Disk per node, MB', value: ({ diskBytes }) => diskBytes / MB },
 ]
 
+const TABLES = [detailTable, costTable, growthTable, timelineTable, goalTable]
+
 export function buildReport(environment: Environment, results: readonly Result[]): Report {
   return {
     environment,
@@ -49,7 +51,7 @@ export function progressLine(result: Result): string {
 }
 
 export function terminalReport(report: Report): string {
-  return render(report, [detailTable, growthTable, timelineTable, goalTable], ({ title, rows }) => {
+  return render(report, TABLES, ({ title, rows }) => {
     const widthOf = (column: number) => Math.max(...rows.map((row) => row[column]?.length ?? 0))
     const line = (row: readonly string[]) =>
       row.map((cell, i) => cell.padEnd(widthOf(i))).join('  ')
@@ -58,8 +60,7 @@ export function terminalReport(report: Report): string {
 }
 
 export function markdownReport(report: Report): string {
-  const tables = [summaryTable, detailTable, growthTable, timelineTable, goalTable]
-  return render(report, tables, ({ title, rows: [header = [], ...rows] }) => {
+  return render(report, [summaryTable, ...TABLES], ({ title, rows: [header = [], ...rows] }) => {
     const lines = [header, header.map(() => '---'), ...rows].map((row) => `| ${row.join(' | ')} |`)
     return [`## ${title}\n`, ...lines].join('\n')
   })
@@ -153,6 +154,20 @@ function detailTable(report: Report): Table {
   return { title: 'Results', rows: [[...header, 'Peak MB', 'Growth MB', 'Elections'], ...rows] }
 }
 
+function costTable(report: Report): Table {
+  const rows = [...resultsByRow(report)].flatMap(([title, results]) =>
+    results.map(({ system, costs: c }, i) => [
+      i === 0 ? title : '',
+      system,
+      ...[c?.busiestThreadMicros, c?.packets, c?.turns].map(format),
+      ...[c?.writeAmplification, c?.fullCollectionsPerGB].map(format),
+    ]),
+  )
+  const perOperation = ['Busiest thread µs/op', 'Packets/op', 'Turns/op']
+  const header = ['Workload', 'System', ...perOperation, 'Disk B/value B', 'Full GCs/GB']
+  return { title: 'Costs', rows: [header, ...rows] }
+}
+
 function growthTable(report: Report): Table {
   const sizes = [...new Set(report.results.flatMap(({ keys }) => keys ?? []))]
   const rows = growthCurves(report).flatMap(({ title, lines }) =>
@@ -234,7 +249,7 @@ function headline({ metric, measurement, error }: Result): string {
     rate: `${format(rateOf(measurement))}/s`,
     time: `${format(measurement.seconds)} s`,
     memory: `${format(measurement.growthBytes / MB)} MB`,
-    cpu: `${format((100 * measurement.cpuMicros * rateOf(measurement)) / 1e6)} % of a core`,
+    cpu: `${format(100 * measurement.coresPerNode)} % of a core`,
   }[metric]
   return error === undefined ? figure : `${figure}, FAILED`
 }

@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Cluster } from './cluster.ts'
+import { CostMeter } from './costs.ts'
 import { DEFAULT_ROWS, OPTIONAL_ROWS, type Options } from './options.ts'
 import {
   BASELINE,
@@ -15,10 +16,13 @@ import {
   runsOn,
   type Workload,
 } from './rows/row.ts'
+import { warmUp } from './warm-up.ts'
 
-/** Measured rounds of a throughput row, after one warm-up round. */
+/** Measured rounds of a throughput row. */
 const ROUNDS = 3
-const ROUND_SECONDS = 2
+const ROUND_SECONDS = 3
+/** The shortest warm-up of a new cluster, and of one that has run other operations. */
+const WARM_UP_SECONDS = { cold: 10, warm: 5 }
 const MIN_ROUND_SECONDS = 0.1
 const PREPARE_TIMEOUT_SECONDS = 300
 const RUN_TIMEOUT_SECONDS = 60
@@ -38,6 +42,7 @@ class Trial {
   readonly #system: string
   readonly #rounds: Measurement[] = []
   #workload: Workload | undefined
+  #meter: CostMeter | undefined
   #termsBefore: Map<string, number> | undefined
   #error: string | undefined
 
@@ -55,7 +60,9 @@ class Trial {
     await this.#step(PREPARE_TIMEOUT_SECONDS, async (cluster) => {
       if (isNew) await cluster.start()
       this.#workload = await this.#row.prepare(cluster, options.scale)
+      if (this.#row.inRounds) await this.#warmUp(cluster, this.#workload)
       await settle(cluster)
+      this.#meter = new CostMeter(cluster)
       this.#termsBefore = await cluster.terms()
     })
   }
@@ -70,6 +77,7 @@ class Trial {
       const { measurement, error } = await measure(
         cluster,
         this.#workload as Workload,
+        this.#meter as CostMeter,
         roundSeconds,
       )
       const own = { cpuMicros: measurement.clientCpuMicros, peakBytes: 0, growthBytes: 0 }
@@ -79,9 +87,9 @@ class Trial {
   }
 
   async finish(): Promise<Result> {
-    const { name, title, metric, keys, inRounds } = this.#row
+    const { name, title, metric, keys, withoutNodes } = this.#row
     const hasFinished = clusters.has(this.#system)
-    const rounds = this.#rounds.slice(inRounds ? 1 : 0)
+    const rounds = this.#rounds
     const median = rounds.toSorted((a, b) => rateOf(a) - rateOf(b))[rounds.length >> 1]
     let elections: number | undefined
     await this.#step(RUN_TIMEOUT_SECONDS, async (cluster) => {
@@ -96,12 +104,25 @@ class Trial {
       title,
       metric,
       keys: keys?.(options.scale),
-      system: this.#row.withoutNodes ? BASELINE : this.#system,
+      system: withoutNodes ? BASELINE : this.#system,
       measurement: hasFinished ? median : undefined,
+      costs: hasFinished && !withoutNodes ? this.#meter?.costs : undefined,
       elections,
       rounds: rounds.map(rateOf),
       error: this.#error,
     }
+  }
+
+  async #warmUp(cluster: Cluster, workload: Workload): Promise<void> {
+    const { warmUpSeconds = WARM_UP_SECONDS.cold, withoutNodes } = this.#row
+    const run = (seconds: number) => workload.run(Math.max(MIN_ROUND_SECONDS, seconds))
+    const { runConcurrently } = workload
+    const isCold = !cluster.isWarm && !withoutNodes
+    if (isCold) {
+      await warmUp(runConcurrently ?? run, warmUpSeconds, options.scale)
+      cluster.isWarm = true
+    }
+    if (!isCold || runConcurrently) await warmUp(run, WARM_UP_SECONDS.warm, options.scale)
   }
 
   /**
@@ -122,8 +143,14 @@ class Trial {
   }
 }
 
-async function measure(cluster: Cluster, workload: Workload, roundSeconds: number) {
+async function measure(
+  cluster: Cluster,
+  workload: Workload,
+  meter: CostMeter,
+  roundSeconds: number,
+) {
   const { nodes } = cluster
+  await meter.startRound()
   const residentBefore = nodes.map((node) => node.resetPeakMemory())
   const cpuBefore = cluster.cpuSeconds()
   const clientCpuBefore = process.cpuUsage()
@@ -136,6 +163,7 @@ async function measure(cluster: Cluster, workload: Workload, roundSeconds: numbe
   const memory = nodes.map((node) => node.memory())
   const { operations, latenciesMs = [], timeline, error } = outcome
   if (operations === 0) throw new Error(error ?? 'no operation finished')
+  await meter.endRound(operations)
   const sorted = Float64Array.from(latenciesMs).sort()
   const percentile = (share: number) => sorted[Math.ceil(share * sorted.length) - 1] as number
   const measurement: Measurement = {
@@ -143,6 +171,7 @@ async function measure(cluster: Cluster, workload: Workload, roundSeconds: numbe
     seconds,
     ...(sorted.length > 0 && { p50Ms: percentile(0.5), p99Ms: percentile(0.99) }),
     cpuMicros: (cpuSeconds * 1e6) / operations,
+    coresPerNode: cpuSeconds / seconds / nodes.length,
     clientCpuMicros: (user + system) / operations,
     peakBytes: Math.max(...memory.map(({ peak }) => peak)),
     growthBytes: Math.max(0, ...memory.map(({ peak }, i) => peak - (residentBefore[i] ?? 0))),
@@ -186,7 +215,7 @@ for (const [i, row] of rows.entries()) {
     .slice(0, row.withoutNodes ? 1 : undefined)
     .map((system) => new Trial(row, system))
   for (const trial of trials) await trial.prepare()
-  for (let round = 0; round < (row.inRounds ? 1 + ROUNDS : 1); round++) {
+  for (let round = 0; round < (row.inRounds ? ROUNDS : 1); round++) {
     for (const trial of trials) await trial.runRound()
   }
   for (const trial of trials) {

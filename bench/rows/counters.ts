@@ -6,9 +6,6 @@ import { closedLoop, expectCount, type Row, randomBelow, scaled, type Workload }
 
 const KEYS = 1000
 const IN_FLIGHT = 100
-const WINDOW_SECONDS = 2.5
-/** A rate that exceeds the best one so far by this factor is still rising. */
-const RISE = 1.05
 
 type Handler = 'add' | 'get' | 'compute'
 
@@ -20,11 +17,11 @@ interface Load {
   readonly roundSeconds?: number
 }
 
-const INCREMENTS: Load = { handler: 'add', callers: IN_FLIGHT, roundSeconds: 3 }
+const INCREMENTS: Load = { handler: 'add', callers: IN_FLIGHT }
 const COMPUTING: Load = { handler: 'compute', callers: 50, roundSeconds: 4 }
 
 /** Every reply must be the number of increments that its counter has had. */
-async function counters(cluster: Cluster, scale: number, usesHttp: boolean | undefined) {
+async function counters(cluster: Cluster, scale: number, load: Load, usesHttp?: boolean) {
   const call = await connectActors(cluster, IN_FLIGHT, 'counter', usesHttp)
   const counts = new Uint32Array(IN_FLIGHT * scaled(KEYS / IN_FLIGHT, scale))
   const forEachKey = async (visit: (connection: number, key: number) => Promise<void>) => {
@@ -43,38 +40,23 @@ async function counters(cluster: Cluster, scale: number, usesHttp: boolean | und
     counts[key] = Number(await call(connection, `${key}`, 'add', '0'))
   })
   let calls = 0
-  return ({ callers, handler }: Load): Workload => ({
-    run: (seconds) =>
-      closedLoop(callers, { seconds }, (caller) => {
-        // Each caller has its own keys, from all parts of the range.
-        const key = caller + callers * randomBelow(counts.length / callers)
-        // A lone client visits the nodes in turn, or its rate would depend on where the leaders are.
-        return check(callers === 1 ? calls++ % cluster.nodes.length : caller, key, handler)
-      }),
+  const runWith = (callers: number, handler: Handler) => (seconds: number) =>
+    closedLoop(callers, { seconds }, (caller) => {
+      // Each caller has its own keys, from all parts of the range.
+      const key = caller + callers * randomBelow(counts.length / callers)
+      // A lone client visits the nodes in turn, or its rate would depend on where the leaders are.
+      return check(callers === 1 ? calls++ % cluster.nodes.length : caller, key, handler)
+    })
+  return {
+    run: runWith(load.callers, load.handler),
+    runConcurrently: load.callers === 1 ? runWith(IN_FLIGHT, load.handler) : undefined,
     verify: () => forEachKey((connection, key) => check(connection, key, 'get')),
-  })
+  } satisfies Workload
 }
 
-/** Runs for `seconds`, and then until the rate has not risen for two windows, but at most thrice as long. */
-async function warmUp({ run }: Workload, seconds: number, scale: number): Promise<void> {
-  const firstMs = performance.now()
-  const hasRun = (times: number) => performance.now() - firstMs >= times * seconds * scale * 1000
-  let bestRate = 0
-  for (let levelWindows = 0; !hasRun(levelWindows < 2 ? 3 : 1); ) {
-    const startMs = performance.now()
-    const { operations, error } = await run(WINDOW_SECONDS * scale)
-    if (error !== undefined) throw new Error(error)
-    const rate = operations / (performance.now() - startMs)
-    levelWindows = rate > RISE * bestRate ? 0 : levelWindows + 1
-    bestRate = Math.max(bestRate, rate)
-  }
-}
-
-interface Setup extends Pick<Row, 'cluster' | 'nodes' | 'peers' | 'sets'> {
+interface Setup extends Pick<Row, 'cluster' | 'nodes' | 'peers' | 'sets' | 'warmUpSeconds'> {
   /** Default: only for the peers. */
   readonly usesHttp?: boolean
-  /** The first row on a cluster runs this. */
-  readonly warmUp: { readonly load: Load; readonly seconds: number }
 }
 
 const counterRow = (setup: Setup, name: string, title: string, load: Load): Row => ({
@@ -85,21 +67,10 @@ const counterRow = (setup: Setup, name: string, title: string, load: Load): Row 
   inRounds: true,
   roundSeconds: load.roundSeconds,
   actors: ACTOR_FILES,
-  async prepare(cluster, scale) {
-    const workloadOf = await counters(cluster, scale, setup.usesHttp)
-    if (!cluster.loaded.has('counters')) {
-      await warmUp(workloadOf(setup.warmUp.load), setup.warmUp.seconds, scale)
-      cluster.loaded.set('counters', scaled(KEYS, scale))
-    }
-    return workloadOf(load)
-  },
+  prepare: (cluster, scale) => counters(cluster, scale, load, setup.usesHttp),
 })
 
-const THREE: Setup = {
-  cluster: 'three nodes',
-  peers: ['restate'],
-  warmUp: { load: INCREMENTS, seconds: 10 },
-}
+const THREE: Setup = { cluster: 'three nodes', peers: ['restate'] }
 const ONE: Setup = { ...THREE, cluster: 'one node', nodes: 1, peers: ['workerd', 'restate'] }
 const HTTP: Setup = { ...ONE, peers: [], usesHttp: true }
 const QUERIES: Setup = { ...THREE, peers: [] }
@@ -117,8 +88,14 @@ export const COUNTER_ROWS: readonly Row[] = [
 export const COMPUTE_ROWS: readonly Row[] = ['one user thread', 'two user threads'].map(
   (text, i) => {
     // The rate is level until the region has split, and its parts have spread over the threads.
-    const warmUp = { load: COMPUTING, seconds: 20 }
-    const setup = { cluster: text, nodes: 1, peers: [], sets: [`userThreads=${i + 1}`], warmUp }
+    const warmUpSeconds = 20
+    const setup = {
+      cluster: text,
+      nodes: 1,
+      peers: [],
+      sets: [`userThreads=${i + 1}`],
+      warmUpSeconds,
+    }
     return counterRow(setup, `compute-${i + 1}`, `Handlers that compute, ${text}`, COMPUTING)
   },
 )

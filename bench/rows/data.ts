@@ -27,8 +27,13 @@ const MAX_SPLIT_KEYS = 200
 export const PAGE_KEYS = 500
 
 let noise: Buffer | undefined
+let generatedBytes = 0
+
+/** The size of all results of `randomValue` so far. */
+export const generatedValueBytes = (): number => generatedBytes
 
 export function randomValue(bytes: number): Buffer {
+  generatedBytes += bytes
   noise ??= randomBytes(NOISE_BYTES)
   const offset = randomBelow(NOISE_BYTES - bytes)
   return noise.subarray(offset, offset + bytes)
@@ -120,6 +125,12 @@ export async function load(
   const write = (indexes: readonly number[]) => client.call(ETCD.txn, { success: indexes.map(put) })
   await inBatches(loaded, count, write, batchKeys)
   cluster.loaded.set(prefix, count)
+}
+
+/** Throws unless the key has a value of this size. */
+export async function getValue(client: Client, key: Buffer, valueBytes: number): Promise<void> {
+  const { kvs } = await client.call(ETCD.range, { key })
+  expectCount('bytes', kvs[0]?.value.length ?? 0, valueBytes)
 }
 
 export async function countKeys(client: Client, prefix: string, serializable = false) {

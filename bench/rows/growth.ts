@@ -2,7 +2,7 @@
 
 import type { LightClient } from '../clients/light-client.ts'
 import { ETCD } from '../clients/methods.ts'
-import { countKeys, keyAt, load, PAGE_KEYS, prefixRange, putter } from './data.ts'
+import { countKeys, getValue, keyAt, load, PAGE_KEYS, prefixRange, putter } from './data.ts'
 import { closedLoop, cycle, expectCount, type Row, randomBelow, scaled } from './row.ts'
 
 const SIZES = [10_000, 30_000, 100_000, 300_000, 1_000_000]
@@ -68,10 +68,7 @@ function pointRows(size: number): Row[] {
   ]
 }
 
-async function getOne(client: LightClient, key: Buffer): Promise<void> {
-  const { kvs } = await client.call(ETCD.range, { key })
-  expectCount('bytes', kvs[0]?.value.length ?? 0, VALUE_BYTES)
-}
+const getOne = (client: LightClient, key: Buffer) => getValue(client, key, VALUE_BYTES)
 
 async function getPage(client: LightClient, key: Buffer): Promise<void> {
   const request = { ...prefixRange(PREFIX), key, limit: BigInt(PAGE_KEYS) }

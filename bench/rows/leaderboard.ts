@@ -59,7 +59,6 @@ const boardRow = (
   title: `${title} of 100,000 rows, one client`,
   metric: 'rate',
   inRounds: true,
-  // That of the counters, whose rows have warmed it up.
   cluster: 'three nodes',
   peers: [],
   actors: ACTOR_FILES,

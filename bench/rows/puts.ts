@@ -6,30 +6,35 @@ import { Permission_Type } from '../../src/rpc/proto/authpb/auth.ts'
 import { AuthDefinition } from '../../src/rpc/proto/etcdserverpb/auth.ts'
 import type { Cluster } from '../cluster.ts'
 import { countKeys, keyAt, putter, randomValue } from './data.ts'
-import { closedLoop, cycle, expectCount, type Row, type Workload } from './row.ts'
+import { closedLoop, cycle, expectCount, type Row, scaled, type Workload } from './row.ts'
 
 interface Load {
   readonly valueBytes: number
   readonly connections: number
   /** Concurrent requests per connection. */
   readonly streams: number
+  /** Ends the run instead of the time. */
+  readonly operations?: number
 }
 
 const SMALL_PUTS: Load = { valueBytes: 256, connections: 99, streams: 10 }
+const COLD_PUTS = 20_000
+const WARM_UP_WORKERS = 30
 
 function newKeys(cluster: Cluster, prefix: string, load: Load, token?: string) {
-  const { valueBytes, connections, streams } = load
+  const { valueBytes, connections, streams, operations } = load
   const clients = cluster.lightClients(Math.max(connections, cluster.nodes.length), token)
   const put = putter(valueBytes)
   let keys = 0
+  // A lone client visits the nodes in turn. Otherwise its rate would depend on whether it happened to
+  // reach the leader.
+  const putNext = (worker: number) =>
+    put(cycle(clients, connections === 1 ? keys : worker), keyAt(prefix, keys++))
+  const runWith = (workers: number) => (seconds: number) =>
+    closedLoop(workers, operations === undefined ? { seconds } : { operations }, putNext)
   return {
-    run: (seconds) =>
-      closedLoop(connections * streams, { seconds }, (worker) => {
-        // A lone client visits the nodes in turn. Otherwise its rate would depend on whether
-        // it happened to reach the leader.
-        const client = cycle(clients, connections === 1 ? keys : worker)
-        return put(client, keyAt(prefix, keys++))
-      }),
+    run: runWith(connections * streams),
+    runConcurrently: connections === 1 ? runWith(WARM_UP_WORKERS) : undefined,
     verify: async () => expectCount('keys', await countKeys(cycle(clients, 0), prefix), keys),
   } satisfies Workload
 }
@@ -44,6 +49,15 @@ const putRow = (name: string, title: string, load: Load): Row => ({
 })
 
 export const PUT_ROWS: readonly Row[] = [
+  // It must be the first row on its cluster.
+  {
+    name: 'put-cold',
+    title: 'The first 20,000 puts of 256 B after a start',
+    metric: 'rate',
+    cluster: 'puts',
+    prepare: async (cluster, scale) =>
+      newKeys(cluster, 'put-cold', { ...SMALL_PUTS, operations: scaled(COLD_PUTS, scale) }),
+  },
   putRow('put-256', 'Puts of 256 B, 990 in flight', SMALL_PUTS),
   putRow('put-single', 'Puts of 256 B, one client', {
     valueBytes: 256,

@@ -12,10 +12,12 @@ export interface Row extends RowSettings {
   readonly metric: Result['metric']
   /** Adjacent rows with the same label share their clusters. */
   readonly cluster: string
-  /** Runs a warm-up round and three more, alternating between the systems, instead of once. */
+  /** Warms up and then runs three rounds, alternating between the systems, instead of once. */
   readonly inRounds?: boolean
-  /** The length of a round at scale 1. Default: 2. */
+  /** The length of a round at scale 1. Default: 3. */
   readonly roundSeconds?: number | undefined
+  /** The shortest warm-up of a new cluster at scale 1. Default: 10. */
+  readonly warmUpSeconds?: number
   /** The systems that run it besides Plasma. Default: etcd. */
   readonly peers?: readonly Peer[]
   /** Measures the load generator's own process, once, as a baseline for other rows. */
@@ -31,6 +33,8 @@ export interface Row extends RowSettings {
 export interface Workload {
   /** The measured work. `seconds` is the length of a round. Throws if the result is wrong. */
   run(seconds: number): Promise<Outcome>
+  /** The same operations from many clients. One client would take minutes to warm up a new cluster. */
+  runConcurrently?: Workload['run'] | undefined
   /** Runs after the last round, and is not measured. Throws if the stored data is wrong. */
   verify?(): Promise<void>
 }
@@ -64,6 +68,8 @@ export interface Measurement {
   readonly p99Ms?: number
   /** CPU time of all nodes per operation, including the background work that follows. */
   readonly cpuMicros: number
+  /** The same CPU time as a share of one core, for the average node. */
+  readonly coresPerNode: number
   /** CPU time of the load generator per operation. */
   readonly clientCpuMicros: number
   /** The highest resident memory of any node during the row. */
@@ -75,6 +81,19 @@ export interface Measurement {
   /** Size of the largest data directory afterwards. */
   readonly diskBytes: number
   readonly timeline?: readonly Sample[]
+}
+
+/** Per operation, over all rounds and all nodes, unless stated otherwise. */
+export interface Costs {
+  /** CPU time of the one thread that used most. It limits the rate on a machine with many cores. */
+  readonly busiestThreadMicros: number
+  readonly packets: number
+  /** Absent for the peers. */
+  readonly turns?: number
+  /** Bytes that a node wrote to disk per byte of value. Absent if the row writes no random values. */
+  readonly writeAmplification?: number
+  /** A node's full garbage collections per gigabyte of values. Absent likewise. */
+  readonly fullCollectionsPerGB?: number
 }
 
 /** The system of a row that uses no node. */
@@ -91,6 +110,7 @@ export interface Result {
   readonly system: string
   /** The round with the median rate. Absent if the row did not finish. */
   readonly measurement?: Measurement | undefined
+  readonly costs?: Costs | undefined
   /** Raft terms that began during any round. For FlareDB, this includes leader transfers. */
   readonly elections?: number | undefined
   /** Operations per second in each round after the warm-up. */

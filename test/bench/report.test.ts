@@ -27,6 +27,7 @@ const MEASUREMENT: Measurement = {
   operations: 1000,
   seconds: 1,
   cpuMicros: 1,
+  coresPerNode: 1,
   clientCpuMicros: 1,
   peakBytes: 1e8,
   growthBytes: 1e8,

@@ -55,10 +55,15 @@ describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
         ['shards=2', true],
       ],
     )
-    for (const { measurement } of report.results)
+    for (const { system, measurement, costs } of report.results) {
       assert.ok(measurement && measurement.peakBytes > 0)
+      assert.ok(costs && costs.busiestThreadMicros > 0 && costs.packets > 0)
+      assert.equal((costs.turns ?? 0) > 0, system !== 'etcd')
+      assert.equal(typeof costs.writeAmplification, 'number')
+    }
     const read = (name: string): string => readFileSync(join(out, name), 'utf8')
     assert.deepEqual(JSON.parse(read('results.json')), report)
+    assert.match(read('results.md'), /^## Costs$/m)
     assert.match(read('results.md'), /^\| floor \| put-256 \| rate \| 1\.30× \| /m)
   })
 
@@ -100,7 +105,7 @@ describe('plasma bench', { skip: process.platform !== 'linux' }, () => {
     const TMPDIR = newDirectory()
     const args = [PLASMA, 'bench', '--scale', '0.05', '--systems', 'shards=0']
     const child = new Child(process.execPath, args, { env: { TMPDIR } })
-    await child.waitForLine(/put-256, shards=0/, 120_000)
+    await child.waitForLine(/put-cold, shards=0/, 120_000)
     assert.equal((await child.stop('SIGINT')).code, 1)
     assert.match(child.output, /the run was cut short/)
     assertNothingRemains(TMPDIR)
