@@ -15,7 +15,7 @@ import { arrayLength, pack, unpack, unpackTrusted } from '../base/msgpack.ts'
 import { MalformedMessage } from '../base/schema.ts'
 
 /** The wire versions of this build. Peers use the highest one that both support. */
-export const WIRE_VERSIONS = { min: 19, max: 19 } as const
+export const WIRE_VERSIONS = { min: 20, max: 20 } as const
 
 /** The stream of a link that carries a frame. */
 export type FrameLane = 'raft' | 'bulk'

@@ -42,6 +42,7 @@ const CHUNK_BYTES = 256 * 1024
 const MAX_PAIR_FIELD_BYTES = 6 + 2 * 4 + 3 * 8 + 10
 /** The location of a pair is three integers: its page, its start and its end. */
 const LOCATION_LENGTH = 3
+const NO_LOCATIONS = new Uint32Array(0)
 
 type Encoded<Response> = Promise<Response | PartlyEncoded<Response>>
 
@@ -51,7 +52,7 @@ export class EncodedPairs implements PairSink {
   #lengths: readonly number[] | undefined
   readonly #pages: Bytes[] = []
   /** By position. An object for each pair would keep the garbage collector busy. */
-  #locations = new Uint32Array(0)
+  #locations = NO_LOCATIONS
   #nextOperation = 0
   #nextPair = 0
 

@@ -33,45 +33,54 @@ const EMPTY_MESSAGE: WatchMessage = {
 
 export class WatchFrames {
   readonly #headerOf: (header: Header) => ResponseHeader
-  /** The most recent events, and their encoding. */
+  /** The encoded events of the page that has `#header`, whichever watchers select them. */
+  readonly #page = new Map<WatchEvent, Bytes>()
+  #header: Header | undefined
+  /** The most recent selection of them, and its encoding. */
   #events: readonly WatchEvent[] | undefined
   #encoded: Bytes = new Uint8Array(0)
-  /** The frames of those events with `#header`, by watch ID. */
+  /** The frames of those events, by watch ID. */
   readonly #frames = new Map<number, Frame>()
-  #header: Header | undefined
   #bytes = 0
 
   constructor(headerOf: (header: Header) => ResponseHeader) {
     this.#headerOf = headerOf
   }
 
-  /** Encodes `events` as fields of a response. */
-  fieldsOf(events: readonly WatchEvent[]): Bytes {
-    if (events !== this.#events) {
-      this.#events = events
-      this.#encoded = encodeFields(WatchMessage, { ...EMPTY_MESSAGE, events: events.map(eventOf) })
-      this.#header = undefined
-    }
+  /** Encodes the events of a response as its fields. */
+  fieldsOf({ header, events }: WatchResponse): Bytes {
+    if (header !== this.#header) this.#page.clear()
+    else if (events === this.#events) return this.#encoded
+    const fields = events.map((event) => this.#fieldOf(event))
+    this.#header = header
+    this.#events = events
+    this.#encoded = fields.length === 1 ? (fields[0] as Bytes) : Buffer.concat(fields)
+    this.#frames.clear()
+    this.#bytes = 0
     return this.#encoded
   }
 
   /** `earlier` are results of `fieldsOf`, whose events precede those of `response`. */
   frameOf(response: WatchResponse, earlier: readonly Bytes[] = []): Frame {
-    const { header, events, watchId, fragment } = response
+    const { events, watchId, fragment } = response
     if (events.length === 0) return this.#encode(response, earlier)
-    const fields = this.fieldsOf(events)
+    const fields = this.fieldsOf(response)
     if (fragment || earlier.length > 0) return this.#encode(response, [...earlier, fields])
-    if (header !== this.#header) {
-      this.#frames.clear()
-      this.#bytes = 0
-      this.#header = header
-    }
     const cached = this.#frames.get(watchId)
     if (cached !== undefined) return cached
     const frame = this.#encode(response, [fields])
     this.#bytes += frameBytes(frame)
     if (this.#bytes <= MAX_CACHED_BYTES) this.#frames.set(watchId, frame)
     return frame
+  }
+
+  #fieldOf(event: WatchEvent): Bytes {
+    let field = this.#page.get(event)
+    if (field === undefined) {
+      field = encodeFields(WatchMessage, { ...EMPTY_MESSAGE, events: [eventOf(event)] })
+      this.#page.set(event, field)
+    }
+    return field
   }
 
   #encode(response: WatchResponse, fields: readonly Bytes[]): Frame {

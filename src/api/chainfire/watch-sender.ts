@@ -170,8 +170,9 @@ export class WatchSender {
     this.#output.consumed(bytes)
   }
 
-  #addPart({ watchId, events }: WatchResponse): void {
-    const part = this.#frames.fieldsOf(events)
+  #addPart(response: WatchResponse): void {
+    const { watchId } = response
+    const part = this.#frames.fieldsOf(response)
     const parts = this.#parts.get(watchId)
     if (parts === undefined) this.#parts.set(watchId, [part])
     else parts.push(part)

@@ -122,3 +122,21 @@ test('the first fragment includes the parts before it', () => {
   sender.send(eventResponse('c'))
   assert.deepEqual(received, ['0:a,b', '0:c'])
 })
+
+test('an event is encoded once for watchers that select it with different others', () => {
+  const memory = new WatchMemory(1 << 30)
+  const { sender, received } = openStream(memory)
+  const [a, b] = [...eventResponse('a').events, ...eventResponse('b').events]
+  assert(a !== undefined && b !== undefined)
+  let encodings = 0
+  const counted = {
+    ...a,
+    get kv() {
+      encodings++
+      return a.kv
+    },
+  }
+  for (const [watchId, events] of [[counted], [counted, b], [b], [counted]].entries())
+    sender.send(response(HEADER, watchId, { events }))
+  assert.deepEqual([received, encodings], [['0:a', '1:a,b', '2:b', '3:a'], 1])
+})

@@ -1,6 +1,6 @@
 /**
- * Serves past revisions to watchers, one slice per request: the events from some position on, and
- * the previous values of keys. A slice counts the versions that it examines, matching or not.
+ * Serves past revisions to watchers, one slice per request: the events from some position on. A slice
+ * counts the versions that it examines, matching or not.
  */
 
 import { keyText } from '../../../base/bytes.ts'
@@ -14,13 +14,12 @@ import {
   startOf,
   watchEventOf,
 } from '../../../core/chainfire/watch/page.ts'
-import type { HistoryResult, PreviousValuesRequest } from '../../../core/chainfire/watch/types.ts'
+import type { HistoryResult } from '../../../core/chainfire/watch/types.ts'
 import type { MessageOf, SenderOf } from '../../../runtime/index.ts'
 import { type KeyRange, type Row, rangeAfter } from '../../../storage/store.ts'
 import { readRevisions } from '../rows.ts'
 import type { GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
-import type { Values } from './values.ts'
 
 interface HistoryScan {
   readonly from: RevisionId
@@ -36,37 +35,19 @@ interface HistoryScan {
 
 export class History {
   readonly #replica: Replica
-  readonly #values: Values
   readonly #scans = new Set<HistoryScan>()
 
-  constructor(replica: Replica, values: Values) {
+  constructor(replica: Replica) {
     this.#replica = replica
-    this.#values = values
   }
 
   // After a restart, the store may be behind revisions that its watchers have seen. They retry.
-  readonly handlers: GroupHandlers<'history' | 'previous-values'> = {
+  readonly handlers: GroupHandlers<'history'> = {
     history: (request, caller) => {
       const { raftPeer, kv } = this.#replica
       if (!raftPeer.intact || request.from.main > kv.revision) caller.rejectNow('no-leader')
       else if (request.from.main < kv.compactRevision) caller.replyNow(this.#compacted())
       else this.#startScan(request, caller)
-    },
-    'previous-values': ({ pairs }, caller) => {
-      const { raftPeer, kv } = this.#replica
-      const versions = raftPeer.intact ? this.#locate(pairs) : []
-      if (versions.length === 0) {
-        caller.rejectNow('no-leader')
-        return
-      }
-      const existing = versions.filter((version) => version !== undefined)
-      const pin = kv.pin(kv.compactRevision)
-      this.#values.get(existing, (values) => {
-        pin.release()
-        let next = 0
-        if (values === undefined) caller.rejectNow('no-leader')
-        else caller.replyNow(versions.map((version) => version && values[next++]))
-      })
     },
   }
 
@@ -74,20 +55,6 @@ export class History {
   abort(): void {
     for (const { caller } of this.#scans) caller.rejectNow('no-leader')
     this.#scans.clear()
-  }
-
-  /** Finds the versions of the first pairs, as many as fit in a slice. */
-  #locate(pairs: PreviousValuesRequest['pairs']): readonly (RevisionId | undefined)[] {
-    const { kv, revisions, options } = this.#replica
-    const versions: (RevisionId | undefined)[] = []
-    let bytes = 0
-    for (const { key, revision } of pairs) {
-      if (revision > kv.revision || bytes >= options.limits.watchSliceBytes) break
-      const version = kv.locate(key, revision)
-      versions.push(version)
-      if (version !== undefined) bytes += PAIR_OVERHEAD_BYTES + revisions.estimateBytes(version)
-    }
-    return versions
   }
 
   #startScan(request: MessageOf<GroupProtocol, 'history'>, caller: HistoryScan['caller']): void {

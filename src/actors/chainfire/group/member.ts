@@ -30,6 +30,7 @@ import { CorruptionCheck } from './corruption-check.ts'
 import { Hasher } from './hasher.ts'
 import { History } from './history.ts'
 import { StoreLoader } from './load.ts'
+import { Lookups } from './lookups.ts'
 import { Membership } from './membership.ts'
 import { Notifier, type Subscribers } from './notifier.ts'
 import type { GroupProtocol, GroupStatus } from './protocol.ts'
@@ -78,8 +79,9 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
     this.#quota = new Quota(replica)
     this.#writes = new Writes(replica, this.#quota)
     this.#responses = new Responses(replica, this.#values)
-    this.#reads = new Reads(replica, this.#responses)
-    this.#history = new History(replica, this.#values)
+    const lookups = new Lookups(replica, this.#values)
+    this.#reads = new Reads(replica, this.#responses, lookups)
+    this.#history = new History(replica)
     this.#backups = new Backups(replica)
     this.#membership = new Membership(replica)
     this.#compactor = new Compactor(replica)
@@ -102,6 +104,7 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
       ...this.#writes.handlers,
       ...this.#reads.handlers,
       ...this.#responses.handlers,
+      ...lookups.handlers,
       ...this.#history.handlers,
       ...this.#backups.handlers,
       ...this.#membership.handlers,

@@ -161,6 +161,14 @@ const answerOrFailure = { reply: answer, error: kvFailure }
 
 /** Requests of clients. A member that is still recovering queues them. */
 export const kvProtocol = {
+  /** The current pairs of the first keys, at least one and at most about a page. */
+  get: request(
+    { keys: list(key, MAX_BATCH_COMMANDS), serializable: bool },
+    {
+      reply: struct({ header, pairs: list(optional(keyValue), MAX_BATCH_COMMANDS) }),
+      error: kvFailure,
+    },
+  ),
   /** Linearizable, unless the request is serializable. */
   range: request({ request: rangeRequest }, answerOrFailure),
   /** A read-only transaction. Linearizable, unless all its ranges are serializable. */

@@ -1,6 +1,6 @@
 /**
- * Ranges, read-only transactions, the keys of leases, and alarms. A linearizable read waits for a read
- * index and then runs like a serializable one.
+ * Gets, ranges, read-only transactions, the keys of leases, and alarms. A linearizable read waits for a
+ * read index and then runs like a serializable one.
  */
 
 import { must } from '../../../base/assert.ts'
@@ -13,6 +13,7 @@ import type { KeyLists } from '../../../core/chainfire/lease/lessor.ts'
 import type { Caller } from '../../../runtime/index.ts'
 import { revokedLeaseOf } from '../command.ts'
 import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
+import type { Lookups } from './lookups.ts'
 import type { GroupHandlers } from './protocol.ts'
 import type { Replica } from './replica.ts'
 import type { AnswerCaller, Responses } from './responses.ts'
@@ -20,21 +21,25 @@ import type { AnswerCaller, Responses } from './responses.ts'
 export class Reads {
   readonly #replica: Replica
   readonly #responses: Responses
+  readonly #lookups: Lookups
   /** Reads of a lease's keys that wait for the end of the running command. */
   readonly #leaseReads: (() => void)[] = []
 
-  constructor(replica: Replica, responses: Responses) {
+  constructor(replica: Replica, responses: Responses, lookups: Lookups) {
     this.#replica = replica
     this.#responses = responses
+    this.#lookups = lookups
   }
 
   readonly handlers: GroupHandlers<
-    'range' | 'read-txn' | 'confirm-leader' | 'confirm-leases' | 'lease-keys' | 'alarms'
+    'get' | 'range' | 'read-txn' | 'confirm-leader' | 'confirm-leases' | 'lease-keys' | 'alarms'
   > = {
     alarms: (_, caller) =>
       this.#readState(false, caller, () =>
         caller.replyNow({ header: this.#replica.header(), alarms: this.#replica.kv.alarms }),
       ),
+    get: (request, caller) =>
+      this.#read(request.serializable, caller, () => this.#lookups.get({ ...request, caller })),
     range: ({ request }, caller) =>
       this.#read(request.serializable, caller, () =>
         this.#responses.serve(caller, this.#replica.kv.range(request)),
@@ -64,12 +69,12 @@ export class Reads {
 
   get #isOverloaded(): boolean {
     const { raftPeer, options } = this.#replica
-    const waiting = raftPeer.pendingReads + this.#responses.size + this.#leaseReads.length
-    return waiting >= options.limits.maxWaiting
+    const running = this.#responses.size + this.#lookups.size + this.#leaseReads.length
+    return raftPeer.pendingReads + running >= options.limits.maxWaiting
   }
 
   /** The fence is checked last, so that a linearizable read sees every earlier change of an alarm. */
-  #read(serializable: boolean, caller: AnswerCaller, serve: () => void): void {
+  #read(serializable: boolean, caller: Caller<never, KvFailure>, serve: () => void): void {
     this.#readState(serializable, caller, () => {
       if (this.#replica.isFenced) caller.rejectNow(refused('corrupt'))
       else serve()

@@ -69,6 +69,8 @@ interface Cursor {
 
 /** A response that holds no more than this is served even if others have taken all memory. */
 const SMALL_RESPONSE_BYTES = 4096
+/** More pairs are not cached, so that a scan does not evict the hot keys. */
+const MAX_CACHED_PAIRS = 16
 
 export class Responses {
   readonly #replica: Replica
@@ -315,7 +317,8 @@ export class Responses {
     matches: readonly Match[],
     onPairs: (pairs: readonly KeyValue[]) => void,
   ): void {
-    this.#values.get(matches.filter(needsRow), (stored) => {
+    const versions = matches.filter(needsRow)
+    this.#values.get(versions, versions.length <= MAX_CACHED_PAIRS, (stored) => {
       let next = 0
       if (stored === undefined) this.#fail(response, caller, 'no-leader')
       else onPairs(matches.map((each) => pairOf(each, needsRow(each) ? stored[next++] : undefined)))

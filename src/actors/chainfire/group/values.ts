@@ -19,6 +19,7 @@ type OnValues = (values: readonly KeyValue[] | undefined) => void
 interface Lookup {
   readonly versions: readonly RevisionId[]
   readonly values: (KeyValue | undefined)[]
+  readonly caches: boolean
   readonly onValues: OnValues
   /** The rows that have yet to be fetched. */
   readonly rows: MissingRow[]
@@ -35,10 +36,8 @@ const MAX_FETCH_ROWS = 512
 const MAX_FETCH_BYTES = 1024 * 1024
 /** Further fetches wait while this many bytes are being read. */
 const MAX_BYTES_IN_FLIGHT = 8 * 1024 * 1024
-/** A larger lookup leaves the cache as it is, so that a scan does not evict the hot keys. */
-const MAX_CACHED_LOOKUP = 16
 
-/** For the values of large lookups, which are released together. */
+/** For the values that are not cached, which are released together. */
 const slab = new Slab()
 
 export class Values {
@@ -57,16 +56,17 @@ export class Values {
 
   /**
    * Calls back before it returns if all versions are cached. The caller bounds their number and size:
-   * a version is no larger than its row (`RevisionRows.bytesOf`).
+   * a version is no larger than its row (`RevisionRows.bytesOf`). Without `caches`, the cache stays as
+   * it is.
    */
-  get(versions: readonly RevisionId[], onValues: OnValues): void {
+  get(versions: readonly RevisionId[], caches: boolean, onValues: OnValues): void {
     const cache = this.#cache
-    const values = versions.map((id) => (isBulk(versions) ? cache.peek(id) : cache.get(id)))
+    const values = versions.map((id) => (caches ? cache.get(id) : cache.peek(id)))
     if (!values.includes(undefined)) {
       onValues(values as KeyValue[])
       return
     }
-    const lookup = { versions, values, onValues, rows: this.#missingRows(versions, values) }
+    const lookup = { versions, values, caches, onValues, rows: this.#missingRows(versions, values) }
     this.#lookups.set(++this.#lastLookup, lookup)
     this.#waiting.push(this.#lastLookup)
     this.#startFetches()
@@ -130,13 +130,17 @@ export class Values {
   }
 
   /** Pairs are copied if keeping them would retain much more than their own bytes. */
-  #decode({ versions, values }: Lookup, missing: MissingRow, record: Bytes | undefined): void {
+  #decode(
+    { versions, values, caches }: Lookup,
+    missing: MissingRow,
+    record: Bytes | undefined,
+  ): void {
     const row = new RevisionRow(this.#replica.keys, missing.key, record)
     const pairs = missing.indexes.map((index) => row.find(versions[index] as RevisionId))
     const usesRow = 2 * pairs.reduce((sum, kv) => sum + dataBytes(kv), 0) >= missing.bytes
     missing.indexes.forEach((index, i) => {
       const kv = pairs[i] as KeyValue
-      if (isBulk(versions)) {
+      if (!caches) {
         values[index] = usesRow ? kv : copyPair(kv, copyToSlab)
       } else {
         values[index] = copyPair(kv, ownBytes)
@@ -161,8 +165,6 @@ export class Values {
     return [...rows.values()]
   }
 }
-
-const isBulk = (versions: readonly RevisionId[]): boolean => versions.length > MAX_CACHED_LOOKUP
 
 /** Removes and returns the rows of one fetch. */
 function takeRows(rows: MissingRow[]): MissingRow[] {

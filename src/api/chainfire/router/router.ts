@@ -1,6 +1,6 @@
 /**
  * Implements `Chainfire` on this node's actors: each call becomes one request, except that concurrent
- * writes and keep-alives are batched. Writes are never retried.
+ * gets, writes and keep-alives are batched. Writes are never retried.
  */
 
 import { encodeBatch, encodeCommand } from '../../../actors/chainfire/command.ts'
@@ -30,10 +30,13 @@ import { assert, must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { GroupId, NodeName } from '../../../base/ids.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
-import type { Result as KvResult } from '../../../core/chainfire/kv/results.ts'
+import { isGet } from '../../../core/chainfire/kv/range.ts'
+import { EMPTY_RANGE, type Result as KvResult } from '../../../core/chainfire/kv/results.ts'
 import type {
   Command,
   CommandResult,
+  KeyValue,
+  RangeRequest,
   RangeResponse,
   TxnResponse,
 } from '../../../core/chainfire/kv/types.ts'
@@ -73,6 +76,7 @@ type Result<Reply> = AskResult<Reply, KvFailure | RejectionReason>
 
 /** Small entries keep replication, turns and the in-memory log fine-grained. */
 const writesFit: BatchLimit = (items, bytes) => items <= 128 && bytes <= 64 * 1024
+const getsFit: BatchLimit = (items, bytes) => items <= 128 && bytes <= 16 * 1024
 const keepAlivesFit: BatchLimit = (items) => items <= 1024
 
 /**
@@ -105,6 +109,8 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
     options.group,
   )
   const writes = new Batcher(external, writesFit, proposeBatch)
+  const gets = new Batcher(external, getsFit, getBatch)
+  const serializableGets = new Batcher(external, getsFit, getBatch)
   const keepAlives = new Batcher(external, keepAlivesFit, renewBatch)
 
   const member: ActorRef<KvProtocol> = group
@@ -117,6 +123,21 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
         resolve(toOutcome(answer, ({ result }) => select(result)))
       askForAnswer(askMember, request, onAnswer, sink)
     })
+
+  const readRange = (request: RangeRequest, sink?: PairSink) =>
+    read({ kind: 'range', request }, rangeIn, sink)
+
+  function getBatch({ items, callbacks }: Batch<RangeRequest, Callback<RangeResponse>>): void {
+    const { serializable } = items[0] as RangeRequest
+    const keys = items.map(({ key }) => key)
+    external.ask(group, { kind: 'get', keys, serializable }, timeoutMs, (result) => {
+      callbacks.forEach((callback, i) => {
+        if (result.ok && i >= result.value.pairs.length)
+          readRange(items[i] as RangeRequest).then(callback)
+        else callback(toOutcome(result, ({ pairs }) => rangeOf(pairs[i])))
+      })
+    })
+  }
 
   /** The write has taken effect by now, so no failure may claim that it has not. */
   async function readWriteResult(cursor: string, sink?: PairSink): Promise<Outcome<CommandResult>> {
@@ -186,7 +207,11 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
   }
 
   return {
-    range: (request, sink) => read({ kind: 'range', request }, rangeIn, sink),
+    range(request, sink) {
+      if (!isGet(request)) return readRange(request, sink)
+      const batcher = request.serializable ? serializableGets : gets
+      return new Promise((resolve) => batcher.add(request, request.key.length, resolve))
+    },
     readTxn: (request, sink) => read({ kind: 'read-txn', request }, txnIn, sink),
     async waitForCompaction(revision) {
       const result = await askAsync(
@@ -296,6 +321,9 @@ function rangeIn(result: KvResult): RangeResponse {
   assert(result.op === 'range', 'the answer is a range')
   return result.response
 }
+
+const rangeOf = (pair: KeyValue | undefined): RangeResponse =>
+  pair === undefined ? EMPTY_RANGE : { kvs: [pair], more: false, count: 1 }
 
 function txnIn(result: KvResult): TxnResponse {
   assert(result.op === 'txn', 'the answer is a transaction')

@@ -113,6 +113,14 @@ const hasFilter = (request: RangeRequest): boolean =>
   request.minCreateRevision !== 0 ||
   request.maxCreateRevision !== 0
 
+/** Whether a request only asks for the current pair of one key. Sorting and limits do not affect that. */
+export const isGet = (request: RangeRequest): boolean =>
+  request.rangeEnd.length === 0 &&
+  request.revision <= 0 &&
+  !request.keysOnly &&
+  !request.countOnly &&
+  !hasFilter(request)
+
 /** Bounds are inclusive, and 0 means unbounded. */
 function matchesFilter(request: RangeRequest, main: number, create: number): boolean {
   return (

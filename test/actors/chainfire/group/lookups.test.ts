@@ -1,0 +1,92 @@
+/** Batches of gets, and previous values for the watchers of several shards. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { groupActor } from '../../../../src/actors/chainfire/group/protocol.ts'
+import type { GroupLimits } from '../../../../src/actors/options.ts'
+import type { RangeRequest } from '../../../../src/core/chainfire/kv/types.ts'
+import { askAsync } from '../../../../src/runtime/index.ts'
+import { opPut, txn } from '../../../core/chainfire/kv/store.ts'
+import { CHAINFIRE, InlineCluster } from '../../../support/inline-cluster.ts'
+import { MemoryStore } from '../../../support/memory-store.ts'
+import { bytes, range, text } from '../../../support/requests.ts'
+import { unwrap, write } from './helpers.ts'
+
+const KEYS = Array.from({ length: 20 }, (_, n) => `k${n}`)
+const largeValue = (key: string): string => key.padEnd(3000, '.')
+
+/** The keys are written at revision 2. */
+async function start(limits: Partial<GroupLimits> = {}, nodes = 1) {
+  const cluster = new InlineCluster({ nodes, limits })
+  const leader = await cluster.leader()
+  const router = cluster.router(leader)
+  const puts = KEYS.map((key) => opPut(key, largeValue(key)))
+  unwrap(await cluster.resolve(router.write({ op: 'txn', request: txn([], puts) })))
+  return { cluster, leader, router, group: groupActor.ref(leader, CHAINFIRE) }
+}
+
+test('a reply to gets ends after a page, and the router still answers all of them', async () => {
+  const { cluster, leader, router, group } = await start({ pageBytes: 8000, valueCacheBytes: 1 })
+  const keys = ['none', ...KEYS]
+  const request = { kind: 'get', keys: keys.map(bytes), serializable: false } as const
+  const reply = await cluster.ask(leader, group, request)
+  assert.deepEqual(reply.ok && reply.value.pairs.map((pair) => pair && text(pair.key)), [
+    undefined,
+    ...KEYS.slice(0, 3),
+  ])
+  const outcomes = await cluster.resolve(Promise.all(keys.map((key) => router.range(range(key)))))
+  assert.deepEqual(
+    outcomes.map((outcome) => unwrap(outcome).kvs.map(({ value }) => text(value))),
+    [[], ...KEYS.map((key) => [largeValue(key)])],
+  )
+})
+
+test('a range of one key has the same result as in a transaction, with any option', async () => {
+  const { cluster, leader, router } = await start()
+  await write(cluster, leader, 'k0', 'new')
+  const options: Partial<RangeRequest>[] = [
+    {},
+    { revision: -1, limit: 1, sortTarget: 'value', sortOrder: 'descend' },
+    { revision: 2 },
+    { keysOnly: true },
+    { countOnly: true },
+    { maxModRevision: 2 },
+    { rangeEnd: bytes('k2') },
+  ]
+  for (const request of options.flatMap((each) => [range('k0', each), range('j', each)])) {
+    const read = router.readTxn(txn([], [{ op: 'range', request }]))
+    const [expected] = unwrap(await cluster.resolve(read)).responses
+    assert.deepEqual(unwrap(await cluster.resolve(router.range(request))), expected?.response)
+  }
+})
+
+test('a linearizable get does not share the batch of a serializable one', async () => {
+  const { cluster, leader, router } = await start({}, 3)
+  for (const name of cluster.names) if (name !== leader) cluster.crash(name)
+  const gets = [true, false].map((serializable) => router.range(range('k0', { serializable })))
+  const outcomes = await cluster.resolve(Promise.all(gets))
+  assert.deepEqual(
+    outcomes.map(({ ok }) => ok),
+    [true, false],
+  )
+})
+
+test('previous values that several shards request at once are read from disk once', async (t) => {
+  const { cluster, leader, group } = await start()
+  // The restart finds the rows on disk, and applies no entry that would cache them.
+  await cluster.ask(leader, group, { kind: 'defragment' })
+  cluster.crash(leader)
+  cluster.start(leader)
+  await cluster.leader()
+  const getMany = t.mock.method(MemoryStore.prototype, 'getMany')
+  const pairs = KEYS.map((key) => ({ key: bytes(key), revision: 2 }))
+  const ask = () =>
+    askAsync(cluster.node(leader).external(0), group, { kind: 'previous-values', pairs }, 5000)
+  for (const reply of await cluster.resolve(Promise.all([ask(), ask()]))) {
+    assert.deepEqual(
+      reply.ok && reply.value.map((kv) => kv && text(kv.value)),
+      KEYS.map(largeValue),
+    )
+  }
+  assert.equal(getMany.mock.callCount(), 1)
+})
