@@ -56,6 +56,11 @@ export const CHAINFIRE = [
     edit('core/raft/machine.ts', 'reads.confirmed(round)', 'reads.confirmed(reads.latest)'),
   ),
   mutant(
+    'forwarded-read-unconfirmed',
+    'a forwarded read skips the round only if its sender and the leader are a quorum',
+    edit('core/raft/leader.ts', 'if (isConfirmed && core.commit', 'if (core.commit'),
+  ),
+  mutant(
     'read-before-apply',
     'a read waits until its index is applied locally',
     edit(

@@ -186,10 +186,19 @@ export function onLogLost(core: RaftCore, { from }: LogLost): void {
   progress.set(from, new Progress(from, core.log.lastIndex + 1, true, core.config))
 }
 
-/** Serves a forwarded read. It is safe to serve peers outside the configuration too. */
-export function onReadIndex(core: RaftCore, request: ReadIndexRequest): void {
+/**
+ * Serves a forwarded read. It is safe to serve peers outside the configuration too.
+ *
+ * The request proves that its sender was in this term after its reads began, as a heartbeat response
+ * would. If the two peers are a quorum, those reads, and only those, need no round.
+ */
+export function onReadIndex(core: RaftCore, { from, id }: ReadIndexRequest): void {
+  const { reads, noopIndex } = leadershipOf(core)
   core.idleTicks = 0
-  leadershipOf(core).reads.wait({ origin: 'peer', peer: request.from, id: request.id })
+  const isConfirmed = isQuorum(core.configuration, (peer) => peer === core.self || peer === from)
+  if (isConfirmed && core.commit >= noopIndex)
+    core.send(from, { kind: 'read-index-response', id, index: core.commit })
+  else reads.wait({ origin: 'peer', peer: from, id })
 }
 
 /**

@@ -243,6 +243,20 @@ test('responses to an earlier round do not confirm a read', () => {
   assert.equal(leader.reads.length, 1)
 })
 
+test('a forwarded read needs a round unless its sender and the leader are a quorum', () => {
+  for (const peers of [
+    [1, 2, 3],
+    [1, 2, 3, 4, 5],
+  ]) {
+    const network = new Network(peers)
+    network.elect(1)
+    for (const peer of peers.slice(2)) network.isolate(peer)
+    network.peer(2).step({ type: 'read-index', token: 1 })
+    network.stabilize()
+    assert.equal(network.peer(2).reads.length, peers.length === 3 ? 1 : 0)
+  }
+})
+
 test('a forwarded read is retried, and rejected after an election timeout', () => {
   const network = new Network([1, 2, 3])
   network.elect(1)
