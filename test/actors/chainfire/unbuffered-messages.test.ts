@@ -25,6 +25,7 @@ const UNBUFFERED = [
   'watch-client:deliver',
   'watch-client:reached',
   // Reads of applied state.
+  'reply:get',
   'reply:range',
   'reply:read-txn',
   'reply:lease-keys',
@@ -65,6 +66,7 @@ async function runWorkload(cluster: InlineCluster): Promise<void> {
     const concurrentWrites = [router.write(put('a', '2')), router.write(put('a', '3'))]
     await cluster.resolve(Promise.all(concurrentWrites))
     await cluster.resolve(router.range(range('a')))
+    await cluster.resolve(router.range(range('a', { keysOnly: true })))
     await cluster.resolve(router.range(range('a', { revision: 99 })))
     await cluster.resolve(router.readTxn(read))
     await cluster.resolve(router.write(put('a', '4', { prevKv: true })))
