@@ -78,6 +78,8 @@ export interface ShardCallerOptions {
   /** Makes addresses unique to this run of the shard. */
   readonly run: number
   isAccepting(): boolean
+  /** Called after a message or a deadline has been added. */
+  scheduleTurn(): void
 }
 
 export class ShardCaller implements ExternalCaller {
@@ -106,7 +108,7 @@ export class ShardCaller implements ExternalCaller {
   }
 
   ask(to: Address, message: Message, timeoutMs: number, onResult: OnResult): void {
-    const { router, platform } = this.#options
+    const { router } = this.#options
     const reason = this.#rejection()
     if (reason !== undefined) {
       onResult({ ok: false, reason })
@@ -114,7 +116,7 @@ export class ShardCaller implements ExternalCaller {
     }
     const route = { to, from: this.#address, message }
     router.route(router.createRequest(this, route, this.nowMs() + timeoutMs, this.#track(onResult)))
-    platform.wake()
+    this.#options.scheduleTurn()
   }
 
   openPort<P extends Protocol>(kind: ActorKind<P>, handlers: Handlers<P>): Port<P> {
@@ -141,7 +143,7 @@ export class ShardCaller implements ExternalCaller {
     if (this.#rejection() !== undefined) return false
     const fire = this.#track<void>(callback)
     this.#options.timers.add({ atMs: this.nowMs() + afterMs, live: true, fire })
-    this.#options.platform.wake()
+    this.#options.scheduleTurn()
     return true
   }
 
@@ -157,7 +159,7 @@ export class ShardCaller implements ExternalCaller {
   #send(from: Address, to: Address, message: Message): void {
     if (!this.#options.isAccepting()) return
     this.#options.router.route({ type: 'message', to, from, message })
-    this.#options.platform.wake()
+    this.#options.scheduleTurn()
   }
 
   #rejection(): 'unreachable' | 'overloaded' | undefined {

@@ -93,6 +93,7 @@ export class Shard {
       maxPending: limits.maxPendingRequests,
       run,
       isAccepting: () => this.#state === 'running',
+      scheduleTurn: () => this.#scheduleNextTurn(),
     })
     this.#supervisor = new Supervisor({
       registry,
@@ -165,14 +166,14 @@ export class Shard {
   receive(tuples: readonly unknown[], peer?: NodeName): void {
     if (this.#state === 'ended' || this.#state === 'new') return
     this.#router.receive(tuples, peer, this.#state === 'running')
-    this.#platform.wake()
+    this.#scheduleNextTurn()
   }
 
   /** Takes back envelopes from `Platform.transmit` that a link has refused. Call it between turns. */
   onUnsent(tuples: readonly unknown[]): void {
     if (this.#state === 'ended' || this.#state === 'new') return
     this.#router.onUnsent(tuples)
-    this.#platform.wake()
+    this.#scheduleNextTurn()
   }
 
   /** Stops gracefully: handles the queued inputs, flushes all writes, then stops the actors. */
@@ -272,10 +273,12 @@ export class Shard {
     this.#router.flush()
     this.#disk.submitNextBatch()
     if (this.#state === 'draining') this.#continueDrain()
-    if (this.#state !== 'ended') this.#scheduleNextTurn()
+    this.#scheduleNextTurn()
   }
 
+  /** Requests a turn for when there is work. A running turn does so at its end. */
   #scheduleNextTurn(): void {
+    if (this.#inTurn || this.#state === 'ended') return
     if (this.#runQueue.size > 0 || this.#router.needsFlush) {
       this.#platform.wake()
       return

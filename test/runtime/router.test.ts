@@ -405,6 +405,18 @@ test('external timers fire on time and count against the pending limit', async (
   assert.deepEqual(fired, [10, 30])
 })
 
+test('an external timer and the request that it sends take one turn', async () => {
+  const { world, node, external } = singleNode([echo])
+  await world.settled()
+  const { turns } = node.shard(0).inspect()
+  let isAnswered = false
+  external.after(10, () =>
+    external.ask(refOf('echo'), query('x'), 1000, ({ ok }) => (isAnswered = ok)),
+  )
+  await world.advance(20)
+  assert.deepEqual([isAnswered, node.shard(0).inspect().turns - turns], [true, 1])
+})
+
 test('an external callback that throws does not affect others', async () => {
   const { world, external } = singleNode([echo])
   external.ask(refOf('echo'), query('x'), 1000, () => assert.fail('a bug in the caller'))

@@ -101,10 +101,11 @@ class ThreadPlatform implements Platform {
     if (monotonicMs >= this.#timerAtMs) return
     clearTimeout(this.#timer)
     this.#timerAtMs = monotonicMs
+    // Node.js counts whole milliseconds from another origin, so its timers can be up to one early.
     this.#timer = setTimeout(() => {
       this.#timerAtMs = Number.POSITIVE_INFINITY
       this.wake()
-    }, waitMs)
+    }, waitMs + 1)
   }
 
   post(shard: number, envelopes: readonly unknown[]): void {
