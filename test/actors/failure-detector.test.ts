@@ -30,8 +30,10 @@ function setUp() {
   const meter = new MetricsRegistry()
   const sent: { to: Address; message: Message }[] = []
   const notifications: string[] = []
-  const time = { nowMs: 0, stopwatchUs: 0 }
+  // The first tick is at a whole second, as are all later pings.
+  const time = { nowMs: 750, stopwatchUs: 0 }
   let onTimer = () => {}
+  let timerMs = 0
   const send = (to: Address, message: Message) => {
     sent.push({ to, message })
     if (message.kind === 'liveness') notifications.push(`${message.node} ${message.state}`)
@@ -46,7 +48,7 @@ function setUp() {
     stopwatchUs: () => time.stopwatchUs,
     createTimer: (callback: () => void) => {
       onTimer = callback
-      return { start: () => {} }
+      return { start: (afterMs: number) => (timerMs = time.nowMs + afterMs) }
     },
     send,
     sendNow: send,
@@ -56,7 +58,7 @@ function setUp() {
     handlers[message.kind]?.(message, failureDetectorActor.ref(node, '0'))
   const subscribe = () => receive({ kind: 'subscribe', subscriber, nodes: [n2] }, n1)
   const tick = () => {
-    time.nowMs += 100
+    time.nowMs = timerMs
     onTimer()
   }
   subscribe()
@@ -67,7 +69,7 @@ function setUp() {
     subscribe,
     /** Advances by one second, and returns the sequence number of its only ping. */
     runSecond(): number {
-      for (let i = 0; i < 10; i++) tick()
+      for (const endMs = time.nowMs + 1000; time.nowMs < endMs; ) tick()
       const [ping, ...others] = sent.splice(0).filter(({ message }) => message.kind === 'ping')
       assert.deepEqual([ping?.to, others], [failureDetectorActor.ref(n2, '0'), []])
       assert.ok(ping?.message.kind === 'ping')
@@ -100,14 +102,20 @@ test('each monitored node is pinged once a second, and the round trip is measure
   }
 })
 
-test('a slow frame postpones the silence of its node, for at most ten seconds', () => {
+test('a slow frame postpones the silence of its node, for at most ten timeouts', () => {
   const { runSecond, receive, takeNotifications } = setUp()
   receive({ kind: 'pong', workers: 1, sequence: 0 })
   for (let second = 0; second < 15; second++) {
     receive({ kind: 'link-delayed', node: n2 }, n1)
     runSecond()
   }
-  assert.deepEqual(takeNotifications(), [...Array(11).fill('n2 delayed'), 'n2 silent'])
+  assert.deepEqual(takeNotifications(), [...Array(12).fill('n2 delayed'), 'n2 silent'])
+})
+
+test('silence is reported as soon as the timeout ends, between two heartbeats', () => {
+  const { time, nextHeartbeats, takeNotifications } = setUp()
+  while (takeNotifications().length === 0) nextHeartbeats()
+  assert.equal(time.nowMs, 750 + 1101)
 })
 
 test('a pong for an earlier ping is not measured', () => {
@@ -126,7 +134,7 @@ test('a pong echoes the sequence number of its ping', () => {
 })
 
 test('an unmonitored shard that wants heartbeats gets them until it becomes silent', () => {
-  const { receive, nextHeartbeats } = setUp()
+  const { time, receive, nextHeartbeats } = setUp()
   const heartbeat = (wantsHeartbeats: boolean) =>
     receive({ kind: 'heartbeat', shard: 4, generation: 1, wantsHeartbeats }, n3)
   heartbeat(true)
@@ -134,7 +142,8 @@ test('an unmonitored shard that wants heartbeats gets them until it becomes sile
   heartbeat(false)
   assert.deepEqual(nextHeartbeats(), [], 'two shards must not keep answering each other')
   heartbeat(true)
-  for (let i = 0; i < 11; i++) assert.deepEqual(nextHeartbeats(), [['n3 4', false]])
+  for (const silentMs = time.nowMs + 1101; time.nowMs < silentMs; )
+    assert.deepEqual(nextHeartbeats(), [['n3 4', false]])
   assert.deepEqual(nextHeartbeats(), [])
 })
 

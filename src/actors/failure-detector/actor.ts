@@ -24,9 +24,10 @@ import {
   type ResubscribeProtocol,
 } from './protocol.ts'
 
-const HEARTBEAT_INTERVAL_MS = 100
-const SILENCE_TIMEOUT_MS = 1000
-const HEARTBEATS_PER_PING = 10
+/** Heartbeats are most of the work of an idle node. */
+const HEARTBEAT_INTERVAL_MS = 250
+const SILENCE_TIMEOUT_MS = 1100
+const PING_INTERVAL_MS = 1000
 /** Represents all shards of a node that has not reported its worker count, and may be down. */
 const UNKNOWN_SHARD = -1
 
@@ -65,7 +66,7 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
    */
   readonly #observers = new Map<string, RemoteShard>()
   readonly #remoteWorkers = new Map<NodeName, number>()
-  #ticks = 0
+  #nextPingMs = 0
   #lastPing = { sequence: 0, sentUs: 0 }
 
   readonly handlers: Handlers<FailureDetectorProtocol> = {
@@ -109,23 +110,25 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
     }
   }
 
-  /** Aligned to the clock, so that it shares a turn with the Raft ticks. */
+  /** Aligned to the clock, so that it shares a turn with other timers, but earlier if a timeout ends. */
   #scheduleTick(): void {
-    this.#timer.start(HEARTBEAT_INTERVAL_MS - (this.#context.nowMs % HEARTBEAT_INTERVAL_MS))
+    const { nowMs } = this.#context
+    const alignedMs = HEARTBEAT_INTERVAL_MS - (nowMs % HEARTBEAT_INTERVAL_MS)
+    this.#timer.start(Math.min(alignedMs, this.#liveness.nextSilenceMs() - nowMs))
   }
 
   #tick(): void {
-    this.#scheduleTick()
     const monitored = this.#monitoredShards()
     for (const target of monitored.values()) this.#sendHeartbeat(target, true)
     for (const [id, observer] of this.#observers) {
       if (!monitored.has(id)) this.#sendHeartbeat(observer, false)
     }
-    if (this.#ticks++ % HEARTBEATS_PER_PING === 0) this.#ping()
+    if (this.#context.nowMs >= this.#nextPingMs) this.#ping()
     for (const change of this.#liveness.detectSilence(this.#context.nowMs)) {
       this.#observers.delete(shardId(change.node, change.shard))
       this.#notify(change)
     }
+    this.#scheduleTick()
   }
 
   /** Waits for the disk on purpose: a shard whose disk stalls must appear silent. */
@@ -152,6 +155,8 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
   }
 
   #ping(): void {
+    const { nowMs } = this.#context
+    this.#nextPingMs = nowMs + PING_INTERVAL_MS - (nowMs % PING_INTERVAL_MS)
     const sequence = this.#lastPing.sequence + 1
     this.#lastPing = { sequence, sentUs: this.#context.stopwatchUs() }
     for (const node of new Set([...this.#subscriptions.values()].flatMap(({ nodes }) => nodes))) {

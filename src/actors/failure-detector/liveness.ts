@@ -82,12 +82,21 @@ export class LivenessTracker {
   detectSilence(nowMs: number): readonly LivenessChange[] {
     const changes: LivenessChange[] = []
     for (const state of this.#shards.values()) {
-      const sinceMs = Math.max(state.lastHeartbeatMs, state.delayedMs)
-      if (state.silent || nowMs - sinceMs <= this.#timeoutMs) continue
+      if (nowMs < this.#silenceMs(state)) continue
       state.silent = true
       changes.push({ node: state.node, shard: state.shard, state: 'silent' })
     }
     return changes
+  }
+
+  /** When the next shard becomes silent if no heartbeat arrives, or infinity. */
+  nextSilenceMs(): number {
+    return Math.min(...[...this.#shards.values()].map((state) => this.#silenceMs(state)))
+  }
+
+  #silenceMs({ silent, lastHeartbeatMs, delayedMs }: ShardState): number {
+    if (silent) return Number.POSITIVE_INFINITY
+    return Math.max(lastHeartbeatMs, delayedMs) + this.#timeoutMs + 1
   }
 
   isSilent(node: string, shard: number): boolean {

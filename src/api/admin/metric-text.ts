@@ -8,6 +8,13 @@ import { bucketBounds, type MetricsSnapshot } from '../../base/metrics-registry.
 
 type MetricType = 'counter' | 'gauge' | 'histogram'
 
+/**
+ * prom-client would wake the thread every 10 ms to compute these, and cannot be told not to.
+ * `plasma_event_loop_lag_seconds` replaces them.
+ */
+const LAG_STATISTICS = ['min', 'max', 'mean', 'stddev', 'p50', 'p90', 'p99']
+const NEVER_MS = 2 ** 31 - 1
+
 /** Called once for each scrape. */
 export type ReadMeters = () => Promise<MetricsSnapshot>
 
@@ -20,7 +27,9 @@ export class MetricText {
   constructor(read: ReadMeters, help: Readonly<Record<string, string>>) {
     this.#read = read
     this.#help = help
-    collectDefaultMetrics({ register: this.#process })
+    collectDefaultMetrics({ register: this.#process, eventLoopMonitoringPrecision: NEVER_MS })
+    for (const statistic of LAG_STATISTICS)
+      this.#process.removeSingleMetric(`nodejs_eventloop_lag_${statistic}_seconds`)
   }
 
   async render(): Promise<string> {

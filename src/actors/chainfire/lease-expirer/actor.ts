@@ -142,7 +142,8 @@ class LeaseExpirer implements Actor<LeaseExpirerProtocol> {
     this.#listings = new Listings(context, this.#clock, limits)
     this.#resync()
     const tick = context.createTimer(() => {
-      tick.start(TICK_MS)
+      // Aligned with the clock, so that it shares a turn with other timers.
+      tick.start(TICK_MS - (context.nowMs % TICK_MS))
       this.#listings.expire()
       if (!this.#clock.hasDue(this.#servingMs())) return
       this.#expiryDue = 'tick'

@@ -84,6 +84,7 @@ class WatchServer implements Actor<WatchServerProtocol> {
   readonly #context: Context<WatchServerProtocol>
   readonly #limits: GroupLimits
   readonly #retryTimer: Timer
+  readonly #resubscribeTimer: Timer
   /** Does one slice of work for each group, behind the queued messages. */
   readonly #work: Task
   /** By port key, like `#sessions`. */
@@ -140,10 +141,12 @@ class WatchServer implements Actor<WatchServerProtocol> {
       this.#updateAllGroups((watchers) => watchers.work()),
     )
     this.#reset([...clients.values()])
-    this.#repeat(RESUBSCRIBE_MS, () => this.#resubscribe())
-    this.#repeat(limits.watchProgressMs, () =>
-      this.#updateAllGroups((watchers) => watchers.progressTick()),
-    )
+    this.#resubscribeTimer = context.createTimer(() => this.#resubscribe())
+    const progressTimer = context.createTimer(() => {
+      this.#updateAllGroups((watchers) => watchers.progressTick())
+      progressTimer.start(limits.watchProgressMs)
+    })
+    progressTimer.start(limits.watchProgressMs)
   }
 
   onOverflow(kind: keyof WatchServerProtocol, senders: readonly Address[]): void {
@@ -157,20 +160,13 @@ class WatchServer implements Actor<WatchServerProtocol> {
     return { streams: this.#streams.size, watchers }
   }
 
-  #repeat(intervalMs: number, callback: () => void): void {
-    const timer = this.#context.createTimer(() => {
-      callback()
-      timer.start(intervalMs)
-    })
-    timer.start(intervalMs)
-  }
-
   #resubscribe(): void {
     for (const group of this.#watchersByGroup.keys()) this.#notifyHub(group, 'subscribe')
   }
 
   #notifyHub(group: string, kind: 'subscribe' | 'unsubscribe'): void {
     const { node, key } = this.#context.self
+    if (!this.#resubscribeTimer.pending) this.#resubscribeTimer.start(RESUBSCRIBE_MS)
     this.#context.sendNow(watchHubActor.ref(node, group), { kind, shard: Number(key) })
   }
 

@@ -100,7 +100,9 @@ class Clock implements Actor<ClockProtocol> {
     if (roster !== undefined) this.#time.setVoters(votersOf(roster))
     for (const node of this.#time.sources)
       this.#context.sendNow(clockActor.ref(nodeName(node), MAIN_SHARD), poll)
-    this.#timer.start(this.#time.verified ? POLL_INTERVAL_MS : UNVERIFIED_POLL_INTERVAL_MS)
+    const intervalMs = this.#time.verified ? POLL_INTERVAL_MS : UNVERIFIED_POLL_INTERVAL_MS
+    // Aligned, so that polls share frames with the failure detector's heartbeats.
+    this.#timer.start(intervalMs - (nowMs % intervalMs))
     this.#adjust()
     if (self.key === MAIN_SHARD && this.#time.verified) this.#reportOffset()
   }
