@@ -190,7 +190,7 @@ export const FLARE = [
     'deletes-not-remembered',
     "a leader's cache has the latest version of each key that it wrote",
     edit(
-      'core/flaredb/region/evaluate/context.ts',
+      'core/flaredb/region/evaluate/version-cache.ts',
       "if (write.row === 'version') this",
       "if (write.row === 'version' && write.version.kind !== 'delete') this",
     ),

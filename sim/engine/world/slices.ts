@@ -8,7 +8,7 @@ import type { Work } from './work.ts'
 const SLICE = { rows: 16, bytes: 4096 } as const
 
 export const SHARD_SLICES = { page: SLICE } as const
-export const REGION_SLICES = { pageRows: SLICE.rows } as const
+export const REGION_SLICES = { pageRows: SLICE.rows, versionCacheBytes: SLICE.bytes } as const
 export const RAFT_SLICES = {
   maxApplyBytes: SLICE.bytes / 4,
   maxAppendBytes: SLICE.bytes / 2,

@@ -47,6 +47,8 @@ export interface RegionOptions {
   readonly keepEntries: number
   /** The size of each region's in-memory log cache. */
   readonly tailBytes: number
+  /** The size of the version caches of all leaders on a thread. */
+  readonly versionCacheBytes: number
   /** Idle ticks after which a region becomes quiescent. */
   readonly quiesceTicks: number
   /** The minimum lifetime of a tombstone in an eventual namespace. */
@@ -71,6 +73,7 @@ export const FLARE_OPTIONS: FlareOptions = {
     logBytes: 8 * MIB,
     keepEntries: 500,
     tailBytes: MIB / 4,
+    versionCacheBytes: 32 * MIB,
     quiesceTicks: 5,
     tombstoneMs: 24 * 60 * 60 * 1000,
   },

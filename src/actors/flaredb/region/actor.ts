@@ -5,6 +5,7 @@
 
 import { must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
+import { VersionCacheBudget } from '../../../core/flaredb/region/evaluate/version-cache.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
 import { type RegionError, type RegionId, regionId } from '../../../core/flaredb/region/types.ts'
 import {
@@ -46,7 +47,9 @@ export function defineRegion(
   const protocol: RegionProtocol = { ...regionProtocol, ...coprocessor.protocol }
   const recovering = unavailable(coprocessor, { reason: 'not-ready' })
   const destroying = unavailable(coprocessor, { reason: 'not-here' })
-  const shared = { options, nodeDeps, coprocessor, protocol, recovering, destroying }
+  const { region } = must(options.flare, 'a node with regions runs FlareDB')
+  const cacheBudget = new VersionCacheBudget(region.versionCacheBytes)
+  const shared = { options, nodeDeps, coprocessor, protocol, recovering, destroying, cacheBudget }
   return defineActor({
     ...regionActor,
     protocol,
@@ -79,6 +82,7 @@ interface Shared {
   readonly protocol: RegionProtocol
   readonly recovering: Handlers<RegionProtocol>
   readonly destroying: Handlers<RegionProtocol>
+  readonly cacheBudget: VersionCacheBudget
 }
 
 class RegionActor implements Actor<RegionProtocol> {
@@ -121,7 +125,7 @@ class RegionActor implements Actor<RegionProtocol> {
 
   #recover(self: PeerId, campaign?: 'campaign' | 'campaignIfFirstCandidate'): void {
     const context = this.#peerContext
-    const { options, nodeDeps, coprocessor } = this.#shared
+    const { options, nodeDeps, coprocessor, cacheBudget } = this.#shared
     this.handlers = {
       ...this.#shared.recovering,
       campaign: () => {
@@ -133,7 +137,10 @@ class RegionActor implements Actor<RegionProtocol> {
     }
     this.#load((recovered, state) => {
       const diskStats = () => nodeDeps.disk()
-      const peer = new Peer({ context, options, self, recovered, state, diskStats }, coprocessor)
+      const peer = new Peer(
+        { context, options, self, recovered, state, diskStats, cacheBudget },
+        coprocessor,
+      )
       this.#run(peer)
       if (campaign !== undefined) peer.replica.raftPeer[campaign]()
     })

@@ -6,7 +6,7 @@
  * log already, and finally scans in the background. The region epoch is checked at each stage.
  */
 
-import { EMPTY } from '../../../base/bytes.ts'
+import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
 import { beginChanges } from '../../../core/flaredb/region/read/changes.ts'
 import {
   beginRead,
@@ -18,7 +18,7 @@ import {
   scanLocks,
 } from '../../../core/flaredb/region/read/readers.ts'
 import type { VersionRow } from '../../../core/flaredb/region/rows.ts'
-import { NO_TS, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
+import { MAX_TS, NO_TS, physicalMs } from '../../../core/flaredb/region/timestamps.ts'
 import type {
   QueryResult,
   RegionEpoch,
@@ -186,8 +186,9 @@ export class Reads {
       const pages = reader.nextReads()
       if (pages.length === 0) return
       for (const page of pages) {
-        const rows = this.#pointRead(scan, page)
-        if (rows === undefined) this.#readPage(scan, page)
+        const key = keyToLookUp(scan.query, page)
+        const rows = key && this.#pointRead(key, scan.readTs)
+        if (rows === undefined) this.#readPage(scan, page, key)
         else reader.onRead(page.readId, rows, false)
       }
     }
@@ -196,9 +197,7 @@ export class Reads {
   }
 
   /** If the evaluator has cached the key's visible version, reads that row without an iterator. */
-  #pointRead({ query, readTs }: Scan, { span }: PageRequest): readonly VersionRow[] | undefined {
-    if (query.op !== 'get') return undefined
-    const { key } = span.from
+  #pointRead(key: Bytes, readTs: Timestamp): readonly VersionRow[] | undefined {
     const cached = this.#leadership.evaluator?.cachedVersion(key, readTs)
     if (cached?.version === NO_TS) return []
     const rowKey = cached && this.#replica.data.version(key, cached.version)
@@ -206,12 +205,16 @@ export class Reads {
     return rowKey && value && [readVersionRow([rowKey, value])]
   }
 
-  #readPage(scan: Scan, { readId, span }: PageRequest): void {
+  /** With `key`, the page has its newest versions, which the evaluator may cache. */
+  #readPage(scan: Scan, { readId, span }: PageRequest, key: Bytes | undefined): void {
     const { context, data } = this.#replica
     const limit = { rows: span.rows, bytes: PAGE_BYTES }
+    const fill = key && this.#leadership.evaluator?.beginFill(key)
     context.scan(data.versionSpan(span), limit, ({ rows, more }) => {
       if (!this.#scans.has(scan)) return
-      scan.reader.onRead(readId, rows.map(readVersionRow), more)
+      const versions = rows.map(readVersionRow)
+      fill?.(versions, more)
+      scan.reader.onRead(readId, versions, more)
       this.#continueScan(scan)
     })
   }
@@ -235,4 +238,10 @@ export class Reads {
   #fail({ caller }: Request): void {
     caller.rejectNow(this.#leadership.checkServing() ?? { reason: 'not-ready' })
   }
+}
+
+/** The key of a get, if the page is its first. A later page may begin at the next possible key. */
+function keyToLookUp(query: VersionQuery, { readId, span }: PageRequest): Bytes | undefined {
+  const key = query.op === 'get' ? query.keys[readId] : undefined
+  return key && span.from.commitTs === MAX_TS && equalBytes(span.from.key, key) ? key : undefined
 }

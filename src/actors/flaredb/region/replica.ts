@@ -10,6 +10,7 @@ import {
   pickByRegion,
 } from '../../../core/flaredb/region/descriptor.ts'
 import type { RegionEntry, Size } from '../../../core/flaredb/region/entry.ts'
+import type { VersionCacheBudget } from '../../../core/flaredb/region/evaluate/version-cache.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
 import type {
   NamespaceMode,
@@ -50,6 +51,7 @@ export interface ReplicaOptions
   readonly context: Context<RegionProtocol>
   readonly options: NodeActorOptions
   readonly state: RegionReplica
+  readonly cacheBudget: VersionCacheBudget
 }
 
 /** Statistics of an eventual region, whose data is outside the Raft state machine. */
@@ -75,6 +77,7 @@ export class Replica implements Peers<RegionDescriptor> {
   readonly store: ActorRef<StoreProtocol>
   readonly driver: ActorRef<DriverProtocol>
   readonly load: RegionLoad
+  readonly cacheBudget: VersionCacheBudget
   /** The applied state. A snapshot replaces it. */
   state: RegionReplica
   /** Recent changes, on a leader that has change feed subscribers. */
@@ -92,7 +95,7 @@ export class Replica implements Peers<RegionDescriptor> {
   /** The nodes of peers from a configuration that is not applied here yet. */
   readonly #peerCache = new Map<PeerId, NodeName>()
 
-  constructor({ options, state, ...raftOptions }: ReplicaOptions) {
+  constructor({ options, state, cacheBudget, ...raftOptions }: ReplicaOptions) {
     const { id, namespace } = state.descriptor
     const { node, limits, workers } = options
     this.context = raftOptions.context
@@ -103,6 +106,7 @@ export class Replica implements Peers<RegionDescriptor> {
     this.keys = regionKeys(id)
     this.data = new NamespaceKeys(namespace)
     this.state = state
+    this.cacheBudget = cacheBudget
     this.store = storeActor.ref(node, node)
     this.driver = driverActor.ref(node, SYSTEM)
     const { region } = this.flare

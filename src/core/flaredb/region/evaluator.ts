@@ -19,11 +19,9 @@ import { CommitClock, InFlightCommits, Latches } from './evaluate/concurrency.ts
 import {
   type Decision,
   type EvalContext,
-  type LiveVersion,
   NEEDS_TIMESTAMP,
   type Proposal,
   reply,
-  VersionCache,
   VersionLoader,
 } from './evaluate/context.ts'
 import { LockWaits } from './evaluate/lock-waits.ts'
@@ -36,6 +34,11 @@ import {
   evaluateRollback,
   evaluateTxnHeartbeat,
 } from './evaluate/transaction.ts'
+import {
+  type LiveVersion,
+  VersionCache,
+  type VersionCacheBudget,
+} from './evaluate/version-cache.ts'
 import { checkBlocked, evaluateWrite } from './evaluate/write.ts'
 import {
   MAX_RESERVATION_MS,
@@ -125,9 +128,9 @@ export class Evaluator {
    * `initialTs` must be allocated after the election, so that it bounds all reads and commits of
    * earlier leaders.
    */
-  constructor(replica: RegionReplica, initialTs: Timestamp) {
+  constructor(replica: RegionReplica, initialTs: Timestamp, budget: VersionCacheBudget) {
     this.#replica = replica
-    this.#cache = new VersionCache(initialTs)
+    this.#cache = new VersionCache(initialTs, budget)
     this.#clock = new CommitClock(initialTs, this.#cache)
     this.#waits = new LockWaits(replica.locks)
     this.#safePoint = replica.safePoint
@@ -299,6 +302,11 @@ export class Evaluator {
   cachedVersion(key: Bytes, readTs: Timestamp): LiveVersion | undefined {
     const state = this.#cache.get(keyText(key))
     return state !== undefined && state.newestTs <= readTs ? state.live : undefined
+  }
+
+  /** See `VersionCache.beginFill`. */
+  beginFill(key: Bytes): ReturnType<VersionCache['beginFill']> {
+    return this.#cache.beginFill(keyText(key))
   }
 
   /** Runs the waiters that are no longer blocked. Returns and clears the pending effects, in order. */

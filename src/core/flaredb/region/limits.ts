@@ -45,9 +45,6 @@ export const MAX_FEED_BYTES = 256 * 1024
 /** Change feed long polls that one region holds. */
 export const MAX_FEED_POLLS = 256
 
-/** Keys in the leader's version cache. */
-export const VERSION_CACHE_KEYS = 2048
-
 /** Sessions per region, and results per session. */
 export const MAX_SESSIONS = 1024
 export const SESSION_WINDOW = 128

@@ -8,16 +8,19 @@ import { type ReadCaller, Reads } from '../../../../src/actors/flaredb/region/re
 import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
 import { type PendingRead, ReadIndexQueue } from '../../../../src/actors/raft-peer/read-index.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
+import { VersionCache } from '../../../../src/core/flaredb/region/evaluate/version-cache.ts'
 import { unpackRows } from '../../../../src/core/flaredb/region/packed-rows.ts'
-import { physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
+import { NO_TS, physicalMs } from '../../../../src/core/flaredb/region/timestamps.ts'
 import type { QueryResult, RegionQuery } from '../../../../src/core/flaredb/region/types.ts'
-import type { KeyRange, Page } from '../../../../src/storage/store.ts'
+import type { KeyRange, Page, PageLimit } from '../../../../src/storage/store.ts'
 import {
   commit,
+  del,
   get,
   mutation,
   prewrite,
   put,
+  rollback,
   scan,
   write,
 } from '../../../core/flaredb/region/commands.ts'
@@ -35,16 +38,22 @@ class ReadHarness {
   readonly #queue = new ReadIndexQueue()
   readonly #scans: (() => void)[] = []
 
-  constructor() {
+  /** `setUp` runs under an earlier leader, so nothing that it writes is cached. */
+  constructor(setUp?: (fixture: RegionFixture) => void) {
     const { fixture } = this
+    setUp?.(fixture)
+    fixture.changeLeader(0)
     const lastIndex = () => fixture.replica.appliedIndex + fixture.proposals.length - this.unflushed
     const log = Object.defineProperty({}, 'lastIndex', { get: lastIndex })
     const replica = {
       context: {
         nowMs: 0,
         read: (key: Bytes) => fixture.disk.read(key),
-        scan: (range: KeyRange, _limit: object, onPage: (page: Page) => void) =>
-          this.#scans.push(() => onPage({ rows: fixture.disk.range(range), more: false })),
+        scan: (range: KeyRange, limit: PageLimit, onPage: (page: Page) => void) => {
+          const all = fixture.disk.range(range)
+          const page = { rows: all.slice(0, limit.rows), more: all.length > limit.rows }
+          this.#scans.push(() => onPage(page))
+        },
       },
       raftPeer: {
         pendingReads: 0,
@@ -87,6 +96,16 @@ class ReadHarness {
   confirm(index = this.fixture.replica.appliedIndex): void {
     this.#queue.onConfirmed(this.#queue.startBatch() ?? 0, index)
     this.#runReads()
+  }
+
+  /** Gets the latest values. `meanwhile` runs after the disk was read, before its page arrives. */
+  get(keys: readonly string[], meanwhile?: () => void): string[] {
+    this.ask(get(undefined, ...keys))
+    this.#queue.onConfirmed(this.#queue.startBatch() ?? 0, 0)
+    this.#queue.onApplied(0)
+    meanwhile?.()
+    while (this.#scans.length > 0) this.#runReads()
+    return this.takeResult()
   }
 
   applyNext(): void {
@@ -201,4 +220,41 @@ test('a cached latest version is read without a scan, an older version with one'
   harness.confirm()
   assert.deepEqual(harness.takeResult(), ['a=old'])
   assert.equal(harness.pages, 1)
+})
+
+test('only the first get of a key scans, whether or not it exists', () => {
+  const harness = new ReadHarness((fixture) => fixture.result(write([put('a', '1')])))
+  for (let i = 0; i < 3; i++) assert.deepEqual(harness.get(['a', 'b']), ['a=1'])
+  assert.equal(harness.pages, 2)
+})
+
+test('a get does not cache a version that a write replaced during its scan', () => {
+  for (const evictions of [0, 2]) {
+    const harness = new ReadHarness((fixture) => fixture.result(write([put('a', 'old')])))
+    const { fixture } = harness
+    const overwrite = (): void => {
+      fixture.result(write([put('a', 'new')]))
+      const otherRegion = new VersionCache(NO_TS, fixture.cacheBudget)
+      for (let i = 0; i < evictions; i++) fixture.cacheBudget.charge(otherRegion, 2 ** 30)
+    }
+    assert.deepEqual(harness.get(['a'], overwrite), ['a=old'])
+    assert.deepEqual(harness.get(['a']), ['a=new'])
+  }
+})
+
+test('a get does not cache a page that ends before the newest value', () => {
+  const harness = new ReadHarness((fixture) => {
+    fixture.result(write([put('a', '1')]))
+    for (let i = 0; i < 9; i++) fixture.result(rollback(fixture.oracle.next(), ['a']))
+  })
+  for (let i = 0; i < 2; i++) assert.deepEqual(harness.get(['a']), ['a=1'])
+})
+
+test('a get of a deleted key with a long history is independent of the next possible key', () => {
+  const harness = new ReadHarness((fixture) => {
+    for (let i = 0; i < 9; i++) fixture.result(write([put('a', 'old'), put('a\0', 'next')]))
+    fixture.result(write([del('a')]))
+  })
+  assert.deepEqual(harness.get(['a']), [])
+  assert.deepEqual(harness.get(['a\0']), ['a\0=next'])
 })

@@ -4,10 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY, keyText } from '../../../../src/base/bytes.ts'
 import { ChangeBuffer } from '../../../../src/core/flaredb/region/change-buffer.ts'
+import { VersionLoader } from '../../../../src/core/flaredb/region/evaluate/context.ts'
 import {
   VersionCache,
-  VersionLoader,
-} from '../../../../src/core/flaredb/region/evaluate/context.ts'
+  VersionCacheBudget,
+} from '../../../../src/core/flaredb/region/evaluate/version-cache.ts'
 import {
   MAX_FEED_ROWS,
   MAX_PAGE_VERSIONS,
@@ -70,7 +71,10 @@ test('a large conditional write reads each key once, and few at a time', () => {
 
 test("a command keeps only the value of the version at its transaction's start", () => {
   const key = bytesOf('k')
-  const loader = new VersionLoader(new VersionCache(MAX_TS), timestamp(1n))
+  const loader = new VersionLoader(
+    new VersionCache(MAX_TS, new VersionCacheBudget(0)),
+    timestamp(1n),
+  )
   const rows = [2n, 1n].map((ts) =>
     newVersion({ key, commitTs: timestamp(ts), kind: 'put', value: key }),
   )
@@ -101,4 +105,17 @@ test('the change buffer adds a large batch without comparing every pair of rows'
   )
   assert.ok(keyReads > count && keyReads < 100 * count, `${keyReads} reads`)
   buffer.checkInvariants()
+})
+
+test('the version caches of a thread share one budget, and evict the keys that are not used', () => {
+  const budget = new VersionCacheBudget(10_000)
+  const caches = Array.from({ length: 100 }, () => new VersionCache(NO_TS, budget))
+  const key = bytesOf('k')
+  const version = newVersion({ key, commitTs: timestamp(7n), kind: 'put' })
+  for (const cache of caches) {
+    cache.onApplied([{ row: 'version', version }])
+    assert.ok(caches[0]?.get(keyText(key)))
+  }
+  assert.equal(caches[50]?.get(keyText(key)), undefined)
+  for (const cache of caches) assert.equal(cache.bound(keyText(key)), 7n)
 })

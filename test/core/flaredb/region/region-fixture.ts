@@ -16,6 +16,7 @@ import { STRONG } from '../../../../src/core/flaredb/eventual/types.ts'
 import type { ChangeBuffer } from '../../../../src/core/flaredb/region/change-buffer.ts'
 import type { RegionEntry } from '../../../../src/core/flaredb/region/entry.ts'
 import { needsTimestamp } from '../../../../src/core/flaredb/region/evaluate/task.ts'
+import { VersionCacheBudget } from '../../../../src/core/flaredb/region/evaluate/version-cache.ts'
 import { Evaluator, type EvaluatorEffect } from '../../../../src/core/flaredb/region/evaluator.ts'
 import { MAX_FEED_ROWS } from '../../../../src/core/flaredb/region/limits.ts'
 import { beginChanges } from '../../../../src/core/flaredb/region/read/changes.ts'
@@ -149,6 +150,8 @@ export class RegionFixture {
   readonly proposals: Proposal[] = []
   readonly reads: Extract<EvaluatorEffect, { type: 'read' }>[] = []
   readonly pendingTimestamps: number[] = []
+  /** For about 2000 keys. */
+  readonly cacheBudget = new VersionCacheBudget(450_000)
   /** Set to simulate change feed subscribers. */
   changeBuffer: ChangeBuffer | undefined
   /** The number of completed disk reads. */
@@ -165,7 +168,7 @@ export class RegionFixture {
     this.disk = disk
     this.oracle = oracle
     this.replica = replica ?? new RegionReplica(metaOf(descriptor), [], [])
-    this.evaluator = new Evaluator(this.replica, this.oracle.next())
+    this.evaluator = new Evaluator(this.replica, this.oracle.next(), this.cacheBudget)
   }
 
   /** Runs a command to completion. */
@@ -249,7 +252,7 @@ export class RegionFixture {
     this.proposals.length = 0
     this.reads.length = 0
     this.pendingTimestamps.length = 0
-    this.evaluator = new Evaluator(this.replica, this.oracle.next())
+    this.evaluator = new Evaluator(this.replica, this.oracle.next(), this.cacheBudget)
   }
 
   read(query: RegionQuery): QueryResult {

@@ -9,7 +9,7 @@ import type { KeyText } from '../../../../base/bytes.ts'
 import { ChurnMap } from '../../../../base/churn-map.ts'
 import { laterTs, nextTs } from '../timestamps.ts'
 import type { Timestamp } from '../types.ts'
-import type { VersionCache } from './context.ts'
+import type { VersionCache } from './version-cache.ts'
 
 export interface LatchOwner {
   /** Without duplicates. */

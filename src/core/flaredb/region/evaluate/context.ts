@@ -3,16 +3,15 @@
  * `EvalContext` to a `Decision`. Versions come from the leader's cache, or are loaded on demand.
  */
 
-import { type Bytes, EMPTY, type KeyText, keyText } from '../../../../base/bytes.ts'
-import { GenerationCache } from '../../../../base/generation-cache.ts'
+import { type Bytes, EMPTY, type KeyText } from '../../../../base/bytes.ts'
 import { keyAfter } from '../descriptor.ts'
 import type { SessionResult, Size } from '../entry.ts'
-import { VERSION_CACHE_KEYS } from '../limits.ts'
 import type { LockTable } from '../lock-table.ts'
 import { isPutOrDelete, type RegionWrite, type VersionRow, type VersionSpan } from '../rows.ts'
 import type { SessionTable } from '../sessions.ts'
-import { laterTs, MAX_TS, NO_TS } from '../timestamps.ts'
+import { MAX_TS, NO_TS } from '../timestamps.ts'
 import { type CommandResult, type RegionError, type Timestamp, timestamp } from '../types.ts'
+import type { LiveVersion, VersionCache } from './version-cache.ts'
 
 export interface EvalContext {
   readonly locks: LockTable
@@ -58,111 +57,6 @@ export interface Proposal {
 export const NEEDS_READ: Decision = { type: 'read' }
 export const NEEDS_TIMESTAMP: Decision = { type: 'timestamp' }
 export const reply = (result: CommandResult): Decision => ({ type: 'reply', result })
-
-interface KeyState {
-  /** An upper bound on the key's put, delete and lock records. */
-  readonly newestTs: Timestamp
-  /** An upper bound on the key's rollback records. */
-  readonly rollbackTs: Timestamp
-  /** Undefined if it must be read from disk. */
-  readonly live: LiveVersion | undefined
-}
-
-/** The newest put. `version` is 0 if the key is deleted or was never written. */
-export interface LiveVersion {
-  readonly version: Timestamp
-  readonly expiryMs: number
-}
-
-const ABSENT: LiveVersion = { version: NO_TS, expiryMs: 0 }
-
-/**
- * Caches the newest version of recently used keys and an upper bound for all other keys, so an
- * unconditional write at a fresh timestamp needs no read.
- *
- * NEWEST-I1: a cached key has no version above its `newestTs` and no rollback above its
- * `rollbackTs`.
- *
- * NEWEST-I2: an uncached key has neither above `#floor`.
- */
-export class VersionCache {
-  readonly #states = new GenerationCache<KeyState>(VERSION_CACHE_KEYS / 2, (evicted) => {
-    this.#floor = laterTs(this.#floor, laterTs(evicted.newestTs, evicted.rollbackTs))
-  })
-  #floor: Timestamp
-
-  /** `floor` must be at or above every version on disk. */
-  constructor(floor: Timestamp) {
-    this.#floor = floor
-  }
-
-  get(key: KeyText): KeyState | undefined {
-    return this.#states.get(key)
-  }
-
-  bound(key: KeyText): Timestamp {
-    const state = this.get(key)
-    return state === undefined ? this.#floor : laterTs(state.newestTs, state.rollbackTs)
-  }
-
-  /**
-   * Caches a key's state. `rows` runs from the newest version to at least the newest put or delete,
-   * if there is one.
-   */
-  fill(key: KeyText, rows: readonly VersionRow[]): KeyState {
-    const state = stateOf(rows)
-    this.#states.set(key, state)
-    return state
-  }
-
-  /** Call for each applied entry that this leader proposed. */
-  onApplied(writes: readonly RegionWrite[]): void {
-    for (const write of writes) {
-      if (write.row === 'version') this.#addVersion(write.version)
-    }
-  }
-
-  #addVersion(version: VersionRow): void {
-    const text = keyText(version.key)
-    const before = this.get(text) ?? {
-      newestTs: this.#floor,
-      rollbackTs: this.#floor,
-      live: undefined,
-    }
-    this.#states.set(text, stateAfter(before, version))
-  }
-}
-
-function stateAfter(
-  before: KeyState,
-  { kind, commitTs, overlapped, expiryMs }: VersionRow,
-): KeyState {
-  if (kind === 'rollback' || overlapped)
-    return { ...before, rollbackTs: laterTs(before.rollbackTs, commitTs) }
-  const newestTs = laterTs(before.newestTs, commitTs)
-  if (kind === 'lock') return { ...before, newestTs }
-  const live = kind === 'put' ? { version: commitTs, expiryMs } : ABSENT
-  return { newestTs, rollbackTs: before.rollbackTs, live }
-}
-
-function stateOf(rows: readonly VersionRow[]): KeyState {
-  let newestTs = NO_TS
-  let rollbackTs = NO_TS
-  for (const { kind, commitTs, overlapped, expiryMs } of rows) {
-    if (kind === 'rollback' || overlapped) rollbackTs = laterTs(rollbackTs, commitTs)
-    if (kind !== 'rollback') newestTs = laterTs(newestTs, commitTs)
-    if (kind === 'put')
-      return boundRollbacks({ newestTs, rollbackTs, live: { version: commitTs, expiryMs } })
-    if (kind === 'delete') return boundRollbacks({ newestTs, rollbackTs, live: ABSENT })
-  }
-  return { newestTs, rollbackTs, live: ABSENT }
-}
-
-/** Rollbacks below the newest put or delete were not read, so that version is their bound. */
-const boundRollbacks = (state: KeyState): KeyState => ({
-  ...state,
-  rollbackTs: laterTs(state.rollbackTs, state.newestTs),
-})
 
 interface VersionRequest {
   readonly text: KeyText
