@@ -165,7 +165,7 @@ const PACKAGES = {
   '@swc/core': ['sim/measure'],
   'ipaddr.js': ['src/base'],
   'classic-level': ['src/storage/level'],
-  '@node-rs/crc32': ['src/storage', 'src/formats/backup'],
+  '@node-rs/crc32': ['src/core/raft/entry.ts', 'src/storage', 'src/formats/backup'],
   hyperdht: ['src/net/swarm'],
   hyperswarm: ['src/net/swarm'],
   '@hyperswarm/secret-stream': ['src/net/swarm'],

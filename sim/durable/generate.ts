@@ -31,7 +31,6 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
       userThreads,
       compactEntries,
       keepEntries: compactEntries / 4,
-      disk: random.pick(['single', 'separate-log'] as const),
       messages: seed % 4 === 0 ? 'encode' : 'freeze',
       flare: {
         ...(base.cluster.flare as FlareSpec),

@@ -52,7 +52,7 @@ const CHAINFIRE_MARKS = [
   'kv.response-paged',
   'kv.unfinished-rows-deleted',
   'segments.removed',
-  'segments.rows-moved',
+  'segments.entries-moved',
 ] as const
 
 const FLARE_MARKS = [

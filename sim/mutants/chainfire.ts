@@ -18,7 +18,7 @@ export const CHAINFIRE = [
     'vote-not-persisted',
     'a vote is durable before it is sent',
     edit(
-      'storage/raft-log.ts',
+      'storage/raft-state.ts',
       'putUint64(payload, 8, state.vote ?? (NO_VOTE as PeerId))',
       'putUint64(payload, 8, NO_VOTE as PeerId)',
     ),
@@ -286,14 +286,22 @@ export const CHAINFIRE = [
     edit('core/chainfire/kv/slices.ts', 'return this.#spent >= this.#units', 'return false'),
   ),
   mutant(
-    'log-compacted-at-once',
-    'a compaction deletes a bounded number of log rows per input',
-    edit('actors/raft-peer/log-store.ts', 'compact(base, this.#sliceRows)', 'compact(base)'),
+    'live-entries-not-moved',
+    'the live entries of a segment are in a newer one before it is removed',
+    edit(
+      'storage/segments/segment-log.ts',
+      'entries: this.#read(block), commit',
+      'entries: this.#read(block).slice(0, 1), commit',
+    ),
   ),
   mutant(
-    'live-rows-not-moved',
-    'the live rows of a segment are in LevelDB before it is removed',
-    edit('storage/segments/shard-store.ts', 'this.#write(ops, rows,', 'this.#write([], rows,'),
+    'log-freed-before-base',
+    'log entries are freed only after their effects and the new base are durable',
+    edit(
+      'actors/raft-peer/log-store.ts',
+      'context.whenAllDurable(() =>\n        context.writeLog',
+      'context.whenDurable(() =>\n        context.writeLog',
+    ),
   ),
   mutant(
     'backup-not-pinned',

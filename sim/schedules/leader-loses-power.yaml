@@ -3,7 +3,7 @@
 schedule: 1
 name: the leader loses power between append and sync
 seed: 8123
-cluster: { nodes: 3, disk: separate-log, compact-entries: 200 }
+cluster: { nodes: 3, compact-entries: 200 }
 clocks: { n2: { skew: 400ms, drift: 50ppm } }
 workload: { clients: 6, watchers: 2, keys: 8, operations: 2000, think-time: 30ms }
 timeline:

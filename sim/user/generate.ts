@@ -125,7 +125,6 @@ const clusterOf = (nodes: number, seed: number): ClusterSpec => ({
   fidelity: 'faithful',
   compactEntries: 1000,
   keepEntries: 250,
-  disk: 'single',
   messages: 'freeze',
   iam: false,
   flare: {

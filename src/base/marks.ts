@@ -114,7 +114,7 @@ export const MARKS = [
   'region.split',
   'region.unsealed',
   'segments.removed',
-  'segments.rows-moved',
+  'segments.entries-moved',
   'store.reclaiming',
   'snapshot.chunk-lost',
   'snapshot.pipelined',

@@ -1,15 +1,18 @@
 /** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
 
+import { actorKeyOf } from '../actors/flaredb/peer-bootstrap.ts'
 import type { NodeActorDeps } from '../actors/options.ts'
 import { defineActors, PORTS } from '../actors/tree.ts'
 import type { UserActorDeps } from '../actors/user/definitions.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
 import { AuthMarker } from '../api/chainfire/auth/marker.ts'
+import type { GroupId } from '../base/ids.ts'
 import { MetricsRegistry } from '../base/metrics-registry.ts'
 import type { LogLevel } from '../base/ports.ts'
 import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
 import { MemoryBudget, threadMemoryBytes } from '../rpc/memory-budget.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
+import { shardOfKey } from '../runtime/placement.ts'
 import type { ActivitySlot } from '../runtime/threads/activity-slot.ts'
 import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
@@ -112,7 +115,8 @@ export function setUpThread(
     ...rosterAccess,
     openStore: async () => {
       const { storeDirectory: directory, sync } = spec
-      const opened = await openShardStore({ directory, sync, shard, log })
+      const shardOf = (group: GroupId) => shardOfKey(actorKeyOf(group), tree.workers)
+      const opened = await openShardStore({ directory, sync, shard, shardOf, log })
       if (spec.faults) faulty = new FaultyStore(opened.store)
       store = countingBatches(faulty ?? opened.store, activity)
       return { store, close: opened.close }

@@ -8,8 +8,10 @@
  */
 
 import type { Bytes } from '../base/bytes.ts'
+import type { GroupId } from '../base/ids.ts'
 import type { Mark } from '../base/marks.ts'
 import type { Log, Meter } from '../base/ports.ts'
+import type { LogOp, LogPage } from '../storage/raft-log.ts'
 import type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
 import {
   type ActorKind,
@@ -193,6 +195,8 @@ export interface Context<Self extends Protocol = Record<never, never>> {
   write(ops: readonly StoreOp[]): void
   /** Adds operations to some later batch. It forces no sync and delays no message. */
   writeLazily(ops: readonly StoreOp[]): void
+  /** Adds operations on Raft logs to this turn's batch. They become durable after its rows. */
+  writeLog(ops: readonly LogOp[]): void
   /** Calls back once this turn's batch and all earlier ones are durable. */
   whenDurable(callback: () => void): void
   /** Flushes lazy writes, and calls back once everything this actor has written is durable. */
@@ -200,6 +204,8 @@ export interface Context<Self extends Protocol = Record<never, never>> {
 
   /** Reads one value and blocks the thread meanwhile. Like all reads, it sees pending writes. */
   read(key: Bytes): Bytes | undefined
+  /** Reads durable entries of a Raft log, and blocks the thread meanwhile. See `RaftLogStore`. */
+  readLog(group: GroupId, from: number, maxBytes: number): LogPage
   /** Reads several values in the background. */
   fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void
   /** Reads one page of a range in the background. A page is empty only at the end of the range. */

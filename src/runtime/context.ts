@@ -7,8 +7,10 @@
 
 import { assert } from '../base/assert.ts'
 import type { Bytes } from '../base/bytes.ts'
+import type { GroupId } from '../base/ids.ts'
 import type { Mark } from '../base/marks.ts'
 import type { Log, Meter } from '../base/ports.ts'
+import type { LogOp, LogPage } from '../storage/raft-log.ts'
 import {
   type KeyRange,
   keyToString,
@@ -182,6 +184,12 @@ export class ActorContext implements Context<Protocol> {
     this.#write(ops, true)
   }
 
+  writeLog(ops: readonly LogOp[]): void {
+    this.#defer(() => {
+      this.#cell.lastWrite = this.#shard.disk.writeLog(ops)
+    })
+  }
+
   whenDurable(callback: () => void): void {
     this.#defer(() => this.#shard.durability.afterTurn(() => this.#resume(callback)))
   }
@@ -204,6 +212,11 @@ export class ActorContext implements Context<Protocol> {
       this.#writesByKey.size === 0 ? undefined : this.#writesByKey.get(keyToString(key))
     if (ownWrite === undefined) return disk.overlay.read(platform.store, key)
     return ownWrite.type === 'put' ? ownWrite.value : undefined
+  }
+
+  readLog(group: GroupId, from: number, maxBytes: number): LogPage {
+    this.#assertInInput()
+    return this.#shard.platform.store.readLog(group, from, maxBytes)
   }
 
   fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void {

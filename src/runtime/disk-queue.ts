@@ -5,12 +5,12 @@
  *
  * A group holds the synced or the lazy writes of one input, and is atomic. Synced and lazy groups
  * have separate lanes, each with one batch in flight. A lazy write never overtakes a synced one. Only
- * appends to the Raft log overtake lazy writes, so that they do not wait for applied state; the lazy
- * operations on the same keys are then left out. Any other synced batch takes the lazy writes along.
+ * writes to the Raft log overtake lazy writes, so that they do not wait for applied state. A synced batch
+ * with rows takes the lazy writes along. Its rows become durable first, and then its part of the log.
  */
 
 import { Fifo } from '../base/fifo.ts'
-import { isLogPut } from '../storage/keyspace.ts'
+import type { LogOp } from '../storage/raft-log.ts'
 import type { Store, StoreOp } from '../storage/store.ts'
 import { Overlay, type Write } from './overlay.ts'
 
@@ -21,11 +21,12 @@ interface WriteGroup {
   /** The time of its first write. */
   readonly sinceMs: number
   readonly writes: Write[]
+  readonly logOps: LogOp[]
   bytes: number
   ops: number
-  /** It only puts log entries and hard states. */
-  isAppend: boolean
 }
+
+const isLogOnly = ({ writes }: WriteGroup): boolean => writes.length === 0
 
 /** The synced or the lazy writes that are not durable yet. */
 class Lane {
@@ -40,27 +41,17 @@ class Lane {
     return (this.inFlight ?? this.queue.peek())?.first ?? Number.POSITIVE_INFINITY
   }
 
-  add(write: Write, nowMs: number): void {
+  /** Counts a write in the open group, and returns that. */
+  add(sequence: number, bytes: number, nowMs: number): WriteGroup {
     if (this.open === undefined) {
-      const { sequence } = write
-      this.open = {
-        first: sequence,
-        last: sequence,
-        sinceMs: nowMs,
-        writes: [],
-        bytes: 0,
-        ops: 0,
-        isAppend: true,
-      }
+      const first = sequence
+      this.open = { first, last: first, sinceMs: nowMs, writes: [], logOps: [], bytes: 0, ops: 0 }
       this.queue.push(this.open)
     }
-    const bytes = bytesOf(write.ops)
-    this.open.writes.push(write)
-    this.open.last = write.sequence
+    this.open.last = sequence
     this.open.bytes += bytes
-    this.open.ops += write.ops.length
-    this.open.isAppend &&= write.ops.every(isLogPut)
     this.queuedBytes += bytes
+    return this.open
   }
 
   /** Removes the leading groups that are ready and fit in the limits. The first may be larger. */
@@ -181,12 +172,21 @@ export class DiskQueue {
   write(ops: readonly StoreOp[], lazy: boolean): number {
     const sequence = ++this.#sequence
     const lane = lazy ? this.#lazy : this.#synced
-    lane.add(this.overlay.add(sequence, ops), this.#options.nowMs())
+    const group = lane.add(sequence, bytesOf(ops), this.#options.nowMs())
+    group.writes.push(this.overlay.add(sequence, ops))
+    group.ops += ops.length
     if (!lazy) this.#lastSynced = sequence
     else for (const op of ops) this.#freedBytes += op.frees ?? 0
     // Deletions are small, so on a quiet shard they would wait forever and free nothing.
     if (this.#freedBytes >= this.#options.lazyBytes) this.flush()
     return sequence
+  }
+
+  /** Queues a synced write to the Raft log, and returns its sequence number. */
+  writeLog(ops: readonly LogOp[]): number {
+    this.#lastSynced = ++this.#sequence
+    this.#synced.add(this.#sequence, logBytesOf(ops), this.#options.nowMs()).logOps.push(...ops)
+    return this.#sequence
   }
 
   /** Whether every write up to this sequence number is on disk. */
@@ -202,7 +202,6 @@ export class DiskQueue {
 
   /** Submits the next batch of each lane, if one is due and none is in flight. */
   submitNextBatch(): void {
-    // Lazy writes also wait, because the batch in flight decides which of them are superseded.
     if (this.#synced.inFlight !== undefined) return
     this.#submitLazy()
     this.#submitSynced()
@@ -214,10 +213,11 @@ export class DiskQueue {
     const oldest = lazy.queue.peek()
     if (oldest === undefined || lazy.inFlight !== undefined) return
     const isOld = this.#options.nowMs() - oldest.sinceMs >= lazyMs
+    const next = this.#synced.queue.peek()
     const isDue =
       oldest.first <= this.#flushTo ||
       lazy.queuedBytes >= lazyBytes ||
-      (isOld && this.#synced.queue.peek()?.isAppend)
+      (isOld && next !== undefined && isLogOnly(next))
     if (!isDue) return
     const groups = this.#takeLazy(batchBytes, MAX_BATCH_OPS)
     if (groups.length > 0) this.#commit(lazy, groups, this.#durableSynced)
@@ -228,12 +228,13 @@ export class DiskQueue {
     const lazy = this.#lazy
     const oldestLazy = lazy.queue.peek()?.last ?? Number.POSITIVE_INFINITY
     // A group waits for older lazy writes if there are too many to overtake or to take along.
-    const isReady = ({ first, isAppend }: WriteGroup): boolean =>
-      first < oldestLazy || lazy.queuedBytes < (isAppend ? MAX_LAZY_BATCHES : 1) * lazyBytes
+    const isReady = (group: WriteGroup): boolean =>
+      group.first < oldestLazy ||
+      lazy.queuedBytes < (isLogOnly(group) ? MAX_LAZY_BATCHES : 1) * lazyBytes
     const groups = this.#synced.take(batchBytes, MAX_BATCH_OPS, isReady)
     const last = groups.at(-1)?.last
     if (last === undefined) return
-    const along = groups.every(({ isAppend }) => isAppend) ? [] : this.#takeLazy(lazyBytes)
+    const along = groups.every(isLogOnly) ? [] : this.#takeLazy(lazyBytes)
     this.#commit(this.#synced, [...along, ...groups], last)
   }
 
@@ -246,9 +247,12 @@ export class DiskQueue {
     const options = this.#options
     const batch = ++this.#batch
     const writes = groups.flatMap((group) => group.writes).sort((a, b) => a.sequence - b.sequence)
-    const ops = writes.flatMap((write) => this.overlay.currentOps(write))
+    const ops = writes.flatMap((write) => write.ops)
+    const logOps = groups.flatMap((group) => group.logOps)
+    const bytes = groups.reduce((sum, group) => sum + group.bytes, 0)
+    const first = groups.reduce((min, group) => Math.min(min, group.first), this.#sequence)
     const startUs = options.stopwatchUs()
-    lane.inFlight = { first: (writes[0] as Write).sequence, sinceMs: options.nowMs() }
+    lane.inFlight = { first, sinceMs: options.nowMs() }
     const onCommitted = (error: Error | undefined): void => {
       if (error !== undefined) {
         options.onError(`batch ${batch} of shard ${options.shard}: ${error.message}`)
@@ -258,9 +262,14 @@ export class DiskQueue {
       lane.inFlight = undefined
       for (const write of writes) this.overlay.drop(write)
       this.#durableSynced = Math.max(this.#durableSynced, lastSynced)
-      options.onDurable({ batch, ops: ops.length, bytes: bytesOf(ops), durationUs })
+      options.onDurable({ batch, ops: ops.length + logOps.length, bytes, durationUs })
     }
-    options.store.commit(ops, onCommitted, lane === this.#lazy)
+    const writeLog = (error?: Error): void => {
+      if (error === undefined && logOps.length > 0) options.store.writeLog(logOps, onCommitted)
+      else onCommitted(error)
+    }
+    if (writes.length > 0) options.store.commit(ops, writeLog)
+    else writeLog()
   }
 }
 
@@ -268,6 +277,15 @@ function bytesOf(ops: readonly StoreOp[]): number {
   let bytes = 0
   for (const op of ops) {
     bytes += OP_BYTES + op.key.length + (op.type === 'put' ? op.value.length : 0)
+  }
+  return bytes
+}
+
+function logBytesOf(ops: readonly LogOp[]): number {
+  let bytes = 0
+  for (const op of ops) {
+    bytes += OP_BYTES
+    if (op.type === 'append') for (const { data } of op.entries) bytes += OP_BYTES + data.length
   }
   return bytes
 }

@@ -26,8 +26,6 @@ interface PendingRow {
   /** The latest operation, and the sequence number of its write. */
   op: StoreOp
   sequence: number
-  /** Writes of the key with a lower sequence number are durable or superseded. */
-  oldest: number
 }
 
 /** Undefined for a pending delete. */
@@ -66,7 +64,7 @@ export class Overlay {
     const names = ops.map((op) => {
       const name = keyToString(op.key)
       const row = this.#rows.get(name)
-      if (row === undefined) this.#rows.add(name, { op, sequence, oldest: sequence })
+      if (row === undefined) this.#rows.add(name, { op, sequence })
       else {
         row.op = op
         row.sequence = sequence
@@ -76,21 +74,10 @@ export class Overlay {
     return { sequence, ops, names }
   }
 
-  /** Removes a write that has become durable. It supersedes older writes of the same keys. */
+  /** Removes a write that has become durable. */
   drop({ sequence, names }: Write): void {
-    for (const name of names) {
-      const row = this.#rows.get(name)
-      if (row?.sequence === sequence) this.#rows.delete(name)
-      else if (row !== undefined) row.oldest = Math.max(row.oldest, sequence)
-    }
-  }
-
-  /** The operations of a pending write, except those that a newer durable write has superseded. */
-  currentOps({ sequence, ops, names }: Write): readonly StoreOp[] {
-    return ops.filter((_, i) => {
-      const row = this.#rows.get(names[i] as string)
-      return row !== undefined && row.oldest <= sequence
-    })
+    for (const name of names)
+      if (this.#rows.get(name)?.sequence === sequence) this.#rows.delete(name)
   }
 
   #get(key: Bytes): PendingRow | undefined {

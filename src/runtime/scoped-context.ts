@@ -88,6 +88,8 @@ export class ScopedContext<P extends Protocol = Record<never, never>> implements
   readonly sendNow: Context['sendNow'] = (to, message) => this.#parent.sendNow(to, message)
   readonly write: Context['write'] = (ops) => this.#parent.write(ops)
   readonly writeLazily: Context['writeLazily'] = (ops) => this.#parent.writeLazily(ops)
+  readonly writeLog: Context['writeLog'] = (ops) => this.#parent.writeLog(ops)
+  readonly readLog: Context['readLog'] = (...args) => this.#parent.readLog(...args)
   readonly read: Context['read'] = (key) => this.#parent.read(key)
   readonly start: Context['start'] = (kind, key) => this.#parent.start(kind, key)
   readonly stop: Context['stop'] = (kind, key) => this.#parent.stop(kind, key)

@@ -1,32 +1,23 @@
 /**
  * The layout of keys in a node's store. Only one shard writes each key.
  *
- *     g | group, 0 | h               hard state: term, vote and commit index
+ *     g | group, 0 | h               hard state: term and vote
  *     g | group, 0 | c               log base: snapshot index, term and configuration
- *     g | group, 0 | l | index (8)   log entries, starting at this index
  *     g | group, 0 | a               the applied index and the state machine's metadata
  *     g | group, 0 | i               marker of a snapshot installation in progress
  *     n | name                       rows of the node itself
  *     z | shard (2) | slot (2)       the batch ring of a shard
  *     z | shard (2) | g              the ranges with deleted rows whose space is not free yet
  *     z | shard (2) | s              the range of records in the shard's segments
- *     z | shard (2) | x | segment (8) | n (4)   rows of a segment that are obsolete
  *
  * State machines define further sections and prefixes; docs/internals/storage.md lists all of them. Numbers
  * are big-endian, so byte order is numeric order. Changing the layout requires a new `DISK_VERSION`.
  */
 
 import { assert, must } from '../base/assert.ts'
-import {
-  type Bytes,
-  concatBytes,
-  getUint64,
-  prefixEnd,
-  putUint32,
-  putUint64,
-} from '../base/bytes.ts'
+import { type Bytes, concatBytes, prefixEnd } from '../base/bytes.ts'
 import type { GroupId } from '../base/ids.ts'
-import type { KeyRange, PutOp, StoreOp } from './store.ts'
+import type { KeyRange } from './store.ts'
 
 const encoder = new TextEncoder()
 
@@ -68,18 +59,6 @@ export class GroupKeys {
     return this.key('i')
   }
 
-  /** The key of the log row whose first entry has this index. */
-  entry(index: number): Bytes {
-    const key = this.key('l', 8)
-    putUint64(key, this.suffixOffset, index)
-    return key
-  }
-
-  /** The inverse of `entry`. */
-  entryIndex(key: Bytes): number {
-    return getUint64(key, this.suffixOffset)
-  }
-
   /** All keys of one section. */
   section(section: string): KeyRange {
     return prefixRange(this.key(section))
@@ -104,15 +83,6 @@ export function groupSection(key: Bytes): string | undefined {
 export const tablePrefixLength = (name: string): number =>
   name.charCodeAt(0) === GROUP_PREFIX ? name.indexOf('\0') + 2 : 5
 
-/** Whether this is the key of a hard state or of log entries. */
-export function isLogKey(key: Bytes): boolean {
-  const section = groupSection(key)
-  return section === 'h' || section === 'l'
-}
-
-/** Whether an operation may go to a segment file. */
-export const isLogPut = (op: StoreOp): op is PutOp => op.type === 'put' && isLogKey(op.key)
-
 export function batchRingKey(shard: number, slot: number): Bytes {
   return Uint8Array.of(SHARD_PREFIX, shard >>> 8, shard, slot >>> 8, slot)
 }
@@ -123,14 +93,6 @@ export function garbageKey(shard: number): Bytes {
 
 export function segmentRangeKey(shard: number): Bytes {
   return Uint8Array.of(SHARD_PREFIX, shard >>> 8, shard, 's'.charCodeAt(0))
-}
-
-export function obsoleteRowsKey(shard: number, segment: number, n: number): Bytes {
-  const key = new Uint8Array(16)
-  key.set([SHARD_PREFIX, shard >>> 8, shard, 'x'.charCodeAt(0)])
-  putUint64(key, 4, segment)
-  putUint32(key, 12, n)
-  return key
 }
 
 /** The rows that shards keep about their own writes. */

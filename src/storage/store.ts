@@ -1,5 +1,5 @@
 /**
- * The interface of a node's storage engine: one ordered map of byte arrays.
+ * The interface of a node's storage engine: one ordered map of byte arrays, and the Raft logs.
  *
  * A batch is atomic, and is synced before `commit` calls back. After a crash the store has every
  * acknowledged batch, and may have those that were in flight.
@@ -9,6 +9,7 @@
  */
 
 import { type Bytes, concatBytes } from '../base/bytes.ts'
+import type { RaftLogStore } from './raft-log.ts'
 
 export type PutOp = { readonly type: 'put'; readonly key: Bytes; readonly value: Bytes }
 export type StoreOp = (PutOp | { readonly type: 'delete'; readonly key: Bytes }) & {
@@ -45,15 +46,12 @@ export interface Page {
 
 export type Callback<T> = (error: Error | undefined, value?: T) => void
 
-export interface Store {
+export interface RowStore {
   /**
    * Writes atomically and syncs. An error is fatal. The store may retain the bytes, so do not
-   * modify them afterwards.
-   *
-   * A shard commits one batch at a time, except that later batches need not wait for a `lazy` one.
-   * They may become durable before it. If both write a key, the later batch wins.
+   * modify them afterwards. The batches of a shard become durable in the order of the calls.
    */
-  commit(ops: readonly StoreOp[], done: Callback<void>, lazy?: boolean): void
+  commit(ops: readonly StoreOp[], done: Callback<void>): void
   /** Reads one value and blocks the thread meanwhile. Only for applying entries and for startup. */
   get(key: Bytes): Bytes | undefined
   /** Reads values in the background. The value of a missing key is undefined. */
@@ -66,7 +64,10 @@ export interface Store {
   stats(): StoreStats
 }
 
-export interface SizedStore extends Store {
+/** What a shard sees. */
+export interface Store extends RowStore, RaftLogStore {}
+
+export interface SizedStore extends RowStore {
   /** The approximate bytes on disk of a range, with its deleted rows. */
   sizeOf(range: KeyRange, done: Callback<number>): void
 }

@@ -4,7 +4,6 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import type { NodeName } from '../../src/base/ids.ts'
-import { isLogKey } from '../../src/storage/keyspace.ts'
 import { EventualCluster } from '../support/eventual-cluster.ts'
 import { FlareWorld, putOf } from '../support/flare-world.ts'
 import { InlineCluster } from '../support/inline-cluster.ts'
@@ -19,7 +18,7 @@ const BYTES = KEYS.length * VALUE.length
 async function assertFreed(cluster: InlineCluster, remove: () => Promise<unknown>): Promise<void> {
   let freed = 0
   cluster.onCommit = (_, ops) => {
-    for (const { key, frees = 0 } of ops) if (!isLogKey(key)) freed += frees
+    for (const { frees = 0 } of ops) freed += frees
     return true
   }
   await remove()

@@ -10,6 +10,7 @@ import { defineActors, PORTS } from '../../src/actors/tree.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { pack, unpack } from '../../src/base/msgpack.ts'
 import { MalformedMessage, type Schema } from '../../src/base/schema.ts'
+import { createEntry } from '../../src/core/raft/entry.ts'
 import { Codec, type Envelope, kindOf } from '../../src/runtime/codec.ts'
 import type { ActorKind } from '../../src/runtime/index.ts'
 import { UNUSED_DEPS } from '../support/node-deps.ts'
@@ -45,9 +46,9 @@ const CUSTOM_SAMPLES: CustomSamples = {
   'append.entries': [
     [],
     [
-      { term: 4, index: 10, kind: 'noop', data: empty },
-      { term: 4, index: 11, kind: 'data', data: value },
-      { term: 2 ** 40, index: 12, kind: 'config', data: value },
+      createEntry(4, 10, 'noop', empty),
+      createEntry(4, 11, 'data', value),
+      createEntry(2 ** 40, 12, 'config', value),
     ],
   ],
   'get.rows': [[], [{ key, value, version: 2n ** 63n, expiryMs: 2 ** 41 }]],

@@ -4,12 +4,10 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { type Bytes, compareBytes } from '../../src/base/bytes.ts'
-import { groupId } from '../../src/base/ids.ts'
-import { GroupKeys } from '../../src/storage/keyspace.ts'
-import type { KeyRange, Page, PageLimit, Row, Store, StoreOp } from '../../src/storage/store.ts'
+import type { KeyRange, Page, PageLimit, Row, RowStore, StoreOp } from '../../src/storage/store.ts'
 
 export interface StoreUnderTest {
-  readonly store: Store
+  readonly store: RowStore
   close(): Promise<void>
   /** Closes and reopens the store. Absent if it is not persistent. */
   reopen?(): Promise<StoreUnderTest>
@@ -23,22 +21,28 @@ const put = (key: string, value: string): StoreOp => ({
 })
 const del = (key: string): StoreOp => ({ type: 'delete', key: text(key) })
 const ALL: KeyRange = { from: text(''), to: Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0xff) }
-const LOG = new GroupKeys(groupId('a'))
 const UNLIMITED: PageLimit = { rows: 10_000, bytes: 1 << 30 }
 
-export function commit(store: Store, ops: readonly StoreOp[]): Promise<void> {
+export function commit(store: RowStore, ops: readonly StoreOp[]): Promise<void> {
   return new Promise((resolve, reject) => {
     store.commit(ops, (error) => (error ? reject(error) : resolve()))
   })
 }
 
-export function scan(store: Store, range: KeyRange, limit: PageLimit = UNLIMITED): Promise<Page> {
+export function scan(
+  store: RowStore,
+  range: KeyRange,
+  limit: PageLimit = UNLIMITED,
+): Promise<Page> {
   return new Promise((resolve, reject) => {
     store.scan(range, limit, (error, page) => (page ? resolve(page) : reject(error)))
   })
 }
 
-function getMany(store: Store, keys: readonly string[]): Promise<readonly (string | undefined)[]> {
+function getMany(
+  store: RowStore,
+  keys: readonly string[],
+): Promise<readonly (string | undefined)[]> {
   return new Promise((resolve, reject) => {
     store.getMany(keys.map(text), (error, values) =>
       values ? resolve(values.map((value) => value && decode(value))) : reject(error),
@@ -188,8 +192,7 @@ export function storeContract(name: string, open: () => Promise<StoreUnderTest>)
     it(
       'agrees with a plain map under random batches',
       withStore(async ({ store }) => {
-        const logRow = fc.nat(5).map((index) => LOG.entry(index))
-        const key = fc.oneof(fc.uint8Array({ minLength: 1, maxLength: 3 }), logRow)
+        const key = fc.uint8Array({ minLength: 1, maxLength: 3 })
         const op = fc.oneof(
           fc.record({
             type: fc.constant('put' as const),

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { groupId } from '../../src/base/ids.ts'
+import { createEntry } from '../../src/core/raft/entry.ts'
 import { type BatchStats, DiskQueue, MAX_BATCH_OPS } from '../../src/runtime/disk-queue.ts'
 import { keyToString, type Page, type StoreOp } from '../../src/storage/store.ts'
 import { MemoryStore } from '../support/memory-store.ts'
@@ -28,9 +30,17 @@ function queueOver(store: SlowStore, nowMs = () => 0, batchBytes = BATCH_BYTES):
 
 /** The keys of each commit. */
 const keysOf = (store: SlowStore): string[][] =>
-  store.commits.map((ops) => ops.map((op) => textOf(op.key) ?? ''))
+  store.commits.map((ops) =>
+    ops.map((op) => ('key' in op ? (textOf(op.key) ?? '') : logKey(op.group))),
+  )
 
-const logKey = (suffix: string | number): string => `g1\0l${suffix}`
+/** Appends one entry to the log of a group, and returns the sequence number. */
+function append(queue: DiskQueue, group: string | number, size = 1): number {
+  const entries = [createEntry(1, 1, 'data', new Uint8Array(size))]
+  return queue.writeLog([{ type: 'append', group: groupId(String(group)), entries, commit: 0 }])
+}
+
+const logKey = (group: string | number): string => `log ${group}`
 
 const big = (key: string, bytes: number): StoreOp => put(key, 'x'.repeat(bytes))
 
@@ -100,7 +110,7 @@ test('only appends to the log overtake lazy writes', () => {
     while (store.completePending())
   }
   queue.write([big('lazy', 300)], true)
-  queue.write([put(logKey('a'), '1')], false)
+  append(queue, 'a')
   submit()
   queue.write([big('data', 900)], false)
   submit()
@@ -120,7 +130,7 @@ test('lazy writes are due when an append finds them old enough', () => {
   queue.write([put('lazy', '1')], true)
   for (let i = 0; i <= LAZY_MS; i++) {
     nowMs = i
-    queue.write([put(logKey(i), '1')], false)
+    append(queue, i)
     queue.submitNextBatch()
     store.completePending()
   }
@@ -133,7 +143,7 @@ test('lazy writes are due when an append finds them old enough', () => {
 test('a lazy batch waits for older synced writes, delays no later one, and counts as a wait', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([put(logKey(1), '1')], false)
+  append(queue, 1)
   queue.write([big('lazy', 1000)], true)
   queue.submitNextBatch()
   queue.submitNextBatch()
@@ -142,7 +152,7 @@ test('a lazy batch waits for older synced writes, delays no later one, and count
   store.completePending()
   queue.submitNextBatch()
   assert.equal(queue.waitMs(7), 7)
-  queue.write([put(logKey(2), '1')], false)
+  append(queue, 2)
   queue.submitNextBatch()
   assert.deepEqual(keysOf(store), [[logKey(1)], ['lazy'], [logKey(2)]])
 })
@@ -170,20 +180,17 @@ test('lazy writes cause a batch only at their size limit or on a flush', () => {
   assert.ok(queue.idle)
 })
 
-test('a synced write that overtakes a lazy write of the same key removes it', () => {
+test('the rows of a batch are durable before its part of the log is written', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
-  queue.write([put(logKey(1), 'old'), big('other', 800)], true)
-  queue.beginGroup()
-  queue.write([big(logKey(1), 500)], false)
+  append(queue, 1)
+  const sequence = queue.write([put('term', '2')], false)
   queue.submitNextBatch()
-  assert.deepEqual(keysOf(store), [[logKey(1)]])
+  assert.deepEqual(keysOf(store), [['term']])
   store.completePending()
-  queue.flush()
-  queue.submitNextBatch()
-  assert.deepEqual(keysOf(store), [[logKey(1)], ['other']])
+  assert.deepEqual([keysOf(store), queue.durableSynced], [[['term'], [logKey(1)]], 0])
   store.completePending()
-  assert.equal(textOf(store.get(bytes(logKey(1))))?.length, 500)
+  assert.equal(queue.durableSynced, sequence)
 })
 
 test('a synced write wins over an older lazy write of the same input', () => {
@@ -215,9 +222,9 @@ test('a sequence number is durable once every write up to it is', () => {
   const store = new SlowStore()
   const queue = queueOver(store)
   const lazy = queue.write([put('a', '1')], true)
-  const synced = queue.write([big(logKey('b'), 900)], false)
+  const synced = append(queue, 'b', 900)
   queue.beginGroup()
-  const later = queue.write([big(logKey('c'), 900)], false)
+  const later = append(queue, 'c', 900)
   queue.submitNextBatch()
   assert.equal(queue.isDurable(synced), false)
   store.completePending()
@@ -368,7 +375,7 @@ test('lazy writes do not pile up while synced writes fill the batches', () => {
       queue.beginGroup()
       queue.write([big(`lazy${i}${part}`, 300)], true)
     }
-    const sequence = queue.write([big(logKey(i), 700)], false)
+    const sequence = append(queue, i, 700)
     while (queue.durableSynced < sequence) {
       queue.submitNextBatch()
       store.completePending()

@@ -287,7 +287,7 @@ test("a batch may end between two inputs, but never within one input's writes", 
   const { send, sync, store } = slowDiskNode(writer, { batchBytes: 1000 })
   send('a', 'b')
   sync()
-  const keys = store.commits.map((ops) => ops.map(({ key }) => textOf(key)))
+  const keys = store.commits.map((ops) => ops.map((op) => 'key' in op && textOf(op.key)))
   assert.deepEqual(keys, [
     ['a1', 'a2'],
     ['b1', 'b2'],

@@ -46,12 +46,12 @@ storeContract('the simulated disk', async () => {
   return openOn(scheduler, disk, runInBackground(scheduler))
 })
 
-function world(seed: number, separateLog = false): { scheduler: Scheduler; disk: SimDisk } {
+function world(seed: number): { scheduler: Scheduler; disk: SimDisk } {
   const randomness = new Randomness(seed)
   const scheduler = new Scheduler(randomness.stream('sched', ''))
   return {
     scheduler,
-    disk: new SimDisk(scheduler, randomness.stream('disk', 'n1'), 'n1', separateLog),
+    disk: new SimDisk(scheduler, randomness.stream('disk', 'n1'), 'n1'),
   }
 }
 
@@ -100,23 +100,6 @@ it('a crash keeps all durable batches and a prefix of the others', () => {
     survivorCounts.size > 3,
     `crashes must vary in what they keep: ${[...survivorCounts].join()}`,
   )
-})
-
-it("with a separate log, a crash can keep a batch's log rows without its data, but not the reverse", () => {
-  let torn = 0
-  for (let seed = 0; seed < 100; seed++) {
-    const { scheduler, disk } = world(seed, true)
-    const { store, close } = disk.open()
-    store.commit([put('gx\0l1', ''), put('gx\0r1', '')], () => {})
-    scheduler.at(1, { node: 'n1', kind: 'test' }, () => {})
-    scheduler.step(1)
-    close()
-    const log = has(disk, 'gx\0l1')
-    const data = has(disk, 'gx\0r1')
-    assert.ok(log || !data)
-    if (log && !data) torn++
-  }
-  assert.ok(torn > 5, `only ${torn} of 100 crashes kept the log without the data`)
 })
 
 it('a full disk fails the batch and writes nothing of it', () => {

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { LogObserver } from '../../sim/engine/checkers/log-observer.ts'
 import { groupId } from '../../src/base/ids.ts'
 import { GroupKeys } from '../../src/storage/keyspace.ts'
-import { baseOp } from '../../src/storage/raft-log.ts'
+import { baseOp } from '../../src/storage/raft-state.ts'
 
 test('a destroyed peer keeps its last index until another peer uses its disk', () => {
   const keys = new GroupKeys(groupId('region-1'))

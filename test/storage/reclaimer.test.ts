@@ -73,7 +73,13 @@ it('continues after a restart, and only once', () => {
 it('lazy deletions shrink a real store on which nothing else is written', async (t) => {
   const MIB = 2 ** 20
   const directory = mkdtempSync(join(tmpdir(), 'plasma-reclaim-'))
-  const { store, close } = await openShardStore({ directory, sync: false, shard: 0, log: NOOP_LOG })
+  const { store, close } = await openShardStore({
+    directory,
+    sync: false,
+    shard: 0,
+    shardOf: () => 0,
+    log: NOOP_LOG,
+  })
   t.after(() => close().then(() => rmSync(directory, { recursive: true })))
   const rows = Array.from({ length: 40 }, (_, i): Row => [keyBytes(`drows${i}`), randomBytes(MIB)])
   const commit = promisify(store.commit.bind(store))

@@ -1,4 +1,4 @@
-/** A shard's segments in front of LevelDB: routing, retirement, crashes and damage. */
+/** A shard's Raft logs beside LevelDB: truncation, retirement, crashes and damage. */
 
 import assert from 'node:assert/strict'
 import {
@@ -18,35 +18,39 @@ import { SimDisk } from '../../sim/engine/world/disk.ts'
 import { Randomness } from '../../sim/engine/world/random.ts'
 import { Scheduler } from '../../sim/engine/world/scheduler.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
+import { type GroupId, groupId } from '../../src/base/ids.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
-import { DiskQueue } from '../../src/runtime/disk-queue.ts'
-import { batchRingKey, SHARD_ROWS } from '../../src/storage/keyspace.ts'
+import { createEntry } from '../../src/core/raft/entry.ts'
+import { batchRingKey } from '../../src/storage/keyspace.ts'
 import { openLevelStore } from '../../src/storage/level/level-store.ts'
 import { openShardStore, openWholeStore } from '../../src/storage/level/open.ts'
 import { DiskSegmentFiles } from '../../src/storage/level/segment-files.ts'
-import { encodeRecord, parseSegment } from '../../src/storage/segments/format.ts'
-import { RING_SLOTS, readRing, ShardStore } from '../../src/storage/segments/shard-store.ts'
-import type { Callback, KeyRange, Page, PutOp, Store, StoreOp } from '../../src/storage/store.ts'
+import { clearLogOp, type LogOp, RaftLogReader } from '../../src/storage/raft-log.ts'
+import { parseSegment, RecordEncoder } from '../../src/storage/segments/format.ts'
+import { RING_SLOTS, readRing, ShardStore } from '../../src/storage/shard-store.ts'
+import type { Callback, PutOp, Store, StoreOp } from '../../src/storage/store.ts'
 
-const LIMITS = {
-  segment: { rows: 6, bytes: 300 },
-  segments: 2,
-  move: { rows: 2, bytes: 100 },
-  reclaimBytes: 1000,
-}
-const UNLIMITED = { rows: 1e6, bytes: 1e9 }
-const GROUP_ROWS: KeyRange = { from: keyBytes('g'), to: keyBytes('h') }
-const entry = (n: number): string => `gx\0l${String(n).padStart(3, '0')}`
-const LOG_KEYS = ['gx\0h', ...Array.from({ length: 12 }, (_, n) => entry(n))]
-const KEYS = ['gx\0a', 'gx\0c', 'gx\0s', ...LOG_KEYS].sort()
+const LIMITS = { segmentBytes: 400, segments: 2, moveBytes: 100, reclaimBytes: 1000 }
+const GROUP = groupId('a')
+const GROUPS = [GROUP, groupId('b'), groupId('idle')]
 
 const put = (key: string, value: string): PutOp => ({
   type: 'put',
   key: keyBytes(key),
   value: keyBytes(value),
 })
-const remove = (key: string): StoreOp => ({ type: 'delete', key: keyBytes(key) })
-const textOf = (value: Uint8Array | undefined) => value && keyText(value)
+
+function append(group: GroupId, first: number, ...texts: string[]): LogOp {
+  const entries = texts.map((text, i) => createEntry(1, first + i, 'data', keyBytes(text)))
+  return { type: 'append', group, entries, commit: first }
+}
+
+/** The data of the entries after `base`, read in small pages. */
+function textsOf(store: Store, group: GroupId, base = 0): string[] {
+  const reader = new RaftLogReader(store, group, base)
+  while (reader.readPage(100));
+  return reader.finish(0).map(({ data }) => keyText(data))
+}
 
 /** One shard on a simulated disk. */
 class Machine {
@@ -60,7 +64,7 @@ class Machine {
     const randomness = new Randomness(seed)
     this.random = randomness.stream('node', 'n1')
     this.#scheduler = new Scheduler(randomness.stream('sched', ''))
-    this.disk = new SimDisk(this.#scheduler, randomness.stream('disk', 'n1'), 'n1', false)
+    this.disk = new SimDisk(this.#scheduler, randomness.stream('disk', 'n1'), 'n1')
     this.#process = this.disk.open()
     this.#thread = this.#openShard()
   }
@@ -85,6 +89,10 @@ class Machine {
     this.wait((done) => this.store.commit(ops, done))
   }
 
+  writeLog(...ops: LogOp[]): void {
+    this.wait((done) => this.store.writeLog(ops, done))
+  }
+
   crash(): void {
     this.#process.close()
     this.#process = this.disk.open()
@@ -102,156 +110,109 @@ class Machine {
   }
 }
 
-interface ModelWrite {
-  readonly sequence: number
-  readonly lazy: boolean
-  readonly ops: readonly StoreOp[]
+/** Each group's log. `texts` has an element for every index from 1, also up to the base. */
+type Model = ReadonlyMap<GroupId, { readonly base: number; readonly texts: readonly string[] }>
+
+function randomWrite({ random }: Machine, model: Model, name: string): [LogOp[], Model] {
+  const group = GROUPS[random.below(9) >>> 2] as GroupId
+  const { base = 0, texts = [] } = model.get(group) ?? {}
+  const index = base + random.below(texts.length - base + 1)
+  const after = (log: { base: number; texts: readonly string[] }) => new Map(model).set(group, log)
+  const choice = random.below(20)
+  if (choice === 0) return [[clearLogOp(group)], after({ base: 0, texts: [] })]
+  if (choice < 5) return [[{ type: 'compact', group, index }], after({ base: index, texts })]
+  const kept = choice < 9 ? texts.slice(0, index) : texts
+  const added = Array.from({ length: 1 + random.below(3) }, () => name.padEnd(random.below(60)))
+  const ops = [append(group, kept.length + 1, ...added)]
+  if (kept.length < texts.length) ops.unshift({ type: 'truncate', group, index: index + 1 })
+  return [ops, after({ base, texts: [...kept, ...added] })]
 }
 
-type State = readonly (string | undefined)[]
-
-function stateAfter(start: State, writes: readonly ModelWrite[]): State {
-  const state = [...start]
-  for (const op of writes.flatMap(({ ops }) => ops)) {
-    state[KEYS.indexOf(keyText(op.key))] = op.type === 'put' ? keyText(op.value) : undefined
-  }
-  return state
-}
-
-/**
- * The states that a crash may leave: a prefix of the synced writes and a prefix of the lazy ones, with
- * all that were reported durable, and no lazy write without the older synced ones.
- */
-function* allowedStates(start: State, writes: readonly ModelWrite[], queue: DiskQueue) {
-  const ends = [0, ...writes.map(({ sequence }) => sequence)]
-  for (const syncedEnd of ends.filter((end) => end >= queue.durableSynced)) {
-    for (const lazyEnd of ends.filter((end) => end <= syncedEnd && !queue.isDurable(end + 1))) {
-      const kept = writes.filter(({ lazy, sequence }) => sequence <= (lazy ? lazyEnd : syncedEnd))
-      yield stateAfter(start, kept).join()
-    }
-  }
-  yield stateAfter(start, writes).join()
-}
-
-function randomOps({ random }: Machine, value: string): StoreOp[] {
-  const isAppend = random.below(3) > 0
-  const keys = isAppend ? LOG_KEYS : KEYS
-  return Array.from({ length: 1 + random.below(3) }, () => {
-    const key = keys[random.below(keys.length)] as string
-    return isAppend || random.below(2) === 0
-      ? put(key, value.padEnd(random.below(60)))
-      : remove(key)
+function matches(store: Store, model: Model): boolean {
+  return GROUPS.every((group) => {
+    const { base = 0, texts = [] } = model.get(group) ?? {}
+    const { entries } = store.readLog(group, base + 1, Number.POSITIVE_INFINITY)
+    const expected = texts.map((text, i) => [i + 1, text]).slice(base)
+    return entries.map(({ index, data }) => [index, keyText(data)]).join() === expected.join()
   })
 }
 
-function queueOver(store: Store): DiskQueue {
-  let nowMs = 0
-  const queue: DiskQueue = new DiskQueue({
-    store,
-    shard: 1,
-    batchBytes: 150,
-    lazyBytes: 200,
-    lazyMs: 20,
-    nowMs: () => nowMs++,
-    stopwatchUs: () => 0,
-    onDurable: () => queue.submitNextBatch(),
-    onError: assert.fail,
-  })
-  return queue
-}
-
-function checkBackgroundReads(machine: Machine, queue: DiskQueue, state: State): void {
-  const { store, random } = machine
-  const values = machine.wait<readonly (Uint8Array | undefined)[]>((done) =>
-    queue.overlay.fetch(store, KEYS.map(keyBytes), done),
-  )
-  assert.deepEqual(values.map(textOf), state)
-  const reverse = random.below(2) === 0
-  const limit = { rows: 1 + random.below(5), bytes: 1 + random.below(200) }
-  const found: string[] = []
-  for (let range: KeyRange | undefined = { ...GROUP_ROWS, reverse }; range; ) {
-    const part: KeyRange = range
-    const { rows, more } = machine.wait<Page>((done) =>
-      queue.overlay.scan(store, part, limit, done),
-    )
-    found.push(...rows.map((row) => row.map(keyText).join()))
-    const last = rows.at(-1)?.[0] as Uint8Array
-    if (!more) range = undefined
-    else range = reverse ? { ...part, to: last } : { ...part, from: keyBytes(`${keyText(last)}\0`) }
-  }
-  const expected = KEYS.flatMap((key, i) => (state[i] === undefined ? [] : [`${key},${state[i]}`]))
-  assert.deepEqual(reverse ? found.reverse() : found, expected)
-}
-
-/** Writes at random, crashes, and returns the recovered state. */
-function runUntilCrash(machine: Machine, start: State, name: string): State {
-  const { random, store } = machine
-  const queue = queueOver(store)
-  const writes: ModelWrite[] = []
+/** Writes at random, crashes during the last write, and returns the recovered state. */
+function runUntilCrash(machine: Machine, start: Model, name: string): Model {
+  const { random } = machine
+  let model = start
   for (let count = random.below(40); count > 0; count--) {
-    const ops = randomOps(machine, `${name}.${count}`)
-    const lazy = random.below(4) === 0
-    queue.beginGroup()
-    writes.push({ sequence: queue.write(ops, lazy), lazy, ops })
-    queue.submitNextBatch()
-    machine.run(random.below(6))
-    const state = stateAfter(start, writes)
-    const values = KEYS.map((key) => textOf(queue.overlay.read(store, keyBytes(key))))
-    assert.deepEqual(values, state, name)
-    if (random.below(10) === 0) checkBackgroundReads(machine, queue, state)
+    const [ops, next] = randomWrite(machine, model, `${name}.${count}`)
+    machine.writeLog(...ops)
+    model = next
+    machine.run(random.below(4))
+    assert.ok(matches(machine.store, model), `${name}.${count}`)
   }
-  if (random.below(4) === 0) {
-    machine.run()
-    store.retireAll(() => {})
-    machine.run(random.below(20))
-  }
+  const [ops, next] = randomWrite(machine, model, name)
+  let allowed = [next, model]
+  machine.store.writeLog(ops, () => {
+    allowed = [next]
+  })
+  machine.run(random.below(6))
   if (random.below(4) === 0) machine.restartThread()
   else machine.crash()
-  const recovered = KEYS.map((key) => textOf(machine.store.get(keyBytes(key))))
-  const isAllowed = [...allowedStates(start, writes, queue)].includes(recovered.join())
-  assert.ok(isAllowed, `${name} recovered ${recovered}`)
+  const recovered = allowed.find((each) => matches(machine.store, each))
+  assert.ok(recovered, `${name} recovered another state`)
+  // A complete record may be only in the page cache, or the two states may look alike.
+  if (recovered === next && allowed.length > 1 && matches(machine.store, model))
+    machine.writeLog(...ops)
   return recovered
 }
 
 describe('on a simulated disk', () => {
-  it('matches a plain map, and recovers a state that the queue allows after any crash', () => {
+  it('matches plain lists, and keeps every acknowledged write through any crash', () => {
     for (let seed = 0; seed < 120; seed++) {
       const machine = new Machine(seed)
-      let state: State = KEYS.map(() => undefined)
-      for (let run = 0; run < 10; run++) state = runUntilCrash(machine, state, `${seed}.${run}`)
-      machine.wait((done) => machine.store.retireAll(done))
-      const values = KEYS.map((key) => textOf(machine.disk.rows.get(keyBytes(key))))
-      assert.deepEqual(values, state)
+      let model: Model = new Map()
+      for (let run = 0; run < 10; run++) model = runUntilCrash(machine, model, `${seed}.${run}`)
+      machine.writeLog(...GROUPS.map(clearLogOp))
+      machine.wait<void>((done) => machine.store.close(() => done(undefined)))
       assert.deepEqual(machine.disk.files(1).list(), [])
-      assert.ok(machine.disk.rows.page(SHARD_ROWS, UNLIMITED).rows.length <= RING_SLOTS + 1)
     }
   })
 
-  it('syncs once for each batch, and keeps log rows out of LevelDB', () => {
+  it('syncs once for each write, and splits a long append into blocks', () => {
     const machine = new Machine(1)
-    machine.commit(put(entry(0), 'first'))
+    machine.writeLog(append(GROUP, 1, 'first'))
     machine.run()
     const before = machine.disk.syncs
-    machine.commit(put(entry(1), 'log'), put('gx\0h', 'log'))
-    machine.commit(put('gx\0a', 'data'))
-    machine.commit(put('gx\0a', 'both'), put('gx\0h', 'both'))
+    const long = ['x', 'y', 'z'].map((text) => text.repeat(40_000))
+    machine.writeLog(append(GROUP, 2, ...long), append(groupId('b'), 1, 'other'))
     machine.run()
-    assert.equal(machine.disk.syncs - before, 3)
-    const { rows } = machine.disk.rows.page(GROUP_ROWS, UNLIMITED)
-    assert.deepEqual(
-      rows.map(([key]) => keyText(key)),
-      ['gx\0a', 'gx\0h'],
-    )
+    assert.equal(machine.disk.syncs - before, 1)
+    assert.deepEqual(textsOf(machine.store, GROUP, 2), long.slice(1))
   })
 
-  it('bounds the segments although all rows stay live', () => {
+  it('moves the entries and commit index of an idle group, and so bounds the segments', () => {
     const machine = new Machine(2)
-    for (let n = 0; n < 300; n++) {
-      machine.commit(put(entry(n), 'x'.repeat(50)))
-      assert.ok(machine.disk.files(1).list().length <= 2 * LIMITS.segments + 1)
+    machine.writeLog(append(groupId('idle'), 1, 'one'), append(groupId('idle'), 2, 'two'))
+    for (let n = 1; n < 300; n++) {
+      machine.writeLog(append(GROUP, n, 'x'.repeat(50)), {
+        type: 'compact',
+        group: GROUP,
+        index: n - 1,
+      })
+      // Files are removed in the background.
+      if (n % 10 > 0) continue
+      machine.run()
+      assert.ok(machine.disk.files(1).list().length <= LIMITS.segments + 1)
     }
-    machine.run()
-    assert.ok(machine.disk.files(1).list().length <= LIMITS.segments)
+    machine.crash()
+    assert.deepEqual(textsOf(machine.store, groupId('idle')), ['one', 'two'])
+    assert.equal(machine.store.readLog(groupId('idle'), 1, 1).commit, 2)
+  })
+
+  it('notices an entry that is damaged while the node runs', () => {
+    const machine = new Machine(5)
+    machine.writeLog(append(GROUP, 1, 'value'))
+    const files = machine.disk.files(1)
+    files.replace(0, files.content(0).with(-1, 0))
+    assert.throws(() => textsOf(machine.store, GROUP), /has a damaged entry at byte/)
   })
 
   it('numbers its LevelDB batches in a ring, where a corrupt record counts as a gap', () => {
@@ -267,17 +228,18 @@ describe('on a simulated disk', () => {
 
   it('fails the next batch after an error in the background', () => {
     const machine = new Machine(3)
-    machine.commit(put(entry(0), 'a'))
+    machine.writeLog(append(GROUP, 1, 'a'))
     machine.disk.freeBytes = 0
     machine.run()
     machine.disk.freeBytes = 1e9
-    assert.throws(() => machine.commit(put(entry(1), 'b')), /ENOSPC/)
+    assert.throws(() => machine.writeLog(append(GROUP, 2, 'b')), /ENOSPC/)
   })
 })
 
 it('tells a change in any byte of the last record from one in an earlier record', () => {
-  const first = encodeRecord([put('a', '1')], 0, 7)
-  const file = Buffer.concat([first, encodeRecord([put('b', '2')], first.length, 7)])
+  const encode = (offset: number) => new RecordEncoder().encode([append(GROUP, 1, 'x')], offset, 7)
+  const first = encode(0)
+  const file = Buffer.concat([first, encode(first.length)])
   for (let at = 0; at < file.length; at++) {
     const { length, damaged } = parseSegment(file.map((byte, i) => (i === at ? byte ^ 4 : byte)))
     assert.deepEqual([length, damaged], at < first.length ? [0, true] : [first.length, false])
@@ -294,12 +256,12 @@ describe('on real files', () => {
     const options = { directory, sync: true, log }
     const level = await openLevelStore(options)
     const files = new DiskSegmentFiles(options, 2)
-    const limits = { ...LIMITS, segment: { rows: 3, bytes: 1000 }, segments: 5 }
+    const limits = { ...LIMITS, segmentBytes: 200, segments: 5 }
     const store = new ShardStore({ store: level, files, shard: 2, limits, log })
     const commit = promisify(store.commit.bind(store)) as (ops: StoreOp[]) => Promise<void>
     for (let n = 0; n < 9; n++) {
-      if (n === 7) await commit([remove(entry(1))])
-      await commit([put(entry(n), `value ${n}`)])
+      if (n === 7) await commit([put('row', '')])
+      await promisify(store.writeLog.bind(store))([append(GROUP, n + 1, `value ${n}`)])
     }
     if (end === 'stop') await new Promise<void>((resolve) => store.close(resolve))
     files.close()
@@ -308,14 +270,14 @@ describe('on real files', () => {
   }
 
   const valuesIn = (store: Store): string =>
-    Array.from({ length: 9 }, (_, n) => textOf(store.get(keyBytes(entry(n))))?.at(-1) ?? '-').join(
-      '',
-    )
+    textsOf(store, GROUP)
+      .map((text) => text.at(-1))
+      .join('')
 
   it('a restarted thread finds its rows, in private files', async (t) => {
     const { options, files } = await written(t)
-    const { store, close } = await openShardStore({ ...options, shard: 2 })
-    assert.equal(valuesIn(store), '0-2345678')
+    const { store, close } = await openShardStore({ ...options, shard: 2, shardOf: () => 2 })
+    assert.equal(valuesIn(store), '012345678')
     assert.deepEqual(files.list(), [0, 3, 6])
     assert.equal(statSync(files.pathOf(0)).mode & 0o777, 0o600)
     await close()
@@ -323,19 +285,31 @@ describe('on real files', () => {
 
   it('a node with fewer shards finds them too', async (t) => {
     const { options, files } = await written(t)
-    const { store, close } = await openShardStore({ ...options, shard: 0 })
-    assert.equal(valuesIn(store), '0-2345678')
+    const { store, close } = await openShardStore({ ...options, shard: 0, shardOf: () => 0 })
+    assert.equal(valuesIn(store), '012345678')
     assert.deepEqual(files.list(), [])
     await close()
+  })
+
+  it('a log follows its group to another shard', async (t) => {
+    const { options, files } = await written(t)
+    const main = await openShardStore({ ...options, shard: 0, shardOf: () => 3 })
+    const worker = await openShardStore({ ...options, shard: 3, shardOf: () => 3 })
+    assert.deepEqual(
+      [valuesIn(main.store), valuesIn(worker.store), files.list()],
+      ['', '012345678', []],
+    )
+    await worker.close()
+    await main.close()
   })
 
   it('drops a torn last record with a warning', async (t) => {
     const { options, files, warnings } = await written(t)
     truncateSync(files.pathOf(6), statSync(files.pathOf(6)).size - 1)
-    const store = await openWholeStore(options)
-    assert.equal(valuesIn(store), '0-234567-')
+    const { store, close } = await openWholeStore(options)
+    assert.equal(valuesIn(store), '01234567')
     assert.match(warnings.join(), /torn write/)
-    await store.close()
+    await close()
   })
 
   it('refuses any loss at the end of the last segment after a graceful stop', async (t) => {

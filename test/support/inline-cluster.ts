@@ -42,6 +42,7 @@ import {
   shardOfKey,
 } from '../../src/runtime/index.ts'
 import type { ShardProgram } from '../../src/runtime/shard.ts'
+import type { LogOp } from '../../src/storage/raft-log.ts'
 import type { Store, StoreOp } from '../../src/storage/store.ts'
 import { type InlineNode, InlineWorld } from './inline-world.ts'
 import { MemoryStore } from './memory-store.ts'
@@ -82,7 +83,9 @@ export class InlineCluster {
   /** How far each node's wall clock is ahead, in milliseconds. It survives restarts. */
   readonly skews = new Map<NodeName, number>()
   /** Called before each batch is committed. Returning false drops the batch. */
-  onCommit: ((name: NodeName, ops: readonly StoreOp[]) => boolean) | undefined
+  onCommit:
+    | ((name: NodeName, ops: readonly StoreOp[], logOps: readonly LogOp[]) => boolean)
+    | undefined
   /** Called within the actor that reaches a coverage mark. */
   onMark: ((mark: string, name: NodeName) => void) | undefined
   readonly #options: ClusterOptions
@@ -212,14 +215,16 @@ export class InlineCluster {
   }
 
   #withHooks(name: NodeName, store: MemoryStore): Store {
+    const write = (ops: readonly StoreOp[], logOps: readonly LogOp[], run: () => void): void => {
+      if (this.onCommit?.(name, ops, logOps) === false) return
+      const waiting = this.#stalled.get(name)
+      if (waiting) waiting.push(run)
+      else run()
+    }
     return {
-      commit: (ops, done) => {
-        const lost = this.onCommit?.(name, ops) === false
-        if (lost) return
-        const waiting = this.#stalled.get(name)
-        if (waiting) waiting.push(() => store.commit(ops, done))
-        else store.commit(ops, done)
-      },
+      commit: (ops, done) => write(ops, [], () => store.commit(ops, done)),
+      writeLog: (ops, done) => write([], ops, () => store.writeLog(ops, done)),
+      readLog: (group, from, maxBytes) => store.readLog(group, from, maxBytes),
       get: (key) => store.get(key),
       getMany: (keys, done) => store.getMany(keys, done),
       scan: (range, limit, done) => store.scan(range, limit, done),
@@ -261,6 +266,7 @@ export class InlineCluster {
     const limit = { rows: 1e6, bytes: 1e9 }
     const page = await promisify(store.scan.bind(store))(all, limit)
     const copy = new MemoryStore()
+    for (const [group, log] of store.logs) copy.logs.set(group, log)
     await promisify(copy.commit.bind(copy))(
       (page?.rows ?? []).map(([key, value]) => ({ type: 'put', key, value })),
     )

@@ -2,6 +2,10 @@
 
 import { OrderedRows } from '../../sim/engine/world/ordered-rows.ts'
 import { type Bytes, exactBytes } from '../../src/base/bytes.ts'
+import type { GroupId } from '../../src/base/ids.ts'
+import type { Entry } from '../../src/core/raft/entry.ts'
+import type { LogOp, LogPage } from '../../src/storage/raft-log.ts'
+import { storedBytes } from '../../src/storage/segments/format.ts'
 import type {
   Callback,
   KeyRange,
@@ -13,6 +17,7 @@ import type {
 } from '../../src/storage/store.ts'
 
 export class MemoryStore implements Store {
+  readonly logs = new Map<GroupId, LogPage>()
   readonly #rows = new OrderedRows()
   readonly #defer: (task: () => void) => void
 
@@ -27,6 +32,30 @@ export class MemoryStore implements Store {
       this.#rows.apply(copies)
       done(undefined)
     })
+  }
+
+  writeLog(ops: readonly LogOp[], done: Callback<void>): void {
+    this.#defer(() => {
+      for (const op of ops) {
+        const { entries, commit } = this.readLog(op.group, 0, Number.POSITIVE_INFINITY)
+        const isKept = ({ index }: Entry) =>
+          op.type === 'append' || (op.type === 'truncate' ? index < op.index : index > op.index)
+        const kept = [...entries.filter(isKept), ...(op.type === 'append' ? op.entries : [])]
+        const known = Math.max(commit, op.type === 'append' ? op.commit : 0)
+        this.logs.set(op.group, { entries: kept, commit: kept.length > 0 ? known : 0 })
+      }
+      done(undefined)
+    })
+  }
+
+  readLog(group: GroupId, from: number, maxBytes: number): LogPage {
+    const { entries = [], commit = 0 } = this.logs.get(group) ?? {}
+    let bytes = 0
+    const fits = (entry: Entry, i: number) => {
+      bytes += storedBytes(entry)
+      return i === 0 || bytes <= maxBytes
+    }
+    return { entries: entries.filter(({ index }) => index >= from).filter(fits), commit }
   }
 
   get(key: Bytes): Bytes | undefined {

@@ -4,16 +4,18 @@
  */
 
 import type { Bytes } from '../../../src/base/bytes.ts'
-import type { Entry, HardState } from '../../../src/core/raft/types.ts'
+import type { Entry } from '../../../src/core/raft/types.ts'
 import type { GroupKeys } from '../../../src/storage/keyspace.ts'
+import type { LogOp } from '../../../src/storage/raft-log.ts'
+import type { TermAndVote } from '../../../src/storage/raft-state.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 import type { Violation } from '../report.ts'
-import { readBase, readEntries, readHardState } from '../world/decoders.ts'
+import { readBase, readHardState } from '../world/decoders.ts'
 import { sameBytes } from './keys.ts'
 
 /** The log on one disk. */
 interface DiskLog {
-  hardState: HardState | undefined
+  hardState: TermAndVote | undefined
   /** Index of the last durable entry. */
   lastEntry: number
 }
@@ -62,9 +64,16 @@ export class LogObserver {
     if (rowType === 'c')
       log.lastEntry = Math.max(log.lastEntry, readBase(this.#keys, op.value).index)
     else if (rowType === 'h') this.#checkHardState(disk, log, op.value, atUs)
-    else if (rowType === 'l') {
-      for (const entry of readEntries(this.#keys, [op.key, op.value])) {
-        log.lastEntry = entry.index
+  }
+
+  /** A log that is removed whole keeps its last index, as after a wipe. */
+  onLogDurable(disk: string, op: LogOp, atUs: number): void {
+    if (op.type === 'compact' || (op.type === 'truncate' && op.index === 0)) return
+    const log = this.#log(disk)
+    if (op.type === 'truncate') log.lastEntry = Math.min(log.lastEntry, op.index - 1)
+    else {
+      for (const entry of op.entries) {
+        log.lastEntry = Math.max(log.lastEntry, entry.index)
         this.#checkEntry(disk, entry, atUs)
       }
     }

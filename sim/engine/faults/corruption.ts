@@ -5,12 +5,11 @@
  * documented limit (GUARANTEES.md).
  */
 
-import { ByteReader } from '../../../src/base/binary.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
-import { segmentRangeKey } from '../../../src/storage/keyspace.ts'
-import { openRecord } from '../../../src/storage/record.ts'
+import { SHARD_ROWS } from '../../../src/storage/keyspace.ts'
 import { parseSegment } from '../../../src/storage/segments/format.ts'
-import { isLogKey, type SimDisk } from '../world/disk.ts'
+import { readRecordRange } from '../../../src/storage/shard-store.ts'
+import type { SimDisk } from '../world/disk.ts'
 import type { SimNode } from '../world/node.ts'
 import type { RandomStream } from '../world/random.ts'
 import type { FaultOf } from './schedule.ts'
@@ -48,9 +47,7 @@ export function corrupt(
 function segments(disk: SimDisk, shard: number, damage: Corruption['damage']): Candidate[] {
   const files = disk.files(shard)
   // The files of earlier segments may remain after a crash, but are never read.
-  const key = segmentRangeKey(shard)
-  const range = disk.rows.get(key)
-  const first = range === undefined ? 0 : new ByteReader(openRecord(key, range)).varint()
+  const { first } = readRecordRange(disk.rows, shard)
   return files
     .list()
     .filter((segment) => segment >= first)
@@ -66,9 +63,8 @@ function segments(disk: SimDisk, shard: number, damage: Corruption['damage']): C
 function dataRows({ rows }: SimDisk): Candidate[] {
   const unlimited = { rows: Number.POSITIVE_INFINITY, bytes: Number.POSITIVE_INFINITY }
   return rows
-    .page({ from: new Uint8Array(), to: Uint8Array.of(0xff) }, unlimited)
-    .rows.filter(([key]) => !isLogKey(key))
-    .map(([key, bytes]) => ({
+    .page({ from: new Uint8Array(), to: SHARD_ROWS.from }, unlimited)
+    .rows.map(([key, bytes]) => ({
       bytes,
       length: bytes.length,
       replace: (value) => rows.set(key, value),

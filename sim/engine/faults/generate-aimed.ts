@@ -37,7 +37,7 @@ const RAFT_MOMENTS: readonly (readonly [SimMark, number])[] = [
   ['raft.change-proposed', 6],
   ['raft.conflict-truncated', 2],
   ['raft.snapshot-installed', 3],
-  ['segments.rows-moved', 20],
+  ['segments.entries-moved', 20],
 ]
 const CHAINFIRE_MOMENTS = [...RAFT_MOMENTS, ['kv.entry-paused', 50]] as const
 const FLARE_MOMENTS = [

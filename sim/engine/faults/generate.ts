@@ -66,7 +66,6 @@ function generateCluster(random: RandomStream, seed: number): ClusterSpec {
     shards: seed % 2 === 0 ? 0 : random.between(1, 2),
     fidelity: random.below(2) === 0 ? 'adversarial' : 'faithful',
     compactEntries: random.pick([20, 60, 200, 1000]),
-    disk: random.below(2) === 0 ? 'separate-log' : 'single',
     messages: seed % 4 === 0 ? 'encode' : 'freeze',
     flare: undefined,
     iam: false,

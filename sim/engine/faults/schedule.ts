@@ -84,7 +84,6 @@ export interface ClusterSpec {
    * Whether the log and the data are one store or two. With two, a crash can
    * keep a batch's log rows and lose its data rows.
    */
-  readonly disk: 'single' | 'separate-log'
   /** Whether messages within a shard are frozen or passed through the codec. */
   readonly messages: 'freeze' | 'encode'
   /** Runs FlareDB instead of Chainfire. */

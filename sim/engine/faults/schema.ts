@@ -147,12 +147,6 @@ const cluster = convert<ClusterKeys, ClusterSpec>(
       integer(0, 1_000_000),
       'Entries retained for slow followers; by default a quarter of compact-entries',
     ),
-    disk: optional(
-      'disk',
-      choice(['single', 'separate-log']),
-      "With separate-log, a crash can keep a batch's log rows and lose its data rows",
-      'single',
-    ),
     messages: optional(
       'messages',
       choice(['freeze', 'encode']),

@@ -4,26 +4,27 @@
  * It models LevelDB with synced batches. All shards share one write order. Batches that queue up
  * during a sync are group-committed by the next one, become visible when that sync completes, and
  * get their callbacks in random order. A crash keeps every synced batch and a random, usually
- * empty, prefix of the batches being synced. With `separateLog`, the log and the data behave as two
- * stores, so a crash can keep a batch's log rows and lose its data rows.
+ * empty, prefix of the batches being synced.
  *
  * Each shard runs the real `ShardStore` on top of it. Appends to segment files are synced
  * independently of LevelDB's batches, and a crash can tear them (see files.ts).
  */
 
+import { must } from '../../../src/base/assert.ts'
 import { type Bytes, exactBytes } from '../../../src/base/bytes.ts'
 import type { Mark } from '../../../src/base/marks.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
-import { batchRingKey, groupSection } from '../../../src/storage/keyspace.ts'
+import type { LogOp } from '../../../src/storage/raft-log.ts'
+import { decodeBlock, opsOf } from '../../../src/storage/segments/format.ts'
 import type { SegmentFiles } from '../../../src/storage/segments/segment-log.ts'
-import { type SegmentLimits, ShardStore } from '../../../src/storage/segments/shard-store.ts'
+import { ShardStore, type StoreLimits } from '../../../src/storage/shard-store.ts'
 import type {
   Callback,
   KeyRange,
   Page,
   PageLimit,
+  RowStore,
   SizedStore,
-  Store,
   StoreOp,
   StoreStats,
 } from '../../../src/storage/store.ts'
@@ -31,17 +32,6 @@ import { type Append, SimFiles } from './files.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import type { RandomStream } from './random.ts'
 import type { Scheduler } from './scheduler.ts'
-
-const [BATCH_RING_PREFIX] = batchRingKey(0, 0)
-const LOG_ROW_TYPES: ReadonlySet<string | undefined> = new Set(['h', 'c', 'l'])
-
-/**
- * Whether a key belongs to the log (hard state, log base, entries, batch ring) rather than to the
- * data. See storage/keyspace.ts.
- */
-export function isLogKey(key: Bytes): boolean {
-  return key[0] === BATCH_RING_PREFIX || LOG_ROW_TYPES.has(groupSection(key))
-}
 
 export const DEFAULT_SYNC_US: readonly [low: number, high: number] = [120, 2500]
 export const DEFAULT_FREE_BYTES = 8 * 2 ** 30
@@ -52,8 +42,6 @@ interface Batch {
   readonly ops: readonly StoreOp[]
   readonly callback: Callback<void>
   readonly session: Session
-  /** The operations to report to `onBatchDurable`. */
-  readonly observed: readonly StoreOp[]
 }
 
 interface PendingAppend extends Append, Omit<Batch, 'ops'> {
@@ -62,7 +50,7 @@ interface PendingAppend extends Append, Omit<Batch, 'ops'> {
 
 export interface ShardStoreSetup {
   readonly shard: number
-  readonly limits: SegmentLimits
+  readonly limits: StoreLimits
   mark(name: Mark): void
 }
 
@@ -79,15 +67,12 @@ export interface OpenShardStore {
 interface Session {
   open: boolean
   readonly run: (task: () => void) => void
-  /** Whether checkers see an operation. They do not see a `ShardStore`'s own writes. */
-  isObserved(op: StoreOp): boolean
 }
 
 export class SimDisk {
   readonly #scheduler: Scheduler
   readonly #random: RandomStream
   readonly #node: string
-  readonly #separateLog: boolean
   #rows = new OrderedRows()
   #queue: Batch[] = []
   #syncing: Batch[] = []
@@ -107,22 +92,23 @@ export class SimDisk {
   corrupted = false
   /** Called for each batch that becomes durable, before the writer's callback. */
   onBatchDurable: (ops: readonly StoreOp[]) => void = () => {}
+  /** The same for the Raft log. Entries that move to a newer segment are appended again. */
+  onLogDurable: (op: LogOp) => void = () => {}
 
-  constructor(scheduler: Scheduler, random: RandomStream, node: string, separateLog: boolean) {
+  constructor(scheduler: Scheduler, random: RandomStream, node: string) {
     this.#scheduler = scheduler
     this.#random = random
     this.#node = node
-    this.#separateLog = separateLog
   }
 
   /** Opens the disk for one process. `close` simulates a crash of that process. */
   open(run: (task: () => void) => void = (task) => task()): {
-    readonly store: Store
+    readonly store: RowStore
     /** Recovers the store of a shard. Throws if it is damaged. */
     openShard(setup: ShardStoreSetup): OpenShardStore
     close(): void
   } {
-    const session: Session = { open: true, run, isObserved: () => true }
+    const session: Session = { open: true, run }
     return {
       store: new OpenStore(this, session),
       openShard: (setup) => this.#openShard(session, setup),
@@ -131,23 +117,14 @@ export class SimDisk {
   }
 
   #openShard(process: Session, setup: ShardStoreSetup): OpenShardStore {
-    const committed = new WeakSet<StoreOp>()
-    let lastOps: readonly StoreOp[] = []
     const session: Session = {
       open: true,
       run: (task) => process.open && process.run(() => process.open && session.open && task()),
-      isObserved: (op) => committed.has(op),
     }
-    const store = new (class extends ShardStore {
-      override commit(ops: readonly StoreOp[], done: Callback<void>, lazy?: boolean): void {
-        for (const op of ops) committed.add(op)
-        lastOps = ops
-        super.commit(ops, done, lazy)
-      }
-    })({
+    const store = new ShardStore({
       ...setup,
       store: new OpenStore(this, session),
-      files: this.#openFiles(session, setup.shard, () => lastOps),
+      files: this.#openFiles(session, setup.shard),
       log: NOOP_LOG,
     })
     store.startReclaiming()
@@ -157,8 +134,7 @@ export class SimDisk {
     return { store, close }
   }
 
-  /** `lastOps` returns the batch that is being committed. */
-  #openFiles(session: Session, shard: number, lastOps: () => readonly StoreOp[]): SegmentFiles {
+  #openFiles(session: Session, shard: number): SegmentFiles {
     const files = this.files(shard)
     return {
       list: () => files.list(),
@@ -167,8 +143,7 @@ export class SimDisk {
       read: (segment, offset, length) => files.content(segment).slice(offset, offset + length),
       truncate: (segment, length) => files.truncate(segment, length),
       append: (segment, offset, bytes, callback) => {
-        const observed = lastOps().map(copyOp)
-        this.#append({ files, segment, offset, bytes, callback, session, observed })
+        this.#append({ files, segment, offset, bytes, callback, session })
       },
       remove: (segment, done) =>
         this.completeLater(session, 'disk.remove', 400, () => {
@@ -224,9 +199,7 @@ export class SimDisk {
   }
 
   commit(session: Session, ops: readonly StoreOp[], done: Callback<void>): void {
-    const copies = ops.map(copyOp)
-    const observed = copies.filter((_, i) => session.isObserved(ops[i] as StoreOp))
-    this.#queue.push({ ops: copies, observed, callback: done, session })
+    this.#queue.push({ ops: ops.map(copyOp), callback: done, session })
     if (this.#syncing.length === 0) this.#sync()
     this.#runHooks('queued', 1)
   }
@@ -257,7 +230,7 @@ export class SimDisk {
     const group = this.#syncing
     this.#startSync('disk.sync', size, (error) => {
       if (group !== this.#syncing) return
-      if (error === undefined) for (const batch of group) this.#apply(batch.ops, batch.observed)
+      if (error === undefined) for (const batch of group) this.#apply(batch.ops)
       this.#endSync(group, error)
       this.#sync()
     })
@@ -269,7 +242,7 @@ export class SimDisk {
       if (!this.#appending.delete(append)) return
       if (error === undefined) append.files.append(append)
       if (error === undefined || append.files.fail(append, this.#random)) {
-        this.onBatchDurable(append.observed)
+        this.#reportRecord(append)
       }
       this.#endSync([append], error)
     })
@@ -296,14 +269,25 @@ export class SimDisk {
     this.#runHooks('durable', 20)
   }
 
-  #apply(ops: readonly StoreOp[], observed: readonly StoreOp[]): void {
+  #reportRecord({ bytes, offset }: Append): void {
+    const record = bytes.slice()
+    for (const { type, group, index, commit, ...block } of opsOf(record)) {
+      const bytes = record.subarray(block.offset - offset).subarray(0, block.length)
+      const entries = must(decodeBlock(bytes, index), 'a new block is valid')
+      this.onLogDurable(
+        type === 'append' ? { type, group, entries, commit } : { type, group, index },
+      )
+    }
+  }
+
+  #apply(ops: readonly StoreOp[]): void {
     for (const op of ops) {
       const old = this.#rows.get(op.key)
       if (old !== undefined) this.#bytes -= op.key.length + old.length
       if (op.type === 'put') this.#bytes += op.key.length + op.value.length
     }
     this.#rows.apply(ops)
-    this.onBatchDurable(observed)
+    this.onBatchDurable(ops)
   }
 
   #crash(session: Session): void {
@@ -311,7 +295,7 @@ export class SimDisk {
     session.open = false
     for (const files of this.#files.values()) files.crash(this.#random)
     for (const append of this.#appending) {
-      if (append.files.interrupt(append, this.#random)) this.onBatchDurable(append.observed)
+      if (append.files.interrupt(append, this.#random)) this.#reportRecord(append)
     }
     this.#appending.clear()
     const group = this.#syncing
@@ -319,12 +303,7 @@ export class SimDisk {
     this.#queue = []
     if (group.length === 0 || this.#random.below(2) === 0) return
     const kept = this.#random.below(group.length + 1)
-    const complete = this.#separateLog ? this.#random.below(kept + 1) : kept
-    const logOps = (ops: readonly StoreOp[]) => ops.filter((op) => isLogKey(op.key))
-    group.forEach(({ ops, observed }, i) => {
-      if (i < complete) this.#apply(ops, observed)
-      else if (i < kept) this.#apply(logOps(ops), logOps(observed))
-    })
+    for (const { ops } of group.slice(0, kept)) this.#apply(ops)
   }
 }
 

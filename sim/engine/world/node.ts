@@ -24,8 +24,8 @@ import { lastShard, type ShardLayout } from '../../../src/runtime/index.ts'
 import type { ActorEvent } from '../../../src/runtime/platform.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import { CorruptRecord, DamagedStore } from '../../../src/storage/record.ts'
-import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
-import type { Store } from '../../../src/storage/store.ts'
+import type { StoreLimits } from '../../../src/storage/shard-store.ts'
+import type { RowStore } from '../../../src/storage/store.ts'
 import type { Recorder } from '../trace/recorder.ts'
 import type { NodeClock } from './clock.ts'
 import type { OpenShardStore, ShardStoreSetup, SimDisk } from './disk.ts'
@@ -42,7 +42,7 @@ interface NodeSetup extends ShardLayout {
   readonly randomness: Randomness
   readonly network: Network
   readonly disk: SimDisk
-  readonly segmentLimits: SegmentLimits
+  readonly segmentLimits: StoreLimits
   readonly clock: NodeClock
   readonly log: Log
   /** Builds the program that the shards of a process run. */
@@ -76,7 +76,7 @@ class ProcessExit extends Error {
 
 interface Process {
   readonly number: number
-  readonly store: Store
+  readonly store: RowStore
   readonly closeStore: () => void
   readonly openShard: (setup: ShardStoreSetup) => OpenShardStore
   readonly shardStores: OpenShardStore[]

@@ -16,7 +16,7 @@ import { must } from '../../../src/base/assert.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../../src/base/ids.ts'
 import { type Log, NOOP_LOG } from '../../../src/base/ports.ts'
 import type { Shard, ShardProgram } from '../../../src/runtime/shard.ts'
-import type { SegmentLimits } from '../../../src/storage/segments/shard-store.ts'
+import type { StoreLimits } from '../../../src/storage/shard-store.ts'
 import { unfencedWrite } from '../checkers/fencing.ts'
 import { KvObserver } from '../checkers/kv-observer.ts'
 import { LeadershipChecker } from '../checkers/leadership.ts'
@@ -50,10 +50,10 @@ const LAZY_MS = [0, 0, 10, 500]
 
 const CORRUPT_CHECK_MS = 1000
 
-const SMALL_SEGMENTS: SegmentLimits = {
-  segment: { rows: 24, bytes: 4096 },
+const SMALL_SEGMENTS: StoreLimits = {
+  segmentBytes: 3000,
   segments: 3,
-  move: { rows: 4, bytes: 1024 },
+  moveBytes: 512,
   reclaimBytes: 16_384,
 }
 
@@ -282,12 +282,7 @@ export class World {
   #createNode(name: NodeName): SimNode {
     const { scheduler, randomness, network } = this
     const { cluster, clocks } = this.#schedule
-    const disk = new SimDisk(
-      scheduler,
-      randomness.stream('disk', name),
-      name,
-      cluster.disk === 'separate-log',
-    )
+    const disk = new SimDisk(scheduler, randomness.stream('disk', name), name)
     const clock = clocks[name] ?? { skewMs: 0, driftPpm: 0 }
     // Start offsets add to wall clock skew. Eventual namespaces and tokens can be checked only if
     // the skew is small.
@@ -337,6 +332,12 @@ export class World {
         pins.onDurable(name, ops)
       }
       this.flare?.onDurable(name, ops, scheduler.nowUs)
+    }
+    disk.onLogDurable = (op) => {
+      const logs = this.#pins.has(op.group)
+        ? this.#observerOf(op.group).logs
+        : this.flare?.disks.logsOf(op.group)
+      logs?.onLogDurable(name, op, scheduler.nowUs)
     }
     return node
   }

@@ -8,7 +8,7 @@
 schedule: 1
 name: etcd 2022, members are killed under load
 seed: 1
-cluster: { disk: separate-log, compact-entries: 200 }
+cluster: { compact-entries: 200 }
 workload: { clients: 6, watchers: 1, duration: 14s, think-time: 100ms }
 timeline:
   - { at: 3s, every: 3s, until: 9s, crash: { node: follower, point: queued, restart: 300ms } }

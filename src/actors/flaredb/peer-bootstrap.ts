@@ -14,7 +14,7 @@ import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionDescriptor, RegionId, RegionPeer } from '../../core/flaredb/region/types.ts'
 import type { Configuration } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import { baseOp, hardStateOp } from '../../storage/raft-log.ts'
+import { baseOp, hardStateOp } from '../../storage/raft-state.ts'
 import type { StoreOp } from '../../storage/store.ts'
 import type { NodeActorOptions } from '../options.ts'
 import { putEventualState } from './rows/eventual.ts'
@@ -31,7 +31,10 @@ const EMPTY_CONFIGURATION: Configuration = {
 /** The id of a region's Raft group. */
 export const regionGroup = (region: RegionId): GroupId => groupId(`region-${region}`)
 
-/** The keys of a region's Raft log and metadata. */
+/** The key of the actor that runs a group: a region's ID, or the name of any other group. */
+export const actorKeyOf = (group: GroupId): string => group.replace(/^region-/, '')
+
+/** The keys of a region's Raft state and metadata. */
 export const regionKeys = (region: RegionId): GroupKeys => new GroupKeys(regionGroup(region))
 
 /** Returns the region's peer on this node and data directory. */
@@ -74,7 +77,7 @@ export function childOps(start: ChildState, peer: PeerId): readonly StoreOp[] {
   return [
     peerMarkerOp({ region: id, peer, alive: true }),
     baseOp(keys, { index: INITIAL_LOG_INDEX, term: INITIAL_LOG_INDEX, configuration }),
-    hardStateOp(keys, { term: INITIAL_LOG_INDEX, vote: undefined, commit: INITIAL_LOG_INDEX }),
+    hardStateOp(keys, { term: INITIAL_LOG_INDEX, vote: undefined }),
     ...stateOps(keys, state, sessions),
   ]
 }

@@ -12,7 +12,14 @@ import {
 
 export type Disk = Pick<
   Context,
-  'read' | 'scan' | 'write' | 'writeLazily' | 'whenDurable' | 'whenAllDurable'
+  | 'read'
+  | 'scan'
+  | 'write'
+  | 'writeLazily'
+  | 'readLog'
+  | 'writeLog'
+  | 'whenDurable'
+  | 'whenAllDurable'
 >
 
 export type RewriteDisk = Pick<Disk, 'scan' | 'write' | 'whenDurable'>

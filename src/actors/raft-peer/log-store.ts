@@ -4,23 +4,17 @@ import { must } from '../../base/assert.ts'
 import type { GroupId } from '../../base/ids.ts'
 import type { RaftMachine } from '../../core/raft/machine.ts'
 import type { HardState, RaftEffect, SnapshotMeta } from '../../core/raft/types.ts'
+import type { Context } from '../../runtime/index.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import {
-  type LogRows,
-  RaftLogReader,
-  readBase,
-  readEntries,
-  readHardState,
-} from '../../storage/raft-log.ts'
+import { type LogOp, RaftLogReader } from '../../storage/raft-log.ts'
+import { baseOp, hardStateOp, readBase, readHardState } from '../../storage/raft-state.ts'
 import { CorruptRecord } from '../../storage/record.ts'
-import { type Disk, scanRange } from './io.ts'
+import { DEFAULT_PAGE_LIMIT } from '../../storage/store.ts'
+import type { Disk } from './io.ts'
 import { installSnapshot, interruptedInstall } from './snapshot-install.ts'
 import type { InstallPlan } from './state-machine.ts'
 
 export type EffectOf<T extends RaftEffect['type']> = Extract<RaftEffect, { readonly type: T }>
-
-/** High enough that only the byte limit ends a page of the log. */
-const MAX_FETCH_ROWS = 10_000
 
 export interface RecoveredRaft {
   readonly hardState: HardState
@@ -41,21 +35,20 @@ export function recoverRaft(
   onRecovered: (recovered: RecoveredRaft) => void,
 ): void {
   const keys = new GroupKeys(group)
-  const readLog = (): void => {
+  const readState = (): void => {
     const base = readBase(keys, must(disk.read(keys.logBase()), `${group} has a log base`))
-    const record = disk.read(keys.hardState())
-    const hardState = record ? readHardState(keys, record) : { term: 0, vote: undefined, commit: 0 }
-    const log = new RaftLogReader(keys, base)
-    scanRange(
-      disk,
-      keys.section('l'),
-      (rows) => log.add(rows),
-      () => onRecovered({ hardState, base, log }),
-    )
+    const { term, vote } = readHardState(keys, disk.read(keys.hardState()))
+    const log = new RaftLogReader(disk, group, base.index)
+    const readLog = (): void => {
+      if (log.readPage(DEFAULT_PAGE_LIMIT.bytes)) disk.whenDurable(readLog)
+      else onRecovered({ hardState: { term, vote, commit: log.commit }, base, log })
+    }
+    // Only durable entries can be read.
+    disk.whenDurable(readLog)
   }
   const snapshot = interruptedInstall(disk, keys)
-  if (snapshot === undefined) readLog()
-  else installSnapshot(disk, group, snapshot, planInstall(), readLog)
+  if (snapshot === undefined) readState()
+  else installSnapshot(disk, group, snapshot, planInstall(), readState)
 }
 
 /**
@@ -70,60 +63,58 @@ export const escalateCorruption =
       : undefined
 
 export class LogStore {
-  readonly #disk: Disk
+  /** The index of the last snapshot that replaced the log. */
+  snapshotIndex = 0
+  readonly #context: Context
   readonly #raft: RaftMachine
+  readonly #group: GroupId
   readonly #keys: GroupKeys
-  readonly #rows: LogRows
-  /** The most rows that a compaction deletes in one input. */
-  readonly #sliceRows: number
-  #resets = 0
-  /** The index of the latest base that was written. */
-  #baseIndex = 0
+  /** The latest one that was written. */
+  #hardState: HardState
 
-  constructor(disk: Disk, raft: RaftMachine, keys: GroupKeys, rows: LogRows, sliceRows: number) {
-    this.#sliceRows = sliceRows
-    this.#disk = disk
+  constructor(context: Context, raft: RaftMachine, group: GroupId, hardState: HardState) {
+    this.#context = context
     this.#raft = raft
-    this.#keys = keys
-    this.#rows = rows
+    this.#group = group
+    this.#keys = new GroupKeys(group)
+    this.#hardState = hardState
   }
 
-  persist(effect: EffectOf<'persist'>): void {
-    const { batch } = effect
-    this.#disk.write(this.#rows.persist(effect, (key) => this.#disk.read(key)))
-    this.#disk.whenDurable(() => this.#raft.step({ type: 'persisted', batch }))
+  /** Rows become durable before the log does, so no entry is ever ahead of the stored term. */
+  persist({ batch, truncate, entries, hardState = this.#hardState }: EffectOf<'persist'>): void {
+    const group = this.#group
+    const { term, vote, commit } = hardState
+    if (term !== this.#hardState.term || vote !== this.#hardState.vote) {
+      this.#context.write([hardStateOp(this.#keys, hardState)])
+    }
+    this.#hardState = hardState
+    const ops: LogOp[] = []
+    if (truncate !== undefined) ops.push({ type: 'truncate', group, index: truncate.from })
+    if (entries.length > 0) ops.push({ type: 'append', group, entries, commit })
+    if (ops.length > 0) this.#context.writeLog(ops)
+    this.#context.whenDurable(() => this.#raft.step({ type: 'persisted', batch }))
   }
 
+  /** Reads in an input of its own, so that one input serves one follower. */
   fetch({ token, from, to, maxBytes }: EffectOf<'fetch-log'>): void {
-    const limit = { rows: MAX_FETCH_ROWS, bytes: maxBytes }
-    this.#disk.scan(this.#rows.range(from, to), limit, ({ rows }) => {
-      const storedEntries = rows.flatMap((row) => readEntries(this.#keys, row))
-      const start = storedEntries.findIndex((entry) => entry.index === from)
-      // If the first entry was compacted in the meantime, the others are useless.
-      const entries = start < 0 ? [] : storedEntries.slice(start)
+    const read = (): void => {
+      const page = this.#context.readLog(this.#group, from, maxBytes)
+      const entries = page.entries.filter(({ index }) => index <= to)
       this.#raft.step({ type: 'log-fetched', token, entries })
-    })
+    }
+    this.#context.createTask('consensus', read).schedule()
   }
 
-  /** Deletes entries only once their effects are durable. */
+  /** Frees entries only once their effects are durable, and then also the new base. */
   compact({ base }: EffectOf<'compact-log'>): void {
-    this.#compactTo(base, this.#resets)
-  }
-
-  #compactTo(base: SnapshotMeta, resets: number): void {
-    this.#disk.whenAllDurable(() => {
+    const context = this.#context
+    context.whenAllDurable(() => {
       // Installing a snapshot sets a new log base, which supersedes this one.
-      if (resets !== this.#resets || this.#raft.core.installing !== undefined) return
-      if (base.index < this.#baseIndex) return
-      this.#baseIndex = base.index
-      this.#disk.writeLazily(this.#rows.compact(base, this.#sliceRows))
-      if (this.#rows.obsoleteRows(base) > 0) this.#compactTo(base, resets)
+      if (this.#raft.core.installing !== undefined || base.index <= this.snapshotIndex) return
+      context.writeLazily([baseOp(this.#keys, base)])
+      context.whenAllDurable(() =>
+        context.writeLog([{ type: 'compact', group: this.#group, index: base.index }]),
+      )
     })
-  }
-
-  /** A snapshot has replaced the log. */
-  reset(): void {
-    this.#resets += 1
-    this.#rows.clear()
   }
 }

@@ -34,7 +34,6 @@ import {
   type Task,
   type Timer,
 } from '../../runtime/index.ts'
-import { GroupKeys } from '../../storage/keyspace.ts'
 import type { StoreStats } from '../../storage/store.ts'
 import { failureDetectorActor, type LivenessProtocol } from '../failure-detector/protocol.ts'
 import { DiskAdmission, type DiskLimits } from './admission.ts'
@@ -55,8 +54,6 @@ export interface RaftLimits extends DiskLimits {
   /** The log is compacted after this many entries, or `compactBytes`, have been applied. */
   readonly compactEntries: number
   readonly compactBytes: number
-  /** The most log rows that a compaction deletes in one input. */
-  readonly compactionBatchLimit: number
   /** Entries that compaction keeps for slow followers. */
   readonly keepEntries: number
   /** Bytes of applied entries that stay in memory. */
@@ -142,7 +139,7 @@ export class RaftPeer<Header> {
   constructor(options: RaftPeerOptions<Header>) {
     const { context, group, self, limits, recovered, appliedIndex, peers, snapshots } = options
     const { hardState, base } = recovered
-    const { entries, rows } = recovered.log.finish(appliedIndex)
+    const entries = recovered.log.finish(appliedIndex)
     const config = {
       ...RAFT_DEFAULTS,
       self,
@@ -168,7 +165,7 @@ export class RaftPeer<Header> {
     this.#options = options
     this.#context = context
     this.#scope = scope
-    this.#log = new LogStore(scope, raft, new GroupKeys(group), rows, limits.compactionBatchLimit)
+    this.#log = new LogStore(scope, raft, group, hardState)
     this.#sender = new SnapshotSender({ ...deps, peers, chunkBytes })
     this.#receiver = new SnapshotReceiver({ ...deps, admission })
     this.#tickTimer = context.createTimer(() => this.#tick())
@@ -394,7 +391,7 @@ export class RaftPeer<Header> {
       if (this.#stopped) return
       this.#context.log[logLevel]({ group, index, term }, 'installed a snapshot')
       this.#installing = false
-      this.#log.reset()
+      this.#log.snapshotIndex = index
       this.raft.step({ type: 'snapshot-installed', index })
       this.#receiver.discard()
       this.scheduleProcess()

@@ -10,7 +10,8 @@ import { type Bytes, concatBytes } from '../../base/bytes.ts'
 import { type GroupId, groupId } from '../../base/ids.ts'
 import type { SnapshotMeta } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import { baseOp } from '../../storage/raft-log.ts'
+import { clearLogOp } from '../../storage/raft-log.ts'
+import { baseOp } from '../../storage/raft-state.ts'
 import { openRecord, sealRecord } from '../../storage/record.ts'
 import type { KeyRange, Row, StoreOp } from '../../storage/store.ts'
 import { type Disk, deleteRanges, rewriteRanges } from './io.ts'
@@ -71,6 +72,7 @@ export function installSnapshot(
 
   const payload = new TextEncoder().encode(JSON.stringify(snapshot))
   disk.write([{ type: 'put', key: marker, value: sealRecord(marker, payload) }])
+  disk.writeLog([clearLogOp(group)])
   // A row whose lazy deletion is pending would escape the scan, and return after a crash.
-  disk.whenAllDurable(() => deleteRanges(disk, [...plan.clear, keys.section('l')], copy))
+  disk.whenAllDurable(() => deleteRanges(disk, plan.clear, copy))
 }

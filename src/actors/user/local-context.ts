@@ -117,6 +117,14 @@ export class LocalContext implements Context<Protocol> {
     }
   }
 
+  writeLog(): void {
+    unavailable('writeLog')
+  }
+
+  readLog(): never {
+    return unavailable('readLog')
+  }
+
   stopwatchUs(): number {
     return this.#parent.stopwatchUs()
   }

@@ -8,6 +8,7 @@ import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { PeerId } from '../../base/ids.ts'
 import { encodeConfiguration, isMember, membersOf, nextConfiguration } from './configuration.ts'
 import { becomeFollower, type Leadership, type RaftCore, rejectReads } from './core.ts'
+import { createEntry } from './entry.ts'
 import { entryBytes } from './log.ts'
 import { Progress } from './progress.ts'
 import { tryQuiesce, wake } from './quiescence.ts'
@@ -66,7 +67,7 @@ export function appendAsLeader(
   kind: Entry['kind'],
   data: Bytes,
 ): Entry {
-  const entry: Entry = { term: core.term, index: core.log.lastIndex + 1, kind, data }
+  const entry = createEntry(core.term, core.log.lastIndex + 1, kind, data)
   core.append(entry)
   leadership.uncommittedBytes += entryBytes(entry)
   if (kind === 'config') syncProgress(core, leadership, true)

@@ -6,7 +6,7 @@
 
 import { assert, must } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
-import type { Entry } from './types.ts'
+import { createEntry, type Entry } from './entry.ts'
 
 interface SizeSample {
   readonly index: number
@@ -52,7 +52,7 @@ interface TermRun {
 }
 
 /** Fills the slot of an evicted entry until the array is shrunk. */
-const EVICTED: Entry = { term: 0, index: 0, kind: 'noop', data: EMPTY }
+const EVICTED = createEntry(0, 0, 'noop', EMPTY)
 /** The array is shrunk only when it has this many evicted slots. */
 const MIN_EVICTED_SLOTS = 1024
 

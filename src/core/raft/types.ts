@@ -9,7 +9,7 @@
 import { type PeerId, peerIdSchema as peer } from '../../base/ids.ts'
 import type { Mark } from '../../base/marks.ts'
 import { bool, count, type Infer, list, struct, union } from '../../base/schema.ts'
-import { type Entry, entriesSchema as entries } from './entry-block.ts'
+import { type Entry, entriesSchema as entries } from './entry.ts'
 
 /** The settings of one peer. Sizes are in bytes and times in ticks. */
 export interface RaftConfig {

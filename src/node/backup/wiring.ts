@@ -36,10 +36,15 @@ export const backupDeps = (
 
 /** Counts the batches of `store`, so that backups notice when the node is being written to. */
 export const countingBatches = (store: Store, activity: NodeActivity): Store => ({
-  commit(ops, done, lazy) {
+  commit(ops, done) {
     activity.countBatch()
-    store.commit(ops, done, lazy)
+    store.commit(ops, done)
   },
+  writeLog(ops, done) {
+    activity.countBatch()
+    store.writeLog(ops, done)
+  },
+  readLog: (group, from, maxBytes) => store.readLog(group, from, maxBytes),
   get: (key) => store.get(key),
   getMany: (keys, done) => store.getMany(keys, done),
   scan: (range, limit, done) => store.scan(range, limit, done),

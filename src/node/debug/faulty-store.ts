@@ -2,6 +2,8 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
+import type { GroupId } from '../../base/ids.ts'
+import type { LogOp, LogPage } from '../../storage/raft-log.ts'
 import type {
   Callback,
   KeyRange,
@@ -23,20 +25,22 @@ export class FaultyStore implements Store {
     this.#inner = inner
   }
 
-  /** The delay added to every commit. Setting it to 0 releases the commits that are waiting. */
+  /** The delay added to every write. Setting it to 0 releases the writes that are waiting. */
   set stallMs(ms: number) {
     this.#stallMs = ms
     while (ms === 0 && this.#delayed.size > 0) this.#delayed.shift()?.()
   }
 
-  commit(ops: readonly StoreOp[], done: Callback<void>, lazy?: boolean): void {
-    if (this.#stallMs === 0) {
-      this.#inner.commit(ops, done, lazy)
-      return
-    }
-    // Each timer releases the oldest commit, so that commits stay in order when the delay changes.
-    this.#delayed.push(() => this.#inner.commit(ops, done, lazy))
-    setTimeout(() => this.#delayed.shift()?.(), this.#stallMs)
+  commit(ops: readonly StoreOp[], done: Callback<void>): void {
+    this.#delay(() => this.#inner.commit(ops, done))
+  }
+
+  writeLog(ops: readonly LogOp[], done: Callback<void>): void {
+    this.#delay(() => this.#inner.writeLog(ops, done))
+  }
+
+  readLog(group: GroupId, from: number, maxBytes: number): LogPage {
+    return this.#inner.readLog(group, from, maxBytes)
   }
 
   get(key: Bytes): Bytes | undefined {
@@ -58,5 +62,15 @@ export class FaultyStore implements Store {
   stats(): StoreStats {
     const stats = this.#inner.stats()
     return this.full ? { ...stats, freeBytes: 0 } : stats
+  }
+
+  #delay(write: () => void): void {
+    if (this.#stallMs === 0) {
+      write()
+      return
+    }
+    // Each timer releases the oldest write, so that writes stay in order when the delay changes.
+    this.#delayed.push(write)
+    setTimeout(() => this.#delayed.shift()?.(), this.#stallMs)
   }
 }

@@ -25,7 +25,7 @@ import { checkStoreOwner, claimStore, hasData, syncDirectory } from './start-his
 /**
  * Incremented with every change of the on-disk format. A directory of another version is rejected.
  */
-export const DISK_VERSION = 18
+export const DISK_VERSION = 19
 
 const RESTORE_HINT =
   'restore it, or resynchronize from the other nodes with --rejoin or plasma member replace'

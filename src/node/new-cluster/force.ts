@@ -92,9 +92,13 @@ export async function forceNewCluster(
     const reason = hasAudit ? options.reason : undefined
     const ops = plan.finish({ ...options, oldClusterId, roster, nowMs: Date.now(), reason })
     setRecovering(path, true)
-    await promisify(store.commit.bind(store))(ops).catch((error: Error) => {
-      throw new NodeError(`${path} cannot be written (${error.message}); fix that, and try again`)
-    })
+    try {
+      await promisify(store.writeLog.bind(store))(plan.logOps)
+      await promisify(store.commit.bind(store))(ops)
+    } catch (error) {
+      const { message } = error as Error
+      throw new NodeError(`${path} cannot be written (${message}); fix that, and try again`)
+    }
     withDirectoryErrors(path, () => {
       for (const name of ['peers.json', 'members.json']) rmSync(join(path, name), { force: true })
     })

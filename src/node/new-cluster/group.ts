@@ -29,13 +29,8 @@ import type { RevisionId } from '../../core/chainfire/mvcc/key-index.ts'
 import { votersOnly } from '../../core/raft/configuration.ts'
 import type { Entry } from '../../core/raft/types.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import {
-  baseOp,
-  hardStateOp,
-  RaftLogReader,
-  readBase,
-  readHardState,
-} from '../../storage/raft-log.ts'
+import { clearLogOp, type LogOp, RaftLogReader } from '../../storage/raft-log.ts'
+import { baseOp, hardStateOp, readBase, readHardState } from '../../storage/raft-state.ts'
 import { CorruptRecord } from '../../storage/record.ts'
 import type { Store, StoreOp } from '../../storage/store.ts'
 import { NodeError } from '../error.ts'
@@ -66,7 +61,7 @@ export function soleVoterOps(group: GroupId, node: NodeName, last: EntryPosition
   return [
     new Directory(group, { self: SOLE_PEER, members, pins: [] }).saveOp(),
     baseOp(keys, { ...last, configuration: votersOnly([SOLE_PEER]) }),
-    hardStateOp(keys, { term: last.term, vote: undefined, commit: last.index }),
+    hardStateOp(keys, { term: last.term, vote: undefined }),
   ]
 }
 
@@ -93,7 +88,7 @@ export class StoppedGroup {
   ): Promise<{ readonly member: StoppedGroup; readonly facts: GroupFacts }> {
     const member = new StoppedGroup(store, group, onVersion)
     await member.#loadState()
-    return { member, facts: await member.#replayLog() }
+    return { member, facts: member.#replayLog() }
   }
 
   private constructor(store: Store, group: GroupId, onVersion: OnVersion) {
@@ -142,6 +137,11 @@ export class StoppedGroup {
     ]
   }
 
+  /** Write these before the result of `finish`. An interrupted installation has made the log obsolete. */
+  get logOps(): LogOp[] {
+    return this.#interruptedInstall() === undefined ? [] : [clearLogOp(this.#group)]
+  }
+
   #interruptedInstall() {
     return interruptedInstall({ read: (key) => this.#store.get(key) }, this.#keys)
   }
@@ -166,21 +166,18 @@ export class StoppedGroup {
     this.#kv = restore.finish()
   }
 
-  async #replayLog(): Promise<GroupFacts> {
+  #replayLog(): GroupFacts {
     const keys = this.#keys
     const kv = this.#kv
     const storedBase = this.#store.get(keys.logBase())
     if (storedBase === undefined) throw new CorruptRecord(`group ${this.#group} has no log base`)
     const snapshot = this.#interruptedInstall()
-    const log = new RaftLogReader(keys, snapshot ?? readBase(keys, storedBase))
-    for await (const row of rowsIn(this.#store, keys.section('l'))) {
-      if (snapshot === undefined) log.add([row])
-      this.#ops.push({ type: 'delete', key: row[0] })
-    }
-    const record = this.#store.get(keys.hardState())
-    const { term = 0, commit = 0 } = record === undefined ? {} : readHardState(keys, record)
+    const base = snapshot ?? readBase(keys, storedBase)
+    const log = new RaftLogReader(this.#store, this.#group, base.index)
+    if (snapshot === undefined) log.readPage()
+    const { term } = readHardState(keys, this.#store.get(keys.hardState()))
     const applied = kv.appliedIndex
-    for (const entry of log.finish(applied).entries) {
+    for (const entry of log.finish(applied)) {
       if (entry.index > applied) this.#replay(entry)
     }
     this.#term = Math.max(term, kv.appliedTerm)
@@ -188,7 +185,7 @@ export class StoppedGroup {
       group: this.#group,
       term: this.#term,
       lastIndex: kv.appliedIndex,
-      unconfirmed: Math.max(0, kv.appliedIndex - Math.max(commit, applied)),
+      unconfirmed: Math.max(0, kv.appliedIndex - Math.max(log.commit, applied)),
       revision: kv.revision,
       keys: kv.keyCount,
       leases: kv.leaseCount,

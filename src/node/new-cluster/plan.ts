@@ -25,6 +25,7 @@ import type { ReplicaMeta } from '../../core/flaredb/region/replica-state.ts'
 import { physicalMs } from '../../core/flaredb/region/timestamps.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { nodeRange } from '../../storage/keyspace.ts'
+import type { LogOp } from '../../storage/raft-log.ts'
 import type { Store, StoreOp } from '../../storage/store.ts'
 import { NodeError } from '../error.ts'
 import { rowsIn } from '../offline/stopped-node.ts'
@@ -46,6 +47,8 @@ export interface NewCluster extends TimestampBump {
 }
 
 export interface StorePlan {
+  /** To be written before the result of `finish`. */
+  readonly logOps: readonly LogOp[]
   readonly groups: readonly GroupFacts[]
   readonly namespaces: readonly NamespaceHoldings[]
   /** Returns the batch to commit. Call it at most once. */
@@ -90,7 +93,7 @@ export async function planNewCluster(store: Store, survivor: Survivor): Promise<
       member.finish(node, cluster.bumpRevision, facts.group === SYSTEM ? commands : []),
     )
   }
-  return { groups, namespaces, finish }
+  return { groups, namespaces, logOps: opened.flatMap(({ member }) => member.logOps), finish }
 }
 
 async function groupsIn(store: Store): Promise<GroupId[]> {

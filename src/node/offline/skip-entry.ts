@@ -15,9 +15,8 @@ import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { GroupId } from '../../base/ids.ts'
 import type { Command, RequestOp } from '../../core/chainfire/kv/types.ts'
 import type { RegionWrite } from '../../core/flaredb/region/rows.ts'
-import type { Entry } from '../../core/raft/types.ts'
+import { createEntry, type Entry } from '../../core/raft/entry.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
-import { LogRows, readEntries } from '../../storage/raft-log.ts'
 import { formatKey } from '../../storage/record.ts'
 import type { Store } from '../../storage/store.ts'
 import type { NodeConfig } from '../config/schema.ts'
@@ -127,8 +126,8 @@ export async function skipInStore(
     throw new NodeError(`this node is not a member of group ${group}; check --group`)
   }
   const name = `entry ${index} of ${group}`
-  const row = await readLogRow(store, keys, index)
-  const entry = row.find((other) => other.index === index)
+  const log = store.readLog(group, index, Number.POSITIVE_INFINITY)
+  const entry = log.entries.find((other) => other.index === index)
   if (entry?.kind === 'noop') return [`${name} is empty or was already skipped; nothing to do`]
 
   const stateKeys = isRegion ? keys : currentStateKeys(group, (key) => store.get(key))
@@ -159,27 +158,16 @@ export async function skipInStore(
   ]
   if (dryRun) return [...lines, 'not applied on this member; nothing was changed (--dry-run)']
   const copy = save(entry)
-  const entries = row.map(
-    (other): Entry => (other === entry ? { ...other, kind: 'noop', data: EMPTY } : other),
-  )
-  // The row only shrinks, so it is written back as one row under the same key.
-  const ops = new LogRows(keys).persist(
-    { entries, truncate: undefined, hardState: undefined },
-    (key) => store.get(key),
-  )
-  await promisify(store.commit.bind(store))(ops)
+  const entries = log.entries.with(0, createEntry(entry.term, index, 'noop', EMPTY))
+  await promisify(store.writeLog.bind(store))([
+    { type: 'truncate', group, index },
+    { type: 'append', group, entries, commit: log.commit },
+  ])
   return [
     ...lines,
     `skipped; a copy is in ${copy}`,
     `run the same command on every other member of ${group} before you start any of them`,
   ]
-}
-
-/** The entries of the last log row that starts at or before `index`. */
-async function readLogRow(store: Store, keys: GroupKeys, index: number): Promise<readonly Entry[]> {
-  const range = { from: keys.entry(0), to: keys.entry(index + 1), reverse: true }
-  const page = await promisify(store.scan.bind(store))(range, { rows: 1, bytes: 1 })
-  return page?.rows.flatMap((row) => readEntries(keys, row)) ?? []
 }
 
 function saveEntry(directory: string, group: GroupId, { index, term, data }: Entry): string {

@@ -12,6 +12,7 @@ import {
   DEFAULT_PAGE_LIMIT,
   type KeyRange,
   type Row,
+  type RowStore,
   rangeAfter,
   type Store,
 } from '../../storage/store.ts'
@@ -75,20 +76,12 @@ export async function withStore<T>(
       `${join(directory, damage.file)} has a damaged record at byte ${damage.offset}`,
     )
   }
-  const store = await openWholeStore({ directory, sync: true, log: NOOP_LOG })
-  try {
-    const result = await use(store)
-    // Flush to a table, because damage at the end of LevelDB's log would be dropped as a torn
-    // write.
-    await store.flush()
-    return result
-  } finally {
-    await store.close()
-  }
+  const { store, close } = await openWholeStore({ directory, sync: true, log: NOOP_LOG })
+  return await use(store).finally(close)
 }
 
 /** Reads a range in key order. */
-export async function* pagesIn(store: Store, range: KeyRange): AsyncGenerator<readonly Row[]> {
+export async function* pagesIn(store: RowStore, range: KeyRange): AsyncGenerator<readonly Row[]> {
   const scan = promisify(store.scan.bind(store))
   for (let rest = range; ; ) {
     const page = await scan(rest, DEFAULT_PAGE_LIMIT)
@@ -98,6 +91,6 @@ export async function* pagesIn(store: Store, range: KeyRange): AsyncGenerator<re
   }
 }
 
-export async function* rowsIn(store: Store, range: KeyRange): AsyncGenerator<Row> {
+export async function* rowsIn(store: RowStore, range: KeyRange): AsyncGenerator<Row> {
   for await (const page of pagesIn(store, range)) yield* page
 }

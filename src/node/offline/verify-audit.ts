@@ -22,7 +22,7 @@ import type { ChainReport } from '../../core/iam/audit/verify.ts'
 import { type LevelStore, openLevelStore, StoreOpenError } from '../../storage/level/level-store.ts'
 import { findLogDamage } from '../../storage/level/log-check.ts'
 import { CorruptRecord } from '../../storage/record.ts'
-import type { Store } from '../../storage/store.ts'
+import type { RowStore } from '../../storage/store.ts'
 import { type Identity, readIdentity } from '../disk/data-directory.ts'
 import { NodeError } from '../error.ts'
 import { pagesIn } from './stopped-node.ts'
@@ -91,7 +91,7 @@ async function open(data: string): Promise<Disk> {
 }
 
 /** Reads the audit rows of the system group. */
-async function readSystemRows(store: Store): Promise<LatestValues> {
+async function readSystemRows(store: RowStore): Promise<LatestValues> {
   const read = (key: Bytes) => store.get(key)
   const keys = currentStateKeys(SYSTEM, read)
   const rows = new LatestValues(keys, read, [NODE_CHAINS.from, ADMIN_CHAIN.from, HEAD_KEY])

@@ -1,10 +1,12 @@
 /** Opens a store directory: LevelDB together with the segment files. */
 
 import { promisify } from 'node:util'
+import type { GroupId } from '../../base/ids.ts'
 import type { Log } from '../../base/ports.ts'
 import { SHARD_ROWS, shardOfRow } from '../keyspace.ts'
+import { clearLogOp, type LogOp } from '../raft-log.ts'
 import { CorruptRecord, DamagedStore } from '../record.ts'
-import { SEGMENT_LIMITS, ShardStore } from '../segments/shard-store.ts'
+import { ShardStore, STORE_LIMITS } from '../shard-store.ts'
 import type { Store } from '../store.ts'
 import {
   type LevelStore,
@@ -18,60 +20,84 @@ interface OpenOptions extends LevelStoreOptions {
   readonly log: Log
 }
 
-/**
- * Opens LevelDB and moves the rows of all segments into it. No shard may be running. Throws
- * `StoreOpenError`.
- */
-export async function openWholeStore(options: OpenOptions): Promise<LevelStore> {
-  const level = await openLevelStore(options)
-  return closeOnError(level, options, async () => {
-    const range = { ...SHARD_ROWS, reverse: true }
-    const page = await promisify(level.scan.bind(level))(range, { rows: 1, bytes: 1 })
-    const lastShard = Math.max(
-      ...(page?.rows ?? []).map(([key]) => shardOfRow(key)),
-      ...listSegments(options.directory).map(({ shard }) => shard),
-    )
-    for (let shard = 0; shard <= lastShard; shard++) {
-      const files = new DiskSegmentFiles(options, shard)
-      try {
-        const store = recoverShard(level, files, shard, options.log)
-        await promisify(store.retireAll.bind(store))()
-      } finally {
-        files.close()
-      }
-    }
-    return level
-  })
+export interface OpenStore {
+  readonly store: Store
+  close(): Promise<void>
 }
 
 /**
- * Opens the store of one shard. Shard 0 must be first. It empties the segments of all shards, because
- * the number of shards, and with it the shard of each group, may have changed. Throws `StoreOpenError`.
+ * Opens the store of one shard. Shard 0 must be first. It checks the segments of all shards, and moves each
+ * log to the shard that `shardOf` names, because their number may have changed. Throws `StoreOpenError`.
  */
 export async function openShardStore(
-  options: OpenOptions & { readonly shard: number },
-): Promise<{ readonly store: Store; close(): Promise<void> }> {
-  const { shard, log } = options
-  const level = await (shard === 0 ? openWholeStore(options) : openLevelStore(options))
+  options: OpenOptions & { readonly shard: number; shardOf(group: GroupId): number },
+): Promise<OpenStore> {
+  const level = await openLevelStore(options)
   return closeOnError(level, options, async () => {
-    const files = new DiskSegmentFiles(options, shard)
-    const store = recoverShard(level, files, shard, log)
+    if (options.shard === 0) await placeLogs(level, options, options.shardOf)
+    const { store, close } = recoverShard(level, options, options.shard)
     store.startReclaiming()
-    const close = async (): Promise<void> => {
-      await new Promise<void>((resolve) => store.close(resolve))
-      files.close()
-      await level.close()
-    }
-    return { store, close }
+    return { store, close: () => close().then(() => level.close()) }
   })
 }
 
-const recoverShard = (
-  store: LevelStore,
-  files: DiskSegmentFiles,
-  shard: number,
-  log: Log,
-): ShardStore => new ShardStore({ store, files, shard, log, limits: SEGMENT_LIMITS })
+/** Opens the rows and logs of all shards as one store. No shard may be running. Throws `StoreOpenError`. */
+export async function openWholeStore(options: OpenOptions): Promise<OpenStore> {
+  const level = await openLevelStore(options)
+  return closeOnError(level, options, async () => {
+    await placeLogs(level, options, () => 0)
+    const { store, close } = recoverShard(level, options, 0)
+    return {
+      store,
+      async close() {
+        await close()
+        // Damage at the end of LevelDB's log would be dropped as a torn write, but not in a table.
+        await level.flush().finally(() => level.close())
+      },
+    }
+  })
+}
+
+async function placeLogs(
+  level: LevelStore,
+  options: OpenOptions,
+  shardOf: (group: GroupId) => number,
+): Promise<void> {
+  const page = await promisify(level.scan.bind(level))(
+    { ...SHARD_ROWS, reverse: true },
+    { rows: 1, bytes: 1 },
+  )
+  const lastShard = Math.max(
+    ...(page?.rows ?? []).map(([key]) => shardOfRow(key)),
+    ...listSegments(options.directory).map(({ shard }) => shard),
+  )
+  const opened: ReturnType<typeof recoverShard>[] = []
+  const storeOf = (shard: number): ShardStore => {
+    opened[shard] ??= recoverShard(level, options, shard)
+    return opened[shard].store
+  }
+  const write = (store: Store, ...ops: LogOp[]) => promisify(store.writeLog.bind(store))(ops)
+  try {
+    for (let shard = 0; shard <= lastShard; shard++) {
+      const source = storeOf(shard)
+      for (const group of source.groups.filter((each) => shardOf(each) !== shard)) {
+        const log = source.readLog(group, 0, Number.POSITIVE_INFINITY)
+        // One record, so that a crash leaves the log complete wherever it is.
+        await write(storeOf(shardOf(group)), clearLogOp(group), { type: 'append', group, ...log })
+        await write(source, clearLogOp(group))
+      }
+    }
+  } finally {
+    await Promise.all(opened.map(({ close }) => close()))
+  }
+}
+
+function recoverShard(level: LevelStore, options: OpenOptions, shard: number) {
+  const files = new DiskSegmentFiles(options, shard)
+  const store = new ShardStore({ ...options, store: level, files, shard, limits: STORE_LIMITS })
+  const close = () => new Promise<void>((resolve) => store.close(resolve)).then(() => files.close())
+  return { store, close }
+}
 
 async function closeOnError<T>(
   level: LevelStore,

@@ -1,195 +1,233 @@
 /**
- * A shard's segments, and the index of their live rows. A row is live until a later record or a
- * LevelDB batch writes its key.
+ * A shard's Raft logs, in append-only segment files that all its groups share, as in TiKV's Raft Engine.
  *
- * LevelDB holds two kinds of rows about the segments. One has the range of records that must exist.
- * The others list the segment rows that LevelDB batches have made obsolete, and are written in those
- * batches. Recovery replays the segments and leaves out these rows.
+ * The oldest segment is removed once it has no live entries. If it has few, such as those of idle groups,
+ * or if the segments are mostly garbage, they are first appended again.
  */
 
-import { ByteReader, ByteWriter } from '../../base/binary.ts'
-import { type Bytes, keyBytes } from '../../base/bytes.ts'
-import { OrderedMap } from '../../base/ordered-map.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { GroupId } from '../../base/ids.ts'
+import type { Mark } from '../../base/marks.ts'
 import type { Log } from '../../base/ports.ts'
-import { obsoleteRowsKey, segmentRangeKey } from '../keyspace.ts'
-import { DamagedStore, openRecord, sealRecord } from '../record.ts'
-import { type Callback, keyToString, type PutOp, type Store, type StoreOp } from '../store.ts'
-import { batchOf, encodeRecord, parseSegment, rowsOf } from './format.ts'
+import type { Entry } from '../../core/raft/entry.ts'
+import type { LogOp, LogPage, RaftLogStore } from '../raft-log.ts'
+import { CorruptRecord, DamagedStore } from '../record.ts'
+import { Steps } from '../steps.ts'
+import type { Callback } from '../store.ts'
+import { batchOf, decodeBlock, opsOf, parseSegment, RecordEncoder, storedBytes } from './format.ts'
+import { type Block, LogIndex, type Segment } from './log-index.ts'
 
-export interface Segment {
-  /** The number of its first record. */
-  readonly id: number
-  bytes: number
-  rows: number
-  readonly live: Set<LiveRow>
-  /** The number of LevelDB rows that list its obsolete rows. */
-  obsoleteLists: number
+export interface SegmentLimits {
+  readonly segmentBytes: number
+  /** Beyond this many segments, live entries move until at most half of the bytes are garbage. */
+  readonly segments: number
+  /** The live entries that one record moves. */
+  readonly moveBytes: number
 }
 
-export interface LiveRow {
-  /** The key, converted by `keyToString`. */
-  readonly name: string
-  readonly segment: Segment
-  /** The position of the value in the file. */
-  readonly offset: number
-  readonly length: number
+/** The numbers of the records that must exist, from `first` up to but excluding `end`. */
+export interface RecordRange {
+  readonly first: number
+  readonly end: number
 }
 
-export class SegmentLog {
-  readonly index = new OrderedMap<LiveRow>()
-  /** Oldest first. */
-  readonly segments: Segment[] = []
+interface SegmentLogOptions {
+  readonly files: SegmentFiles
+  readonly shard: number
+  readonly limits: SegmentLimits
+  /** The number of the shard's last durable LevelDB batch. */
+  lastBatch(): number
+  /** Makes `range` durable, so that a restart notices lost records and ignores removed ones. */
+  saveRange(done: Callback<void>): void
+  mark?(name: Mark): void
+}
+
+/** A segment is retired early if at most this share of it is live. */
+const CHEAP_SHARE = 1 / 16
+
+export class SegmentLog implements RaftLogStore {
+  readonly #options: SegmentLogOptions
   readonly #files: SegmentFiles
-  readonly #shard: number
+  readonly #index = new LogIndex()
+  /** Oldest first. */
+  readonly #segments: Segment[] = []
+  readonly #writes = new Steps()
+  /** Apart from the writes, which must not wait for LevelDB. */
+  readonly #removals = new Steps()
+  readonly #encoder = new RecordEncoder()
   /** All records before this one are durable. */
   #nextRecord = 0
+  #isMoving = false
 
-  constructor(files: SegmentFiles, shard: number) {
-    this.#files = files
-    this.#shard = shard
+  constructor(options: SegmentLogOptions) {
+    this.#options = options
+    this.#files = options.files
   }
 
-  /**
-   * Replays the segments and discards a torn last record. `lastBatch` is the shard's last batch in
-   * `store`. Returns the retired segments whose files remain. Throws `DamagedStore` or `CorruptRecord`.
-   */
-  recover(store: Store, lastBatch: number, log: Log): readonly number[] {
-    const [first = 0, end = 0] = readNumbers(store, segmentRangeKey(this.#shard)) ?? []
-    const ids = this.#files.list()
+  get range(): RecordRange {
+    return { first: this.#segments[0]?.id ?? this.#nextRecord, end: this.#nextRecord }
+  }
+
+  /** The groups that have entries. */
+  get groups(): readonly GroupId[] {
+    return this.#index.groups
+  }
+
+  /** Replays the segments and discards a torn last record. Throws `DamagedStore`. */
+  recover({ first, end }: RecordRange, log: Log): void {
+    const files = this.#files
+    const ids = files.list()
     this.#nextRecord = first
     let tail: { readonly id: number; readonly length: number; readonly torn: boolean } | undefined
     for (const id of ids.filter((each) => each >= first)) {
       if (id !== this.#nextRecord) throw this.#missingRecord()
-      const file = this.#files.readAll(id)
+      const file = files.readAll(id)
       const { records, length, damaged } = parseSegment(file)
       tail = { id, length, torn: length < file.length }
       const wasSynced = id !== ids.at(-1) || id + records.length < end
       if (damaged || (tail.torn && wasSynced)) {
-        throw new DamagedStore(`${this.#files.pathOf(id)} has a damaged record at byte ${length}`)
+        throw new DamagedStore(`${files.pathOf(id)} has a damaged record at byte ${length}`)
       }
-      this.#replay(id, records, store, lastBatch)
+      this.#replay(records)
     }
     if (this.#nextRecord < end) throw this.#missingRecord()
     if (tail?.torn) {
       log.warn(
-        { file: this.#files.pathOf(tail.id), at: tail.length },
+        { file: files.pathOf(tail.id), at: tail.length },
         'dropping a torn write at the end of the log, probably after a power failure',
       )
     }
     // This also syncs a complete last record, which may only be in the page cache.
-    if (tail !== undefined) this.#files.truncate(tail.id, tail.length)
-    return ids.filter((id) => id < first)
+    if (tail !== undefined) files.truncate(tail.id, tail.length)
+    for (const id of ids.filter((each) => each < first)) this.#removeFile(id)
   }
 
-  startSegment(): Segment {
-    const id = this.#nextRecord
-    const segment = { id, bytes: 0, rows: 0, live: new Set<LiveRow>(), obsoleteLists: 0 }
-    this.segments.push(segment)
-    return segment
+  writeLog(ops: readonly LogOp[], done: Callback<void>): void {
+    this.#writes.add((next) => this.#append(ops, next), done)
   }
 
-  /** Appends one record to the last segment. One append may be in flight. */
-  append(ops: readonly PutOp[], lastBatch: number, done: Callback<void>): void {
-    const segment = this.segments.at(-1) as Segment
-    const record = encodeRecord(ops, segment.bytes, lastBatch)
-    this.#files.append(segment.id, segment.bytes, record, (error) => {
-      if (error === undefined) this.#addRecord(segment, record)
+  readLog(group: GroupId, from: number, maxBytes: number): LogPage {
+    const page = { entries: [] as Entry[], commit: this.#index.commitOf(group) }
+    let bytes = 0
+    for (const block of this.#index.blocksFrom(group, from)) {
+      for (const entry of this.#read(block)) {
+        if (entry.index < from) continue
+        bytes += storedBytes(entry)
+        if (bytes > maxBytes && page.entries.length > 0) return page
+        page.entries.push(entry)
+      }
+    }
+    return page
+  }
+
+  /** Calls back once no write is in flight. Write nothing afterwards. */
+  close(done: () => void): void {
+    this.#writes.close(() => {
+      this.#removeDead(0)
+      this.#removals.close(done)
+    })
+  }
+
+  #append(ops: readonly LogOp[], done: Callback<void>): void {
+    const { limits, lastBatch, saveRange } = this.#options
+    const last = this.#segments.at(-1)
+    const segment = last && last.bytes < limits.segmentBytes ? last : this.#startSegment()
+    const offset = segment.bytes
+    const record = this.#encoder.encode(ops, offset, lastBatch())
+    this.#files.append(segment.id, offset, record, (error) => {
+      if (error === undefined) {
+        this.#addRecord(segment, record)
+        if (offset === 0) saveRange(this.#writes.fail)
+        this.#removeDead(1)
+        this.#moveIfDue()
+      }
       done(error)
     })
   }
 
-  /** Reads a row, and blocks the thread meanwhile. */
-  read({ name, segment, offset, length }: LiveRow): PutOp {
-    return { type: 'put', key: keyBytes(name), value: this.#files.read(segment.id, offset, length) }
+  #read({ segment, offset, length, first, last }: Block): readonly Entry[] {
+    const entries = decodeBlock(this.#files.read(segment.id, offset, length), first)
+    if (entries !== undefined) return entries.slice(0, last - first + 1)
+    throw new CorruptRecord(
+      `${this.#files.pathOf(segment.id)} has a damaged entry at byte ${offset}`,
+    )
   }
 
-  /**
-   * Returns the operations that record, in a LevelDB batch, that it replaces these live rows. Call
-   * `forget` once it is durable.
-   */
-  obsoleteOps(rows: readonly LiveRow[]): StoreOp[] {
-    return [...Map.groupBy(rows, (row) => row.segment)].map(([segment, obsolete]) => {
-      const key = obsoleteRowsKey(this.#shard, segment.id, segment.obsoleteLists++)
-      const offsets = obsolete.map((row) => row.offset)
-      return numbersOp(key, offsets)
+  /** Removes the oldest segments that have no live entries, but keeps the `keep` newest. */
+  #removeDead(keep: number): void {
+    while (this.#segments.length > keep && this.#segments[0]?.live.size === 0) {
+      const { id } = this.#segments.shift() as Segment
+      this.#options.mark?.('segments.removed')
+      this.#removals.add(this.#options.saveRange, this.#writes.fail)
+      this.#removeFile(id)
+    }
+  }
+
+  #removeFile(id: number): void {
+    this.#removals.add((done) => this.#files.remove(id, done), this.#writes.fail)
+  }
+
+  #moveIfDue(): void {
+    const segments = this.#segments
+    const oldest = segments[0] as Segment
+    if (this.#isMoving || segments.length < 2) return
+    const isWasteful =
+      segments.length > this.#options.limits.segments &&
+      segments.reduce((sum, { bytes, liveBytes }) => sum + bytes - 2 * liveBytes, 0) > 0
+    if (!isWasteful && oldest.liveBytes > oldest.bytes * CHEAP_SHARE) return
+    this.#isMoving = true
+    this.#writes.add((done) => {
+      this.#isMoving = false
+      // Chosen only now, because an earlier write may have truncated them.
+      const ops = this.#moveOps(oldest)
+      if (ops.length > 0) this.#append(ops, done)
+      else done(undefined)
     })
   }
 
-  /** Removes rows from the index, unless a later record has replaced them. */
-  forget(rows: readonly LiveRow[]): void {
-    for (const row of rows) if (row.segment.live.delete(row)) this.index.delete(row.name)
+  #moveOps({ live }: Segment): LogOp[] {
+    const ops: LogOp[] = []
+    let bytes = 0
+    for (const block of live) {
+      const { group } = block
+      const commit = this.#index.commitOf(group)
+      this.#options.mark?.('segments.entries-moved')
+      ops.push({ type: 'append', group, entries: this.#read(block), commit })
+      bytes += block.length
+      if (bytes >= this.#options.limits.moveBytes) break
+    }
+    return ops
   }
 
-  /** The operation that records which records must exist. Every LevelDB batch includes it. */
-  rangeOp(): StoreOp {
-    const first = this.segments[0]?.id ?? this.#nextRecord
-    return numbersOp(segmentRangeKey(this.#shard), [first, this.#nextRecord])
+  #startSegment(): Segment {
+    const segment = { id: this.#nextRecord, bytes: 0, live: new Set<Block>(), liveBytes: 0 }
+    this.#segments.push(segment)
+    return segment
   }
 
-  /**
-   * Drops the oldest segment, which must have no live rows. Returns operations for the next LevelDB
-   * batch. Remove the file once that is durable.
-   */
-  dropOldest(): StoreOp[] {
-    const { id, obsoleteLists } = this.segments.shift() as Segment
-    return Array.from({ length: obsoleteLists }, (_, n) => ({
-      type: 'delete',
-      key: obsoleteRowsKey(this.#shard, id, n),
-    }))
-  }
-
-  #replay(id: number, records: readonly Bytes[], store: Store, lastBatch: number): void {
-    const segment = this.startSegment()
+  #replay(records: readonly Bytes[]): void {
+    const segment = this.#startSegment()
     for (const record of records) {
-      if (batchOf(record) > lastBatch) {
+      if (batchOf(record) > this.#options.lastBatch()) {
         const problem = `batch ${batchOf(record)} is not on disk, but a later write is`
-        throw new DamagedStore(`shard ${this.#shard} lost writes: ${problem}`)
+        throw new DamagedStore(`shard ${this.#options.shard} lost writes: ${problem}`)
       }
       this.#addRecord(segment, record)
     }
-    const obsolete = new Set<number>()
-    for (; ; segment.obsoleteLists++) {
-      const offsets = readNumbers(store, obsoleteRowsKey(this.#shard, id, segment.obsoleteLists))
-      if (offsets === undefined) break
-      for (const offset of offsets) obsolete.add(offset)
-    }
-    this.forget([...segment.live].filter((row) => obsolete.has(row.offset)))
   }
 
   #addRecord(segment: Segment, record: Bytes): void {
-    for (const { key, offset, length } of rowsOf(record)) {
-      const row = { name: keyToString(key), segment, offset, length }
-      const replaced = this.index.get(row.name)
-      replaced?.segment.live.delete(replaced)
-      this.index.set(row.name, row)
-      segment.live.add(row)
-      segment.rows++
-    }
+    for (const op of opsOf(record)) this.#index.apply(op, segment)
     segment.bytes += record.length
     this.#nextRecord++
   }
 
   #missingRecord(): DamagedStore {
-    const previous = this.segments.at(-1)
+    const previous = this.#segments.at(-1)
     const problem = `${this.#files.pathOf(this.#nextRecord)} is missing`
     const cut = previous ? `, or ${this.#files.pathOf(previous.id)} has lost its end` : ''
-    return new DamagedStore(`shard ${this.#shard} lost writes: ${problem}${cut}`)
+    return new DamagedStore(`shard ${this.#options.shard} lost writes: ${problem}${cut}`)
   }
-}
-
-function numbersOp(key: Bytes, numbers: readonly number[]): StoreOp {
-  const writer = new ByteWriter(new Uint8Array(8 * numbers.length))
-  for (const number of numbers) writer.varint(number)
-  return { type: 'put', key, value: sealRecord(key, writer.written) }
-}
-
-function readNumbers(store: Store, key: Bytes): number[] | undefined {
-  const value = store.get(key)
-  if (value === undefined) return undefined
-  const reader = new ByteReader(openRecord(key, value))
-  const numbers: number[] = []
-  while (reader.remaining > 0) numbers.push(reader.varint())
-  return numbers
 }
 
 /**
@@ -206,7 +244,10 @@ export interface SegmentFiles {
   read(segment: number, offset: number, length: number): Bytes
   /** Cuts a file to `length` bytes, and makes it and its name durable. Only for recovery. */
   truncate(segment: number, length: number): void
-  /** Writes at the end of a file, which is at `offset`, and syncs. Creates the file if needed. */
+  /**
+   * Writes at the end of a file, which is at `offset`, and syncs. Creates the file if needed. The caller
+   * may reuse the bytes after `done`.
+   */
   append(segment: number, offset: number, bytes: Bytes, done: Callback<void>): void
   /** The file may reappear after a crash. */
   remove(segment: number, done: Callback<void>): void

@@ -2,43 +2,45 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Disk } from '../../../src/actors/raft-peer/io.ts'
 import { LogStore } from '../../../src/actors/raft-peer/log-store.ts'
 import { groupId } from '../../../src/base/ids.ts'
 import type { RaftMachine } from '../../../src/core/raft/machine.ts'
 import type { SnapshotMeta } from '../../../src/core/raft/types.ts'
+import type { Context } from '../../../src/runtime/index.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
-import { baseOp, LogRows } from '../../../src/storage/raft-log.ts'
+import type { LogOp } from '../../../src/storage/raft-log.ts'
+import { baseOp } from '../../../src/storage/raft-state.ts'
 import type { StoreOp } from '../../../src/storage/store.ts'
 
-const keys = new GroupKeys(groupId('one'))
+const group = groupId('one')
+const keys = new GroupKeys(group)
 const base: SnapshotMeta = {
   index: 8,
   term: 1,
   configuration: { voters: [], outgoing: [], learners: [], autoLeave: false },
 }
 
-function startCompaction(installing?: SnapshotMeta, sliceRows = 100) {
-  const written: StoreOp[] = []
+function startCompaction(installing?: SnapshotMeta) {
+  const written: (StoreOp | LogOp)[] = []
   const callbacks: (() => void)[] = []
-  const disk: Partial<Disk> = {
+  const context: Partial<Context> = {
     writeLazily: (ops) => written.push(...ops),
+    writeLog: (ops) => written.push(...ops),
     whenAllDurable: (callback) => callbacks.push(callback),
   }
   const raft = { core: { installing } } as unknown as RaftMachine
-  const rows = [1, 5, 9].map((first) => ({ first, bytes: 100 }))
-  const log = new LogStore(disk as Disk, raft, keys, new LogRows(keys, rows), sliceRows)
+  const log = new LogStore(context as Context, raft, group, { term: 1, vote: undefined, commit: 8 })
   log.compact({ type: 'compact-log', from: 1, to: 8, base })
-  assert.equal(written.length, 0, 'nothing is deleted yet')
-  const deleted = () => written.filter(({ type }) => type === 'delete').map(({ key }) => key)
-  return { log, written, deleted, sync: () => callbacks.shift()?.() }
+  assert.equal(written.length, 0, 'nothing is written yet')
+  return { log, written, sync: () => callbacks.shift()?.() }
 }
 
-test('entries are deleted once the applied state is durable', () => {
-  const { written, deleted, sync } = startCompaction()
+test('entries are freed once the applied state is durable, and then the base', () => {
+  const { written, sync } = startCompaction()
   sync()
-  assert.deepEqual(deleted(), [keys.entry(1), keys.entry(5)])
-  assert.deepEqual(written.at(-1)?.key, keys.logBase())
+  assert.deepEqual(written, [baseOp(keys, base)])
+  sync()
+  assert.deepEqual(written.slice(1), [{ type: 'compact', group, index: 8 }])
 })
 
 test('a later compaction waits for its own sync', () => {
@@ -52,18 +54,7 @@ test('a compaction is dropped during and after the installation of a snapshot', 
   const during = startCompaction(base)
   during.sync()
   const after = startCompaction()
-  after.log.reset()
+  after.log.snapshotIndex = 20
   after.sync()
   assert.deepEqual([during.written, after.written], [[], []])
-})
-
-test('rows are deleted in slices, and an older compaction never lowers the base', () => {
-  const { log, written, deleted, sync } = startCompaction(undefined, 1)
-  const newer = { ...base, index: 12 }
-  log.compact({ type: 'compact-log', from: 9, to: 12, base: newer })
-  sync()
-  assert.deepEqual(deleted(), [keys.entry(1)])
-  for (let i = 0; i < 3; i++) sync()
-  assert.deepEqual(deleted(), [keys.entry(1), keys.entry(5)])
-  assert.deepEqual(written.at(-1), baseOp(keys, newer))
 })

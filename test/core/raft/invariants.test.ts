@@ -8,6 +8,7 @@ import {
 } from '../../../sim/engine/checkers/raft-invariants.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import type { RaftCore } from '../../../src/core/raft/core.ts'
+import { createEntry } from '../../../src/core/raft/entry.ts'
 import { configurationOf, Network, textBytes } from './network.ts'
 
 function healthyGroup(): Network {
@@ -101,7 +102,7 @@ test('detects a leader that overwrites its own log', () => {
 })
 
 const entry = (index: number, term: number, text: string) =>
-  ({ index, term, kind: 'data', data: textBytes(text) }) as const
+  createEntry(term, index, 'data', textBytes(text))
 
 /** Returns the violations of a newly observed peer whose log differs at index 2. */
 function divergentPeer(): string {

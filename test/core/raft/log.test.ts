@@ -3,15 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
+import { createEntry } from '../../../src/core/raft/entry.ts'
 import { entryBytes, RaftLog } from '../../../src/core/raft/log.ts'
 import type { Entry } from '../../../src/core/raft/types.ts'
 
-const entryAt = (index: number, term: number, bytes = 0): Entry => ({
-  term,
-  index,
-  kind: 'data',
-  data: new Uint8Array(bytes),
-})
+const entryAt = (index: number, term: number, bytes = 0): Entry =>
+  createEntry(term, index, 'data', new Uint8Array(bytes))
 
 const operations = fc.array(
   fc.oneof(

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../../src/base/bytes.ts'
+import { createEntry } from '../../../src/core/raft/entry.ts'
 import { RaftLog } from '../../../src/core/raft/log.ts'
 import { Unstable } from '../../../src/core/raft/unstable.ts'
 
@@ -12,7 +13,7 @@ function withEntries(count: number, term: number) {
   const log = new RaftLog(0, 0)
   const unstable = new Unstable(0, state(0))
   const append = (ofTerm: number) =>
-    log.append({ index: log.lastIndex + 1, term: ofTerm, kind: 'data', data: EMPTY })
+    log.append(createEntry(ofTerm, log.lastIndex + 1, 'data', EMPTY))
   for (let i = 0; i < count; i++) append(term)
   return { log, unstable, append }
 }

@@ -1867,9 +1867,7 @@ formats:
             prevTerm: count
             commit: count
             entries:
-              (sample): |-
-                0x9204c430000000000000000100000000000000000000000002010000000576616c75650000000000
-                00000302000000046b006579
+              (sample): "0x9d040100ce42415f87c4000201ce429e535ac40576616c75650302ce4c887655c4046b006579"
           append-response:
             (tag): 5
             from: count
@@ -4467,9 +4465,7 @@ formats:
             prevTerm: count
             commit: count
             entries:
-              (sample): |-
-                0x9204c430000000000000000100000000000000000000000002010000000576616c75650000000000
-                00000302000000046b006579
+              (sample): "0x9d040100ce42415f87c4000201ce429e535ac40576616c75650302ce4c887655c4046b006579"
           append-response:
             (tag): 5
             from: count

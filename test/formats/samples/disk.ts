@@ -33,12 +33,11 @@ import {
 import * as starts from '../../../src/node/disk/start-history.ts'
 import { PendingJoin } from '../../../src/node/join/pending-join.ts'
 import { DiskSegmentFiles } from '../../../src/storage/level/segment-files.ts'
-import * as log from '../../../src/storage/raft-log.ts'
+import * as log from '../../../src/storage/raft-state.ts'
 import { Reclaimer } from '../../../src/storage/reclaimer.ts'
 import { sealRecord } from '../../../src/storage/record.ts'
-import { batchOf, encodeRecord, rowsOf } from '../../../src/storage/segments/format.ts'
-import { SegmentLog } from '../../../src/storage/segments/segment-log.ts'
-import { ringRecord } from '../../../src/storage/segments/shard-store.ts'
+import { batchOf, decodeBlock, opsOf, RecordEncoder } from '../../../src/storage/segments/format.ts'
+import { recordRangeOp, ringRecord } from '../../../src/storage/shard-store.ts'
 import type { SizedStore, StoreOp } from '../../../src/storage/store.ts'
 import { valueFor } from '../describe.ts'
 import { Section } from '../section.ts'
@@ -49,7 +48,7 @@ export const disk = new Section()
 const base = { index: 5, term: 6, configuration }
 disk.sample(
   'Raft row: hard state',
-  { term: 1, vote: peerId(2), commit: 3 },
+  { term: 1, vote: peerId(2) },
   (state) => log.hardStateOp(keys, state),
   (op) => log.readHardState(keys, rowOf(op)[1]),
 )
@@ -60,21 +59,15 @@ disk.sample(
   (op) => log.readBase(keys, rowOf(op)[1]),
 )
 disk.sample(
-  'Raft row: entries',
-  entries,
-  (all) =>
-    new log.LogRows(keys).persist(
-      { entries: all, hardState: undefined, truncate: undefined },
-      () => undefined,
-    ),
-  ([op]) => log.readEntries(keys, rowOf(op)),
-)
-disk.sample(
   'Raft row: installation of a snapshot',
   base,
   (meta) => {
     const ops: StoreOp[] = []
-    const io: Partial<Disk> = { write: (batch) => void ops.push(...batch), whenAllDurable() {} }
+    const io: Partial<Disk> = {
+      write: (batch) => void ops.push(...batch),
+      writeLog() {},
+      whenAllDurable() {},
+    }
     install.installSnapshot(
       io as Disk,
       group,
@@ -142,20 +135,21 @@ disk.record('audit row: countersignature', audit.countersignatureOp, (op) =>
 
 disk.sample(
   'segment record',
-  { batch: 2, rows: [[key, value]] },
-  ({ batch, rows }) =>
-    encodeRecord(
-      rows.map(([key, value]) => ({ type: 'put', key, value })),
+  { batch: 2, entries },
+  ({ batch, entries }) =>
+    new RecordEncoder().encode(
+      [
+        { type: 'truncate', group, index: 4 },
+        { type: 'compact', group, index: 1 },
+        { type: 'append', group, entries, commit: 3 },
+      ],
       300,
       batch,
     ),
-  (record) => ({
-    batch: batchOf(record),
-    rows: rowsOf(record).map(({ key, offset, length }) => [
-      key,
-      record.subarray(offset - 300, offset - 300 + length),
-    ]),
-  }),
+  (record) => {
+    const { offset = 0, index = 0 } = opsOf(record).at(-1) ?? {}
+    return { batch: batchOf(record), entries: decodeBlock(record.subarray(offset - 300), index) }
+  },
 )
 disk.output('shard row: batch ring', () => ringRecord(0x0102, 11))
 disk.output('shard row: deleted ranges', () => {
@@ -165,11 +159,7 @@ disk.output('shard row: deleted ranges', () => {
 })
 disk.output('segment name, and shard rows about segments', () => {
   const files = new DiskSegmentFiles({ directory: 'store', sync: true }, 0x0102)
-  const segments = new SegmentLog(files, 0x0102)
-  const segment = { id: 3, bytes: 0, rows: 0, live: new Set<never>(), obsoleteLists: 4 }
-  segments.segments.push(segment)
-  const obsolete = segments.obsoleteOps([{ name: '', segment, offset: 300, length: 5 }])
-  return [files.pathOf(3), segments.rangeOp(), ...obsolete]
+  return [files.pathOf(3), recordRangeOp(0x0102, { first: 3, end: 7 })]
 })
 
 const roster = valueFor(rosterSchema.encode)

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
 import { groupId, peerId } from '../../../src/base/ids.ts'
+import { createEntry } from '../../../src/core/raft/entry.ts'
 import type { Configuration, Entry } from '../../../src/core/raft/types.ts'
 import { GroupKeys } from '../../../src/storage/keyspace.ts'
 import type { Row, StoreOp } from '../../../src/storage/store.ts'
@@ -25,9 +26,9 @@ export const configuration: Configuration = {
 }
 
 export const entries: readonly Entry[] = [
-  { term: 1, index: 4, kind: 'noop', data: new Uint8Array() },
-  { term: 2, index: 5, kind: 'data', data: value },
-  { term: 3, index: 6, kind: 'config', data: key },
+  createEntry(1, 4, 'noop', new Uint8Array()),
+  createEntry(2, 5, 'data', value),
+  createEntry(3, 6, 'config', key),
 ]
 
 export function rowOf(op: StoreOp | undefined): Row {

@@ -34,7 +34,13 @@ export function testShardDeps(config: TestShardConfig, shard = 0): ShardDeps {
     log: NOOP_LOG,
     meter: NOOP_METER,
     openStore: () =>
-      openShardStore({ directory: config.directory, sync: true, shard, log: NOOP_LOG }),
+      openShardStore({
+        directory: config.directory,
+        sync: true,
+        shard,
+        shardOf: () => 0,
+        log: NOOP_LOG,
+      }),
     onReady: async ({ external, serve }) => {
       serve('ask-n2', () => askAsync(external, counter.ref(N2, 'c0'), add(1), 10_000))
       return async () => {}

@@ -142,6 +142,12 @@ export class StoredRegionChecker {
     if (rangesChanged) this.#checkCoverage(atUs)
   }
 
+  /** Undefined if the group is not a region. */
+  logsOf(group: string): LogObserver | undefined {
+    const id = /^region-(\d+)$/.exec(group)?.[1]
+    return id === undefined ? undefined : this.#region(Number(id)).logs
+  }
+
   #onMarker(disk: string, op: StoreOp, atUs: number): void {
     if (op.type !== 'put' || !keyText(op.key).startsWith(MARKER_PREFIX)) return
     const { region, peer, alive } = readPeerMarker([op.key, op.value])

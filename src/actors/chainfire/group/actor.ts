@@ -19,7 +19,7 @@ import {
   type Timer,
 } from '../../../runtime/index.ts'
 import { GroupKeys } from '../../../storage/keyspace.ts'
-import { baseOp } from '../../../storage/raft-log.ts'
+import { baseOp } from '../../../storage/raft-state.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
 import { escalateCorruption, recoverRaft } from '../../raft-peer/log-store.ts'
 import { type KvFailure, refused } from '../schemas.ts'

@@ -8,6 +8,7 @@
 import type { PeerId } from '../../../base/ids.ts'
 import type { RegionDescriptor, RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
+import { clearLogOp } from '../../../storage/raft-log.ts'
 import { deleteRanges } from '../../raft-peer/io.ts'
 import { stagingRange } from '../../raft-peer/snapshot-install.ts'
 import { regionGroup, regionKeys } from '../peer-bootstrap.ts'
@@ -50,11 +51,15 @@ function clearPeer(context: Context, target: DestroyedPeer): void {
   const data = new NamespaceKeys(descriptor.namespace)
   const eventual = new EventualKeys(descriptor.namespace).range(descriptor)
   const dataRanges = merged ? [] : [data.versions(descriptor), data.locks(descriptor), eventual]
-  const ownRanges = (['l', 's', 'i', 'v'] as const).map((section) => keys.section(section))
-  deleteRanges(context, [...dataRanges, stagingRange(regionGroup(region)), ...ownRanges], () => {
+  const ownRanges = (['s', 'i', 'v'] as const).map((section) => keys.section(section))
+  const deleteLastKeys = (): void => {
     const lastKeys = [keys.hardState(), keys.logBase(), keys.applied(), descriptorKey(keys)]
     context.write(lastKeys.map((key) => ({ type: 'delete', key })))
     context.whenAllDurable(finish)
+  }
+  deleteRanges(context, [...dataRanges, stagingRange(regionGroup(region)), ...ownRanges], () => {
+    context.writeLog([clearLogOp(regionGroup(region))])
+    context.whenDurable(deleteLastKeys)
   })
 }
 

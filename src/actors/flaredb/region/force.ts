@@ -15,7 +15,7 @@ import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import { laterTs } from '../../../core/flaredb/region/timestamps.ts'
 import type { Entry } from '../../../core/raft/types.ts'
 import type { Context } from '../../../runtime/index.ts'
-import { baseOp, hardStateOp } from '../../../storage/raft-log.ts'
+import { baseOp, hardStateOp } from '../../../storage/raft-state.ts'
 import type { StoreOp } from '../../../storage/store.ts'
 import { deleteRanges } from '../../raft-peer/io.ts'
 import type { RecoveredRaft } from '../../raft-peer/log-store.ts'
@@ -67,7 +67,7 @@ export function forceReplica(
   ])
   deleteRanges(context, outside, () => {
     const { appliedIndex } = state
-    const tail = log.finish(appliedIndex).entries.filter(({ index }) => index > appliedIndex)
+    const tail = log.finish(appliedIndex).filter(({ index }) => index > appliedIndex)
     const writes = tail.flatMap((entry) => applyWrites(state, entry))
     const changes = state.takeChanges()
     const meta = forcedMeta(changes.meta, order)
@@ -79,7 +79,7 @@ export function forceReplica(
       ...replicaOps(keys, { ...changes, meta, descriptorChanged: true }),
       ...markSynced(context, order),
       baseOp(keys, { index, term, configuration: configurationOf(descriptor.peers) }),
-      hardStateOp(keys, { term: hardState.term + 1, vote: undefined, commit: index }),
+      hardStateOp(keys, { term: hardState.term + 1, vote: undefined }),
     ])
     context.whenDurable(onDurable)
   })

@@ -62,8 +62,11 @@ test('a namespace is not acknowledged before it is durable on a majority', async
   const { cluster, driver } = await setUp()
   const leader = await cluster.leader(20_000, SYSTEM)
   // Partitions the leader when it writes the namespace to its own disk.
-  cluster.onCommit = (node, ops) => {
-    const matches = ops.some((op) => op.type === 'put' && Buffer.from(op.value).includes('lost'))
+  cluster.onCommit = (node, _, logOps) => {
+    const matches = logOps.some(
+      (op) =>
+        op.type === 'append' && op.entries.some(({ data }) => Buffer.from(data).includes('lost')),
+    )
     if (!matches || node !== leader) return true
     for (const other of cluster.names) if (other !== leader) cluster.world.partition(leader, other)
     return true
@@ -82,8 +85,11 @@ test("no store bootstraps a region before its namespace's record is committed", 
   }
   // The followers' disks stall when the record reaches them, for longer than the driver's tick.
   const resumes = new Map<NodeName, () => void>()
-  cluster.onCommit = (node, ops) => {
-    const matches = ops.some((op) => op.type === 'put' && Buffer.from(op.value).includes('slow'))
+  cluster.onCommit = (node, _, logOps) => {
+    const matches = logOps.some(
+      (op) =>
+        op.type === 'append' && op.entries.some(({ data }) => Buffer.from(data).includes('slow')),
+    )
     if (matches && node !== leader && !resumes.has(node)) resumes.set(node, cluster.stallDisk(node))
     return true
   }
