@@ -1,7 +1,9 @@
-# A single client makes each entry a row of its own, so a compaction covers more rows than an input may write.
+# Segments are removed right after a compaction, when the new base may still be a lazy write.
 schedule: 1
-name: a long log is compacted
+name: log-freed-before-base
 seed: 1
-cluster: { nodes: 1, compact-entries: 600, keep-entries: 10 }
-workload: { clients: 1, watchers: 0, operations: 1500, think-time: 1ms }
-timeline: []
+cluster: { nodes: 1, compact-entries: 20, keep-entries: 5 }
+workload: { clients: 1, watchers: 0, operations: 200, think-time: 1ms, value-size: 200B }
+timeline:
+  - { on: { mark: segments.removed }, after: 1ms, crash: { node: trigger, restart: 200ms } }
+expect: { all-steps: false }
