@@ -195,7 +195,7 @@ export interface Context<Self extends Protocol = Record<never, never>> {
   write(ops: readonly StoreOp[]): void
   /** Adds operations to some later batch. It forces no sync and delays no message. */
   writeLazily(ops: readonly StoreOp[]): void
-  /** Adds operations on Raft logs to this turn's batch. They become durable after its rows. */
+  /** Only for built-in actors. Adds Raft log operations to this turn's batch, after its rows. */
   writeLog(ops: readonly LogOp[]): void
   /** Calls back once this turn's batch and all earlier ones are durable. */
   whenDurable(callback: () => void): void
@@ -204,7 +204,7 @@ export interface Context<Self extends Protocol = Record<never, never>> {
 
   /** Reads one value and blocks the thread meanwhile. Like all reads, it sees pending writes. */
   read(key: Bytes): Bytes | undefined
-  /** Reads durable entries of a Raft log, and blocks the thread meanwhile. See `RaftLogStore`. */
+  /** Only for built-in actors. Reads durable Raft log entries, and blocks the thread meanwhile. */
   readLog(group: GroupId, from: number, maxBytes: number): LogPage
   /** Reads several values in the background. */
   fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void

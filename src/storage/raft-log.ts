@@ -7,18 +7,16 @@ import type { GroupId } from '../base/ids.ts'
 import type { Entry } from '../core/raft/entry.ts'
 import { CorruptRecord } from './record.ts'
 
-export type LogOp =
-  /** Adds entries, in ascending order. `commit` is the group's commit index, which speeds up recovery. */
-  | {
-      readonly type: 'append'
-      readonly group: GroupId
-      readonly entries: readonly Entry[]
-      readonly commit: number
-    }
-  /** Removes the entry at `index` and all later ones. 0 removes the whole log. */
-  | { readonly type: 'truncate'; readonly group: GroupId; readonly index: number }
-  /** Frees the entry at `index` and all earlier ones. Reads may still find some of them. */
-  | { readonly type: 'compact'; readonly group: GroupId; readonly index: number }
+/**
+ * - `append` adds entries in ascending order. `commit` is the group's commit index, which speeds up recovery.
+ * - `truncate` removes the entry at `index` and all later ones. 0 removes the whole log.
+ * - `compact` frees the entry at `index` and all earlier ones. Reads may still find some of them.
+ */
+export type LogOp = { readonly group: GroupId } & (
+  | { readonly type: 'append'; readonly entries: readonly Entry[]; readonly commit: number }
+  | { readonly type: 'truncate'; readonly index: number }
+  | { readonly type: 'compact'; readonly index: number }
+)
 
 export interface LogPage {
   /** Empty only at the end of the log. */

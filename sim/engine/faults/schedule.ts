@@ -80,10 +80,6 @@ export interface ClusterSpec {
   readonly compactEntries: number
   /** Entries that compaction retains for slow followers. */
   readonly keepEntries: number
-  /**
-   * Whether the log and the data are one store or two. With two, a crash can
-   * keep a batch's log rows and lose its data rows.
-   */
   /** Whether messages within a shard are frozen or passed through the codec. */
   readonly messages: 'freeze' | 'encode'
   /** Runs FlareDB instead of Chainfire. */

@@ -24,16 +24,6 @@ export type Disk = Pick<
 
 export type RewriteDisk = Pick<Disk, 'scan' | 'write' | 'whenDurable'>
 
-/** Reads a range page by page, in the background. */
-export function scanRange(
-  disk: Pick<Disk, 'scan'>,
-  range: KeyRange,
-  onRows: (rows: readonly Row[]) => void,
-  onDone: () => void,
-): void {
-  scanRanges(disk, [range], { onRows, onEnd: onDone })
-}
-
 export interface RangeVisitor {
   /** Checked before each page is delivered. A cancelled scan never calls `onEnd`. */
   isCancelled?(): boolean
@@ -41,7 +31,7 @@ export interface RangeVisitor {
   onEnd(): void
 }
 
-/** Reads several ranges one after another. */
+/** Reads ranges one after another, page by page, in the background. */
 export function scanRanges(
   disk: Pick<Disk, 'scan'>,
   ranges: readonly KeyRange[],
