@@ -132,6 +132,7 @@ const ORDERS = {
   ],
   'src/api': [
     'backoff.ts',
+    'batcher.ts',
     'limits.ts',
     'link-aware-caller.ts',
     'most-advanced.ts',

@@ -173,7 +173,8 @@ export class InlineNode {
       })
     }
     const platform = this.#createPlatform(number, wake, (timeMs) => {
-      timer.wakeAt = timeMs
+      if (timeMs <= this.#world.clock.monotonicMs()) wake()
+      else timer.wakeAt = timeMs
     })
     const shard = new Shard(platform, this.#program)
     return Object.assign(timer, { platform, shard })

@@ -47,7 +47,7 @@ import {
   askAsync,
   type ExternalCaller,
 } from '../../../runtime/index.ts'
-import { type Batch, Batcher, type BatchLimit } from './batcher.ts'
+import { type Batch, Batcher, type BatchLimit } from '../../batcher.ts'
 import type {
   Chainfire,
   Header,

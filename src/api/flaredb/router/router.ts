@@ -32,6 +32,7 @@ import {
 } from './change-feed.ts'
 import { type Clients, createClients } from './clients.ts'
 import { Committer } from './committer.ts'
+import { GetBatcher } from './get-batcher.ts'
 import {
   andThen,
   type Done,
@@ -91,34 +92,40 @@ const RESERVED_NAMESPACE = errorOutcome(
   `namespace ${ACTORS_NAMESPACE} holds the durable actors; use "plasma actor" or the actor client`,
 )
 
+interface Batchers {
+  readonly gets: GetBatcher
+  readonly writes: WriteBatcher
+}
+
 export class FlareRouter {
   readonly #clients: Clients
-  readonly #batcher: WriteBatcher
+  readonly #batchers: Batchers
   readonly #timeoutMs: number
   readonly #trace: RequestTrace | undefined
 
   private constructor(
     clients: Clients,
-    batcher: WriteBatcher,
+    batchers: Batchers,
     timeoutMs: number,
     trace?: RequestTrace,
   ) {
     this.#clients = clients
-    this.#batcher = batcher
+    this.#batchers = batchers
     this.#timeoutMs = timeoutMs
     this.#trace = trace
   }
 
   static create(external: ExternalCaller, { node, timeoutMs }: FlareRouterOptions): FlareRouter {
     const clients = createClients(external, node)
-    return new FlareRouter(clients, new WriteBatcher(clients), timeoutMs)
+    const batchers = { gets: new GetBatcher(clients), writes: new WriteBatcher(clients) }
+    return new FlareRouter(clients, batchers, timeoutMs)
   }
 
   /** Returns a view of this router whose calls take at most `timeoutMs` and record into `trace`. */
   within(timeoutMs: number, trace?: RequestTrace): FlareRouter {
     return new FlareRouter(
       this.#clients,
-      this.#batcher,
+      this.#batchers,
       Math.min(timeoutMs, this.#timeoutMs),
       trace,
     )
@@ -135,9 +142,14 @@ export class FlareRouter {
     readTs: Timestamp | undefined,
     done: Done<readonly ResultRow[]>,
   ): void {
-    this.#prepare(namespace, 'strong', readTs, done, (id, backoff) =>
-      new Reader(this.#clients, id, 'strong', backoff).get(keys, readTs, done),
-    )
+    this.#prepare(namespace, 'strong', readTs, done, (id, backoff) => {
+      const sendAlone = () =>
+        new Reader(this.#clients, id, 'strong', backoff).get(keys, readTs, done)
+      const key = keys.length === 1 && readTs === undefined ? keys[0] : undefined
+      const region = key && this.#clients.cache.routes.find(id, key)
+      if (key && region) this.#batchers.gets.add(region, { key, backoff, done, sendAlone })
+      else sendAlone()
+    })
   }
 
   scan(namespace: string, request: ScanRequest, done: Done<ScanPage>): void {
@@ -183,7 +195,7 @@ export class FlareRouter {
     done: Done<readonly BatchPart[]>,
   ): void {
     this.#prepare(namespace, 'strong', session?.session, done, (id, backoff) =>
-      new Writer(this.#clients, id, backoff).writeStrong(ops, session, this.#batcher, done),
+      new Writer(this.#clients, id, backoff).writeStrong(ops, session, this.#batchers.writes, done),
     )
   }
 

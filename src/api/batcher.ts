@@ -3,7 +3,7 @@
  * be sent as one message. It adds no delay beyond that turn.
  */
 
-import type { ExternalCaller } from '../../../runtime/index.ts'
+import type { ExternalCaller } from '../runtime/index.ts'
 
 export interface Batch<Item, Callback> {
   readonly items: readonly Item[]
