@@ -151,10 +151,9 @@ export function ratioToPeers(results: readonly Result[], result: Result): number
 
 /** Omits the goals for which the run lacks a row or a system. */
 export function evaluateGoals(results: readonly Result[]): Goal[] {
-  const mostKeys = Math.max(...results.map(({ keys = 0 }) => keys))
-  const candidates = results.filter(
-    ({ system, keys = mostKeys }) => !isPeer(system) && keys === mostKeys,
-  )
+  const hasMostKeys = ({ row, keys = 0 }: Result): boolean =>
+    !results.some((other) => other.row === row && (other.keys ?? 0) > keys)
+  const candidates = results.filter((result) => !isPeer(result.system) && hasMostKeys(result))
   const evaluate = (level: Goal['level'], rule: Rule, result: Result): Goal[] => {
     const { row, system, metric } = result
     const { subject = metric, score = SCORES[metric], [level]: minimum } = rule

@@ -7,6 +7,7 @@ import { ACTOR_ROWS } from './rows/actors.ts'
 import { BACKUP_ROWS } from './rows/backup.ts'
 import { CONTENTION_ROWS } from './rows/contention.ts'
 import { COMPUTE_ROWS, COUNTER_ROWS } from './rows/counters.ts'
+import { FLAREDB_GROWTH_ROWS } from './rows/flaredb-growth.ts'
 import { GET_ROW } from './rows/gets.ts'
 import { GROWTH_ROWS } from './rows/growth.ts'
 import { IAM_ROW } from './rows/iam.ts'
@@ -46,6 +47,7 @@ export const OPTIONAL_ROWS: readonly Row[] = [
   ...ACTOR_ROWS,
   MILLION_ACTORS_ROW,
   ...BACKUP_ROWS,
+  ...FLAREDB_GROWTH_ROWS,
 ]
 
 export interface Options extends ClusterOptions {
@@ -60,7 +62,7 @@ export interface Options extends ClusterOptions {
 }
 
 const DEFAULT_NAMES = [...new Set(DEFAULT_ROWS.map(({ name }) => name))]
-const OPTIONAL_NAMES = OPTIONAL_ROWS.map(({ name }) => name)
+const OPTIONAL_NAMES = [...new Set(OPTIONAL_ROWS.map(({ name }) => name))]
 const DEFAULT_SYSTEMS = `${PEERS},shards=0,shards=2`
 
 export const USAGE = `Usage: plasma bench [ROW...] [options]

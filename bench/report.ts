@@ -24,14 +24,25 @@ const NONE = '–'
 /** A table shows about this many samples of a timeline. */
 const TIMELINE_ROWS = 20
 
-/** Memory and disk use come from the last row of each point. */
-const CURVES: readonly { title: string; row?: string; value(m: Measurement): number }[] = [
-  { title: 'Puts per second', row: 'growth-put', value: rateOf },
-  { title: 'Get, p50 ms', row: 'growth-get', value: ({ p50Ms = 0 }) => p50Ms },
-  { title: 'Page of 500 keys, p50 ms', row: 'growth-page', value: ({ p50Ms = 0 }) => p50Ms },
-  { title: 'CPU per put, µs', row: 'growth-put', value: ({ cpuMicros }) => cpuMicros },
-  { title: 'Memory per node, MB', value: ({ residentBytes }) => residentBytes / MB },
-  { title: 'Disk per node, MB', value: ({ diskBytes }) => diskBytes / MB },
+const p50 = ({ p50Ms = 0 }: Measurement): number => p50Ms
+const cpuPerOperation = ({ cpuMicros }: Measurement): number => cpuMicros
+const memory = ({ residentBytes }: Measurement): number => residentBytes / MB
+const disk = ({ diskBytes }: Measurement): number => diskBytes / MB
+
+/** `rows` is a prefix of names. Of several rows at one point, the last one counts. */
+const CURVES: readonly { title: string; rows: string; value(m: Measurement): number }[] = [
+  { title: 'Puts per second', rows: 'growth-put', value: rateOf },
+  { title: 'Get, p50 ms', rows: 'growth-get', value: p50 },
+  { title: 'Page of 500 keys, p50 ms', rows: 'growth-page', value: p50 },
+  { title: 'CPU per put, µs', rows: 'growth-put', value: cpuPerOperation },
+  { title: 'Memory per node, MB', rows: 'growth-', value: memory },
+  { title: 'Disk per node, MB', rows: 'growth-', value: disk },
+  { title: 'FlareDB: puts per second', rows: 'flaredb-put', value: rateOf },
+  { title: 'FlareDB: gets per second', rows: 'flaredb-get', value: rateOf },
+  { title: 'FlareDB: memory per node, MB', rows: 'flaredb-', value: memory },
+  { title: 'FlareDB: CPU per put, µs', rows: 'flaredb-put', value: cpuPerOperation },
+  { title: 'FlareDB: CPU per get, µs', rows: 'flaredb-get', value: cpuPerOperation },
+  { title: 'FlareDB: disk per node, MB', rows: 'flaredb-', value: disk },
 ]
 
 const TABLES = [detailTable, costTable, growthTable, timelineTable, goalTable]
@@ -68,7 +79,7 @@ export function markdownReport(report: Report): string {
 
 /** Undefined if the run had no growth rows. */
 export function growthSvg(report: Report): string | undefined {
-  const charts = growthCurves(report).filter(({ lines }) => lines.some(({ points }) => points[0]))
+  const charts = growthCurves(report)
   const figure = { title: 'Growth with the number of keys', xUnit: 'keys', isLogarithmic: true }
   return charts.length === 0 ? undefined : lineCharts(charts, figure)
 }
@@ -144,10 +155,10 @@ function detailTable(report: Report): Table {
     results.map((result, i) => {
       const { measurement: m, system, ratio } = result
       const figures = [m?.p50Ms, m?.p99Ms, m?.cpuMicros, m?.clientCpuMicros]
-      const memory = [m?.peakBytes, m?.growthBytes].map((bytes) => bytes && bytes / MB)
+      const sizes = [m?.peakBytes, m?.growthBytes].map((bytes) => bytes && bytes / MB)
       return [
         ...[i === 0 ? title : '', system, headline(result), formatRatio(ratio)],
-        ...[...figures, ...memory, result.elections].map(format),
+        ...[...figures, ...sizes, result.elections].map(format),
       ]
     }),
   )
@@ -169,7 +180,7 @@ function costTable(report: Report): Table {
 }
 
 function growthTable(report: Report): Table {
-  const sizes = [...new Set(report.results.flatMap(({ keys }) => keys ?? []))]
+  const sizes = [...new Set(report.results.flatMap(({ keys }) => keys ?? []))].sort((a, b) => a - b)
   const rows = growthCurves(report).flatMap(({ title, lines }) =>
     lines.map(({ name, points }, i) => [
       i === 0 ? title : '',
@@ -215,17 +226,17 @@ function goalTable({ goals }: Report): Table {
 
 function growthCurves({ results }: Report) {
   const measured = results.filter(({ keys }) => keys !== undefined)
-  return CURVES.map(({ title, row, value }) => ({
+  return CURVES.map(({ title, rows, value }) => ({
     title,
     lines: systemsOf(measured).map((name) => {
       const values = new Map<number, number>()
       for (const { keys = 0, measurement, error, ...result } of measured) {
-        const belongs = result.system === name && result.row === (row ?? result.row)
+        const belongs = result.system === name && result.row.startsWith(rows)
         if (belongs && measurement && error === undefined) values.set(keys, value(measurement))
       }
       return { name, points: [...values].map(([x, y]) => ({ x, y })) }
     }),
-  }))
+  })).filter(({ lines }) => lines.some(({ points }) => points[0]))
 }
 
 /** By title, without the points of the growth curves. */

@@ -57,14 +57,17 @@ class Trial {
       const cluster = await Cluster.create(this.#system, directory, options, this.#row)
       clusters.set(this.#system, cluster)
     }
-    await this.#step(PREPARE_TIMEOUT_SECONDS, async (cluster) => {
-      if (isNew) await cluster.start()
-      this.#workload = await this.#row.prepare(cluster, options.scale)
-      if (this.#row.inRounds) await this.#warmUp(cluster, this.#workload)
-      await settle(cluster)
-      this.#meter = new CostMeter(cluster)
-      this.#termsBefore = await cluster.terms()
-    })
+    await this.#step(
+      Math.max(PREPARE_TIMEOUT_SECONDS, this.#row.timeoutSeconds ?? 0),
+      async (cluster) => {
+        if (isNew) await cluster.start()
+        this.#workload = await this.#row.prepare(cluster, options.scale)
+        if (this.#row.inRounds) await this.#warmUp(cluster, this.#workload)
+        await settle(cluster)
+        this.#meter = new CostMeter(cluster)
+        this.#termsBefore = await cluster.terms()
+      },
+    )
   }
 
   runRound(): Promise<void> {

@@ -7,9 +7,9 @@ import { createNamespace, inBatches, keyAt, load, randomValue } from './data.ts'
 import { closedLoop, cycle, expectCount, type Row, randomBelow, scaled } from './row.ts'
 
 /** The key prefix, and FlareDB's namespace. */
-const TABLE = 'ycsb'
+export const TABLE = 'ycsb'
 const RECORDS = 50_000
-const RECORD_BYTES = 1000
+export const RECORD_BYTES = 1000
 const MAX_SCAN_RECORDS = 100
 const ZIPFIAN_EXPONENT = 0.99
 const CONNECTIONS = 12
@@ -31,14 +31,15 @@ const ETCD_STORE: Store = {
     (await client.call(ETCD.range, { key, rangeEnd, limit: BigInt(limit) })).kvs.length,
 }
 
-const FLAREDB_STORE: Store = {
+export const FLAREDB_STORE: Store = {
   async load(cluster, count) {
-    if (cluster.loaded.has(TABLE)) return
+    const loaded = cluster.loaded.get(TABLE) ?? 0
+    if (loaded >= count) return
     const db = cluster.flareClient()
-    await createNamespace(db, TABLE)
+    if (loaded === 0) await createNamespace(db, TABLE)
     const put = (i: number) =>
       ({ op: 'put', key: keyAt(TABLE, i), value: randomValue(RECORD_BYTES) }) as const
-    await inBatches(0, count, async (indexes) => {
+    await inBatches(loaded, count, async (indexes) => {
       const parts = await db.namespace(TABLE).batch(indexes.map(put))
       for (const { error } of parts) if (error !== undefined) throw error
     })

@@ -127,6 +127,18 @@ describe('the benchmark report', () => {
     assert.equal(growthSvg(buildReport(ENVIRONMENT, [result('put-4k', 'etcd')])), undefined)
   })
 
+  it("keeps FlareDB's growth apart from Chainfire's", () => {
+    const report = buildReport(ENVIRONMENT, [
+      result('growth-page', 'etcd', {}, { keys: 10 }),
+      result('growth-page', 'shards=0', {}, { keys: 10 }),
+      result('flaredb-get', 'shards=0', { residentBytes: 3e8 }, { keys: 10 }),
+      result('flaredb-get', 'shards=0', { residentBytes: 4e8 }, { keys: 20 }),
+    ])
+    assert.match(terminalReport(report), /^Memory per node.*\n +shards=0 +100 +–$/m)
+    assert.match(terminalReport(report), /^FlareDB: memory.*\n +shards=0 +300 +400$/m)
+    assert.equal(report.goals.length, 1)
+  })
+
   it('gives a failed row no ratio, however fast it was, and shows its error', () => {
     const report = buildReport(ENVIRONMENT, [
       result('put-4k', 'etcd'),
