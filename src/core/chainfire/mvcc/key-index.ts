@@ -161,12 +161,10 @@ export class KeyHistory {
  * - MVCC-I1: every key has at least one version.
  * - MVCC-I2: between commands, no version is newer than the store's revision.
  * - MVCC-I3: `live` counts the keys whose newest version is not a tombstone.
- * - MVCC-I4: the ordered map and the hash map have the same entries.
  */
 export class KeyIndex {
+  /** A `Map` would find a key faster, but it stops the thread to rehash all keys when it grows. */
   readonly #keys = new OrderedMap<KeyHistory>()
-  /** Makes point lookups three times as fast, for 40 bytes per key. */
-  readonly #byKey = new Map<KeyText, KeyHistory>()
   #live = 0
 
   /** The number of keys that currently exist. */
@@ -180,16 +178,15 @@ export class KeyIndex {
   }
 
   get(key: KeyText): KeyHistory | undefined {
-    return this.#byKey.get(key)
+    return this.#keys.get(key)
   }
 
   /** The caller must push a version if the history is new. */
   getOrCreate(key: KeyText): KeyHistory {
-    const existing = this.#byKey.get(key)
+    const existing = this.#keys.get(key)
     if (existing !== undefined) return existing
     const history = new KeyHistory()
     this.#keys.add(key, history)
-    this.#byKey.set(key, history)
     return history
   }
 
@@ -201,12 +198,8 @@ export class KeyIndex {
   }
 
   remove(key: KeyText): void {
-    assert(
-      this.#byKey.get(key)?.alive === false,
-      'only a deleted key can be removed from the index',
-    )
+    assert(this.#keys.get(key)?.alive === false, 'only a deleted key can be removed from the index')
     this.#keys.delete(key)
-    this.#byKey.delete(key)
   }
 
   walk(
@@ -221,9 +214,7 @@ export class KeyIndex {
   checkInvariants(revision: number, imported = 0): void {
     this.#keys.checkInvariants()
     let live = 0
-    assert(this.#keys.size === this.#byKey.size, 'MVCC-I4: the two maps differ in size')
-    this.#keys.walk('', undefined, (key, history) => {
-      assert(this.#byKey.get(key) === history, 'MVCC-I4: the two maps differ')
+    this.#keys.walk('', undefined, (_, history) => {
       assert(history.hasVersions && history.slots > 0, 'MVCC-I1: a key has no version')
       assert(history.main <= revision, "MVCC-I2: a version is newer than the store's revision")
       checkHistory(history, imported)
