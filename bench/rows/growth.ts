@@ -8,8 +8,11 @@ import { closedLoop, cycle, expectCount, type Row, randomBelow, scaled } from '.
 const SIZES = [10_000, 30_000, 100_000, 300_000, 1_000_000]
 const PREFIX = 'growth'
 const VALUE_BYTES = 256
-/** The last keys before each point are single puts, so every system holds exactly the same data. */
-const MEASURED_PUTS = 10_000
+/**
+ * The last keys before each point are single puts, so every system holds exactly the same data. Their number
+ * grows with the keys, as the length of a full garbage collection and the time between two do.
+ */
+const MEASURED_PUTS = { share: 0.2, min: 10_000 }
 const CONNECTIONS = 30
 const PUT_WORKERS = 300
 /** The share of a round for which reads are measured. */
@@ -29,8 +32,9 @@ function pointRows(size: number): Row[] {
     ...point,
     name: 'growth-put',
     title: 'Puts of 256 B, 300 in flight',
+    timeoutSeconds: 300,
     async prepare(cluster, scale) {
-      const operations = scaled(MEASURED_PUTS, scale)
+      const operations = scaled(Math.max(MEASURED_PUTS.min, MEASURED_PUTS.share * size), scale)
       let next = keys(scale) - operations
       await load(cluster, PREFIX, { ...LOADING, count: next })
       cluster.loaded.set(PREFIX, keys(scale))
