@@ -58,6 +58,8 @@ const CHAINFIRE_MARKS = [
 const FLARE_MARKS = [
   ...MEMBERSHIP_MARKS,
   ...RAFT_MARKS,
+  'leader-lease.read',
+  'leader-lease.vote-refused',
   'region.lock-wait-woken',
   'region.lock-wait-timeout',
   'region.reservation-expired',

@@ -50,6 +50,7 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
   )
   const flareSteps = [
     ...generateRegionActions(randomness),
+    ...(seed % 3 === 1 ? attackLeases(randomness.stream('fault', 'leases'), cluster.nodes) : []),
     ...(addsStore ? generateStoreActions(random, cluster.nodes) : []),
     ...(cluster.flare.clusterTime
       ? generateClockError(randomness.stream('fault', 'wrong-date'))
@@ -119,6 +120,36 @@ function generateClockError(random: RandomStream): Step[] {
   } as const
   return [
     { atUs: random.below(FAULT_WINDOW_US / 2), forUs: random.between(SECOND, 10 * SECOND), fault },
+  ]
+}
+
+/** Just within the 20 % that GUARANTEES.md allows. */
+const SLOW_CLOCK_PPM = -199_000
+
+/**
+ * A node with a slow clock is cut off, and perhaps paused, while it holds leader leases. The others
+ * restart at once, so they forget their promises and campaign early.
+ */
+function attackLeases(random: RandomStream, nodes: number): Step[] {
+  const node = `n${random.between(1, nodes)}`
+  const atUs = SECOND + random.below(FAULT_WINDOW_US / 2)
+  const step = (afterUs: number, forUs: number, fault: Fault) => ({
+    atUs: atUs + afterUs,
+    forUs,
+    fault,
+  })
+  const drift = (driftPpm: number): Fault => ({ kind: 'clock', node, jumpMs: 0, driftPpm })
+  const others = Array.from({ length: nodes }, (_, i) => `n${i + 1}`).filter(
+    (name) => name !== node,
+  )
+  return [
+    step(-SECOND / 2, 0, drift(SLOW_CLOCK_PPM)),
+    step(0, 3 * SECOND, { kind: 'partition', from: node, to: 'rest', oneWay: false }),
+    ...others.map((other) =>
+      step(0, 0, { kind: 'crash', node: other, point: 'now', restartUs: 1000 }),
+    ),
+    ...(random.below(2) === 0 ? [step(SECOND / 20, 2 * SECOND, { kind: 'pause', node })] : []),
+    step(SECOND, 0, drift(0)),
   ]
 }
 

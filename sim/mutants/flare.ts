@@ -105,6 +105,25 @@ export const FLARE = [
     ),
   ),
   mutant(
+    'leader-lease-never-ends',
+    "a region's leader serves reads without ReadIndex only until its lease ends",
+    edit(
+      'actors/raft-peer/leader-lease.ts',
+      'isCurrent && nowMs < round.startMs + this.#leaseMs',
+      'isCurrent',
+    ),
+  ),
+  mutant(
+    'leader-lease-survives-transfer',
+    'a leader that has sent TimeoutNow no longer uses its lease',
+    edit('actors/raft-peer/leader-lease.ts', ' || term === this.#transferTerm', ''),
+  ),
+  mutant(
+    'leader-lease-forgotten',
+    'a restarted peer does not vote while a leader may still rely on its promise',
+    edit('actors/raft-peer/leader-lease.ts', 'forgottenMs + this.#promiseMs', 'forgottenMs'),
+  ),
+  mutant(
     'tombstone-ignored',
     'a destroyed peer is never recreated',
     edit(

@@ -63,6 +63,8 @@ export const MARKS = [
   'kv.read-paused',
   'kv.response-paged',
   'kv.unfinished-rows-deleted',
+  'leader-lease.read',
+  'leader-lease.vote-refused',
   'lease.expiry-sliced',
   'lease.load-sliced',
   'lease.unsettled',

@@ -22,6 +22,7 @@ import {
   RAFT_DEFAULTS,
   type RaftEffect,
   type RaftMark,
+  type RaftMessage,
   type Role,
   type SnapshotMeta,
 } from '../../core/raft/types.ts'
@@ -38,6 +39,7 @@ import type { StoreStats } from '../../storage/store.ts'
 import { failureDetectorActor, type LivenessProtocol } from '../failure-detector/protocol.ts'
 import { DiskAdmission, type DiskLimits } from './admission.ts'
 import { reportApplyFailure } from './apply-failure.ts'
+import { LeaderLease } from './leader-lease.ts'
 import { type EffectOf, LogStore, type RecoveredRaft } from './log-store.ts'
 import type { SnapshotProtocol } from './protocol.ts'
 import { type PendingRead, ReadIndexQueue } from './read-index.ts'
@@ -86,12 +88,25 @@ export interface RaftPeerOptions<Header> {
   readonly firstCandidate: (voters: number) => number
   /** That voter also campaigns as soon as the failure detector reports the leader as silent. */
   readonly fastFailover: boolean
+  /**
+   * Enables `leaseRead`. All peers of a group must agree. `lastRunMs` is a time by which every earlier run
+   * of this peer had ended, or minus infinity if none has followed a leader.
+   */
+  readonly leases: { readonly lastRunMs: number } | undefined
   readonly machine: StateMachine
   readonly peers: Peers<Header>
   readonly snapshots: Snapshots<Header>
 }
 
 const FIRST_CAMPAIGN_RETRY_MS = 10
+
+/** A read that only renews the lease. */
+const RENEWAL: PendingRead = {
+  deadlineMs: Number.POSITIVE_INFINITY,
+  canRetry: () => false,
+  onReady: () => {},
+  onFailure: () => {},
+}
 
 const LIVENESS_INPUTS = {
   silent: 'peer-down',
@@ -107,7 +122,7 @@ const WARNINGS: Partial<Record<RaftMark, string>> = {
 }
 
 export class RaftPeer<Header> {
-  /** For proposals, membership changes, received messages and status. Only this class takes effects. */
+  /** For proposals, membership changes and status. Only this class takes effects. */
   readonly raft: RaftMachine
   readonly admission: DiskAdmission
   readonly #options: RaftPeerOptions<Header>
@@ -116,6 +131,7 @@ export class RaftPeer<Header> {
   readonly #scope: ScopedContext
   readonly #log: LogStore
   readonly #reads = new ReadIndexQueue()
+  readonly #lease: LeaderLease | undefined
   readonly #sender: SnapshotSender<Header>
   readonly #receiver: SnapshotReceiver<Header>
   readonly #tickTimer: Timer
@@ -166,6 +182,8 @@ export class RaftPeer<Header> {
     this.#context = context
     this.#scope = scope
     this.#log = new LogStore(scope, raft, group, hardState)
+    this.#lease =
+      options.leases && new LeaderLease(raft.core, limits.tickMs, options.leases.lastRunMs)
     this.#sender = new SnapshotSender({ ...deps, peers, chunkBytes })
     this.#receiver = new SnapshotReceiver({ ...deps, admission })
     this.#tickTimer = context.createTimer(() => this.#tick())
@@ -176,7 +194,7 @@ export class RaftPeer<Header> {
     this.#compactedIndex = base.index
   }
 
-  /** The service handles `raft` itself: it fences the sender and steps `raft` with the message. */
+  /** The service handles `raft` itself: it fences the sender and calls `receive`. */
   readonly handlers: Handlers<SnapshotProtocol<Header> & LivenessProtocol> = {
     'snapshot-offer': (offer, sender) => {
       this.#receiver.onOffer(offer, sender)
@@ -236,6 +254,13 @@ export class RaftPeer<Header> {
     this.monitorPeers()
   }
 
+  /** Steps `raft` with a message from another peer. */
+  receive(message: RaftMessage): void {
+    if (this.#lease?.admits(message, this.#context.nowMs) === false)
+      this.#context.mark('leader-lease.vote-refused')
+    else this.raft.step({ type: 'message', message })
+  }
+
   // Effects
 
   scheduleFlush(): void {
@@ -257,7 +282,10 @@ export class RaftPeer<Header> {
   process(): void {
     if (this.#stopped) return
     const token = this.#reads.startBatch()
-    if (token !== undefined) this.raft.step({ type: 'read-index', token })
+    if (token !== undefined) {
+      this.#lease?.onRoundStarted(token, this.#context.nowMs)
+      this.raft.step({ type: 'read-index', token })
+    }
     let effects: readonly RaftEffect[]
     do {
       effects = this.raft.take()
@@ -287,10 +315,12 @@ export class RaftPeer<Header> {
         this.#apply(effect.entries)
         break
       case 'read-state':
+        this.#lease?.onRoundEnded(effect.token, true)
         this.#reads.onConfirmed(effect.token, effect.index)
         this.#releaseReads()
         break
       case 'read-rejected':
+        this.#lease?.onRoundEnded(effect.token, false)
         this.#reads.onRefused(effect.token)
         break
       case 'role-change':
@@ -323,6 +353,7 @@ export class RaftPeer<Header> {
 
   #send({ to, message, now }: EffectOf<'send'>): void {
     const { peers } = this.#options
+    this.#lease?.onSend(message)
     const peer = peers.refOf(to)
     if (peer === undefined) return
     if (now) this.#context.sendNow(peer, peers.envelope(message))
@@ -416,6 +447,17 @@ export class RaftPeer<Header> {
     this.scheduleFlush()
   }
 
+  /** Like `readIndex`, but needs no round while this peer holds the leader lease. */
+  leaseRead(read: PendingRead): void {
+    const { nowMs } = this.#context
+    if (this.#lease?.isValid(nowMs)) {
+      this.#context.mark('leader-lease.read')
+      this.#reads.addAt(this.raft.core.commit, read)
+      if (this.#lease.needsRenewal(nowMs)) this.#reads.add(RENEWAL)
+    } else this.#reads.add(read)
+    this.scheduleFlush()
+  }
+
   /** Calls the read back once `index` is applied, but never from within this call. */
   awaitApplied(index: number, read: PendingRead): void {
     this.#reads.addAt(index, read)
@@ -467,7 +509,7 @@ export class RaftPeer<Header> {
     for (const { peer } of affected) this.raft.step({ type, peer })
     if (state === 'restarted') this.raft.step({ type: 'wake' })
     const lostLeader = state === 'silent' && affected.some(({ peer }) => peer === this.#leader)
-    if (fastFailover && lostLeader && this.#isFirstCandidate()) this.raft.step({ type: 'campaign' })
+    if (fastFailover && lostLeader && this.#isFirstCandidate()) this.#campaignOnce()
     this.scheduleProcess()
   }
 
@@ -496,11 +538,15 @@ export class RaftPeer<Header> {
     return voters.length > 0 && voters[this.#options.firstCandidate(voters.length)] === self
   }
 
+  #campaignOnce(): void {
+    if (!this.#lease?.hasPromised(this.#context.nowMs)) this.raft.step({ type: 'campaign' })
+  }
+
   #tryCampaign(): void {
     const { leader, role } = this.raft.core
     if (leader !== undefined) return
     // A candidate's votes may be in flight, and a new campaign would invalidate them.
-    if (role !== 'candidate') this.raft.step({ type: 'campaign' })
+    if (role !== 'candidate') this.#campaignOnce()
     const delayMs = Math.min(this.#campaignRetryMs, this.#options.limits.tickMs)
     this.#campaignRetryMs = 2 * delayMs
     if (this.#context.nowMs + delayMs < this.#campaignUntilMs) this.#campaignTimer.start(delayMs)

@@ -1263,6 +1263,21 @@ formats:
           timeout-leader-failed: 7
           timeout-disconnected: 8
           response-too-large: 9
+    (request confirm-leader-by-lease):
+      (body): {}
+      (reply): { revision: count, term: count }
+      (error):
+        (one of):
+          no-leader: 0
+          overloaded: 1
+          no-space: 2
+          corrupt: 3
+          stopping: 4
+          leader-changed: 5
+          timeout: 6
+          timeout-leader-failed: 7
+          timeout-disconnected: 8
+          response-too-large: 9
     (request confirm-leases):
       (body): {}
       (reply):

@@ -83,7 +83,7 @@ export class Membership {
     if (pinned === undefined) this.#pin(peer, incarnation)
     const buffered = this.#buffered.get(peer)
     if (buffered === undefined) {
-      raftPeer.raft.step({ type: 'message', message })
+      raftPeer.receive(message)
       raftPeer.scheduleProcess()
     } else if (buffered.length < MAX_BUFFERED_MESSAGES) buffered.push(message)
   }
@@ -96,7 +96,7 @@ export class Membership {
     context.write([directory.saveOp()])
     context.whenDurable(() => {
       this.#buffered.delete(peer)
-      for (const message of buffered) raftPeer.raft.step({ type: 'message', message })
+      for (const message of buffered) raftPeer.receive(message)
       raftPeer.process()
     })
   }

@@ -248,6 +248,8 @@ export const memberProtocol = {
   ),
   /** Checks leadership with a ReadIndex. The reply's `term` is 0 if this member does not lead. */
   'confirm-leader': request({}, { reply: header, error: rejectionReason }),
+  /** Like `confirm-leader`, but the system group's leader may rely on its leader lease. */
+  'confirm-leader-by-lease': request({}, { reply: header, error: rejectionReason }),
   /**
    * Like `confirm-leader`, but does not wait for committed entries to be applied. `isBehind` says that
    * there are such entries, and `revoking` lists the leases that they may revoke.

@@ -32,7 +32,14 @@ export class Reads {
   }
 
   readonly handlers: GroupHandlers<
-    'get' | 'range' | 'read-txn' | 'confirm-leader' | 'confirm-leases' | 'lease-keys' | 'alarms'
+    | 'get'
+    | 'range'
+    | 'read-txn'
+    | 'confirm-leader'
+    | 'confirm-leader-by-lease'
+    | 'confirm-leases'
+    | 'lease-keys'
+    | 'alarms'
   > = {
     alarms: (_, caller) =>
       this.#readState(false, caller, () =>
@@ -49,9 +56,11 @@ export class Reads {
         this.#responses.serve(caller, this.#replica.kv.readTxn(request, this.#responses.io)),
       ),
     'confirm-leader': (_, caller) =>
-      this.#confirmLeader(caller, false, (header) => caller.replyNow(header)),
+      this.#confirmLeader(caller, 'applied', (header) => caller.replyNow(header)),
+    'confirm-leader-by-lease': (_, caller) =>
+      this.#confirmLeader(caller, 'leased', (header) => caller.replyNow(header)),
     'confirm-leases': (_, caller) =>
-      this.#confirmLeader(caller, true, (header) => {
+      this.#confirmLeader(caller, 'unapplied', (header) => {
         const isBehind = header.term > 0 && this.#replica.raftPeer.applyLag > 0
         caller.replyNow({ header, isBehind, revoking: isBehind ? this.#unappliedRevokes() : [] })
       }),
@@ -115,7 +124,7 @@ export class Reads {
    */
   #confirmLeader(
     caller: Caller<never, RejectionReason>,
-    skipsApply: boolean,
+    mode: 'applied' | 'unapplied' | 'leased',
     onHeader: (header: RevisionHeader) => void,
   ): void {
     const { raftPeer } = this.#replica
@@ -124,9 +133,9 @@ export class Reads {
       reply(0)
     } else {
       const deadlineMs = this.#replica.deadlineMs()
-      raftPeer.readIndex({
+      raftPeer[mode === 'leased' ? 'leaseRead' : 'readIndex']({
         deadlineMs,
-        skipsApply,
+        skipsApply: mode === 'unapplied',
         canRetry: () => false,
         onReady: () => reply(raftPeer.isLeader ? raftPeer.term : 0),
         onFailure: (cause) => {

@@ -16,6 +16,7 @@ import type { Peers, Snapshots, StateMachine } from '../../raft-peer/state-machi
 import { encodeCommand, entryData, type MemberAnnouncement } from '../command.ts'
 import type { RevisionRows } from '../rows.ts'
 import type { RejectionReason } from '../schemas.ts'
+import { SYSTEM } from '../system/group.ts'
 import type { Directory } from './directory.ts'
 import { type GroupProtocol, groupActor } from './protocol.ts'
 
@@ -95,6 +96,10 @@ export class Replica implements Peers<SnapshotHeader> {
       logLevel: 'info',
       firstCandidate: (voters) => shardOfKey(group, voters) - 1,
       fastFailover: false,
+      leases:
+        group === SYSTEM
+          ? { lastRunMs: recovered.hardState.term > 0 ? context.nowMs : -Infinity }
+          : undefined,
       machine,
       peers: this,
       snapshots: machine,

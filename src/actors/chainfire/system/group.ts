@@ -79,18 +79,22 @@ export class MemberRotation {
 /** `term`: this node led in it after all items were added. Undefined if that was not confirmed. */
 type OnChecked<T> = (items: readonly T[], term: number | undefined) => void
 
+type CheckKind = 'confirm-leader' | 'confirm-leader-by-lease'
+
 /**
- * Delays items until a ReadIndex that started after they were added has completed. Items that are
+ * Delays items until a check that started after they were added has completed. Items that are
  * added during one check share the next.
  */
 export class LeadershipCheck<T> {
   readonly #context: Context
   readonly #timeoutMs: number
   readonly #onChecked: OnChecked<T>
+  readonly #kind: CheckKind
   readonly #queued: T[] = []
   #inFlight: readonly T[] | undefined
 
-  constructor(context: Context, timeoutMs: number, onChecked: OnChecked<T>) {
+  constructor(context: Context, kind: CheckKind, timeoutMs: number, onChecked: OnChecked<T>) {
+    this.#kind = kind
     this.#context = context
     this.#timeoutMs = timeoutMs
     this.#onChecked = onChecked
@@ -118,7 +122,7 @@ export class LeadershipCheck<T> {
     this.#inFlight = items
     const group = groupActor.ref(this.#context.self.node, SYSTEM)
     const options = { timeoutMs: this.#timeoutMs, now: true }
-    this.#context.ask(group, { kind: 'confirm-leader' }, options, (result) => {
+    this.#context.ask(group, { kind: this.#kind }, options, (result) => {
       if (this.#inFlight !== items) return
       this.#inFlight = undefined
       this.#start()

@@ -79,12 +79,17 @@ export class Leader {
       'scan-regions': (request, caller) => this.#scanRegions(request, caller),
       'ask-split': (request, caller) => this.#askSplit(request, caller),
     }
-    this.#leadershipCheck = new LeadershipCheck(context, timeoutMs, (requests, term) => {
-      for (const request of requests) {
-        if (term === state.term) request.handle()
-        else rejectNotLeader(request.caller)
-      }
-    })
+    this.#leadershipCheck = new LeadershipCheck(
+      context,
+      'confirm-leader',
+      timeoutMs,
+      (requests, term) => {
+        for (const request of requests) {
+          if (term === state.term) request.handle()
+          else rejectNotLeader(request.caller)
+        }
+      },
+    )
     this.#tickTimer = context.createTimer(() => this.#tick())
     this.#stepTimer = context.createTimer(() => this.#step())
     this.#tick()

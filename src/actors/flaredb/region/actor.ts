@@ -7,6 +7,7 @@ import { must } from '../../../base/assert.ts'
 import type { PeerId } from '../../../base/ids.ts'
 import { VersionCacheBudget } from '../../../core/flaredb/region/evaluate/version-cache.ts'
 import type { RegionReplica } from '../../../core/flaredb/region/replica.ts'
+import { INITIAL_LOG_INDEX } from '../../../core/flaredb/region/split.ts'
 import { type RegionError, type RegionId, regionId } from '../../../core/flaredb/region/types.ts'
 import {
   type Actor,
@@ -49,7 +50,16 @@ export function defineRegion(
   const destroying = unavailable(coprocessor, { reason: 'not-here' })
   const { region } = must(options.flare, 'a node with regions runs FlareDB')
   const cacheBudget = new VersionCacheBudget(region.versionCacheBytes)
-  const shared = { options, nodeDeps, coprocessor, protocol, recovering, destroying, cacheBudget }
+  const shared = {
+    options,
+    nodeDeps,
+    coprocessor,
+    protocol,
+    recovering,
+    destroying,
+    cacheBudget,
+    runs: new PeerRuns(),
+  }
   return defineActor({
     ...regionActor,
     protocol,
@@ -83,6 +93,28 @@ interface Shared {
   readonly recovering: Handlers<RegionProtocol>
   readonly destroying: Handlers<RegionProtocol>
   readonly cacheBudget: VersionCacheBudget
+  readonly runs: PeerRuns
+}
+
+/**
+ * Tells a peer by when its earlier runs had ended. For most that is the start of the shard, so peers that
+ * start one after another do not each wait out a forgotten promise.
+ */
+class PeerRuns {
+  readonly #started = new Set<RegionId>()
+  #firstStartMs: number | undefined
+
+  start(region: RegionId, nowMs: number): number {
+    this.#firstStartMs ??= nowMs
+    const lastRunMs = this.#started.has(region) ? nowMs : this.#firstStartMs
+    this.#started.add(region)
+    return lastRunMs
+  }
+
+  /** A destroyed peer never runs again. */
+  forget(region: RegionId): void {
+    this.#started.delete(region)
+  }
 }
 
 class RegionActor implements Actor<RegionProtocol> {
@@ -125,7 +157,8 @@ class RegionActor implements Actor<RegionProtocol> {
 
   #recover(self: PeerId, campaign?: 'campaign' | 'campaignIfFirstCandidate'): void {
     const context = this.#peerContext
-    const { options, nodeDeps, coprocessor, cacheBudget } = this.#shared
+    const { options, nodeDeps, coprocessor, cacheBudget, runs } = this.#shared
+    const lastRunMs = runs.start(this.#id, context.nowMs)
     this.handlers = {
       ...this.#shared.recovering,
       campaign: () => {
@@ -137,8 +170,10 @@ class RegionActor implements Actor<RegionProtocol> {
     }
     this.#load((recovered, state) => {
       const diskStats = () => nodeDeps.disk()
+      const isNew = recovered.hardState.term <= INITIAL_LOG_INDEX
+      const leases = { lastRunMs: isNew ? -Infinity : lastRunMs }
       const peer = new Peer(
-        { context, options, self, recovered, state, diskStats, cacheBudget },
+        { context, options, self, recovered, state, diskStats, cacheBudget, leases },
         coprocessor,
       )
       this.#run(peer)
@@ -224,6 +259,7 @@ class RegionActor implements Actor<RegionProtocol> {
     this.#peer = undefined
     this.handlers = this.#shared.destroying
     const { self: peer, descriptor } = replica
-    destroyPeer(this.#context, { region: this.#id, peer, descriptor, merged })
+    const forget = () => this.#shared.runs.forget(this.#id)
+    destroyPeer(this.#context, { region: this.#id, peer, descriptor, merged }, forget)
   }
 }

@@ -28,8 +28,15 @@ export interface DestroyedPeer {
   readonly merged: boolean
 }
 
-export function destroyPeer(context: Context, target: DestroyedPeer): void {
-  notifyStore(context, target, false, () => clearPeer(context, target))
+export function destroyPeer(
+  context: Context,
+  target: DestroyedPeer,
+  onTombstone: () => void,
+): void {
+  notifyStore(context, target, false, () => {
+    onTombstone()
+    clearPeer(context, target)
+  })
 }
 
 /**

@@ -146,7 +146,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   }
 
   #createHandlers(): Handlers<RegionProtocol> {
-    const { raftPeer, raft } = this.replica
+    const { raftPeer } = this.replica
     return {
       ...raftPeer.handlers,
       ...handleAll(eventualProtocol, (message, sender) =>
@@ -154,7 +154,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       ),
       raft: (envelope, sender) => {
         if (!this.membership.accepts(envelope, sender)) return
-        raft.step({ type: 'message', message: envelope.message })
+        raftPeer.receive(envelope.message)
         raftPeer.process()
       },
       liveness: (message, sender) => {

@@ -1,9 +1,10 @@
 /**
  * The read path of a region's leader.
  *
- * A read first waits for ReadIndex. Then, in one step, it checks locks and gets its timestamp from the
- * evaluator, so that no later command can commit at or below it. It waits for commands that are in the
- * log already, and finally scans in the background. The region epoch is checked at each stage.
+ * A read first waits for ReadIndex, unless the leader holds its lease. Then, in one step, it checks
+ * locks and gets its timestamp from the evaluator, so that no later command can commit at or below it. It
+ * waits for commands that are in the log already, and finally scans in the background. The region epoch
+ * is checked at each stage.
  */
 
 import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
@@ -96,7 +97,7 @@ export class Reads {
     load.sampleKey(query.op === 'get' ? (query.keys[0] ?? EMPTY) : query.from)
     const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
     const request = { query, epoch, caller, deadlineMs }
-    if (linearizable) raftPeer.readIndex(this.#toPendingRead(request, () => this.#begin(request)))
+    if (linearizable) raftPeer.leaseRead(this.#toPendingRead(request, () => this.#begin(request)))
     else this.#begin(request)
   }
 

@@ -46,7 +46,7 @@ const MAX_CACHED_PEERS = 16
 export interface ReplicaOptions
   extends Pick<
     RaftPeerOptions<RegionDescriptor>,
-    'self' | 'recovered' | 'diskStats' | 'machine' | 'snapshots'
+    'self' | 'recovered' | 'diskStats' | 'machine' | 'snapshots' | 'leases'
   > {
   readonly context: Context<RegionProtocol>
   readonly options: NodeActorOptions

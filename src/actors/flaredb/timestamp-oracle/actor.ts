@@ -105,8 +105,11 @@ class TimestampOracle implements Actor<OracleProtocol> {
       onProgress: () => this.#allocate(),
     })
     this.#locator = new LeaderLocator(options, deps)
-    this.#leadershipCheck = new LeadershipCheck(context, ASK_TIMEOUT_MS, (requests, term) =>
-      this.#onChecked(requests, term),
+    this.#leadershipCheck = new LeadershipCheck(
+      context,
+      'confirm-leader-by-lease',
+      ASK_TIMEOUT_MS,
+      (requests, term) => this.#onChecked(requests, term),
     )
     this.#flushTask = context.createTask('normal', () => this.#flush())
     this.#retryTimer = context.createTimer(() => this.#retry())

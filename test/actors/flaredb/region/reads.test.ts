@@ -57,7 +57,7 @@ class ReadHarness {
       },
       raftPeer: {
         pendingReads: 0,
-        readIndex: (read: PendingRead) => this.#queue.add(read),
+        leaseRead: (read: PendingRead) => this.#queue.add(read),
         awaitApplied: (index: number, read: PendingRead) => this.#queue.addAt(index, read),
       },
       options: { limits: { maxWaiting: 10, requestTimeoutMs: 1000 } },

@@ -116,11 +116,12 @@ test('a node outside the system group finds the leader among the initial members
   assert.ok((await getTimestamps(cluster, NON_MEMBER, 1)).first > first)
 })
 
-test('a partitioned leader allocates no timestamps, and its successor continues above it', async () => {
+test('a partitioned leader allocates no timestamps after its lease, and its successor continues above it', async () => {
   const cluster = startCluster()
   const leader = await cluster.leader(20_000, SYSTEM)
   const before = await getTimestamps(cluster, leader, 1)
   for (const node of cluster.names) if (node !== leader) cluster.world.partition(leader, node)
+  await cluster.world.advance(300)
   const result = await request(cluster, leader, 1, 6000)
   assert.ok(!result.ok, inspect(result))
   const after = await getTimestamps(cluster, nodeOtherThan(cluster, leader), 1)

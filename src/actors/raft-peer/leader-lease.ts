@@ -1,0 +1,99 @@
+/**
+ * Leader leases (Ongaro's thesis, section 6.4.1), on top of ReadIndex.
+ *
+ * A follower that receives a new read round promises to take no part in an election for a while. Once a
+ * quorum has acknowledged the round, no other leader can arise before those promises end. The leader
+ * serves reads without a round for three quarters of that time, counted from before it sent the round.
+ * The rest is a margin for clocks that differ in rate by 20 %.
+ *
+ * All times are those of the start of a turn. An input has arrived by then, so a pause during the turn
+ * neither shortens a promise nor admits a read that began after the lease.
+ */
+
+import type { RaftCore } from '../../core/raft/core.ts'
+import { isQuorum } from '../../core/raft/quorum.ts'
+import type { Configuration, RaftMessage } from '../../core/raft/types.ts'
+
+/** Rounded down to whole ticks, this ends before the follower's own election timeout can. */
+const PROMISE_SHARE = 0.4
+const LEASE_SHARE = 0.75
+
+interface Round {
+  readonly token: number
+  readonly startMs: number
+  readonly term: number
+  /** The quorums of later configurations need not intersect the one that acknowledged the round. */
+  readonly configuration: Configuration
+}
+
+export class LeaderLease {
+  readonly #core: RaftCore
+  readonly #promiseMs: number
+  readonly #leaseMs: number
+  #pending: Round | undefined
+  #confirmed: Round | undefined
+  /** The last term in which this peer sent TimeoutNow. */
+  #transferTerm = 0
+  #lastHeartbeat = { term: 0, round: 0 }
+  #promisedUntilMs = Number.NEGATIVE_INFINITY
+
+  /** Promises are not stored. `forgottenMs` is the latest time at which this peer may have made one. */
+  constructor(core: RaftCore, tickMs: number, forgottenMs: number) {
+    this.#core = core
+    this.#promiseMs = Math.floor(core.config.electionTicks * PROMISE_SHARE) * tickMs
+    // Clocks are read in whole milliseconds.
+    this.#leaseMs = Math.floor(this.#promiseMs * LEASE_SHARE) - 1
+    const isOnlyVoter = core.isVoter && isQuorum(core.configuration, (peer) => peer === core.self)
+    if (!isOnlyVoter) this.#promisedUntilMs = forgottenMs + this.#promiseMs
+  }
+
+  // The leader
+
+  isValid(nowMs: number): boolean {
+    const round = this.#confirmed
+    const { role, term, configuration, isVoter } = this.#core
+    if (role !== 'leader' || !isVoter || term === this.#transferTerm) return false
+    const isCurrent = round?.term === term && round.configuration === configuration
+    return isCurrent && nowMs < round.startMs + this.#leaseMs
+  }
+
+  needsRenewal(nowMs: number): boolean {
+    return this.#pending === undefined && !this.isValid(nowMs + this.#leaseMs / 2)
+  }
+
+  onRoundStarted(token: number, startMs: number): void {
+    const { role, term, configuration } = this.#core
+    if (role === 'leader') this.#pending ??= { token, startMs, term, configuration }
+  }
+
+  onRoundEnded(token: number, confirmed: boolean): void {
+    if (this.#pending?.token !== token) return
+    if (confirmed) this.#confirmed = this.#pending
+    this.#pending = undefined
+  }
+
+  /** A transferee overrides promises, and TimeoutNow can reach it at any later time in the term. */
+  onSend({ kind, term }: RaftMessage): void {
+    if (kind === 'timeout-now') this.#transferTerm = term
+  }
+
+  // The follower
+
+  /** Whether this peer must neither vote nor campaign. */
+  hasPromised(nowMs: number): boolean {
+    return nowMs < this.#promisedUntilMs
+  }
+
+  /** Call it for each received message. Returns false if the message must be dropped. */
+  admits(message: RaftMessage, nowMs: number): boolean {
+    if (message.kind === 'pre-vote' || (message.kind === 'vote' && !message.transfer))
+      return !this.hasPromised(nowMs)
+    if (message.kind !== 'heartbeat' || message.round === 0) return true
+    const { term, round } = this.#lastHeartbeat
+    if (message.term > term || (message.term === term && message.round > round)) {
+      this.#lastHeartbeat = { term: message.term, round: message.round }
+      this.#promisedUntilMs = nowMs + this.#promiseMs
+    }
+    return true
+  }
+}
