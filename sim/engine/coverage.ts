@@ -53,6 +53,8 @@ const CHAINFIRE_MARKS = [
   'kv.unfinished-rows-deleted',
   'segments.removed',
   'segments.entries-moved',
+  'values.moved',
+  'values.removed',
 ] as const
 
 const FLARE_MARKS = [

@@ -118,6 +118,8 @@ export const MARKS = [
   'segments.removed',
   'segments.entries-moved',
   'store.reclaiming',
+  'values.moved',
+  'values.removed',
   'snapshot.chunk-lost',
   'snapshot.pipelined',
   'store.load-sliced',

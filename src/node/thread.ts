@@ -1,5 +1,6 @@
 /** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
 
+import { groupRange } from '../actors/chainfire/state-keys.ts'
 import { actorKeyOf } from '../actors/flaredb/peer-bootstrap.ts'
 import type { NodeActorDeps } from '../actors/options.ts'
 import { defineActors, PORTS } from '../actors/tree.ts'
@@ -26,6 +27,7 @@ import { startClientServer } from './client-server.ts'
 import type { RosterAccess } from './cluster/roster-channel.ts'
 import { FaultyStore } from './debug/faulty-store.ts'
 import type { NodeSpec } from './spec.ts'
+import { CHAINFIRE } from './spec.ts'
 import { monitorEventLoopLag } from './telemetry/event-loop-lag.ts'
 import { openLogger } from './telemetry/logger.ts'
 import { REPORT, shardReport } from './telemetry/report.ts'
@@ -116,7 +118,8 @@ export function setUpThread(
     openStore: async () => {
       const { storeDirectory: directory, sync } = spec
       const shardOf = (group: GroupId) => shardOfKey(actorKeyOf(group), tree.workers)
-      const opened = await openShardStore({ directory, sync, shard, shardOf, log })
+      const valueRange = shardOf(CHAINFIRE) === shard ? groupRange(CHAINFIRE) : undefined
+      const opened = await openShardStore({ directory, sync, shard, shardOf, valueRange, log })
       if (spec.faults) faulty = new FaultyStore(opened.store)
       store = countingBatches(faulty ?? opened.store, activity)
       return { store, close: opened.close }

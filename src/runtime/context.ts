@@ -11,6 +11,7 @@ import type { GroupId } from '../base/ids.ts'
 import type { Mark } from '../base/marks.ts'
 import type { Log, Meter } from '../base/ports.ts'
 import type { LogOp, LogPage } from '../storage/raft-log.ts'
+import { explainStoreError } from '../storage/record.ts'
 import {
   type KeyRange,
   keyToString,
@@ -223,7 +224,8 @@ export class ActorContext implements Context<Protocol> {
     this.#defer(() => {
       const { disk, platform } = this.#shard
       disk.overlay.fetch(platform.store, keys, (error, values = []) => {
-        if (error !== undefined) this.fatal(`failed to read from the store: ${error.message}`)
+        if (error !== undefined)
+          this.fatal(`failed to read from the store: ${explainStoreError(error)}`)
         this.#resume(() => onValues(values))
       })
     })
@@ -236,7 +238,7 @@ export class ActorContext implements Context<Protocol> {
       const rows = Math.min(limit.rows, maxPage.rows)
       const bytes = Math.min(limit.bytes, maxPage.bytes)
       disk.overlay.scan(platform.store, range, { rows, bytes }, (error, page) => {
-        if (error !== undefined) this.fatal(`failed to scan the store: ${error.message}`)
+        if (error !== undefined) this.fatal(`failed to scan the store: ${explainStoreError(error)}`)
         this.#resume(() => onPage(page ?? { rows: [], more: false }))
       })
     })

@@ -11,6 +11,7 @@
 
 import { Fifo } from '../base/fifo.ts'
 import type { LogOp } from '../storage/raft-log.ts'
+import { explainStoreError } from '../storage/record.ts'
 import type { Store, StoreOp } from '../storage/store.ts'
 import { Overlay, type Write } from './overlay.ts'
 
@@ -255,7 +256,7 @@ export class DiskQueue {
     lane.inFlight = { first, sinceMs: options.nowMs() }
     const onCommitted = (error: Error | undefined): void => {
       if (error !== undefined) {
-        options.onError(`batch ${batch} of shard ${options.shard}: ${error.message}`)
+        options.onError(`batch ${batch} of shard ${options.shard}: ${explainStoreError(error)}`)
         return
       }
       const durationUs = options.stopwatchUs() - startUs

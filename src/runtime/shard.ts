@@ -7,6 +7,7 @@
  */
 
 import type { NodeName } from '../base/ids.ts'
+import { explainStoreError } from '../storage/record.ts'
 import type { ActorDefinition } from './actor.ts'
 import { type Cell, RunQueue } from './cell.ts'
 import { Codec } from './codec.ts'
@@ -109,7 +110,8 @@ export class Shard {
         durability: this.#durability,
         compactions: new Compactions({
           compact: (range, done) => platform.store.compact(range, done),
-          onError: ({ message }) => this.#fatal(`failed to compact the store: ${message}`),
+          onError: (error) =>
+            this.#fatal(`failed to compact the store: ${explainStoreError(error)}`),
         }),
         timers: this.#timers,
         maxPendingRequests: limits.maxPendingRequests,

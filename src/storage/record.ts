@@ -25,6 +25,12 @@ export class DamagedStore extends Error {
   override readonly name = 'DamagedStore'
 }
 
+/** The message of an error of the store, with the remedy if data is damaged. */
+export const explainStoreError = (error: Error): string =>
+  error instanceof CorruptRecord || error instanceof DamagedStore
+    ? `${error.message}; start with --rejoin to resynchronize from the other nodes`
+    : error.message
+
 /** Allocates a record. The caller writes the payload after the header and calls `sealInPlace`. */
 export const allocateRecord = (payloadBytes: number): Bytes =>
   slab.allocate(RECORD_HEADER_BYTES + payloadBytes)

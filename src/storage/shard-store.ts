@@ -1,7 +1,7 @@
 /**
- * A shard's `Store`: its rows in the node's LevelDB, and its Raft logs in its own segment files.
+ * A shard's `Store`: its rows in the node's LevelDB, and its Raft logs and large values in segment files.
  *
- * Each record of the segments names the last durable LevelDB batch, and each batch names the records that
+ * Each record of the logs names the last durable LevelDB batch, and each batch names the records that
  * must exist. Either file thus reveals writes that the other has lost.
  */
 
@@ -12,13 +12,9 @@ import type { Log } from '../base/ports.ts'
 import { batchRingKey, segmentRangeKey } from './keyspace.ts'
 import type { LogOp, LogPage } from './raft-log.ts'
 import { Reclaimer } from './reclaimer.ts'
-import { DamagedStore, openRecord, sealRecord } from './record.ts'
-import {
-  type RecordRange,
-  type SegmentFiles,
-  type SegmentLimits,
-  SegmentLog,
-} from './segments/segment-log.ts'
+import { DamagedStore, openRecord, RECORD_HEADER_BYTES, sealRecord } from './record.ts'
+import type { SegmentFiles, Series } from './segments/files.ts'
+import { type RecordRange, type SegmentLimits, SegmentLog } from './segments/segment-log.ts'
 import { Steps } from './steps.ts'
 import type {
   Callback,
@@ -31,8 +27,9 @@ import type {
   StoreOp,
   StoreStats,
 } from './store.ts'
+import { LargeValues, type ValueLimits } from './values/large-values.ts'
 
-export interface StoreLimits extends SegmentLimits {
+export interface StoreLimits extends SegmentLimits, ValueLimits {
   /** The space of deleted rows is reclaimed once they have this many bytes. */
   readonly reclaimBytes: number
 }
@@ -45,13 +42,16 @@ export const STORE_LIMITS: StoreLimits = {
   segments: 6,
   moveBytes: MIB,
   reclaimBytes: 8 * MIB,
+  largeBytes: 2 * 1024 + RECORD_HEADER_BYTES,
 }
 
 interface ShardStoreOptions {
   /** The node's LevelDB. */
   readonly store: SizedStore
-  readonly files: SegmentFiles
+  filesOf(series: Series): SegmentFiles
   readonly shard: number
+  /** The keys whose large values are in files. Only the shard that writes those keys has it. */
+  readonly valueRange?: KeyRange | undefined
   readonly limits: StoreLimits
   readonly log: Log
   /** Records a coverage mark. */
@@ -60,7 +60,8 @@ interface ShardStoreOptions {
 
 export class ShardStore implements Store {
   readonly #options: ShardStoreOptions
-  readonly #rows: RowStore
+  readonly #rows: SizedStore
+  readonly #values: LargeValues | undefined
   readonly #log: SegmentLog
   readonly #reclaimer: Reclaimer
   readonly #batches = new Steps()
@@ -70,15 +71,17 @@ export class ShardStore implements Store {
 
   /** Recovers the shard's segments, and blocks meanwhile. Throws `DamagedStore` or `CorruptRecord`. */
   constructor(options: ShardStoreOptions) {
-    const { store, shard, log } = options
+    const { store, filesOf, shard, valueRange: range, log } = options
     const ring = readRing(store, shard)
     if (!ring.ok) throw new DamagedStore(`shard ${shard} lost writes: ${ring.gap}`)
     this.#options = options
-    this.#rows = store
+    this.#values = range && new LargeValues({ ...options, files: filesOf('values'), range })
+    this.#rows = this.#values ?? store
     this.#batch = ring.last
-    this.#reclaimer = new Reclaimer(store, shard, options.limits.reclaimBytes)
+    this.#reclaimer = new Reclaimer(this.#rows, shard, options.limits.reclaimBytes)
     this.#log = new SegmentLog({
       ...options,
+      files: filesOf(shard),
       lastBatch: () => this.#batch,
       saveRange: (done) => this.commit([], done),
     })
@@ -134,7 +137,7 @@ export class ShardStore implements Store {
     this.#log.close(() => {
       // Otherwise the loss of the records since the last batch would look like a torn write.
       if (this.groups.length > 0) this.commit([], () => {})
-      this.#batches.close(done)
+      this.#batches.close(() => (this.#values ? this.#values.close(done) : done()))
     })
   }
 

@@ -46,7 +46,7 @@ describe('segment files', () => {
     const { files, append } = openFiles(t)
     await append(0, 0, RECORD)
     await append(0, RECORD.length, RECORD)
-    assert.deepEqual(files.readAll(0), Buffer.concat([RECORD, RECORD]))
+    assert.deepEqual(files.read(0, 0, files.sizeOf(0)), Buffer.concat([RECORD, RECORD]))
   })
 
   it('report an error that follows a short write', async (t) => {

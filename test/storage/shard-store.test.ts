@@ -30,7 +30,13 @@ import { parseSegment, RecordEncoder } from '../../src/storage/segments/format.t
 import { RING_SLOTS, readRing, ShardStore } from '../../src/storage/shard-store.ts'
 import type { Callback, PutOp, Store, StoreOp } from '../../src/storage/store.ts'
 
-const LIMITS = { segmentBytes: 400, segments: 2, moveBytes: 100, reclaimBytes: 1000 }
+const LIMITS = {
+  segmentBytes: 400,
+  segments: 2,
+  moveBytes: 100,
+  reclaimBytes: 1000,
+  largeBytes: 20,
+}
 const GROUP = groupId('a')
 const GROUPS = [GROUP, groupId('b'), groupId('idle')]
 
@@ -257,7 +263,7 @@ describe('on real files', () => {
     const level = await openLevelStore(options)
     const files = new DiskSegmentFiles(options, 2)
     const limits = { ...LIMITS, segmentBytes: 200, segments: 5 }
-    const store = new ShardStore({ store: level, files, shard: 2, limits, log })
+    const store = new ShardStore({ store: level, filesOf: () => files, shard: 2, limits, log })
     const commit = promisify(store.commit.bind(store)) as (ops: StoreOp[]) => Promise<void>
     for (let n = 0; n < 9; n++) {
       if (n === 7) await commit([put('row', '')])

@@ -32,7 +32,9 @@ export function corrupt(
   const { disk, workers } = node.setup
   const shards = Array.from({ length: workers + 1 }, (_, shard) => shard)
   const all =
-    part === 'log' ? shards.flatMap((shard) => segments(disk, shard, damage)) : dataRows(disk)
+    part === 'log'
+      ? shards.flatMap((shard) => segments(disk, shard, damage))
+      : [...dataRows(disk), ...valueFiles(disk)]
   const candidates = all.filter(({ length }) => length > 0)
   if (candidates.length === 0) return false
   const { bytes, length, replace } = random.pick(candidates)
@@ -58,6 +60,14 @@ function segments(disk: SimDisk, shard: number, damage: Corruption['damage']): C
       const earlier = damage === 'flip' ? parseSegment(bytes).records.slice(0, -1) : []
       return { bytes, length: earlier.reduce((sum, { length }) => sum + length, 0), replace }
     })
+}
+
+function valueFiles(disk: SimDisk): Candidate[] {
+  const files = disk.files('values')
+  return files.list().map((segment) => {
+    const bytes = files.content(segment)
+    return { bytes, length: bytes.length, replace: (damaged) => files.replace(segment, damaged) }
+  })
 }
 
 function dataRows({ rows }: SimDisk): Candidate[] {

@@ -10,13 +10,14 @@
  * independently of LevelDB's batches, and a crash can tear them (see files.ts).
  */
 
-import { must } from '../../../src/base/assert.ts'
+import { assert, must } from '../../../src/base/assert.ts'
 import { type Bytes, exactBytes } from '../../../src/base/bytes.ts'
 import type { Mark } from '../../../src/base/marks.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import type { LogOp } from '../../../src/storage/raft-log.ts'
+import { CorruptRecord } from '../../../src/storage/record.ts'
+import type { SegmentFiles, Series } from '../../../src/storage/segments/files.ts'
 import { decodeBlock, opsOf } from '../../../src/storage/segments/format.ts'
-import type { SegmentFiles } from '../../../src/storage/segments/segment-log.ts'
 import { ShardStore, type StoreLimits } from '../../../src/storage/shard-store.ts'
 import type {
   Callback,
@@ -28,6 +29,7 @@ import type {
   StoreOp,
   StoreStats,
 } from '../../../src/storage/store.ts'
+import { decodePointer } from '../../../src/storage/values/pointer.ts'
 import { type Append, SimFiles } from './files.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import type { RandomStream } from './random.ts'
@@ -51,6 +53,7 @@ interface PendingAppend extends Append, Omit<Batch, 'ops'> {
 export interface ShardStoreSetup {
   readonly shard: number
   readonly limits: StoreLimits
+  readonly valueRange?: KeyRange | undefined
   mark(name: Mark): void
 }
 
@@ -76,7 +79,7 @@ export class SimDisk {
   #rows = new OrderedRows()
   #queue: Batch[] = []
   #syncing: Batch[] = []
-  readonly #files = new Map<number, SimFiles>()
+  readonly #files = new Map<Series, SimFiles>()
   readonly #appending = new Set<PendingAppend>()
   #hooks: { readonly point: string; readonly action: () => void }[] = []
   #bytes = 0
@@ -90,7 +93,7 @@ export class SimDisk {
   freeBytes = DEFAULT_FREE_BYTES
   /** Set from the injection of damage until the disk is wiped. */
   corrupted = false
-  /** Called for each batch that becomes durable, before the writer's callback. */
+  /** Called for each batch that becomes durable, before the writer's callback. It has no pointers. */
   onBatchDurable: (ops: readonly StoreOp[]) => void = () => {}
   /** The same for the Raft log. Entries that move to a newer segment are appended again. */
   onLogDurable: (op: LogOp) => void = () => {}
@@ -124,7 +127,7 @@ export class SimDisk {
     const store = new ShardStore({
       ...setup,
       store: new OpenStore(this, session),
-      files: this.#openFiles(session, setup.shard),
+      filesOf: (series) => this.#openFiles(session, series),
       log: NOOP_LOG,
     })
     store.startReclaiming()
@@ -134,13 +137,29 @@ export class SimDisk {
     return { store, close }
   }
 
-  #openFiles(session: Session, shard: number): SegmentFiles {
-    const files = this.files(shard)
+  #openFiles(session: Session, series: Series): SegmentFiles {
+    const files = this.files(series)
+    const pathOf = (segment: number): string => `segment ${series}-${segment}`
+    const read = (segment: number, offset: number, length: number): Bytes => {
+      if (!files.has(segment)) throw new CorruptRecord(`${pathOf(segment)} is missing`)
+      const bytes = files.content(segment).slice(offset, offset + length)
+      if (bytes.length < length) throw new CorruptRecord(`${pathOf(segment)} has lost its end`)
+      return bytes
+    }
     return {
       list: () => files.list(),
-      pathOf: (segment) => `segment ${shard}-${segment}`,
-      readAll: (segment) => files.content(segment),
-      read: (segment, offset, length) => files.content(segment).slice(offset, offset + length),
+      pathOf,
+      sizeOf: (segment) => files.content(segment).length,
+      read,
+      fetch: (segment, offset, length, done) => {
+        let result: Parameters<Callback<Bytes>>
+        try {
+          result = [undefined, read(segment, offset, length)]
+        } catch (error) {
+          result = [error as Error]
+        }
+        this.completeLater(session, 'disk.read', 400, () => done(...result))
+      },
       truncate: (segment, length) => files.truncate(segment, length),
       append: (segment, offset, bytes, callback) => {
         this.#append({ files, segment, offset, bytes, callback, session })
@@ -153,9 +172,9 @@ export class SimDisk {
     }
   }
 
-  files(shard: number): SimFiles {
-    const files = this.#files.get(shard) ?? new SimFiles()
-    this.#files.set(shard, files)
+  files(series: Series): SimFiles {
+    const files = this.#files.get(series) ?? new SimFiles()
+    this.#files.set(series, files)
     return files
   }
 
@@ -269,7 +288,8 @@ export class SimDisk {
     this.#runHooks('durable', 20)
   }
 
-  #reportRecord({ bytes, offset }: Append): void {
+  #reportRecord({ files, bytes, offset }: PendingAppend): void {
+    if (files === this.#files.get('values')) return
     const record = bytes.slice()
     for (const { type, group, index, commit, ...block } of opsOf(record)) {
       const bytes = record.subarray(block.offset - offset).subarray(0, block.length)
@@ -287,7 +307,18 @@ export class SimDisk {
       if (op.type === 'put') this.#bytes += op.key.length + op.value.length
     }
     this.#rows.apply(ops)
-    this.onBatchDurable(ops)
+    this.onBatchDurable(this.#files.has('values') ? ops.map((op) => this.#withValue(op)) : ops)
+  }
+
+  #withValue(op: StoreOp): StoreOp {
+    const pointer = op.type === 'put' && decodePointer(op.key, op.value)
+    if (!pointer) return op
+    const { segment, offset, length } = pointer
+    const value = this.files('values')
+      .synced(segment)
+      .slice(offset, offset + length)
+    assert(value.length === length, 'a value is durable before its pointer')
+    return { type: 'put', key: op.key, value }
   }
 
   #crash(session: Session): void {

@@ -16,7 +16,7 @@ export interface Append {
   readonly bytes: Bytes
 }
 
-/** The files of one shard. */
+/** The files of one series. */
 export class SimFiles {
   readonly #files = new Map<number, File>()
   /** Files whose removal is not durable, because the directory has not been synced since. */
@@ -28,6 +28,16 @@ export class SimFiles {
 
   list(): number[] {
     return [...this.#files.keys()].sort((a, b) => a - b)
+  }
+
+  has(segment: number): boolean {
+    return this.#files.has(segment)
+  }
+
+  /** The part of a file that survives a crash. */
+  synced(segment: number): Bytes {
+    const file = this.#files.get(segment)
+    return file?.bytes.subarray(0, file.synced) ?? EMPTY
   }
 
   content(segment: number): Bytes {

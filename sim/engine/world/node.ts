@@ -6,10 +6,12 @@
  * it once the process has exited.
  */
 
+import { groupRange } from '../../../src/actors/chainfire/state-keys.ts'
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { AuthMarker } from '../../../src/api/chainfire/auth/marker.ts'
 import { must } from '../../../src/base/assert.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
+import type { GroupId } from '../../../src/base/ids.ts'
 import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import type { Mark } from '../../../src/base/marks.ts'
 import type { Log } from '../../../src/base/ports.ts'
@@ -21,6 +23,7 @@ import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../../src/net/frame
 import type { LinkEvents, LinkLane, Links } from '../../../src/net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
 import { lastShard, type ShardLayout } from '../../../src/runtime/index.ts'
+import { shardOfKey } from '../../../src/runtime/placement.ts'
 import type { ActorEvent } from '../../../src/runtime/platform.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import { CorruptRecord, DamagedStore } from '../../../src/storage/record.ts'
@@ -43,6 +46,8 @@ interface NodeSetup extends ShardLayout {
   readonly network: Network
   readonly disk: SimDisk
   readonly segmentLimits: StoreLimits
+  /** The group whose large values are in files. */
+  readonly valueGroup: GroupId
   readonly clock: NodeClock
   readonly log: Log
   /** Builds the program that the shards of a process run. */
@@ -380,9 +385,11 @@ export class SimNode {
 
   /** Exits if the store is damaged, as `src/storage/level/open.ts` does. */
   #openShard(running: Process, shard: number): OpenShardStore {
-    const { segmentLimits: limits, events } = this.setup
+    const { segmentLimits: limits, valueGroup, workers, events } = this.setup
+    const valueRange =
+      shardOfKey(valueGroup, workers) === shard ? groupRange(valueGroup) : undefined
     try {
-      return running.openShard({ shard, limits, mark: events.mark })
+      return running.openShard({ shard, limits, valueRange, mark: events.mark })
     } catch (error) {
       if (!(error instanceof DamagedStore || error instanceof CorruptRecord)) throw error
       events.onExit(this, `${error.message}; start with --rejoin`)

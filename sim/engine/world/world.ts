@@ -55,6 +55,7 @@ const SMALL_SEGMENTS: StoreLimits = {
   segments: 3,
   moveBytes: 512,
   reclaimBytes: 16_384,
+  largeBytes: 256,
 }
 
 /** Small limits, so that short runs reach states that take real clusters days. */
@@ -300,6 +301,7 @@ export class World {
       network,
       disk,
       segmentLimits: SMALL_SEGMENTS,
+      valueGroup: GROUP,
       clock: new NodeClock(scheduler, clock, startUs),
       log: this.#log,
       recorder: this.recorder,

@@ -20,6 +20,12 @@ export const statePrefixes = (group: GroupId): readonly [GroupKeys, GroupKeys] =
   new GroupKeys(groupId(`${group}\u0001`)),
 ]
 
+/** All rows of a group, under both prefixes. */
+export function groupRange(group: GroupId): KeyRange {
+  const [first, second] = statePrefixes(group)
+  return { from: first.all().from, to: second.all().to }
+}
+
 export const switchKey = (group: GroupId): Bytes => new GroupKeys(group).key('p')
 
 export const stateRanges = (keys: GroupKeys): KeyRange[] =>

@@ -8,7 +8,7 @@ import type { Context } from '../../runtime/index.ts'
 import { GroupKeys } from '../../storage/keyspace.ts'
 import { type LogOp, RaftLogReader } from '../../storage/raft-log.ts'
 import { baseOp, hardStateOp, readBase, readHardState } from '../../storage/raft-state.ts'
-import { CorruptRecord } from '../../storage/record.ts'
+import { CorruptRecord, explainStoreError } from '../../storage/record.ts'
 import { DEFAULT_PAGE_LIMIT } from '../../storage/store.ts'
 import type { Disk } from './io.ts'
 import { installSnapshot, interruptedInstall } from './snapshot-install.ts'
@@ -58,9 +58,7 @@ export function recoverRaft(
 export const escalateCorruption =
   (noun: string) =>
   (error: unknown, key: string): string | undefined =>
-    error instanceof CorruptRecord
-      ? `${noun} ${key}: ${error.message}; start with --rejoin to resynchronize from the other nodes`
-      : undefined
+    error instanceof CorruptRecord ? `${noun} ${key}: ${explainStoreError(error)}` : undefined
 
 export class LogStore {
   /** The index of the last snapshot that replaced the log. */

@@ -3,6 +3,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { groupRange } from '../../actors/chainfire/state-keys.ts'
 import { NOOP_LOG } from '../../base/ports.ts'
 import { StoreOpenError } from '../../storage/level/level-store.ts'
 import { findLogDamage } from '../../storage/level/log-check.ts'
@@ -24,6 +25,7 @@ import {
 } from '../disk/data-directory.ts'
 import { createPrivateFiles } from '../disk/permissions.ts'
 import { NodeError } from '../error.ts'
+import { CHAINFIRE } from '../spec.ts'
 
 /**
  * Locks the data directory and opens its store for `use`. Throws `NodeError`, which ends with
@@ -76,7 +78,13 @@ export async function withStore<T>(
       `${join(directory, damage.file)} has a damaged record at byte ${damage.offset}`,
     )
   }
-  const { store, close } = await openWholeStore({ directory, sync: true, log: NOOP_LOG })
+  const valueRange = groupRange(CHAINFIRE)
+  const { store, close } = await openWholeStore({
+    directory,
+    sync: true,
+    valueRange,
+    log: NOOP_LOG,
+  })
   return await use(store).finally(close)
 }
 

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { locks } from 'node:worker_threads'
 import { ClassicLevel } from 'classic-level'
 import type { Bytes } from '../../base/bytes.ts'
+import { STORE_LIMITS } from '../shard-store.ts'
 import type {
   Callback,
   KeyRange,
@@ -75,7 +76,7 @@ export class LevelStore implements SizedStore {
   readonly #database: Database
   readonly #directory: string
   readonly #sync: boolean
-  /** Finished table files, which never change. There may be thousands. */
+  /** Finished tables and segments, which never change. There may be thousands. */
   #tables = new Map<string, Stats>()
   #statsTimeMs = Number.NEGATIVE_INFINITY
   #stats: StoreStats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 0 }
@@ -141,7 +142,8 @@ export class LevelStore implements SizedStore {
       const file =
         this.#tables.get(name) ?? statSync(join(this.#directory, name), { throwIfNoEntry: false })
       if (file === undefined) continue
-      if (name.endsWith('.ldb') && file.mtimeMs < finishedBeforeMs) tables.set(name, file)
+      const isFull = name.endsWith('.ldb') || file.size >= STORE_LIMITS.segmentBytes
+      if (isFull && file.mtimeMs < finishedBeforeMs) tables.set(name, file)
       diskBytes += file.size
     }
     this.#tables = tables

@@ -5,9 +5,10 @@ import type { GroupId } from '../../base/ids.ts'
 import type { Log } from '../../base/ports.ts'
 import { SHARD_ROWS, shardOfRow } from '../keyspace.ts'
 import { clearLogOp, type LogOp } from '../raft-log.ts'
-import { CorruptRecord, DamagedStore } from '../record.ts'
+import { CorruptRecord, DamagedStore, explainStoreError } from '../record.ts'
+import type { Series } from '../segments/files.ts'
 import { ShardStore, STORE_LIMITS } from '../shard-store.ts'
-import type { Store } from '../store.ts'
+import type { KeyRange, Store } from '../store.ts'
 import {
   type LevelStore,
   type LevelStoreOptions,
@@ -18,6 +19,8 @@ import { DiskSegmentFiles, listSegments } from './segment-files.ts'
 
 interface OpenOptions extends LevelStoreOptions {
   readonly log: Log
+  /** See `ShardStore`. */
+  readonly valueRange?: KeyRange | undefined
 }
 
 export interface OpenStore {
@@ -69,11 +72,11 @@ async function placeLogs(
   )
   const lastShard = Math.max(
     ...(page?.rows ?? []).map(([key]) => shardOfRow(key)),
-    ...listSegments(options.directory).map(({ shard }) => shard),
+    ...listSegments(options.directory).map(({ series }) => (series === 'values' ? 0 : series)),
   )
   const opened: ReturnType<typeof recoverShard>[] = []
   const storeOf = (shard: number): ShardStore => {
-    opened[shard] ??= recoverShard(level, options, shard)
+    opened[shard] ??= recoverShard(level, { ...options, valueRange: undefined }, shard)
     return opened[shard].store
   }
   const write = (store: Store, ...ops: LogOp[]) => promisify(store.writeLog.bind(store))(ops)
@@ -93,9 +96,17 @@ async function placeLogs(
 }
 
 function recoverShard(level: LevelStore, options: OpenOptions, shard: number) {
-  const files = new DiskSegmentFiles(options, shard)
-  const store = new ShardStore({ ...options, store: level, files, shard, limits: STORE_LIMITS })
-  const close = () => new Promise<void>((resolve) => store.close(resolve)).then(() => files.close())
+  const opened: DiskSegmentFiles[] = []
+  const filesOf = (series: Series): DiskSegmentFiles => {
+    const files = new DiskSegmentFiles(options, series)
+    opened.push(files)
+    return files
+  }
+  const store = new ShardStore({ ...options, store: level, filesOf, shard, limits: STORE_LIMITS })
+  const close = async (): Promise<void> => {
+    await new Promise<void>((resolve) => store.close(resolve))
+    for (const files of opened) files.close()
+  }
   return { store, close }
 }
 
@@ -108,11 +119,10 @@ async function closeOnError<T>(
     return await recover()
   } catch (error) {
     await level.close()
-    const { message } = error as Error
     throw new StoreOpenError(
       error instanceof DamagedStore || error instanceof CorruptRecord
-        ? `${message}; start with --rejoin to resynchronize from the other nodes`
-        : `the store in ${directory} cannot be opened: ${message}`,
+        ? explainStoreError(error)
+        : `the store in ${directory} cannot be opened: ${(error as Error).message}`,
     )
   }
 }

@@ -10,20 +10,23 @@ import {
   fsyncSync,
   ftruncateSync,
   openSync,
+  read,
   readdirSync,
-  readFileSync,
   readSync,
+  statSync,
   unlink,
   write,
 } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
+import { must } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
-import type { SegmentFiles } from '../segments/segment-log.ts'
+import { CorruptRecord } from '../record.ts'
+import type { SegmentFiles, Series } from '../segments/files.ts'
 import type { Callback } from '../store.ts'
 import type { LevelStoreOptions } from './level-store.ts'
 
-const FILE_NAME = /^raft-(\d+)-(\d{16})\.seg$/
+const FILE_NAME = /^(?:raft-(\d+)|values)-(\d{16})\.seg$/
 
 /**
  * With `O_DSYNC` an append takes one trip to the thread pool instead of two. On macOS it would not
@@ -31,67 +34,65 @@ const FILE_NAME = /^raft-(\d+)-(\d{16})\.seg$/
  */
 const WRITES_CAN_SYNC = process.platform === 'linux'
 
-/** The segment files of all shards, oldest first within a shard. */
-export function listSegments(directory: string): { shard: number; segment: number }[] {
+/** The segment files of all series, oldest first within each. */
+export function listSegments(directory: string): { series: Series; segment: number }[] {
   return readdirSync(directory)
     .sort()
     .flatMap((name) => {
-      const match = FILE_NAME.exec(name)
-      return match ? [{ shard: Number(match[1]), segment: Number(match[2]) }] : []
+      const [, shard, segment] = FILE_NAME.exec(name) ?? []
+      if (segment === undefined) return []
+      return [{ series: shard === undefined ? 'values' : Number(shard), segment: Number(segment) }]
     })
-}
-
-/** Keeps the most recently used segment open. */
-class OpenFile {
-  segment: number | undefined
-  #fd = -1
-
-  descriptor(segment: number, openFile: () => number): number {
-    if (segment !== this.segment) {
-      this.close()
-      this.#fd = openFile()
-      this.segment = segment
-    }
-    return this.#fd
-  }
-
-  close(): void {
-    if (this.segment === undefined) return
-    this.segment = undefined
-    closeSync(this.#fd)
-  }
 }
 
 export class DiskSegmentFiles implements SegmentFiles {
   readonly #options: LevelStoreOptions
-  readonly #shard: number
-  readonly #reading = new OpenFile()
-  readonly #writing = new OpenFile()
+  readonly #series: Series
+  /** A file is open for reading only while reads of it are in flight. */
+  readonly #reading = new Map<number, { readonly fd: number; reads: number }>()
+  #writing: { readonly segment: number; readonly fd: number } | undefined
 
-  constructor(options: LevelStoreOptions, shard: number) {
+  constructor(options: LevelStoreOptions, series: Series) {
     this.#options = options
-    this.#shard = shard
+    this.#series = series
   }
 
   list(): readonly number[] {
-    const own = listSegments(this.#options.directory).filter(({ shard }) => shard === this.#shard)
-    return own.map(({ segment }) => segment)
+    const all = listSegments(this.#options.directory)
+    return all.filter(({ series }) => series === this.#series).map(({ segment }) => segment)
   }
 
   pathOf(segment: number): string {
-    const name = `raft-${this.#shard}-${String(segment).padStart(16, '0')}.seg`
-    return join(this.#options.directory, name)
+    const prefix = this.#series === 'values' ? 'values' : `raft-${this.#series}`
+    return join(this.#options.directory, `${prefix}-${String(segment).padStart(16, '0')}.seg`)
   }
 
-  readAll(segment: number): Bytes {
-    return readFileSync(this.pathOf(segment))
+  sizeOf(segment: number): number {
+    return statSync(this.pathOf(segment)).size
   }
 
   read(segment: number, offset: number, length: number): Bytes {
-    const fd = this.#reading.descriptor(segment, () => openSync(this.pathOf(segment), 'r'))
-    const bytes = new Uint8Array(length)
-    if (readSync(fd, bytes, 0, length, offset) === length) return bytes
-    throw new Error(`${this.pathOf(segment)} has lost its end; start with --rejoin`)
+    const bytes = Buffer.allocUnsafeSlow(length)
+    const fd = this.#startRead(segment)
+    try {
+      if (readSync(fd, bytes, 0, length, offset) < length) throw this.#lostEnd(segment)
+      return bytes
+    } finally {
+      this.#endRead(segment)
+    }
+  }
+
+  fetch(segment: number, offset: number, length: number, done: Callback<Bytes>): void {
+    const bytes = Buffer.allocUnsafeSlow(length)
+    try {
+      read(this.#startRead(segment), bytes, 0, length, offset, (error, count) => {
+        this.#endRead(segment)
+        if (error === null && count === length) done(undefined, bytes)
+        else done(error ?? this.#lostEnd(segment))
+      })
+    } catch (error) {
+      queueMicrotask(() => done(error as Error))
+    }
   }
 
   truncate(segment: number, length: number): void {
@@ -130,14 +131,15 @@ export class DiskSegmentFiles implements SegmentFiles {
   }
 
   remove(segment: number, done: Callback<void>): void {
-    for (const file of [this.#reading, this.#writing]) if (file.segment === segment) file.close()
+    if (this.#writing?.segment === segment) this.close()
     unlink(this.pathOf(segment), (error) => done(error ?? undefined))
   }
 
   /** No append may be in flight. */
   close(): void {
-    this.#reading.close()
-    this.#writing.close()
+    const fd = this.#writing?.fd
+    this.#writing = undefined
+    if (fd !== undefined) closeSync(fd)
   }
 
   /** Windows cannot sync a directory, and does not need to. */
@@ -146,10 +148,40 @@ export class DiskSegmentFiles implements SegmentFiles {
   }
 
   #openForWriting(segment: number): number {
-    const sync = this.#options.sync && WRITES_CAN_SYNC ? constants.O_DSYNC : 0
-    return this.#writing.descriptor(segment, () =>
-      openSync(this.pathOf(segment), constants.O_WRONLY | constants.O_CREAT | sync, 0o600),
-    )
+    if (this.#writing?.segment !== segment) {
+      this.close()
+      const sync = this.#options.sync && WRITES_CAN_SYNC ? constants.O_DSYNC : 0
+      const flags = constants.O_WRONLY | constants.O_CREAT | sync
+      this.#writing = { segment, fd: openSync(this.pathOf(segment), flags, 0o600) }
+    }
+    return this.#writing.fd
+  }
+
+  #startRead(segment: number): number {
+    const file = this.#reading.get(segment) ?? { fd: this.#openForReading(segment), reads: 0 }
+    this.#reading.set(segment, file)
+    file.reads++
+    return file.fd
+  }
+
+  #endRead(segment: number): void {
+    const file = must(this.#reading.get(segment), 'a read is in flight')
+    if (--file.reads > 0) return
+    this.#reading.delete(segment)
+    closeSync(file.fd)
+  }
+
+  #openForReading(segment: number): number {
+    try {
+      return openSync(this.pathOf(segment), 'r')
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+      throw new CorruptRecord(`${this.pathOf(segment)} is missing`)
+    }
+  }
+
+  #lostEnd(segment: number): CorruptRecord {
+    return new CorruptRecord(`${this.pathOf(segment)} has lost its end`)
   }
 }
 

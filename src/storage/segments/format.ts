@@ -17,6 +17,7 @@ import { type Bytes, getUint32, getUint64, keyBytes, keyText, putUint32 } from '
 import type { GroupId } from '../../base/ids.ts'
 import { createEntry, ENTRY_KINDS, type Entry } from '../../core/raft/entry.ts'
 import type { LogOp } from '../raft-log.ts'
+import { ReusedBuffer } from './reused-buffer.ts'
 
 const HEADER_BYTES = 28
 const OFFSET_AT = 4
@@ -30,8 +31,6 @@ const TYPES = ['append', 'truncate', 'compact'] as const
 
 /** A block is read whole, so a longer append is split. */
 const MAX_BLOCK_BYTES = 64 * 1024
-/** Larger records are rare, and get a buffer of their own. */
-const MAX_REUSED_BYTES = 8 * 1024 * 1024
 
 /** An operation in a record. Only an append has entries, and `index` is the first of them. */
 export interface RecordOp {
@@ -47,9 +46,8 @@ export interface RecordOp {
 
 export const storedBytes = (entry: Entry): number => ENTRY_HEADER_BYTES + entry.data.length
 
-/** Encodes each record into the same buffer, which spares the garbage collector. */
 export class RecordEncoder {
-  #buffer: Bytes = new Uint8Array(0)
+  readonly #buffer = new ReusedBuffer()
 
   /** Encodes the record that will be written at `offset`. It is valid until the next call. */
   encode(logOps: readonly LogOp[], offset: number, batch: number): Bytes {
@@ -60,7 +58,7 @@ export class RecordEncoder {
       opsBytes += OP_BYTES + group.length
       blocksBytes += length
     }
-    const record = this.#allocate(HEADER_BYTES + opsBytes + blocksBytes)
+    const record = this.#buffer.take(HEADER_BYTES + opsBytes + blocksBytes)
     const writer = new ByteWriter(record, OFFSET_AT)
     writer.uint32(offset)
     writer.count(batch)
@@ -86,14 +84,6 @@ export class RecordEncoder {
       }
     }
     return writer.end()
-  }
-
-  #allocate(length: number): Bytes {
-    if (length > MAX_REUSED_BYTES) return new Uint8Array(length)
-    if (length > this.#buffer.length) {
-      this.#buffer = new Uint8Array(Math.min(2 * length, MAX_REUSED_BYTES))
-    }
-    return this.#buffer.subarray(0, length)
   }
 }
 

@@ -1,5 +1,6 @@
 /**
- * A shard's Raft logs, in append-only segment files that all its groups share, as in TiKV's Raft Engine.
+ * A shard's Raft logs, in append-only segment files that all its groups share, as in TiKV's Raft Engine. The
+ * records are numbered consecutively, and a segment has the number of its first one.
  *
  * The oldest segment is removed once it has no live entries. If it has few, such as those of idle groups,
  * or if the segments are mostly garbage, they are first appended again.
@@ -14,6 +15,7 @@ import type { LogOp, LogPage, RaftLogStore } from '../raft-log.ts'
 import { CorruptRecord, DamagedStore } from '../record.ts'
 import { Steps } from '../steps.ts'
 import type { Callback } from '../store.ts'
+import type { SegmentFiles } from './files.ts'
 import { batchOf, decodeBlock, opsOf, parseSegment, RecordEncoder, storedBytes } from './format.ts'
 import { type Block, LogIndex, type Segment } from './log-index.ts'
 
@@ -81,7 +83,7 @@ export class SegmentLog implements RaftLogStore {
     let tail: { readonly id: number; readonly length: number; readonly torn: boolean } | undefined
     for (const id of ids.filter((each) => each >= first)) {
       if (id !== this.#nextRecord) throw this.#missingRecord()
-      const file = files.readAll(id)
+      const file = files.read(id, 0, files.sizeOf(id))
       const { records, length, damaged } = parseSegment(file)
       tail = { id, length, torn: length < file.length }
       const wasSynced = id !== ids.at(-1) || id + records.length < end
@@ -228,27 +230,4 @@ export class SegmentLog implements RaftLogStore {
     const cut = previous ? `, or ${this.#files.pathOf(previous.id)} has lost its end` : ''
     return new DamagedStore(`shard ${this.#options.shard} lost writes: ${problem}${cut}`)
   }
-}
-
-/**
- * The interface of one shard's segment files. The shard's records are numbered consecutively, and a
- * segment is identified by the number of its first record. Methods without a callback block the
- * thread, and throw if they fail.
- */
-export interface SegmentFiles {
-  /** The existing segments, ascending. */
-  list(): readonly number[]
-  /** For messages. */
-  pathOf(segment: number): string
-  readAll(segment: number): Bytes
-  read(segment: number, offset: number, length: number): Bytes
-  /** Cuts a file to `length` bytes, and makes it and its name durable. Only for recovery. */
-  truncate(segment: number, length: number): void
-  /**
-   * Writes at the end of a file, which is at `offset`, and syncs. Creates the file if needed. The caller
-   * may reuse the bytes after `done`.
-   */
-  append(segment: number, offset: number, bytes: Bytes, done: Callback<void>): void
-  /** The file may reappear after a crash. */
-  remove(segment: number, done: Callback<void>): void
 }

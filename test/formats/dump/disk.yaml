@@ -219,6 +219,7 @@ formats:
             replaces: { (optional): text 16 }
         removed: { (list 256): { id: text 16, name: text 256, key: text 64 } }
         secretAdmits: bool
+  name of a file of large values: { (sample): store/values-0000000000000003.seg }
   "node row: children of a split":
     (sample):
       (type): put
@@ -257,6 +258,7 @@ formats:
         65223a226e31222c22696e6361726e6174696f6e223a2269227d5d2c2270696e73223a5b5b322c22
         69225d5d7d
   "node rows: range of the peers of regions": { (sample): { (from): "0x6e726567696f6e2f", (to): "0x6e726567696f6e30" } }
+  pointer to a large value: { (sample): "0xff011e6f519d000000030000010200000304" }
   prefix of a local actor's rows: { (sample): "0x616b696e6400226b65792200" }
   "region row: state of an eventual replica":
     (sample):

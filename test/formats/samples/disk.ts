@@ -39,6 +39,7 @@ import { sealRecord } from '../../../src/storage/record.ts'
 import { batchOf, decodeBlock, opsOf, RecordEncoder } from '../../../src/storage/segments/format.ts'
 import { recordRangeOp, ringRecord } from '../../../src/storage/shard-store.ts'
 import type { SizedStore, StoreOp } from '../../../src/storage/store.ts'
+import { decodePointer, encodePointer } from '../../../src/storage/values/pointer.ts'
 import { valueFor } from '../describe.ts'
 import { Section } from '../section.ts'
 import { configuration, entries, group, key, keys, rowOf, value } from './values.ts'
@@ -161,6 +162,15 @@ disk.output('segment name, and shard rows about segments', () => {
   const files = new DiskSegmentFiles({ directory: 'store', sync: true }, 0x0102)
   return [files.pathOf(3), recordRangeOp(0x0102, { first: 3, end: 7 })]
 })
+disk.sample(
+  'pointer to a large value',
+  { segment: 3, offset: 0x0102, length: 0x0304 },
+  (pointer) => encodePointer(key, pointer),
+  (stored) => decodePointer(key, stored),
+)
+disk.output('name of a file of large values', () =>
+  new DiskSegmentFiles({ directory: 'store', sync: true }, 'values').pathOf(3),
+)
 
 const roster = valueFor(rosterSchema.encode)
 const seed = '01'.repeat(32)

@@ -8,7 +8,7 @@ import type { Bytes } from '../../../base/bytes.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import { type CompactableRow, kvOp, revisionKey } from '../rows.ts'
 import { refused } from '../schemas.ts'
-import { statePrefixes } from '../state-keys.ts'
+import { groupRange } from '../state-keys.ts'
 import { SYSTEM } from '../system/group.ts'
 import { type GroupHandlers, MAINTENANCE_TIMEOUT_MS } from './protocol.ts'
 import type { Replica } from './replica.ts'
@@ -114,8 +114,7 @@ export class Compactor {
 
   #defragment(onDone: () => void): void {
     const { context, group } = this.#replica
-    const [first, second] = statePrefixes(group)
-    context.compact({ from: first.all().from, to: second.all().to }, onDone)
+    context.compact(groupRange(group), onDone)
   }
 
   #step(): void {

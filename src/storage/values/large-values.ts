@@ -1,0 +1,283 @@
+/**
+ * A store that keeps the large values of one key range in append-only files, and pointers to them in
+ * LevelDB, which would otherwise log, compress and rewrite them. See Lu et al., "WiscKey", FAST 2016.
+ *
+ * A value is durable before its pointer is written. `compact` collects the garbage: it counts the bytes
+ * that pointers refer to, writes the rows of sparse files again, and removes those files.
+ */
+
+import { type Bytes, compareBytes } from '../../base/bytes.ts'
+import type { Mark } from '../../base/marks.ts'
+import { openRecord } from '../record.ts'
+import type { SegmentFiles } from '../segments/files.ts'
+import { Steps } from '../steps.ts'
+import {
+  type Callback,
+  DEFAULT_PAGE_LIMIT,
+  type KeyRange,
+  type Page,
+  type PageLimit,
+  type PutOp,
+  rangeAfter,
+  type SizedStore,
+  type StoreOp,
+  type StoreStats,
+} from '../store.ts'
+import { decodePointer, encodePointer, type Pointer } from './pointer.ts'
+import { ValueLog } from './value-log.ts'
+
+export interface ValueLimits {
+  /** A longer value goes to a file. */
+  readonly largeBytes: number
+  readonly segmentBytes: number
+  /** The values that one batch moves. */
+  readonly moveBytes: number
+}
+
+interface LargeValuesOptions {
+  readonly store: SizedStore
+  readonly files: SegmentFiles
+  /** Its values must be records. No other store may write or read them. */
+  readonly range: KeyRange
+  readonly limits: ValueLimits
+  mark?(name: Mark): void
+}
+
+/** A file stays if this share of it is live. */
+const MIN_LIVE_SHARE = 3 / 4
+/** Files below this share of the full size are merged. */
+const MIN_SIZE_SHARE = 1 / 8
+
+export class LargeValues implements SizedStore {
+  readonly #options: LargeValuesOptions
+  readonly #store: SizedStore
+  readonly #log: ValueLog
+  readonly #writes = new Steps()
+  readonly #collections = new Steps()
+  /** A read of pointers that overlaps a removal is repeated, because they may be stale. */
+  #removals = 0
+
+  constructor(options: LargeValuesOptions) {
+    this.#options = options
+    this.#store = options.store
+    this.#log = new ValueLog(options.files, options.limits.segmentBytes)
+  }
+
+  commit(ops: readonly StoreOp[], done: Callback<void>): void {
+    this.#writes.add((next) => this.#write(ops, next), done)
+  }
+
+  get(key: Bytes): Bytes | undefined {
+    const stored = this.#store.get(key)
+    const pointer = this.#pointerOf(key, stored)
+    return pointer === undefined ? stored : this.#log.read(pointer)
+  }
+
+  getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
+    const removals = this.#removals
+    this.#store.getMany(keys, (error, stored = []) => {
+      if (error !== undefined) return done(error)
+      if (removals !== this.#removals) return this.getMany(keys, done)
+      const pointers = orFail(done, () => keys.map((key, i) => this.#pointerOf(key, stored[i])))
+      const values = [...stored]
+      if (pointers) this.#log.fetch(pointers, values, (error) => done(error, values))
+    })
+  }
+
+  scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
+    if (this.#overlaps(range)) this.#scanValues(range, limit, done)
+    else this.#store.scan(range, limit, done)
+  }
+
+  compact(range: KeyRange, done: Callback<void>): void {
+    const compactRows = (error?: Error): void =>
+      error === undefined ? this.#store.compact(range, done) : done(error)
+    if (this.#hasFilesIn(range)) this.#collections.add((next) => this.#collect(next), compactRows)
+    else compactRows()
+  }
+
+  /** A collection reads all rows of its range, so any part of it counts as the whole. */
+  sizeOf(range: KeyRange, done: Callback<number>): void {
+    const whole = this.#hasFilesIn(range) ? hullOf(range, this.#options.range) : range
+    const fileBytes = whole === range ? 0 : this.#log.bytes
+    this.#store.sizeOf(whole, (error, bytes = 0) => done(error, bytes + fileBytes))
+  }
+
+  stats(): StoreStats {
+    return this.#store.stats()
+  }
+
+  /** Calls back once nothing is in flight. A collection may fail. */
+  close(done: () => void): void {
+    this.#writes.close(() => this.#collections.close(done))
+  }
+
+  #write(ops: readonly StoreOp[], done: Callback<void>): void {
+    const { limits, range } = this.#options
+    const isLarge = (op: StoreOp): op is PutOp =>
+      op.type === 'put' && op.value.length > limits.largeBytes && contains(range, op.key)
+    const values = ops.filter(isLarge).map(({ value }) => value)
+    if (values.length === 0) {
+      this.#store.commit(ops, done)
+      return
+    }
+    this.#log.append(values, (error, pointers = []) => {
+      if (error !== undefined) return done(error)
+      let next = 0
+      const withPointers = ops.map((op) =>
+        isLarge(op) ? { ...op, value: encodePointer(op.key, pointers[next++] as Pointer) } : op,
+      )
+      this.#store.commit(withPointers, done)
+    })
+  }
+
+  #scanValues(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
+    const removals = this.#removals
+    this.#store.scan(range, limit, (error, { rows, more } = { rows: [], more: false }) => {
+      if (error !== undefined) return done(error)
+      if (removals !== this.#removals) return this.#scanValues(range, limit, done)
+      const pointers = orFail(done, () => rows.map((row) => this.#pointerOf(...row)))
+      if (pointers === undefined) return
+      const sizes = rows.map(([key, stored], i) => key.length + (pointers[i] ?? stored).length)
+      const page = rows.slice(0, countWithin(sizes, limit.bytes))
+      const values = page.map(([, stored]) => stored)
+      this.#log.fetch(pointers.slice(0, page.length), values, (error) =>
+        done(error, {
+          rows: page.map(([key], i) => [key, values[i] as Bytes]),
+          more: more || page.length < rows.length,
+        }),
+      )
+    })
+  }
+
+  #collect(done: Callback<void>): void {
+    // In a write step, so that every pointer to the sealed files is in LevelDB.
+    let sizes: ReadonlyMap<number, number>
+    const seal = (next: Callback<void>): void => {
+      sizes = this.#log.seal()
+      next(undefined)
+    }
+    this.#writes.add(seal, (error) => (error ? done(error) : this.#sweep(sizes, done)))
+  }
+
+  #sweep(sizes: ReadonlyMap<number, number>, done: Callback<void>): void {
+    const { range, limits } = this.#options
+    const liveBytes = new Map<number, number>()
+    const count: Visitor = (rows, next) => {
+      for (const { segment, length } of rows)
+        liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + length)
+      next(undefined)
+    }
+    const isSparse = (segment: number): boolean => {
+      const size = sizes.get(segment)
+      if (size === undefined) return false
+      const minBytes = Math.max(size * MIN_LIVE_SHARE, limits.segmentBytes * MIN_SIZE_SHARE)
+      return (liveBytes.get(segment) ?? 0) < minBytes
+    }
+    const move: Visitor = (rows, next) =>
+      this.#move(
+        rows.filter(({ segment }) => isSparse(segment)),
+        next,
+      )
+    const removeSparse = (error?: Error): void =>
+      error ? done(error) : this.#remove([...sizes.keys()].filter(isSparse), done)
+    this.#visitPointers(range, count, (error) => {
+      if (error || ![...liveBytes.keys()].some(isSparse)) removeSparse(error)
+      else this.#visitPointers(range, move, removeSparse)
+    })
+  }
+
+  #visitPointers(range: KeyRange, visit: Visitor, done: Callback<void>): void {
+    this.#store.scan(range, DEFAULT_PAGE_LIMIT, (error, page) => {
+      if (page === undefined) return done(error)
+      const pointers = orFail(done, () => page.rows.map((row) => this.#pointerOf(...row)))
+      if (pointers === undefined) return
+      const rows = page.rows.flatMap(([key], i) => (pointers[i] ? [{ key, ...pointers[i] }] : []))
+      visit(rows, (error) => {
+        if (error !== undefined || !page.more) done(error)
+        else this.#visitPointers(rangeAfter(range, page.rows), visit, done)
+      })
+    })
+  }
+
+  /** Writes rows again. They are read in the write step, because a batch may have changed them. */
+  #move(rows: readonly PointerRow[], done: Callback<void>): void {
+    const sizes = rows.map(({ length }) => length)
+    const keys = rows.slice(0, countWithin(sizes, this.#options.limits.moveBytes)).map(keyOf)
+    const rewrite = (next: Callback<void>): void =>
+      this.getMany(keys, (error, values = []) => {
+        if (error !== undefined) return next(error)
+        this.#options.mark?.('values.moved')
+        const ops = orFail(next, () => keys.flatMap((key, i) => verifiedPut(key, values[i])))
+        if (ops) this.#write(ops, next)
+      })
+    if (keys.length === 0) done(undefined)
+    else {
+      this.#writes.add(rewrite, (error) =>
+        error ? done(error) : this.#move(rows.slice(keys.length), done),
+      )
+    }
+  }
+
+  #remove(segments: number[], done: Callback<void>): void {
+    const segment = segments.pop()
+    if (segment === undefined) done(undefined)
+    else {
+      this.#removals++
+      this.#options.mark?.('values.removed')
+      this.#log.remove(segment, (error) => (error ? done(error) : this.#remove(segments, done)))
+    }
+  }
+
+  #pointerOf(key: Bytes, stored: Bytes | undefined): Pointer | undefined {
+    return contains(this.#options.range, key) ? decodePointer(key, stored) : undefined
+  }
+
+  #overlaps({ from, to }: KeyRange): boolean {
+    const { range } = this.#options
+    return compareBytes(from, range.to) < 0 && compareBytes(range.from, to) < 0
+  }
+
+  #hasFilesIn(range: KeyRange): boolean {
+    return this.#overlaps(range) && this.#log.bytes > 0
+  }
+}
+
+type PointerRow = Pointer & { readonly key: Bytes }
+type Visitor = (rows: readonly PointerRow[], next: Callback<void>) => void
+
+const keyOf = ({ key }: PointerRow): Bytes => key
+
+function verifiedPut(key: Bytes, value: Bytes | undefined): PutOp[] {
+  if (value === undefined) return []
+  openRecord(key, value)
+  return [{ type: 'put', key, value }]
+}
+
+/** If `compute` throws, calls `fail` and returns undefined. */
+function orFail<T>(fail: (error: Error) => void, compute: () => T): T | undefined {
+  try {
+    return compute()
+  } catch (error) {
+    fail(error as Error)
+    return undefined
+  }
+}
+
+const contains = ({ from, to }: KeyRange, key: Bytes): boolean =>
+  compareBytes(from, key) <= 0 && compareBytes(key, to) < 0
+
+const hullOf = (a: KeyRange, b: KeyRange): KeyRange => ({
+  from: compareBytes(a.from, b.from) < 0 ? a.from : b.from,
+  to: compareBytes(a.to, b.to) > 0 ? a.to : b.to,
+})
+
+/** How many of the first sizes fit in `maxBytes`. The first one always does. */
+function countWithin(sizes: readonly number[], maxBytes: number): number {
+  let bytes = 0
+  for (const [i, size] of sizes.entries()) {
+    bytes += size
+    if (i > 0 && bytes > maxBytes) return i
+  }
+  return sizes.length
+}
