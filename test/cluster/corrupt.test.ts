@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '../../src/client/connect.ts'
@@ -18,6 +18,7 @@ const VALUE_BYTES = 1000
 describe('a node with a corrupt store', () => {
   let cluster: TestCluster
   const values = Array.from({ length: KEYS }, () => randomBytes(VALUE_BYTES))
+  const large = randomBytes(4 * VALUE_BYTES)
 
   before(async () => {
     cluster = await TestCluster.start({ nodes: 1, sets: ['shards=0'] })
@@ -28,6 +29,7 @@ describe('a node with a corrupt store', () => {
       // Applied state is written to LevelDB at an age of 100 ms. Its log needs several batches.
       if (i < 3) await sleep(150)
     }
+    await client.kv.put('large', large)
     client.close()
     await cluster.child(0).stop('SIGKILL')
     copy(cluster.node(0).data, join(cluster.directory, 'as-written'))
@@ -52,6 +54,15 @@ describe('a node with a corrupt store', () => {
       assert.match(await fatalError(cluster), /corrupt record under gchainfire\S+.*--rejoin/)
     })
   }
+
+  it('reports corruption in a large value, and the loss of its file', async () => {
+    copy(join(cluster.directory, 'as-tables'), cluster.node(0).data)
+    const paths = files(cluster, '.seg').filter((path) => basename(path).startsWith('values'))
+    flip(paths, large)
+    assert.match(await fatalError(cluster), /corrupt record under gchainfire\S+.*--rejoin/)
+    for (const path of paths) rmSync(path)
+    assert.match(await fatalError(cluster), /values-\d+\.seg is missing.*--rejoin/)
+  })
 
   for (const ending of ['.log', '.seg']) {
     it(`reports a damaged record in a ${ending} file`, async () => {

@@ -14,9 +14,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
-import { SimDisk } from '../../sim/engine/world/disk.ts'
-import { Randomness } from '../../sim/engine/world/random.ts'
-import { Scheduler } from '../../sim/engine/world/scheduler.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import { type GroupId, groupId } from '../../src/base/ids.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
@@ -28,15 +25,9 @@ import { DiskSegmentFiles } from '../../src/storage/level/segment-files.ts'
 import { clearLogOp, type LogOp, RaftLogReader } from '../../src/storage/raft-log.ts'
 import { parseSegment, RecordEncoder } from '../../src/storage/segments/format.ts'
 import { RING_SLOTS, readRing, ShardStore } from '../../src/storage/shard-store.ts'
-import type { Callback, PutOp, Store, StoreOp } from '../../src/storage/store.ts'
+import type { PutOp, Store, StoreOp } from '../../src/storage/store.ts'
+import { LIMITS, Machine } from './machine.ts'
 
-const LIMITS = {
-  segmentBytes: 400,
-  segments: 2,
-  moveBytes: 100,
-  reclaimBytes: 1000,
-  largeBytes: 20,
-}
 const GROUP = groupId('a')
 const GROUPS = [GROUP, groupId('b'), groupId('idle')]
 
@@ -56,64 +47,6 @@ function textsOf(store: Store, group: GroupId, base = 0): string[] {
   const reader = new RaftLogReader(store, group, base)
   while (reader.readPage(100));
   return reader.finish(0).map(({ data }) => keyText(data))
-}
-
-/** One shard on a simulated disk. */
-class Machine {
-  readonly random
-  readonly disk: SimDisk
-  readonly #scheduler: Scheduler
-  #process: ReturnType<SimDisk['open']>
-  #thread: { readonly store: ShardStore; close(): void }
-
-  constructor(seed: number) {
-    const randomness = new Randomness(seed)
-    this.random = randomness.stream('node', 'n1')
-    this.#scheduler = new Scheduler(randomness.stream('sched', ''))
-    this.disk = new SimDisk(this.#scheduler, randomness.stream('disk', 'n1'), 'n1')
-    this.#process = this.disk.open()
-    this.#thread = this.#openShard()
-  }
-
-  get store(): ShardStore {
-    return this.#thread.store
-  }
-
-  run(steps = Number.POSITIVE_INFINITY): void {
-    for (let i = 0; i < steps && this.#scheduler.step(Number.MAX_SAFE_INTEGER); i++);
-  }
-
-  /** Runs until the operation completes. */
-  wait<T>(start: (done: Callback<T>) => void): T {
-    const results: T[] = []
-    start((error, value) => results.push(error ? assert.fail(error) : (value as T)))
-    while (results.length === 0) assert.ok(this.#scheduler.step(Number.MAX_SAFE_INTEGER))
-    return results[0] as T
-  }
-
-  commit(...ops: StoreOp[]): void {
-    this.wait((done) => this.store.commit(ops, done))
-  }
-
-  writeLog(...ops: LogOp[]): void {
-    this.wait((done) => this.store.writeLog(ops, done))
-  }
-
-  crash(): void {
-    this.#process.close()
-    this.#process = this.disk.open()
-    this.#thread = this.#openShard()
-  }
-
-  restartThread(): void {
-    this.#thread.close()
-    this.run()
-    this.#thread = this.#openShard()
-  }
-
-  #openShard() {
-    return this.#process.openShard({ shard: 1, limits: LIMITS, mark: () => {} })
-  }
 }
 
 /** Each group's log. `texts` has an element for every index from 1, also up to the base. */

@@ -1,0 +1,184 @@
+/** Large values in files: reads, garbage collection, crashes and damage. */
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { describe, it, type TestContext } from 'node:test'
+import { promisify } from 'node:util'
+import { type Bytes, keyBytes, keyText } from '../../src/base/bytes.ts'
+import { NOOP_LOG } from '../../src/base/ports.ts'
+import { openWholeStore } from '../../src/storage/level/open.ts'
+import { DiskSegmentFiles } from '../../src/storage/level/segment-files.ts'
+import { CorruptRecord, openRecord, sealRecord } from '../../src/storage/record.ts'
+import { type Page, type Row, rangeAfter, type StoreOp } from '../../src/storage/store.ts'
+import { LIMITS, Machine, VALUE_RANGE } from './machine.ts'
+
+const KEYS = Array.from({ length: 30 }, (_, i) => `v${String(i).padStart(2, '0')}`)
+
+const put = (key: string, text: string): StoreOp => ({
+  type: 'put',
+  key: keyBytes(key),
+  value: sealRecord(keyBytes(key), keyBytes(text)),
+})
+const remove = (key: string, frees = 0): StoreOp => ({ type: 'delete', key: keyBytes(key), frees })
+
+const textOf = (key: Bytes, value: Bytes | undefined): string | undefined =>
+  value && keyText(openRecord(key, value))
+
+/** The text of each of `KEYS`. */
+type Model = readonly (string | undefined)[]
+
+const stateOf = ({ store }: Machine): Model =>
+  KEYS.map(keyBytes).map((key) => textOf(key, store.get(key)))
+
+function scanAll(machine: Machine, bytes: number): Model {
+  const rows: Row[] = []
+  for (let more = true; more; ) {
+    const range = rangeAfter(VALUE_RANGE, rows)
+    const page = machine.wait<Page>((done) => machine.store.scan(range, { rows: 7, bytes }, done))
+    assert.ok(page.rows.length === 1 || Buffer.concat(page.rows.flat()).length <= bytes)
+    rows.push(...page.rows)
+    more = page.more
+  }
+  const texts = new Map(rows.map((row) => [keyText(row[0]), textOf(...row)]))
+  return KEYS.map((key) => texts.get(key))
+}
+
+function fetchAll(machine: Machine): Model {
+  const keys = KEYS.map(keyBytes)
+  const values = machine.wait<readonly (Bytes | undefined)[]>((done) =>
+    machine.store.getMany(keys, done),
+  )
+  return keys.map((key, i) => textOf(key, values[i]))
+}
+
+function randomBatch({ random }: Machine, model: Model, name: string): [StoreOp[], Model] {
+  const next = [...model]
+  const ops = Array.from({ length: 1 + random.below(4) }, () => {
+    const i = random.below(KEYS.length)
+    const text = random.below(3) === 0 ? undefined : name.padEnd(random.below(120))
+    next[i] = text
+    return text === undefined ? remove(KEYS[i] as string, 60) : put(KEYS[i] as string, text)
+  })
+  return [ops, next]
+}
+
+/** Writes and reads while collections run, crashes during the last write, and returns the recovered state. */
+function runUntilCrash(machine: Machine, start: Model, name: string): Model {
+  const { random } = machine
+  let model = start
+  for (let count = random.below(30); count > 0; count--) {
+    if (random.below(5) === 0) machine.store.compact(VALUE_RANGE, assert.ifError)
+    const [ops, next] = randomBatch(machine, model, `${name}.${count}`)
+    machine.commit(...ops)
+    model = next
+    assert.deepEqual(fetchAll(machine), model)
+    assert.deepEqual(scanAll(machine, 1 + random.below(400)), model)
+  }
+  const [ops, next] = randomBatch(machine, model, name)
+  let allowed = [next, model]
+  machine.store.commit(ops, () => {
+    allowed = [next]
+  })
+  machine.run(random.below(8))
+  if (random.below(4) === 0) machine.restartThread()
+  else machine.crash()
+  const recovered = stateOf(machine)
+  assert.ok(allowed.map(String).includes(String(recovered)), `${name} recovered another state`)
+  return recovered
+}
+
+describe('large values on a simulated disk', () => {
+  it('match a plain map through collections and crashes, and leave no file behind', () => {
+    for (let seed = 0; seed < 40; seed++) {
+      const machine = new Machine(seed)
+      let model: Model = KEYS.map(() => undefined)
+      for (let run = 0; run < 8; run++) model = runUntilCrash(machine, model, `${seed}.${run}`)
+      machine.commit(...KEYS.map((key) => remove(key)))
+      machine.wait((done) => machine.store.compact(VALUE_RANGE, done))
+      assert.deepEqual(machine.disk.files('values').list(), [])
+    }
+  })
+
+  it('leave only a pointer in LevelDB, unless they are small or outside the range', () => {
+    const machine = new Machine(1)
+    const long = 'x'.repeat(500)
+    machine.commit(put('v1', long), put('v2', 'short'), put('w', long))
+    const sizes = ['v1', 'v2', 'w'].map((key) => machine.disk.rows.get(keyBytes(key))?.length)
+    assert.deepEqual([sizes, machine.disk.files('values').bytes], [[18, 10, 505], 505])
+  })
+
+  it('are freed by deletions alone, also if a few in every file stay', () => {
+    const machine = new Machine(2)
+    for (const key of KEYS) machine.commit(put(key, key.padEnd(95)))
+    machine.commit(...KEYS.filter((_, i) => i % 3 > 0).map((key) => remove(key, 100)))
+    machine.run()
+    assert.equal(machine.disk.files('values').bytes, 1000)
+    assert.equal(stateOf(machine).filter(Boolean).length, 10)
+  })
+
+  it('stay in a file that is mostly live', () => {
+    const machine = new Machine(3)
+    machine.commit(...KEYS.map((key) => put(key, 'x'.repeat(LIMITS.segmentBytes))))
+    machine.commit(remove('v00'))
+    machine.wait((done) => machine.store.compact(VALUE_RANGE, done))
+    assert.deepEqual(machine.disk.files('values').list(), [1])
+  })
+
+  it('are not collected on the evidence of a damaged pointer', () => {
+    const machine = new Machine(4)
+    machine.commit(put('v1', 'x'.repeat(100)))
+    const { rows } = machine.disk
+    rows.set(keyBytes('v1'), (rows.get(keyBytes('v1')) as Bytes).with(9, 7))
+    const compact = () => machine.wait((done) => machine.store.compact(VALUE_RANGE, done))
+    assert.throws(compact, /corrupt record under v1/)
+    assert.deepEqual(machine.disk.files('values').list(), [1])
+  })
+})
+
+describe('large values in real files', () => {
+  const key = keyBytes('v1')
+  const text = 'x'.repeat(5000)
+
+  /** Writes a value, changes its file while the store is closed, and reads it in all three ways. */
+  async function readAfter(t: TestContext, change: (path: string) => void) {
+    const directory = mkdtempSync(join(tmpdir(), 'plasma-values-'))
+    const options = { directory, sync: true, log: NOOP_LOG, valueRange: VALUE_RANGE }
+    const first = await openWholeStore(options)
+    await promisify(first.store.commit.bind(first.store))([put('v0', text), put('v1', text)])
+    await first.close()
+    change(new DiskSegmentFiles(options, 'values').pathOf(1))
+    const { store, close } = await openWholeStore(options)
+    t.after(() => close().then(() => rmSync(directory, { recursive: true })))
+    const reads = [
+      async () => store.get(key),
+      async () => (await promisify(store.getMany.bind(store))([key]))?.[0],
+      async () =>
+        (await promisify(store.scan.bind(store))(VALUE_RANGE, { rows: 9, bytes: 1e6 }))
+          ?.rows[1]?.[1],
+    ]
+    return reads.map((read) => async () => textOf(key, await read()))
+  }
+
+  it('survive a restart with a torn write after them', async (t) => {
+    const reads = await readAfter(t, (path) => writeFileSync(path, 'torn', { flag: 'a' }))
+    for (const read of reads) assert.equal(await read(), text)
+  })
+
+  const DAMAGE: Record<string, [(path: string) => void, RegExp]> = {
+    'a changed byte': [
+      (path) => writeFileSync(path, readFileSync(path).with(-1, 0)),
+      /under v1: the checksum differs/,
+    ],
+    'a shortened file': [(path) => truncateSync(path, 10_000), /values-0+1\.seg has lost its end/],
+    'a missing file': [rmSync, /values-0+1\.seg is missing/],
+  }
+  for (const [name, [damage, message]] of Object.entries(DAMAGE)) {
+    it(`report ${name}`, async (t) => {
+      for (const read of await readAfter(t, damage)) {
+        await assert.rejects(read, { name: CorruptRecord.name, message })
+      }
+    })
+  }
+})
