@@ -8,10 +8,20 @@ import { describe, it, type TestContext } from 'node:test'
 import { promisify } from 'node:util'
 import { type Bytes, keyBytes, keyText } from '../../src/base/bytes.ts'
 import { NOOP_LOG } from '../../src/base/ports.ts'
+import { openLevelStore } from '../../src/storage/level/level-store.ts'
 import { openWholeStore } from '../../src/storage/level/open.ts'
 import { DiskSegmentFiles } from '../../src/storage/level/segment-files.ts'
 import { CorruptRecord, openRecord, sealRecord } from '../../src/storage/record.ts'
-import { type Page, type Row, rangeAfter, type StoreOp } from '../../src/storage/store.ts'
+import {
+  type Callback,
+  DEFAULT_PAGE_LIMIT,
+  type Page,
+  type Row,
+  type RowStore,
+  rangeAfter,
+  type StoreOp,
+} from '../../src/storage/store.ts'
+import { LargeValues } from '../../src/storage/values/large-values.ts'
 import { LIMITS, Machine, VALUE_RANGE } from './machine.ts'
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `v${String(i).padStart(2, '0')}`)
@@ -137,6 +147,15 @@ describe('large values on a simulated disk', () => {
   })
 })
 
+const READS = {
+  get: async (store: RowStore, key: Bytes) => store.get(key),
+  getMany: async (store: RowStore, key: Bytes) =>
+    (await promisify(store.getMany.bind(store))([key]))?.[0],
+  scan: async (store: RowStore, key: Bytes) =>
+    (await promisify(store.scan.bind(store))({ ...VALUE_RANGE, from: key }, DEFAULT_PAGE_LIMIT))
+      ?.rows[0]?.[1],
+}
+
 describe('large values in real files', () => {
   const key = keyBytes('v1')
   const text = 'x'.repeat(5000)
@@ -151,20 +170,36 @@ describe('large values in real files', () => {
     change(new DiskSegmentFiles(options, 'values').pathOf(1))
     const { store, close } = await openWholeStore(options)
     t.after(() => close().then(() => rmSync(directory, { recursive: true })))
-    const reads = [
-      async () => store.get(key),
-      async () => (await promisify(store.getMany.bind(store))([key]))?.[0],
-      async () =>
-        (await promisify(store.scan.bind(store))(VALUE_RANGE, { rows: 9, bytes: 1e6 }))
-          ?.rows[1]?.[1],
-    ]
-    return reads.map((read) => async () => textOf(key, await read()))
+    return Object.values(READS).map((read) => async () => textOf(key, await read(store, key)))
   }
 
   it('survive a restart with a torn write after them', async (t) => {
     const reads = await readAfter(t, (path) => writeFileSync(path, 'torn', { flag: 'a' }))
     for (const read of reads) assert.equal(await read(), text)
   })
+
+  for (const method of ['getMany', 'scan'] as const) {
+    it(`are found by a ${method} whose pointers a collection overtakes`, async (t) => {
+      const directory = mkdtempSync(join(tmpdir(), 'plasma-values-'))
+      const level = await openLevelStore({ directory, sync: false })
+      const files = new DiskSegmentFiles({ directory, sync: false }, 'values')
+      t.after(() => level.close().then(() => rmSync(directory, { recursive: true })))
+      t.after(() => files.close())
+      const limits = { ...LIMITS, segmentBytes: 1e6 }
+      const store = new LargeValues({ store: level, files, range: VALUE_RANGE, limits })
+      await promisify(store.commit.bind(store))([put('v1', text)])
+      const original = promisify(level[method].bind(level)) as (...args: unknown[]) => unknown
+      const late = async (...args: unknown[]): Promise<void> => {
+        const done = args.pop() as Callback<unknown>
+        const stale = await original(...args)
+        await promisify(store.compact.bind(store))(VALUE_RANGE)
+        done(undefined, stale)
+      }
+      t.mock.method(level, method, late, { times: 1 })
+      assert.equal(textOf(key, await READS[method](store, key)), text)
+      assert.deepEqual(files.list(), [2])
+    })
+  }
 
   const DAMAGE: Record<string, [(path: string) => void, RegExp]> = {
     'a changed byte': [
