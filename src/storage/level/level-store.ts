@@ -36,6 +36,9 @@ const TUNING = {
 /** Rows per native iterator call: enough for the largest page plus one row of lookahead. */
 const ROWS_PER_CALL = 1025
 
+/** A closed iterator keeps a native copy of its last rows, which only a full garbage collection frees. */
+const MAX_RETAINED_BYTES = 64 * 1024
+
 /** Sorts after every key in the store. */
 const MAX_KEY = new Uint8Array(8).fill(0xff)
 
@@ -168,9 +171,9 @@ export class LevelStore implements SizedStore {
       fillCache: false,
       highWaterMarkBytes: limit.bytes,
     })
+    const rows: [Bytes, Bytes][] = []
+    let bytes = 0
     try {
-      const rows: [Bytes, Bytes][] = []
-      let bytes = 0
       for (;;) {
         // One extra row shows whether the range continues.
         const batch = await iterator.nextv(Math.min(ROWS_PER_CALL, limit.rows + 1 - rows.length))
@@ -184,6 +187,11 @@ export class LevelStore implements SizedStore {
         }
       }
     } finally {
+      if (bytes > MAX_RETAINED_BYTES) {
+        // An empty read makes it drop the rows.
+        iterator.seek(range.to)
+        await iterator.nextv(1)
+      }
       await iterator.close()
     }
   }
