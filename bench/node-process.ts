@@ -85,11 +85,15 @@ export class NodeProcess {
     return Number(/^write_bytes: (\d+)/m.exec(io)?.[1] ?? 0)
   }
 
-  /** In bytes. Resident memory includes mapped files, which most systems use. */
-  memory(): { resident: number; peak: number } {
+  /** In bytes. Resident memory includes mapped files, which most systems use. Anonymous memory does not. */
+  memory(): { resident: number; anonymous: number; peak: number } {
     const status = this.isRunning ? readFileSync(this.#procFile('status'), 'utf8') : ''
     const bytes = (field: RegExp): number => Number(field.exec(status)?.[1] ?? 0) * 1024
-    return { resident: bytes(/^VmRSS:\s+(\d+)/m), peak: bytes(/^VmHWM:\s+(\d+)/m) }
+    return {
+      resident: bytes(/^VmRSS:\s+(\d+)/m),
+      anonymous: bytes(/^RssAnon:\s+(\d+)/m),
+      peak: bytes(/^VmHWM:\s+(\d+)/m),
+    }
   }
 
   /** Returns the resident bytes, from which the peak now starts. */

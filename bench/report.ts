@@ -27,6 +27,7 @@ const TIMELINE_ROWS = 20
 const p50 = ({ p50Ms = 0 }: Measurement): number => p50Ms
 const cpuPerOperation = ({ cpuMicros }: Measurement): number => cpuMicros
 const memory = ({ residentBytes }: Measurement): number => residentBytes / MB
+const anonymous = ({ anonymousBytes }: Measurement): number => anonymousBytes / MB
 const disk = ({ diskBytes }: Measurement): number => diskBytes / MB
 
 /** `rows` is a prefix of names. Of several rows at one point, the last one counts. */
@@ -39,7 +40,7 @@ const CURVES: readonly { title: string; rows: string; value(m: Measurement): num
   { title: 'Disk per node, MB', rows: 'growth-', value: disk },
   { title: 'FlareDB: puts per second', rows: 'flaredb-put', value: rateOf },
   { title: 'FlareDB: gets per second', rows: 'flaredb-get', value: rateOf },
-  { title: 'FlareDB: memory per node, MB', rows: 'flaredb-', value: memory },
+  { title: 'FlareDB: anonymous memory, MB', rows: 'flaredb-', value: anonymous },
   { title: 'FlareDB: CPU per put, µs', rows: 'flaredb-put', value: cpuPerOperation },
   { title: 'FlareDB: CPU per get, µs', rows: 'flaredb-get', value: cpuPerOperation },
   { title: 'FlareDB: disk per node, MB', rows: 'flaredb-', value: disk },

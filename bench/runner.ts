@@ -179,6 +179,7 @@ async function measure(
     peakBytes: Math.max(...memory.map(({ peak }) => peak)),
     growthBytes: Math.max(0, ...memory.map(({ peak }, i) => peak - (residentBefore[i] ?? 0))),
     residentBytes: Math.max(...memory.map(({ resident }) => resident)),
+    anonymousBytes: Math.max(...memory.map(({ anonymous }) => anonymous)),
     diskBytes: Math.max(...nodes.map((node) => node.diskBytes())),
     ...(timeline && { timeline }),
   }

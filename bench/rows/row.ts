@@ -78,6 +78,8 @@ export interface Measurement {
   readonly growthBytes: number
   /** Resident memory of the largest node afterwards. */
   readonly residentBytes: number
+  /** The same without mapped files, whose pages the kernel can drop. */
+  readonly anonymousBytes: number
   /** Size of the largest data directory afterwards. */
   readonly diskBytes: number
   readonly timeline?: readonly Sample[]

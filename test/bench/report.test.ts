@@ -32,6 +32,7 @@ const MEASUREMENT: Measurement = {
   peakBytes: 1e8,
   growthBytes: 1e8,
   residentBytes: 1e8,
+  anonymousBytes: 1e8,
   diskBytes: 1e8,
 }
 
@@ -131,11 +132,11 @@ describe('the benchmark report', () => {
     const report = buildReport(ENVIRONMENT, [
       result('growth-page', 'etcd', {}, { keys: 10 }),
       result('growth-page', 'shards=0', {}, { keys: 10 }),
-      result('flaredb-get', 'shards=0', { residentBytes: 3e8 }, { keys: 10 }),
-      result('flaredb-get', 'shards=0', { residentBytes: 4e8 }, { keys: 20 }),
+      result('flaredb-get', 'shards=0', { anonymousBytes: 3e8 }, { keys: 10 }),
+      result('flaredb-get', 'shards=0', { anonymousBytes: 4e8 }, { keys: 20 }),
     ])
     assert.match(terminalReport(report), /^Memory per node.*\n +shards=0 +100 +–$/m)
-    assert.match(terminalReport(report), /^FlareDB: memory.*\n +shards=0 +300 +400$/m)
+    assert.match(terminalReport(report), /^FlareDB: anonymous memory.*\n +shards=0 +300 +400$/m)
     assert.equal(report.goals.length, 1)
   })
 
