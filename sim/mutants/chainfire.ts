@@ -304,6 +304,15 @@ export const CHAINFIRE = [
     ),
   ),
   mutant(
+    'live-values-not-moved',
+    'a file of large values is removed only after its live ones have moved',
+    edit(
+      'storage/values/large-values.ts',
+      'if (error || ![...liveBytes.keys()].some(isSparse)) removeSparse(error)',
+      'if (error || liveBytes) removeSparse(error)',
+    ),
+  ),
+  mutant(
     'backup-not-pinned',
     'a compaction keeps the versions that a running backup needs',
     edit(
