@@ -12,6 +12,8 @@ export function drawList({ run, listed, selected }) {
   const [list, rows] = [byId('list'), byId('rows')]
   rows.style.height = `${listed.length * ROW_HEIGHT}px`
   rows.style.paddingTop = '0'
+  // The old rows may overflow a list that has become shorter, and keep it scrolled.
+  list.scrollTop = Math.min(list.scrollTop, listed.length * ROW_HEIGHT - list.clientHeight)
   const first = Math.floor(list.scrollTop / ROW_HEIGHT)
   rows.style.paddingTop = `${first * ROW_HEIGHT}px`
   const count = Math.ceil(list.clientHeight / ROW_HEIGHT) + 1
