@@ -21,7 +21,8 @@ describe('an actor that throws under load is restarted', () => {
   let load: Load
 
   before(async () => {
-    loaded = await startLoadedCluster(100)
+    // An actor throws on its next input, and a watch server without watchers has only this timer.
+    loaded = await startLoadedCluster(100, 'limits.watchProgressMs=1000')
     ;({ cluster, load } = loaded)
   })
   after(() => loaded?.stop())

@@ -10,8 +10,11 @@ export interface LoadedCluster {
 }
 
 /** Resolves once `writes` writes are acknowledged. */
-export async function startLoadedCluster(writes: number): Promise<LoadedCluster> {
-  const cluster = await TestCluster.start({ sets: ['shards=2', 'debug.faults=true'] })
+export async function startLoadedCluster(
+  writes: number,
+  ...sets: readonly string[]
+): Promise<LoadedCluster> {
+  const cluster = await TestCluster.start({ sets: ['shards=2', 'debug.faults=true', ...sets] })
   const load = new Load({ endpoints: cluster.endpoints, perSecond: 200 })
   const stop = async (): Promise<void> => {
     await load.stop()
