@@ -109,7 +109,7 @@ export const FLARE = [
     "a region's leader serves reads without ReadIndex only until its lease ends",
     edit(
       'actors/raft-peer/leader-lease.ts',
-      'isCurrent && nowMs < round.startMs + this.#leaseMs',
+      'isCurrent && nowMs < round.startMs + LEASE_MS',
       'isCurrent',
     ),
   ),
@@ -121,7 +121,7 @@ export const FLARE = [
   mutant(
     'leader-lease-forgotten',
     'a restarted peer does not vote while a leader may still rely on its promise',
-    edit('actors/raft-peer/leader-lease.ts', 'forgottenMs + this.#promiseMs', 'forgottenMs'),
+    edit('actors/raft-peer/leader-lease.ts', 'forgottenMs + PROMISE_MS', 'forgottenMs'),
   ),
   mutant(
     'tombstone-ignored',

@@ -14,9 +14,10 @@ import type { RaftCore } from '../../core/raft/core.ts'
 import { isQuorum } from '../../core/raft/quorum.ts'
 import type { Configuration, RaftMessage } from '../../core/raft/types.ts'
 
-/** Rounded down to whole ticks, this ends before the follower's own election timeout can. */
-const PROMISE_SHARE = 0.4
-const LEASE_SHARE = 0.75
+/** Independent of the election timeout, which differs between nodes during a rolling change. */
+const PROMISE_MS = 400
+/** Clocks are read in whole milliseconds. */
+const LEASE_MS = 0.75 * PROMISE_MS - 1
 
 interface Round {
   readonly token: number
@@ -28,8 +29,6 @@ interface Round {
 
 export class LeaderLease {
   readonly #core: RaftCore
-  readonly #promiseMs: number
-  readonly #leaseMs: number
   #pending: Round | undefined
   #confirmed: Round | undefined
   /** The last term in which this peer sent TimeoutNow. */
@@ -38,13 +37,10 @@ export class LeaderLease {
   #promisedUntilMs = Number.NEGATIVE_INFINITY
 
   /** Promises are not stored. `forgottenMs` is the latest time at which this peer may have made one. */
-  constructor(core: RaftCore, tickMs: number, forgottenMs: number) {
+  constructor(core: RaftCore, forgottenMs: number) {
     this.#core = core
-    this.#promiseMs = Math.floor(core.config.electionTicks * PROMISE_SHARE) * tickMs
-    // Clocks are read in whole milliseconds.
-    this.#leaseMs = Math.floor(this.#promiseMs * LEASE_SHARE) - 1
     const isOnlyVoter = core.isVoter && isQuorum(core.configuration, (peer) => peer === core.self)
-    if (!isOnlyVoter) this.#promisedUntilMs = forgottenMs + this.#promiseMs
+    if (!isOnlyVoter) this.#promisedUntilMs = forgottenMs + PROMISE_MS
   }
 
   // The leader
@@ -54,11 +50,11 @@ export class LeaderLease {
     const { role, term, configuration, isVoter } = this.#core
     if (role !== 'leader' || !isVoter || term === this.#transferTerm) return false
     const isCurrent = round?.term === term && round.configuration === configuration
-    return isCurrent && nowMs < round.startMs + this.#leaseMs
+    return isCurrent && nowMs < round.startMs + LEASE_MS
   }
 
   needsRenewal(nowMs: number): boolean {
-    return this.#pending === undefined && !this.isValid(nowMs + this.#leaseMs / 2)
+    return this.#pending === undefined && !this.isValid(nowMs + LEASE_MS / 2)
   }
 
   onRoundStarted(token: number, startMs: number): void {
@@ -84,6 +80,12 @@ export class LeaderLease {
     return nowMs < this.#promisedUntilMs
   }
 
+  /** Whether a tick must be skipped, because a short election timeout would end before the promise. */
+  holdsTick(nowMs: number): boolean {
+    const { role, electionElapsed, electionTimeout } = this.#core
+    return role !== 'leader' && electionElapsed + 1 >= electionTimeout && this.hasPromised(nowMs)
+  }
+
   /** Call it for each received message. Returns false if the message must be dropped. */
   admits(message: RaftMessage, nowMs: number): boolean {
     if (message.kind === 'pre-vote' || (message.kind === 'vote' && !message.transfer))
@@ -92,7 +94,7 @@ export class LeaderLease {
     const { term, round } = this.#lastHeartbeat
     if (message.term > term || (message.term === term && message.round > round)) {
       this.#lastHeartbeat = { term: message.term, round: message.round }
-      this.#promisedUntilMs = nowMs + this.#promiseMs
+      this.#promisedUntilMs = nowMs + PROMISE_MS
     }
     return true
   }

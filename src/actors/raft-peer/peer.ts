@@ -182,8 +182,7 @@ export class RaftPeer<Header> {
     this.#context = context
     this.#scope = scope
     this.#log = new LogStore(scope, raft, group, hardState)
-    this.#lease =
-      options.leases && new LeaderLease(raft.core, limits.tickMs, options.leases.lastRunMs)
+    this.#lease = options.leases && new LeaderLease(raft.core, options.leases.lastRunMs)
     this.#sender = new SnapshotSender({ ...deps, peers, chunkBytes })
     this.#receiver = new SnapshotReceiver({ ...deps, admission })
     this.#tickTimer = context.createTimer(() => this.#tick())
@@ -485,7 +484,8 @@ export class RaftPeer<Header> {
   #tick(): void {
     const { machine, limits } = this.#options
     const diskWaitTicks = Math.floor(this.#context.diskWaitMs / limits.tickMs)
-    if (!this.#quiescent) this.raft.step({ type: 'tick', diskWaitTicks })
+    if (!this.#quiescent && !this.#lease?.holdsTick(this.#context.nowMs))
+      this.raft.step({ type: 'tick', diskWaitTicks })
     this.#reads.expire(this.#context.nowMs)
     this.#receiver.onTick()
     machine.onTick()

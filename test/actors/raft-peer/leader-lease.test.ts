@@ -15,7 +15,7 @@ const heartbeat = (round: number) =>
 const vote = (transfer: boolean) =>
   ({ ...common, kind: 'vote', lastIndex: 0, lastTerm: 0, transfer }) as const
 
-function setUp({ electionTicks = 10, tickMs = 100, forgottenMs = -Infinity } = {}) {
+function setUp({ electionTicks = 10, forgottenMs = -Infinity } = {}) {
   const configuration = { voters: [self, from], outgoing: [], learners: [], autoLeave: false }
   const core = {
     self,
@@ -25,7 +25,7 @@ function setUp({ electionTicks = 10, tickMs = 100, forgottenMs = -Infinity } = {
     configuration,
     config: { electionTicks },
   }
-  const lease = new LeaderLease(core as unknown as RaftCore, tickMs, forgottenMs)
+  const lease = new LeaderLease(core as unknown as RaftCore, forgottenMs)
   lease.onRoundStarted(1, 0)
   assert.ok(!lease.isValid(0))
   lease.onRoundEnded(1, true)
@@ -33,18 +33,21 @@ function setUp({ electionTicks = 10, tickMs = 100, forgottenMs = -Infinity } = {
   return { core, lease }
 }
 
-test('a lease on a slow clock ends before the promise, and that before an election timeout', () => {
-  for (const electionTicks of [3, 4, 5, 10, 1000]) {
-    for (const tickMs of [10, 100]) {
-      const { lease } = setUp({ electionTicks, tickMs })
-      lease.admits(heartbeat(1), 0)
-      let endMs = 0
-      while (lease.hasPromised(endMs)) endMs++
-      assert.ok(!lease.isValid(Math.floor(0.8 * (endMs - 1))))
-      // The first tick may be overdue, and the second may follow at once.
-      assert.ok(endMs <= (electionTicks - 2) * tickMs)
-    }
-  }
+test('a lease on a slow clock ends before the promise, whatever the election timeouts', () => {
+  const leader = setUp({ electionTicks: 1000 }).lease
+  const follower = setUp({ electionTicks: 3 }).lease
+  follower.admits(heartbeat(1), 0)
+  let endMs = 0
+  while (follower.hasPromised(endMs)) endMs++
+  assert.ok(!leader.isValid(Math.floor(0.8 * (endMs - 1))))
+})
+
+test('an election timeout does not end before the promise', () => {
+  const { core, lease } = setUp({ forgottenMs: 0 })
+  Object.assign(core, { role: 'follower', electionElapsed: 1, electionTimeout: 3 })
+  assert.ok(!lease.holdsTick(20))
+  Object.assign(core, { electionElapsed: 2 })
+  assert.deepEqual([lease.holdsTick(399), lease.holdsTick(400)], [true, false])
 })
 
 test('a lease ends with its role, term or configuration', () => {
