@@ -7,7 +7,7 @@
  * is checked at each stage.
  */
 
-import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
+import { type Bytes, equalBytes } from '../../../base/bytes.ts'
 import { beginChanges } from '../../../core/flaredb/region/read/changes.ts'
 import {
   beginRead,
@@ -93,8 +93,10 @@ export class Reads {
       caller.rejectNow({ reason: 'busy', retryMs: BUSY_RETRY_MS })
       return
     }
-    load.reads += 1
-    load.sampleKey(query.op === 'get' ? (query.keys[0] ?? EMPTY) : query.from)
+    // A get may be a batch of several clients' requests.
+    const keys = query.op === 'get' ? query.keys : [query.from]
+    load.reads += keys.length
+    for (const key of keys) load.sampleKey(key)
     const deadlineMs = context.nowMs + options.limits.requestTimeoutMs
     const request = { query, epoch, caller, deadlineMs }
     if (linearizable) raftPeer.leaseRead(this.#toPendingRead(request, () => this.#begin(request)))
