@@ -99,3 +99,7 @@ export class LeaderLease {
     return true
   }
 }
+
+/** A peer makes no promise before its term is durable, because after a crash it could count as new. */
+export const withoutEarlyRound = (message: RaftMessage, durableTerm: number): RaftMessage =>
+  message.kind === 'heartbeat' && message.term > durableTerm ? { ...message, round: 0 } : message

@@ -63,6 +63,7 @@ export const escalateCorruption =
 export class LogStore {
   /** The index of the last snapshot that replaced the log. */
   snapshotIndex = 0
+  durableTerm: number
   readonly #context: Context
   readonly #raft: RaftMachine
   readonly #group: GroupId
@@ -76,6 +77,7 @@ export class LogStore {
     this.#group = group
     this.#keys = new GroupKeys(group)
     this.#hardState = hardState
+    this.durableTerm = hardState.term
   }
 
   /** Rows become durable before the log does, so no entry is ever ahead of the stored term. */
@@ -90,7 +92,10 @@ export class LogStore {
     if (truncate !== undefined) ops.push({ type: 'truncate', group, index: truncate.from })
     if (entries.length > 0) ops.push({ type: 'append', group, entries, commit })
     if (ops.length > 0) this.#context.writeLog(ops)
-    this.#context.whenDurable(() => this.#raft.step({ type: 'persisted', batch }))
+    this.#context.whenDurable(() => {
+      this.durableTerm = term
+      this.#raft.step({ type: 'persisted', batch })
+    })
   }
 
   /** Reads in an input of its own, so that one input serves one follower. */

@@ -39,7 +39,7 @@ import type { StoreStats } from '../../storage/store.ts'
 import { failureDetectorActor, type LivenessProtocol } from '../failure-detector/protocol.ts'
 import { DiskAdmission, type DiskLimits } from './admission.ts'
 import { reportApplyFailure } from './apply-failure.ts'
-import { LeaderLease } from './leader-lease.ts'
+import { LeaderLease, withoutEarlyRound } from './leader-lease.ts'
 import { type EffectOf, LogStore, type RecoveredRaft } from './log-store.ts'
 import type { SnapshotProtocol } from './protocol.ts'
 import { type PendingRead, ReadIndexQueue } from './read-index.ts'
@@ -254,7 +254,8 @@ export class RaftPeer<Header> {
   }
 
   /** Steps `raft` with a message from another peer. */
-  receive(message: RaftMessage): void {
+  receive(received: RaftMessage): void {
+    const message = this.#lease ? withoutEarlyRound(received, this.#log.durableTerm) : received
     if (this.#lease?.admits(message, this.#context.nowMs) === false)
       this.#context.mark('leader-lease.vote-refused')
     else this.raft.step({ type: 'message', message })
