@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
-import { LeaderLease } from '../../../src/actors/raft-peer/leader-lease.ts'
+import { LeaderLease, withoutEarlyRound } from '../../../src/actors/raft-peer/leader-lease.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import type { RaftCore } from '../../../src/core/raft/core.ts'
 import { FIRST, RegionCluster, scanAll } from '../../support/region-cluster.ts'
@@ -91,4 +91,9 @@ test("a region's leader serves reads without its followers only while its lease 
   assert.ok(await read())
   await cluster.world.advance(300)
   assert.ok(!(await read()))
+})
+
+test('a read round is acknowledged only in a durable term', () => {
+  assert.deepEqual(withoutEarlyRound(heartbeat(7), 1), heartbeat(0))
+  assert.deepEqual(withoutEarlyRound(heartbeat(7), 2), heartbeat(7))
 })
