@@ -118,6 +118,13 @@ export const CHAINFIRE = [
       'restart.cells.every((cell) => disk.isDurable(cell.lastWrite))',
       'true',
     ),
+    // A peer's recovery waits too.
+    edit(
+      'actors/raft-peer/log-store.ts',
+      'can be read.\n    disk.whenDurable(readLog)',
+      'can be read.\n    readLog()',
+    ),
+    edit('actors/raft-peer/log-store.ts', 'bytes)) disk.whenDurable(readLog)', 'bytes)) readLog()'),
   ),
   mutant(
     'overlay-missed',

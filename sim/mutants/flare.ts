@@ -396,7 +396,5 @@ export const FLARE = [
       'if (splitUnregistered || mergeUnregistered) return',
       'if (mergeUnregistered) return',
     ),
-    // The assertion would stop the overwritten child before a checker sees it.
-    edit('core/raft/core.ts', 'assert(this.commit <= this.log.lastIndex,', 'assert(true,'),
   ),
 ]

@@ -42,7 +42,11 @@ export const MERGE = [
   mutant(
     'merge-tombstone-ignored',
     "a merged source's tombstone records that its rows belong to the target",
-    edit('actors/flaredb/region/actor.ts', 'resumeDestroy(context,', 'destroyPeer(context,'),
+    edit(
+      'actors/flaredb/region/actor.ts',
+      'resumeDestroy(context,',
+      'void ((c, t) => destroyPeer(c, t, () => {}))(context,',
+    ),
   ),
   // The placement driver, the leader and apply each check this, so all checks must be removed.
   mutant(

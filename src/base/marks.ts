@@ -110,6 +110,7 @@ export const MARKS = [
   'region.refuse-merge',
   'region.reservation-expired',
   'region.rollback-merge',
+  'region.rows-deleted',
   'region.scan-met-locks',
   'region.sealed',
   'region.snapshot-resumed',

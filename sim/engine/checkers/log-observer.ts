@@ -16,6 +16,7 @@ import { sameBytes } from './keys.ts'
 /** The log on one disk. */
 interface DiskLog {
   hardState: TermAndVote | undefined
+  base?: number
   /** Index of the last durable entry. */
   lastEntry: number
 }
@@ -61,8 +62,7 @@ export class LogObserver {
       return
     }
     const log = this.#log(disk)
-    if (rowType === 'c')
-      log.lastEntry = Math.max(log.lastEntry, readBase(this.#keys, op.value).index)
+    if (rowType === 'c') this.#checkBase(disk, log, readBase(this.#keys, op.value).index, atUs)
     else if (rowType === 'h') this.#checkHardState(disk, log, op.value, atUs)
   }
 
@@ -77,6 +77,15 @@ export class LogObserver {
         this.#checkEntry(disk, entry, atUs)
       }
     }
+  }
+
+  #checkBase(disk: string, log: DiskLog, index: number, atUs: number): void {
+    if (index < (log.base ?? 0)) {
+      const message = `${disk}: the base of its log went back from ${log.base} to ${index}`
+      this.#report('raft', message, atUs)
+    }
+    log.base = index
+    log.lastEntry = Math.max(log.lastEntry, index)
   }
 
   #checkEntry(disk: string, entry: Entry, atUs: number): void {

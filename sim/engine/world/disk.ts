@@ -97,6 +97,8 @@ export class SimDisk {
   onBatchDurable: (ops: readonly StoreOp[]) => void = () => {}
   /** The same for the Raft log. Entries that move to a newer segment are appended again. */
   onLogDurable: (op: LogOp) => void = () => {}
+  /** Called if a writer appends entries that the log has, without a truncation. */
+  onLogOverwrite: (problem: string) => void = () => {}
 
   constructor(scheduler: Scheduler, random: RandomStream, node: string) {
     this.#scheduler = scheduler
@@ -124,7 +126,8 @@ export class SimDisk {
       open: true,
       run: (task) => process.open && process.run(() => process.open && session.open && task()),
     }
-    const store = new ShardStore({
+    const onOverwrite = (problem: string): void => this.onLogOverwrite(problem)
+    const store = new CheckedStore(onOverwrite, {
       ...setup,
       store: new OpenStore(this, session),
       filesOf: (series) => this.#openFiles(session, series),
@@ -335,6 +338,28 @@ export class SimDisk {
     if (group.length === 0 || this.#random.below(2) === 0) return
     const kept = this.#random.below(group.length + 1)
     for (const { ops } of group.slice(0, kept)) this.#apply(ops)
+  }
+}
+
+class CheckedStore extends ShardStore {
+  readonly #onOverwrite: (problem: string) => void
+
+  constructor(
+    onOverwrite: (problem: string) => void,
+    options: ConstructorParameters<typeof ShardStore>[0],
+  ) {
+    super(options)
+    this.#onOverwrite = onOverwrite
+  }
+
+  override writeLog(ops: readonly LogOp[], done: Callback<void>): void {
+    for (const [i, op] of ops.entries()) {
+      const index = op.type === 'append' ? op.entries[0]?.index : undefined
+      if (index === undefined || ops.findIndex(({ group }) => group === op.group) < i) continue
+      if (this.readLog(op.group, index, 1).entries.length > 0)
+        this.#onOverwrite(`${op.group} appends entry ${index}, which its log has`)
+    }
+    super.writeLog(ops, done)
   }
 }
 

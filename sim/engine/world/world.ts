@@ -335,6 +335,7 @@ export class World {
       }
       this.flare?.onDurable(name, ops, scheduler.nowUs)
     }
+    disk.onLogOverwrite = (problem) => this.reportViolation('raft', `${name}: ${problem}`)
     disk.onLogDurable = (op) => {
       const logs = this.#pins.has(op.group)
         ? this.#observerOf(op.group).logs

@@ -1,4 +1,4 @@
-# The source's actor restarts after the fourth slow sync since the merge, which deletes its last rows.
+# The source's actor restarts once it has deleted its last rows.
 # `throw` hits the older region, which is the source in half of the seeds.
 schedule: 1
 name: a merged source restarts without rows
@@ -8,5 +8,4 @@ workload: { clients: 0, keys: 2, duration: 5s }
 timeline:
   - { at: 2s, region: { action: split, tries: 40 } }
   - { on: { mark: region.split }, after: 500ms, region: { action: merge, tries: 40 } }
-  - { on: { mark: region.merged }, for: 2s, slow-disk: { node: n1, sync: 200ms..200ms } }
-  - { on: { mark: region.merged }, after: 900ms, throw: { node: n1, actor: region } }
+  - { on: { mark: region.rows-deleted }, throw: { node: n1, actor: region } }

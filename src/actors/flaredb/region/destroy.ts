@@ -62,6 +62,7 @@ function clearPeer(context: Context, target: DestroyedPeer): void {
   const deleteLastKeys = (): void => {
     const lastKeys = [keys.hardState(), keys.logBase(), keys.applied(), descriptorKey(keys)]
     context.write(lastKeys.map((key) => ({ type: 'delete', key })))
+    context.mark('region.rows-deleted')
     context.whenAllDurable(finish)
   }
   deleteRanges(context, [...dataRanges, stagingRange(regionGroup(region)), ...ownRanges], () => {
