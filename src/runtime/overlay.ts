@@ -2,7 +2,6 @@
 
 import type { Bytes } from '../base/bytes.ts'
 import { OrderedMap } from '../base/ordered-map.ts'
-import { fetchMerged, scanMerged } from '../storage/merge.ts'
 import {
   type Callback,
   type KeyRange,
@@ -12,6 +11,7 @@ import {
   type Store,
   type StoreOp,
 } from '../storage/store.ts'
+import { scanMerged } from './merged-scan.ts'
 
 /** The operations of one `write` or `writeLazily` call. */
 export interface Write {
@@ -29,7 +29,7 @@ interface PendingRow {
 }
 
 /** Undefined for a pending delete. */
-const pendingValue = ({ op }: PendingRow): Bytes | undefined =>
+const pendingValue = ({ op }: Pick<PendingRow, 'op'>): Bytes | undefined =>
   op.type === 'put' ? op.value : undefined
 
 export class Overlay {
@@ -51,13 +51,20 @@ export class Overlay {
     keys: readonly Bytes[],
     done: Callback<readonly (Bytes | undefined)[]>,
   ): void {
-    const ops = keys.map((key) => this.#get(key)?.op)
-    fetchMerged(ops, store, keys, done)
+    const pending = keys.map((key) => this.#get(key)?.op)
+    const missing = keys.filter((_, i) => pending[i] === undefined)
+    store.getMany(missing, (error, stored = []) => {
+      let next = 0
+      done(
+        error,
+        pending.map((op) => (op === undefined ? stored[next++] : pendingValue({ op }))),
+      )
+    })
   }
 
   /** Reads a page in the background. The result includes the writes that are pending now. */
   scan(store: Store, range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
-    scanMerged({ rows: this.#rows, opOf: ({ op }) => op }, store, range, limit, done)
+    scanMerged(this.#rows, store, range, limit, done)
   }
 
   add(sequence: number, ops: readonly StoreOp[]): Write {

@@ -89,7 +89,7 @@ export class LogStore {
     }
     this.#hardState = hardState
     const ops: LogOp[] = []
-    if (truncate !== undefined) ops.push({ type: 'truncate', group, index: truncate.from })
+    if (truncate !== undefined) ops.push({ type: 'truncate', group, index: truncate })
     if (entries.length > 0) ops.push({ type: 'append', group, entries, commit })
     if (ops.length > 0) this.#context.writeLog(ops)
     this.#context.whenDurable(() => {

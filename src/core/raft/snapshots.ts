@@ -21,12 +21,11 @@ export function compact(core: RaftCore, index: number): void {
   const { catchUpEntries, catchUpBytes } = core.config
   const kept = Math.max(applied - catchUpEntries, core.log.size.lastBeyond(catchUpBytes))
   const to = Math.min(applied, kept, compactionLimit(core))
-  const from = core.log.baseIndex + 1
-  if (to < from) return
+  if (to <= core.log.baseIndex) return
   const base = snapshotAt(core, to)
   core.log.compactTo(to)
   core.configurations.compactTo(to)
-  core.emit({ type: 'compact-log', base, from, to })
+  core.emit({ type: 'compact-log', base })
 }
 
 /**

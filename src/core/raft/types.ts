@@ -189,14 +189,14 @@ export type RaftInput =
 
 export type RaftEffect =
   /**
-   * In this turn's batch, delete the inclusive range `truncate`, then write the rest. Report
+   * In this turn's batch, delete the entries from the index `truncate` on, then write the rest. Report
    * `persisted` when it is durable.
    */
   | {
       readonly type: 'persist'
       readonly batch: number
       readonly hardState: HardState | undefined
-      readonly truncate: { readonly from: number; readonly to: number } | undefined
+      readonly truncate: number | undefined
       readonly entries: readonly Entry[]
     }
   /** Unless `now` is set, the message must wait until this turn's batch is durable. */
@@ -232,15 +232,8 @@ export type RaftEffect =
   | { readonly type: 'install-snapshot'; readonly snapshot: SnapshotMeta }
   /** Discard the received snapshot. */
   | { readonly type: 'snapshot-unused'; readonly snapshot: SnapshotMeta }
-  /**
-   * Atomically delete entries `from` to `to` inclusive and record `base`. The write may be lazy.
-   */
-  | {
-      readonly type: 'compact-log'
-      readonly base: SnapshotMeta
-      readonly from: number
-      readonly to: number
-    }
+  /** Record `base`, and then free the entries up to it. The write may be lazy. */
+  | { readonly type: 'compact-log'; readonly base: SnapshotMeta }
   | {
       readonly type: 'role-change'
       readonly role: Role

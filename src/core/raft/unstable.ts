@@ -26,7 +26,7 @@ export class Unstable {
   term: number
   vote: PeerId | undefined
   #submittedState: HardState
-  #truncate: { from: number; to: number } | undefined
+  #truncate: number | undefined
   #inflight: InflightBatch[] = []
   #lastBatch = 0
 
@@ -46,8 +46,7 @@ export class Unstable {
   /** Called when the entries at and after `index` were removed. */
   truncatedFrom(index: number): void {
     if (index <= this.submitted) {
-      const { from, to } = this.#truncate ?? { from: index, to: this.submitted }
-      this.#truncate = { from: Math.min(from, index), to: Math.max(to, this.submitted) }
+      this.#truncate = index
       this.submitted = index - 1
     }
     this.persisted = Math.min(this.persisted, index - 1)

@@ -30,7 +30,7 @@ function startCompaction(installing?: SnapshotMeta) {
   }
   const raft = { core: { installing } } as unknown as RaftMachine
   const log = new LogStore(context as Context, raft, group, { term: 1, vote: undefined, commit: 8 })
-  log.compact({ type: 'compact-log', from: 1, to: 8, base })
+  log.compact({ type: 'compact-log', base })
   assert.equal(written.length, 0, 'nothing is written yet')
   return { log, written, sync: () => callbacks.shift()?.() }
 }
@@ -45,7 +45,7 @@ test('entries are freed once the applied state is durable, and then the base', (
 
 test('a later compaction waits for its own sync', () => {
   const { log, written, sync } = startCompaction()
-  log.compact({ type: 'compact-log', from: 9, to: 12, base: { ...base, index: 12 } })
+  log.compact({ type: 'compact-log', base: { ...base, index: 12 } })
   sync()
   assert.deepEqual(written.at(-1), baseOp(keys, base))
 })

@@ -274,7 +274,7 @@ export class Peer {
 function saveLog(disk: Disk, persist: Extract<RaftEffect, { type: 'persist' }>): void {
   const { hardState, truncate, entries } = persist
   if (hardState) disk.hardState = hardState
-  if (truncate) disk.entries = disk.entries.filter((entry) => entry.index < truncate.from)
+  if (truncate) disk.entries = disk.entries.filter((entry) => entry.index < truncate)
   for (const entry of entries) {
     const last = disk.entries.at(-1)?.index ?? disk.base.index
     assert.equal(entry.index, last + 1, 'the log on disk has no gap')

@@ -25,7 +25,7 @@ export function describeEffect(effect: RaftEffect): string | undefined {
     case 'snapshot-unused':
       return `drops the snapshot at ${effect.snapshot.index}`
     case 'compact-log':
-      return `compacts its log up to ${effect.to}`
+      return `compacts its log up to ${effect.base.index}`
     case 'role-change':
       return `is ${effect.role} in term ${effect.term}, leader ${effect.leader ?? 'unknown'}`
     case 'config-changed':
@@ -47,7 +47,7 @@ function describePersist(effect: Extract<RaftEffect, { type: 'persist' }>): stri
   if (hardState) {
     parts.push(`term ${hardState.term} vote ${hardState.vote ?? '-'} commit ${hardState.commit}`)
   }
-  if (truncate) parts.push(`truncates ${truncate.from} to ${truncate.to}`)
+  if (truncate) parts.push(`truncates from ${truncate}`)
   if (entries.length > 0) parts.push(describeEntries(entries))
   return parts.join(', ')
 }

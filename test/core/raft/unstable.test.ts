@@ -26,7 +26,7 @@ test('a batch in flight does not mark replacement entries as persisted', () => {
   append(2)
   append(2)
   const second = unstable.nextPersist(log, state(2))
-  assert.deepEqual(second?.truncate, { from: 2, to: 3 })
+  assert.equal(second?.truncate, 2)
   assert.deepEqual(
     second?.entries.map((entry) => entry.index),
     [2, 3],

@@ -1,4 +1,4 @@
-/** Reads a store together with newer rows that are kept elsewhere, and that override its own. */
+/** Scans a store together with the newer rows of the overlay. */
 
 import type { Bytes } from '../base/bytes.ts'
 import type { OrderedMap } from '../base/ordered-map.ts'
@@ -11,46 +11,22 @@ import {
   type Row,
   type Store,
   type StoreOp,
-} from './store.ts'
+} from '../storage/store.ts'
 
-/** Rows that override a store's. */
-export interface NewerRows<T> {
-  /** By key, converted by `keyToString`. */
-  readonly rows: OrderedMap<T>
-  /** A delete hides the stored row. */
-  opOf(row: T): StoreOp
-}
+/** By key, converted by `keyToString`. A delete hides the stored row. */
+type NewerRows = OrderedMap<{ readonly op: StoreOp }>
 
 interface NewerRow {
   readonly name: string
   readonly op: StoreOp
 }
 
-/** Reads values in the background, except where `newer[i]` overrides `keys[i]`. */
-export function fetchMerged(
-  newer: readonly (StoreOp | undefined)[],
-  store: Store,
-  keys: readonly Bytes[],
-  done: Callback<readonly (Bytes | undefined)[]>,
-): void {
-  const missing = keys.filter((_, i) => newer[i] === undefined)
-  store.getMany(missing, (error, stored = []) => {
-    if (error !== undefined) return done(error)
-    let next = 0
-    const values = newer.map((op) => {
-      if (op === undefined) return stored[next++]
-      return op.type === 'put' ? op.value : undefined
-    })
-    done(undefined, values)
-  })
-}
-
 /**
  * Reads a page in the background. The result includes the newer rows as they are now. If every row
  * of a page is deleted it reads the next page, because the caller cannot resume from an empty one.
  */
-export function scanMerged<T>(
-  newer: NewerRows<T>,
+export function scanMerged(
+  newer: NewerRows,
   store: Store,
   range: KeyRange,
   limit: PageLimit,
@@ -70,22 +46,19 @@ export function scanMerged<T>(
 }
 
 /** The newer rows of a range in scan order, up to the first that exceeds the limit. `end` is its key. */
-function firstRows<T>(
-  newer: NewerRows<T>,
+function firstRows(
+  newer: NewerRows,
   range: KeyRange,
   limit: PageLimit,
 ): { readonly rows: readonly NewerRow[]; readonly end: Bytes | undefined } {
   const rows: NewerRow[] = []
   let bytes = 0
-  const visit = (name: string, row: T): boolean => {
-    const op = newer.opOf(row)
+  const visit = (name: string, { op }: { readonly op: StoreOp }): boolean => {
     if (op.type === 'put') bytes += op.key.length + op.value.length
     return rows.push({ name, op }) <= limit.rows && (rows.length === 1 || bytes <= limit.bytes)
   }
   const [from, to] = [keyToString(range.from), keyToString(range.to)]
-  const complete = range.reverse
-    ? newer.rows.walkBack(from, to, visit)
-    : newer.rows.walk(from, to, visit)
+  const complete = range.reverse ? newer.walkBack(from, to, visit) : newer.walk(from, to, visit)
   return { rows, end: complete ? undefined : rows.at(-1)?.op.key }
 }
 
