@@ -315,8 +315,8 @@ export const CHAINFIRE = [
     'a file of large values is removed only after its live ones have moved',
     edit(
       'storage/values/large-values.ts',
-      'if (error || ![...liveBytes.keys()].some(isSparse)) removeSparse(error)',
-      'if (error || liveBytes) removeSparse(error)',
+      'if (error || sparse.size === 0) removeRest(error)',
+      'if (error || sparse) removeRest(error)',
     ),
   ),
   mutant(

@@ -128,6 +128,19 @@ describe('large values on a simulated disk', () => {
     assert.equal(stateOf(machine).filter(Boolean).length, 10)
   })
 
+  it('need little free space for a collection', () => {
+    const machine = new Machine(5)
+    for (const key of KEYS) machine.commit(put(key, key.padEnd(95)))
+    machine.commit(...KEYS.filter((_, i) => i % 2 > 0).map((key) => remove(key)))
+    const files = machine.disk.files('values')
+    let peakBytes = 0
+    machine.disk.onBatchDurable = () => {
+      peakBytes = Math.max(peakBytes, files.bytes)
+    }
+    machine.wait((done) => machine.store.compact(VALUE_RANGE, done))
+    assert.deepEqual([peakBytes, files.bytes], [3200, 1500])
+  })
+
   it('stay in a file that is mostly live', () => {
     const machine = new Machine(3)
     machine.commit(...KEYS.map((key) => put(key, 'x'.repeat(LIMITS.segmentBytes))))

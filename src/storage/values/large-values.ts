@@ -168,22 +168,30 @@ export class LargeValues implements SizedStore {
         liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + length)
       next(undefined)
     }
-    const isSparse = (segment: number): boolean => {
-      const size = sizes.get(segment)
-      if (size === undefined) return false
-      const minBytes = Math.max(size * MIN_LIVE_SHARE, limits.segmentBytes * MIN_SIZE_SHARE)
-      return (liveBytes.get(segment) ?? 0) < minBytes
-    }
-    const move: Visitor = (rows, next) =>
-      this.#move(
-        rows.filter(({ segment }) => isSparse(segment)),
-        next,
-      )
-    const removeSparse = (error?: Error): void =>
-      error ? done(error) : this.#remove([...sizes.keys()].filter(isSparse), done)
     this.#visitPointers(range, count, (error) => {
-      if (error || ![...liveBytes.keys()].some(isSparse)) removeSparse(error)
-      else this.#visitPointers(range, move, removeSparse)
+      if (error !== undefined) return done(error)
+      const sparse = new Map<number, number>()
+      for (const [segment, size] of sizes) {
+        const live = liveBytes.get(segment) ?? 0
+        const minBytes = Math.max(size * MIN_LIVE_SHARE, limits.segmentBytes * MIN_SIZE_SHARE)
+        if (live < minBytes) sparse.set(segment, live)
+      }
+      this.#evacuate(sparse, done)
+    })
+  }
+
+  /** Each file goes as soon as it is empty, so that a collection works on a nearly full disk. */
+  #evacuate(sparse: Sparse, done: Callback<void>): void {
+    const move: Visitor = (rows, next) => {
+      const live = rows.filter(({ segment }) => sparse.has(segment))
+      this.#move(live, sparse, next)
+    }
+    // Their other rows were deleted in the meantime.
+    const removeRest = (error?: Error): void =>
+      error ? done(error) : this.#remove([...sparse.keys()], done)
+    this.#remove(takeEmpty(sparse), (error) => {
+      if (error || sparse.size === 0) removeRest(error)
+      else this.#visitPointers(this.#options.range, move, removeRest)
     })
   }
 
@@ -201,7 +209,7 @@ export class LargeValues implements SizedStore {
   }
 
   /** Writes rows again. They are read in the write step, because a batch may have changed them. */
-  #move(rows: readonly PointerRow[], done: Callback<void>): void {
+  #move(rows: readonly PointerRow[], sparse: Sparse, done: Callback<void>): void {
     const sizes = rows.map(({ length }) => length)
     const keys = rows.slice(0, countWithin(sizes, this.#options.limits.moveBytes)).map(keyOf)
     const rewrite = (next: Callback<void>): void =>
@@ -211,10 +219,14 @@ export class LargeValues implements SizedStore {
         const ops = orFail(next, () => keys.flatMap((key, i) => verifiedPut(key, values[i])))
         if (ops) this.#write(ops, next)
       })
+    const moveRest = (error?: Error): void =>
+      error ? done(error) : this.#move(rows.slice(keys.length), sparse, done)
+    for (const { segment, length } of rows.slice(0, keys.length))
+      sparse.set(segment, (sparse.get(segment) as number) - length)
     if (keys.length === 0) done(undefined)
     else {
       this.#writes.add(rewrite, (error) =>
-        error ? done(error) : this.#move(rows.slice(keys.length), done),
+        error ? done(error) : this.#remove(takeEmpty(sparse), moveRest),
       )
     }
   }
@@ -244,9 +256,17 @@ export class LargeValues implements SizedStore {
 }
 
 type PointerRow = Pointer & { readonly key: Bytes }
+/** The files to remove, each with the bytes that have yet to move. */
+type Sparse = Map<number, number>
 type Visitor = (rows: readonly PointerRow[], next: Callback<void>) => void
 
 const keyOf = ({ key }: PointerRow): Bytes => key
+
+function takeEmpty(sparse: Sparse): number[] {
+  const empty = [...sparse.keys()].filter((segment) => sparse.get(segment) === 0)
+  for (const segment of empty) sparse.delete(segment)
+  return empty
+}
 
 function verifiedPut(key: Bytes, value: Bytes | undefined): PutOp[] {
   if (value === undefined) return []
