@@ -13,7 +13,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import './imports.js'
 
 const MIN_NODE_VERSION = 24
-/** Without it, the young generation of each thread grows to 128 MB. */
+/** The only V8 flag that Plasma sets. Without it, the young generation of each thread grows to 128 MB. */
 const YOUNG_HEAP = '--max-semi-space-size=16'
 /** Preloaded in every process and thread. */
 const IMPORTS = `--import=${new URL('imports.js', import.meta.url)}`

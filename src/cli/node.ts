@@ -6,7 +6,6 @@ import { flushCompileCache } from 'node:module'
 import { loadConfiguredActors } from '../node/actors/load.ts'
 import { loadParsedConfig } from '../node/config/load.ts'
 import { versionOfPackage } from '../node/config/own-files.ts'
-import { tuneHeap } from '../node/os/heap.ts'
 import { startNode } from '../node/start.ts'
 import { onParentExit, onShutdownSignal } from './shutdown.ts'
 
@@ -19,7 +18,6 @@ export interface NodeCommandOptions {
 
 /** Resolves once the node is running. The signal handlers exit the process. */
 export async function runNodeCommand(options: NodeCommandOptions): Promise<void> {
-  tuneHeap()
   const parsed = loadParsedConfig({
     file: options.config,
     environment: process.env,
