@@ -1,6 +1,7 @@
 /** Divides the process's open file limit, so that client connections cannot take the descriptors that storage needs. */
 
 import { lastShard, type ShardLayout } from '../../runtime/index.ts'
+import { MAX_READ_FILES } from '../../storage/level/segment-files.ts'
 import { NodeError } from '../error.ts'
 
 export interface ConnectionLimits {
@@ -14,10 +15,10 @@ export interface ConnectionLimits {
 }
 
 /**
- * Descriptors reserved for Node itself, the links, LevelDB's log and compactions, and briefly
- * opened files.
+ * Descriptors reserved for Node itself, the links, LevelDB's log and compactions, briefly
+ * opened files, and reads of large values.
  */
-const RESERVED = 80
+const RESERVED = 80 + MAX_READ_FILES
 /**
  * Descriptors reserved for a worker's event loop, listener and segment files, and its requests to OIDC issuers.
  */

@@ -21,6 +21,7 @@ import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { must } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
+import { Fifo } from '../../base/fifo.ts'
 import { CorruptRecord } from '../record.ts'
 import type { SegmentFiles, Series } from '../segments/files.ts'
 import type { Callback } from '../store.ts'
@@ -33,6 +34,9 @@ const FILE_NAME = /^(?:raft-(\d+)|values)-(\d{16})\.seg$/
  * flush the drive's cache, and Windows lacks it.
  */
 const WRITES_CAN_SYNC = process.platform === 'linux'
+
+/** One request may need values from hundreds of files. Further reads wait. */
+export const MAX_READ_FILES = 32
 
 /** The segment files of all series, oldest first within each. */
 export function listSegments(directory: string): { series: Series; segment: number }[] {
@@ -50,6 +54,8 @@ export class DiskSegmentFiles implements SegmentFiles {
   readonly #series: Series
   /** A file is open for reading only while reads of it are in flight. */
   readonly #reading = new Map<number, { readonly fd: number; reads: number }>()
+  /** Background reads, and the removals that must not overtake them. */
+  readonly #waiting = new Fifo<() => void>()
   #writing: { readonly segment: number; readonly fd: number } | undefined
 
   constructor(options: LevelStoreOptions, series: Series) {
@@ -83,16 +89,20 @@ export class DiskSegmentFiles implements SegmentFiles {
   }
 
   fetch(segment: number, offset: number, length: number, done: Callback<Bytes>): void {
-    const bytes = Buffer.allocUnsafeSlow(length)
-    try {
-      read(this.#startRead(segment), bytes, 0, length, offset, (error, count) => {
-        this.#endRead(segment)
-        if (error === null && count === length) done(undefined, bytes)
-        else done(error ?? this.#lostEnd(segment))
-      })
-    } catch (error) {
-      queueMicrotask(() => done(error as Error))
-    }
+    this.#waiting.push(() => {
+      const bytes = Buffer.allocUnsafeSlow(length)
+      try {
+        read(this.#startRead(segment), bytes, 0, length, offset, (error, count) => {
+          this.#endRead(segment)
+          this.#startWaiting()
+          if (error === null && count === length) done(undefined, bytes)
+          else done(error ?? this.#lostEnd(segment))
+        })
+      } catch (error) {
+        queueMicrotask(() => done(error as Error))
+      }
+    })
+    this.#startWaiting()
   }
 
   truncate(segment: number, length: number): void {
@@ -132,7 +142,8 @@ export class DiskSegmentFiles implements SegmentFiles {
 
   remove(segment: number, done: Callback<void>): void {
     if (this.#writing?.segment === segment) this.close()
-    unlink(this.pathOf(segment), (error) => done(error ?? undefined))
+    this.#waiting.push(() => unlink(this.pathOf(segment), (error) => done(error ?? undefined)))
+    this.#startWaiting()
   }
 
   /** No append may be in flight. */
@@ -155,6 +166,10 @@ export class DiskSegmentFiles implements SegmentFiles {
       this.#writing = { segment, fd: openSync(this.pathOf(segment), flags, 0o600) }
     }
     return this.#writing.fd
+  }
+
+  #startWaiting(): void {
+    while (this.#waiting.size > 0 && this.#reading.size < MAX_READ_FILES) this.#waiting.shift()?.()
   }
 
   #startRead(segment: number): number {
