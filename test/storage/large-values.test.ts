@@ -141,6 +141,20 @@ describe('large values on a simulated disk', () => {
     assert.deepEqual([peakBytes, files.bytes], [3200, 1500])
   })
 
+  it('are collected within the free space, also if every file has a late key', () => {
+    const machine = new Machine(6)
+    for (const key of KEYS) {
+      machine.commit(put(key, key.padEnd(95)), put('vv', key.padEnd(195)))
+      machine.commit(put(`v${key}`, key.padEnd(95)), remove('vv'))
+    }
+    const files = machine.disk.files('values')
+    machine.disk.freeBytes = 1000
+    const capacity = files.bytes + machine.disk.freeBytes
+    machine.disk.onBatchDurable = () => assert.ok(files.bytes <= capacity, 'the disk is full')
+    machine.wait((done) => machine.store.compact(VALUE_RANGE, done))
+    assert.equal(files.bytes, 6000)
+  })
+
   it('stay in a file that is mostly live', () => {
     const machine = new Machine(3)
     machine.commit(...KEYS.map((key) => put(key, 'x'.repeat(LIMITS.segmentBytes))))

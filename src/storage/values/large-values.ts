@@ -180,15 +180,21 @@ export class LargeValues implements SizedStore {
     })
   }
 
-  /** Each file goes as soon as it is empty, so that a collection works on a nearly full disk. */
-  #evacuate(sparse: Sparse, done: Callback<void>): void {
+  /**
+   * Rows move in key order, so the files of a pass may all stay until its end. On a nearly full disk, a
+   * pass therefore takes only some of them.
+   */
+  #evacuate(remaining: Sparse, done: Callback<void>): void {
+    const sparse = takeWithin(remaining, this.#store.stats().freeBytes / 2)
+    const nextPass = (error?: Error): void =>
+      error || remaining.size === 0 ? done(error) : this.#evacuate(remaining, done)
     const move: Visitor = (rows, next) => {
       const live = rows.filter(({ segment }) => sparse.has(segment))
       this.#move(live, sparse, next)
     }
     // Their other rows were deleted in the meantime.
     const removeRest = (error?: Error): void =>
-      error ? done(error) : this.#remove([...sparse.keys()], done)
+      error ? done(error) : this.#remove([...sparse.keys()], nextPass)
     this.#remove(takeEmpty(sparse), (error) => {
       if (error || sparse.size === 0) removeRest(error)
       else this.#visitPointers(this.#options.range, move, removeRest)
@@ -261,6 +267,15 @@ type Sparse = Map<number, number>
 type Visitor = (rows: readonly PointerRow[], next: Callback<void>) => void
 
 const keyOf = ({ key }: PointerRow): Bytes => key
+
+/** Takes the emptiest files, which have at most `maxBytes` to move, but at least one. */
+function takeWithin(sparse: Sparse, maxBytes: number): Sparse {
+  const files = [...sparse].sort(([, a], [, b]) => a - b)
+  const sizes = files.map(([, bytes]) => bytes)
+  const taken = new Map(files.slice(0, countWithin(sizes, maxBytes)))
+  for (const segment of taken.keys()) sparse.delete(segment)
+  return taken
+}
 
 function takeEmpty(sparse: Sparse): number[] {
   const empty = [...sparse.keys()].filter((segment) => sparse.get(segment) === 0)
