@@ -110,8 +110,10 @@ export class Shard {
         durability: this.#durability,
         compactions: new Compactions({
           compact: (range, done) => platform.store.compact(range, done),
-          onError: (error) =>
-            this.#fatal(`failed to compact the store: ${explainStoreError(error)}`),
+          // Closing the store fails a compaction that is still running.
+          onError: (error) => {
+            if (!this.ended) this.#fatal(`failed to compact the store: ${explainStoreError(error)}`)
+          },
         }),
         timers: this.#timers,
         maxPendingRequests: limits.maxPendingRequests,

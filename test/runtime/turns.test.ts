@@ -336,3 +336,16 @@ test('a disk error stops the node, and no buffered message is sent', () => {
   assert.ok(node.ended)
   assert.deepEqual(received, [])
 })
+
+test('a compaction that the closing store gives up is not fatal', (t) => {
+  const store = new SlowStore()
+  const compact = t.mock.method(store, 'compact').mock
+  const range = { from: bytes('a'), to: bytes('b') }
+  const actor = scripted('actor', (_, { context }) => context.compact(range))
+  const { world, node } = singleNode([actor], {}, store)
+  world.settle()
+  node.shard(0).drain(() => {})
+  world.settle()
+  const done = compact.calls[0]?.arguments[1] ?? assert.fail()
+  assert.doesNotThrow(() => done(new Error('the store is closed')))
+})
