@@ -100,14 +100,6 @@ export interface RaftPeerOptions<Header> {
 
 const FIRST_CAMPAIGN_RETRY_MS = 10
 
-/** A read that only renews the lease. */
-const RENEWAL: PendingRead = {
-  deadlineMs: Number.POSITIVE_INFINITY,
-  canRetry: () => false,
-  onReady: () => {},
-  onFailure: () => {},
-}
-
 const LIVENESS_INPUTS = {
   silent: 'peer-down',
   resumed: 'peer-up',
@@ -453,7 +445,7 @@ export class RaftPeer<Header> {
     if (this.#lease?.isValid(nowMs)) {
       this.#context.mark('leader-lease.read')
       this.#reads.addAt(this.raft.core.commit, read)
-      if (this.#lease.needsRenewal(nowMs)) this.#reads.add(RENEWAL)
+      if (this.#lease.needsRenewal(nowMs)) this.#reads.requestRound()
     } else this.#reads.add(read)
     this.scheduleFlush()
   }

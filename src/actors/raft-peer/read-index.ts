@@ -22,6 +22,14 @@ interface Batch {
   readonly reads: readonly PendingRead[]
 }
 
+/** A read that nobody waits for. */
+const NO_READ: PendingRead = {
+  deadlineMs: Number.POSITIVE_INFINITY,
+  canRetry: () => false,
+  onReady: () => {},
+  onFailure: () => {},
+}
+
 const skipsApply = (read: PendingRead): boolean => read.skipsApply === true
 
 export class ReadIndexQueue {
@@ -38,6 +46,11 @@ export class ReadIndexQueue {
   add(read: PendingRead): void {
     this.#size += 1
     this.#unsent.push(read)
+  }
+
+  /** Makes sure that there is a next batch. */
+  requestRound(): void {
+    if (this.#unsent.length === 0) this.add(NO_READ)
   }
 
   /** Waits for an index that is already known. */

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { regionActor } from '../../../src/actors/flaredb/region/protocol.ts'
 import { LeaderLease, withoutEarlyRound } from '../../../src/actors/raft-peer/leader-lease.ts'
+import { ReadIndexQueue } from '../../../src/actors/raft-peer/read-index.ts'
 import { peerId } from '../../../src/base/ids.ts'
 import type { RaftCore } from '../../../src/core/raft/core.ts'
 import { FIRST, RegionCluster, scanAll } from '../../support/region-cluster.ts'
@@ -96,4 +97,10 @@ test("a region's leader serves reads without its followers only while its lease 
 test('a read round is acknowledged only in a durable term', () => {
   assert.deepEqual(withoutEarlyRound(heartbeat(7), 1), heartbeat(0))
   assert.deepEqual(withoutEarlyRound(heartbeat(7), 2), heartbeat(7))
+})
+
+test('the reads of one turn queue one renewal', () => {
+  const reads = new ReadIndexQueue()
+  for (let i = 0; i < 3; i++) reads.requestRound()
+  assert.deepEqual([reads.size, reads.startBatch()], [1, 1])
 })
