@@ -34,6 +34,8 @@ class ReadHarness {
   unflushed = 0
   /** The number of background scans. */
   pages = 0
+  readonly sampled: string[] = []
+  readonly load = { reads: 0, sampleKey: (key: Bytes) => this.sampled.push(textOf(key)) }
   readonly #reads: Reads
   readonly #queue = new ReadIndexQueue()
   readonly #scans: (() => void)[] = []
@@ -63,7 +65,7 @@ class ReadHarness {
       options: { limits: { maxWaiting: 10, requestTimeoutMs: 1000 } },
       flare: { region: { pageRows: 1000 } },
       raft: { core: { log } },
-      load: { sampleKey() {} },
+      load: this.load,
       state: fixture.replica,
       descriptor: fixture.replica.descriptor,
       data: fixture.disk.keys,
@@ -226,6 +228,12 @@ test('only the first get of a key scans, whether or not it exists', () => {
   const harness = new ReadHarness((fixture) => fixture.result(write([put('a', '1')])))
   for (let i = 0; i < 3; i++) assert.deepEqual(harness.get(['a', 'b']), ['a=1'])
   assert.equal(harness.pages, 2)
+})
+
+test('every key of a get counts towards the load', () => {
+  const harness = new ReadHarness()
+  harness.get(['a', 'b', 'a'])
+  assert.deepEqual([harness.load.reads, harness.sampled], [3, ['a', 'b', 'a']])
 })
 
 test('a get does not cache a version that a write replaced during its scan', () => {
