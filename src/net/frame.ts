@@ -10,8 +10,9 @@
 
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { assert } from '../base/assert.ts'
+import { acquireBuffer, releaseBuffer } from '../base/buffer-pool.ts'
 import { type Bytes, concatBytes } from '../base/bytes.ts'
-import { arrayLength, pack, unpack, unpackTrusted } from '../base/msgpack.ts'
+import { arrayLength, pack, packShared, unpack, unpackTrusted } from '../base/msgpack.ts'
 import { MalformedMessage } from '../base/schema.ts'
 
 /** The wire versions of this build. Peers use the highest one that both support. */
@@ -88,17 +89,17 @@ function encodeOrSplit(
   tuples: readonly unknown[],
   frames: Bytes[],
 ): void {
-  const frame = pack(tuples, HEADER_BYTES)
-  if (frame.length > TARGET_FRAME_BYTES[lane] && tuples.length > 1) {
+  const body = packShared(tuples)
+  const length = HEADER_BYTES + body.length
+  if (length > TARGET_FRAME_BYTES[lane] && tuples.length > 1) {
     const half = tuples.length >>> 1
     encodeOrSplit(shard, lane, tuples.slice(0, half), frames)
     encodeOrSplit(shard, lane, tuples.slice(half), frames)
     return
   }
-  assert(
-    frame.length <= MAX_FRAME_BYTES,
-    `a message of ${frame.length} bytes is too long for a frame`,
-  )
+  assert(length <= MAX_FRAME_BYTES, `a message of ${length} bytes is too long for a frame`)
+  const frame = acquireBuffer(length)
+  frame.set(body, HEADER_BYTES)
   frame.set([MAGIC_0, MAGIC_1, WIRE_VERSIONS.max, LANES.indexOf(lane)])
   const header = new DataView(frame.buffer, 0, HEADER_BYTES)
   header.setUint16(4, shard)
@@ -113,6 +114,7 @@ function compress(frame: Bytes): Bytes {
   if (compressed.length > body.length * COMPRESS_MAX_RATIO) return frame
   const result = concatBytes(frame.subarray(0, HEADER_BYTES), compressed)
   result[3] = (result[3] as number) | COMPRESSED
+  releaseBuffer(frame)
   return result
 }
 

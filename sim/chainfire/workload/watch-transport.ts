@@ -26,8 +26,8 @@ export class UnpooledFrames extends WatchFrames {
     }))
   }
 
-  override fieldsOf(...args: Parameters<WatchFrames['fieldsOf']>): Bytes {
-    return exactBytes(super.fieldsOf(...args))
+  override fieldsOf(...args: Parameters<WatchFrames['fieldsOf']>): readonly Bytes[] {
+    return super.fieldsOf(...args).map(exactBytes)
   }
 
   override frameOf(...args: Parameters<WatchFrames['frameOf']>): Frame {

@@ -11,6 +11,7 @@
  */
 
 import { ByteReader, ByteWriter } from '../../base/binary.ts'
+import { acquireBuffer } from '../../base/buffer-pool.ts'
 import { type Bytes, getUint64, putUint64 } from '../../base/bytes.ts'
 import { nodeNameSchema as node, peerIdSchema as peer } from '../../base/ids.ts'
 import { packShared, unpackTrusted } from '../../base/msgpack.ts'
@@ -70,7 +71,7 @@ export function decodeCommand(bytes: Bytes): Command {
 export function encodeBatch(encoded: readonly Bytes[]): Bytes {
   let length = 1
   for (const command of encoded) length += LENGTH_BYTES + command.length
-  const writer = new ByteWriter(new Uint8Array(length))
+  const writer = new ByteWriter(acquireBuffer(length))
   writer.byte(BATCH)
   for (const command of encoded) writer.lengthPrefixed(command)
   return writer.end()

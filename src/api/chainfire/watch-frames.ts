@@ -19,6 +19,8 @@ import type { Header, WatchEvent, WatchResponse } from './router/chainfire.ts'
 
 const encode = encoderOf(WatchDefinition.methods.watch)
 const MAX_CACHED_BYTES = 1 << 20
+/** Events of up to this average size share a buffer. Larger ones are cheaper to send than to copy. */
+const MAX_JOINED_BYTES = 4096
 
 const EMPTY_MESSAGE: WatchMessage = {
   header: undefined,
@@ -38,7 +40,7 @@ export class WatchFrames {
   #header: Header | undefined
   /** The most recent selection of them, and its encoding. */
   #events: readonly WatchEvent[] | undefined
-  #encoded: Bytes = new Uint8Array(0)
+  #encoded: readonly Bytes[] = []
   /** The frames of those events, by watch ID. */
   readonly #frames = new Map<number, Frame>()
   #bytes = 0
@@ -48,13 +50,14 @@ export class WatchFrames {
   }
 
   /** Encodes the events of a response as its fields. */
-  fieldsOf({ header, events }: WatchResponse): Bytes {
+  fieldsOf({ header, events }: WatchResponse): readonly Bytes[] {
     if (header !== this.#header) this.#page.clear()
     else if (events === this.#events) return this.#encoded
     const fields = events.map((event) => this.#fieldOf(event))
     this.#header = header
     this.#events = events
-    this.#encoded = fields.length === 1 ? (fields[0] as Bytes) : Buffer.concat(fields)
+    const areSmall = fields.length > 1 && frameBytes(fields) < fields.length * MAX_JOINED_BYTES
+    this.#encoded = areSmall ? [Buffer.concat(fields)] : fields
     this.#frames.clear()
     this.#bytes = 0
     return this.#encoded
@@ -65,10 +68,10 @@ export class WatchFrames {
     const { events, watchId, fragment } = response
     if (events.length === 0) return this.#encode(response, earlier)
     const fields = this.fieldsOf(response)
-    if (fragment || earlier.length > 0) return this.#encode(response, [...earlier, fields])
+    if (fragment || earlier.length > 0) return this.#encode(response, [...earlier, ...fields])
     const cached = this.#frames.get(watchId)
     if (cached !== undefined) return cached
-    const frame = this.#encode(response, [fields])
+    const frame = this.#encode(response, fields)
     this.#bytes += frameBytes(frame)
     if (this.#bytes <= MAX_CACHED_BYTES) this.#frames.set(watchId, frame)
     return frame

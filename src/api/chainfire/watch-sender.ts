@@ -172,11 +172,11 @@ export class WatchSender {
 
   #addPart(response: WatchResponse): void {
     const { watchId } = response
-    const part = this.#frames.fieldsOf(response)
+    const fields = this.#frames.fieldsOf(response)
     const parts = this.#parts.get(watchId)
-    if (parts === undefined) this.#parts.set(watchId, [part])
-    else parts.push(part)
-    this.#memory.hold(this, [part])
+    if (parts === undefined) this.#parts.set(watchId, [...fields])
+    else parts.push(...fields)
+    this.#memory.hold(this, fields)
   }
 
   #sendMessage(response: WatchResponse): void {

@@ -6,6 +6,7 @@
  * exactly once through `onClose`.
  */
 
+import { releaseBuffer } from '../../base/buffer-pool.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Endpoint, SecretStream } from './hyperswarm-types.ts'
@@ -40,7 +41,8 @@ export class Lane {
   #queuedBytes = 0
   #handshakeBytes = 0
   #nextStep: Step = 'authentication'
-  #congested = false
+  /** The frame that filled the stream. The stream has copied it once it drains. */
+  #blockedBy: Bytes | undefined
   #pendingRead: PendingRead | undefined
   #handler: ((message: Bytes) => void) | undefined
   #reason: string | undefined
@@ -145,12 +147,12 @@ export class Lane {
 
   /**
    * Sends a frame, or returns false if the queue would exceed `limit` bytes. An empty queue accepts a frame of any
-   * size.
+   * size. The caller must not use a frame that was accepted.
    */
   send(frame: Bytes, limit: number): boolean {
     if (this.#closed) return false
-    if (!this.#congested) {
-      this.#congested = !this.#stream.write(frame)
+    if (this.#blockedBy === undefined) {
+      this.#write(frame)
       return true
     }
     if (this.#queuedBytes > 0 && this.#queuedBytes + frame.length > limit) return false
@@ -215,12 +217,17 @@ export class Lane {
   }
 
   #drain(): void {
-    this.#congested = false
-    while (!this.#congested && this.#queue.length > 0) {
+    if (this.#blockedBy !== undefined) releaseBuffer(this.#blockedBy)
+    this.#blockedBy = undefined
+    while (this.#blockedBy === undefined && this.#queue.length > 0) {
       const frame = this.#queue.shift() as Bytes
       this.#queuedBytes -= frame.length
-      this.#congested = !this.#stream.write(frame)
+      this.#write(frame)
     }
+  }
+
+  #write(frame: Bytes): void {
+    if (!this.#stream.write(frame)) this.#blockedBy = frame
   }
 
   #close(): void {

@@ -1,5 +1,6 @@
 /** Runs unary and streaming calls: reads request messages, applies the interceptors, invokes the handler and sends the status. */
 
+import { MIN_POOLED_BYTES, releaseBuffer } from '../../base/buffer-pool.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { ConnectionSlots, Slot } from '../connection-slots.ts'
@@ -12,7 +13,7 @@ import type {
   TransportStream,
 } from '../transport.ts'
 import type { Deadlines } from './deadlines.ts'
-import { isPoolable, MessageDeframer, releaseBuffer } from './framing.ts'
+import { MessageDeframer } from './framing.ts'
 import type {
   CallInterceptor,
   InterceptedCall,
@@ -284,7 +285,7 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     if (this.#done) return
     const { account } = this.peer
     // Smaller requests are bounded by their number, and are never refused here.
-    const isLarge = isPoolable(message)
+    const isLarge = message.length >= MIN_POOLED_BYTES
     if (isLarge && account?.budget.startRequest(message.length, account.isTrusted) === false) {
       this.#fail(TOO_MANY_REQUESTS)
       return

@@ -4,44 +4,10 @@
  */
 
 import { gunzipSync } from 'node:zlib'
+import { acquireBuffer, MIN_POOLED_BYTES } from '../../base/buffer-pool.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { varintBytes } from '../../base/varint.ts'
 import { Code, Status } from './status.ts'
-
-/**
- * Large request buffers are pooled, because fresh memory misses the CPU cache and triggers garbage
- * collection. Their sizes are multiples of this; for smaller messages the bookkeeping costs more
- * than it saves.
- */
-const POOL_STEP_BYTES = 16 * 1024
-/** The size limit of one thread's pool. */
-const MAX_POOL_BYTES = 8 * 1024 * 1024
-
-const acquired = new WeakSet<ArrayBufferLike>()
-const free: ArrayBufferLike[] = []
-let freeBytes = 0
-
-/** Returns uninitialized memory. A buffer that is never released is garbage collected as usual. */
-function acquireBuffer(length: number): Buffer {
-  if (length < POOL_STEP_BYTES) return Buffer.allocUnsafe(length)
-  let memory = free.pop()
-  freeBytes -= memory?.byteLength ?? 0
-  // A buffer of the wrong size is dropped, so the pool adapts to the sizes that clients send.
-  if (memory === undefined || memory.byteLength < length || memory.byteLength > 2 * length) {
-    memory = Buffer.allocUnsafeSlow(Math.ceil(length / POOL_STEP_BYTES) * POOL_STEP_BYTES).buffer
-  }
-  acquired.add(memory)
-  return Buffer.from(memory, 0, length)
-}
-
-export const isPoolable = ({ length }: Bytes): boolean => length >= POOL_STEP_BYTES
-
-/** Returns a message's buffer to the pool. No view of it may be used afterwards. */
-export function releaseBuffer({ buffer }: Bytes): void {
-  if (!acquired.delete(buffer) || freeBytes + buffer.byteLength > MAX_POOL_BYTES) return
-  free.push(buffer)
-  freeBytes += buffer.byteLength
-}
 
 export const PREFIX_BYTES = 5
 const EMPTY = Buffer.alloc(0)
@@ -121,9 +87,11 @@ export class MessageDeframer {
     const declared = head.length < PREFIX_BYTES ? 0 : PREFIX_BYTES + head.readUInt32BE(1)
     const isPlausible = needed <= declared && declared <= PREFIX_BYTES + this.#maxBytes
     const length = isPlausible ? Math.min(declared, MAX_GROWTH * needed) : needed + buffered
+    if (length >= MIN_POOLED_BYTES)
+      this.#moveTo(Buffer.from(acquireBuffer(length).buffer, 0, length))
     // The start of a message may stay for long, and would keep the whole of Node's pool.
-    const isSmallPart = length < POOL_STEP_BYTES && needed !== declared
-    this.#moveTo(isSmallPart ? Buffer.allocUnsafeSlow(length) : acquireBuffer(length))
+    else if (needed !== declared) this.#moveTo(Buffer.allocUnsafeSlow(length))
+    else this.#moveTo(Buffer.allocUnsafe(length))
   }
 
   #moveTo(buffer: Buffer): void {

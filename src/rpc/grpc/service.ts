@@ -208,7 +208,7 @@ const NO_FIELDS: readonly Bytes[] = []
 type Encode = (message: unknown, into: MessageWriter) => unknown
 
 /** Encoded fields up to this size are copied into one buffer with the rest of their message. */
-const MAX_COPIED_BYTES = 64 * 1024
+const MAX_COPIED_BYTES = 4 * 1024
 
 function encodeFrame<T>(type: MessageType<T>, fields: readonly Bytes[], message: T): Bytes {
   writer.start()

@@ -3,12 +3,12 @@
  */
 
 import type { Socket } from 'node:net'
+import { acquireBuffer, MIN_POOLED_BYTES, releaseBuffer } from '../../base/buffer-pool.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { FRAME_HEADER_BYTES, FrameType, writeFrameHeader } from './frames.ts'
 
 /** Unsent bytes at which backpressure starts. */
 const HIGH_WATER_BYTES = 256 * 1024
-const MAX_CONCAT_BYTES = 64 * 1024
 
 /** A DATA frame whose header is written on flush, so that many streams can share the payload. */
 interface DataFrame {
@@ -56,11 +56,11 @@ export class WriteBuffer {
     if (this.#socket.destroyed || !this.#socket.writable) return
     const [first] = frames
     if (frames.length === 1 && first instanceof Uint8Array) this.#socket.write(first)
-    else if (bytes <= MAX_CONCAT_BYTES) this.#socket.write(concatFrames(frames, bytes))
+    else if (bytes < MIN_POOLED_BYTES)
+      this.#socket.write(copyFrames(frames, Buffer.allocUnsafe(bytes)))
     else {
-      this.#socket.cork()
-      for (const frame of frames) this.#socket.write(concatFrames([frame], bytesOf(frame)))
-      this.#socket.uncork()
+      const buffer = copyFrames(frames, Buffer.from(acquireBuffer(bytes).buffer, 0, bytes))
+      this.#socket.write(buffer, (error) => error || releaseBuffer(buffer))
     }
     this.#onWritten()
     this.#notifyDrain()
@@ -79,11 +79,7 @@ export class WriteBuffer {
   }
 }
 
-const bytesOf = (frame: Buffer | DataFrame): number =>
-  frame instanceof Uint8Array ? frame.length : FRAME_HEADER_BYTES + frame.data.length
-
-function concatFrames(frames: readonly (Buffer | DataFrame)[], bytes: number): Buffer {
-  const buffer = Buffer.allocUnsafe(bytes)
+function copyFrames(frames: readonly (Buffer | DataFrame)[], buffer: Buffer): Buffer {
   let offset = 0
   for (const frame of frames) {
     if (frame instanceof Uint8Array) {

@@ -6,6 +6,7 @@
  */
 
 import type { MessagePort } from 'node:worker_threads'
+import { releaseBuffer } from '../../base/buffer-pool.ts'
 import { type Bytes, exactBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { lastShard, type ShardLayout } from '../placement.ts'
@@ -157,7 +158,11 @@ class WorkerShard {
   }
 
   #sendFrames(frames: readonly LinkFrame[]): void {
-    const exact = frames.map((link) => ({ ...link, frame: exactBytes(link.frame) }))
+    const exact = frames.map((link) => {
+      const frame = exactBytes(link.frame)
+      if (frame !== link.frame) releaseBuffer(link.frame)
+      return { ...link, frame }
+    })
     const large = exact.filter(({ frame }) => frame.length > TRANSFER_BYTES)
     this.#main.postMessage(
       { type: 'frames', frames: exact } satisfies ToMain,

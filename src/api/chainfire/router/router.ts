@@ -27,6 +27,7 @@ import {
 import type { KvFailure, RejectionReason } from '../../../actors/chainfire/schemas.ts'
 import { watchServerActor } from '../../../actors/chainfire/watch-server/protocol.ts'
 import { assert, must } from '../../../base/assert.ts'
+import { releaseBuffer } from '../../../base/buffer-pool.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { GroupId, NodeName } from '../../../base/ids.ts'
 import { MalformedMessage } from '../../../base/schema.ts'
@@ -168,21 +169,19 @@ export function createChainfireRouter(external: ExternalCaller, options: RouterO
       propose(items[0] as Bytes, callbacks[0] as WriteCallback)
       return
     }
-    external.ask(
-      group,
-      { kind: 'write-batch', command: encodeBatch(items) },
-      timeoutMs,
-      (result) => {
-        if (!result.ok) {
-          for (const callback of callbacks) callback(toFailure(result))
-          return
-        }
-        const { results, term } = result.value
-        for (const [i, applied] of results.entries()) {
-          callbacks[i]?.(batchOutcome(applied, term), applied.cursor)
-        }
-      },
-    )
+    const command = encodeBatch(items)
+    external.ask(group, { kind: 'write-batch', command }, timeoutMs, (result) => {
+      if (!result.ok) {
+        for (const callback of callbacks) callback(toFailure(result))
+        return
+      }
+      // The log has its own copy. After a timeout, the request may still be in the mailbox.
+      releaseBuffer(command)
+      const { results, term } = result.value
+      for (const [i, applied] of results.entries()) {
+        callbacks[i]?.(batchOutcome(applied, term), applied.cursor)
+      }
+    })
   }
 
   function renewBatch({ items: leases, callbacks }: Batch<LeaseRenewal, KeepAliveCallback>): void {
