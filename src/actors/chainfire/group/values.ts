@@ -32,6 +32,8 @@ interface MissingRow {
   readonly indexes: number[]
 }
 
+/** A larger value is cached only when it is read. Each cached byte brings a full garbage collection closer. */
+const MAX_WRITTEN_BYTES = 2048
 const MAX_FETCH_ROWS = 512
 const MAX_FETCH_BYTES = 1024 * 1024
 /** Further fetches wait while this many bytes are being read. */
@@ -87,7 +89,7 @@ export class Values {
 
   /** Caches a new version. `previousRevision` is that of the version it replaces, or 0. */
   onWritten(version: RevisionId, kv: KeyValue, previousRevision: number): void {
-    this.#cache.put(version, kv)
+    if (kv.value.length <= MAX_WRITTEN_BYTES) this.#cache.put(version, kv)
     if (previousRevision > 0) this.#cache.supersede(previousRevision, kv)
   }
 
