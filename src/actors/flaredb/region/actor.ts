@@ -36,6 +36,7 @@ import {
   regionClientProtocol,
   regionProtocol,
 } from './protocol.ts'
+import { createScanSlots, type ShardScanSlots } from './scan-slots.ts'
 import { planInstall } from './snapshots.ts'
 import { inspectRegion } from './status.ts'
 import { loadAppliedState, readMeta } from './storage.ts'
@@ -58,6 +59,7 @@ export function defineRegion(
     recovering,
     destroying,
     cacheBudget,
+    scanSlots: createScanSlots(),
     runs: new PeerRuns(),
   }
   return defineActor({
@@ -93,6 +95,7 @@ interface Shared {
   readonly recovering: Handlers<RegionProtocol>
   readonly destroying: Handlers<RegionProtocol>
   readonly cacheBudget: VersionCacheBudget
+  readonly scanSlots: ShardScanSlots
   readonly runs: PeerRuns
 }
 
@@ -157,7 +160,7 @@ class RegionActor implements Actor<RegionProtocol> {
 
   #recover(self: PeerId, campaign?: 'campaign' | 'campaignIfFirstCandidate'): void {
     const context = this.#peerContext
-    const { options, nodeDeps, coprocessor, cacheBudget, runs } = this.#shared
+    const { options, nodeDeps, coprocessor, cacheBudget, scanSlots, runs } = this.#shared
     const lastRunMs = runs.start(this.#id, context.nowMs)
     this.handlers = {
       ...this.#shared.recovering,
@@ -173,7 +176,7 @@ class RegionActor implements Actor<RegionProtocol> {
       const isNew = recovered.hardState.term <= INITIAL_LOG_INDEX
       const leases = { lastRunMs: isNew ? -Infinity : lastRunMs }
       const peer = new Peer(
-        { context, options, self, recovered, state, diskStats, cacheBudget, leases },
+        { context, options, self, recovered, state, diskStats, cacheBudget, scanSlots, leases },
         coprocessor,
       )
       this.#run(peer)

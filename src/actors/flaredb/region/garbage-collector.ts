@@ -1,6 +1,7 @@
 /**
  * MVCC garbage collection, on the leader. When the safe point advances, the collector walks the
- * region, one page per tick, unless the last pass showed that there is nothing to drop yet.
+ * region, one page per tick, unless the last pass showed that there is nothing to drop yet. A large region
+ * also waits until enough was written, so that the work grows with the writes and not with the data.
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
@@ -9,8 +10,13 @@ import type { CommandResult, Timestamp } from '../../../core/flaredb/region/type
 import type { Commands } from './commands.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
+import { isLarge } from './scan-slots.ts'
 
 const VERSIONS_PER_PAGE = 1000
+/** A large region is collected once the safe point has passed new rows that are this share of it. */
+const MIN_WRITTEN_SHARE = 1 / 8
+/** Or after this long. */
+const MAX_INTERVAL_MS = 60 * 60_000
 
 interface Pass {
   readonly safePoint: Timestamp
@@ -18,6 +24,7 @@ interface Pass {
   inFlight: boolean
   /** The replica's `changeCount` when the pass began. */
   readonly changeCount: number
+  readonly settledRows: number
   dueTs: Timestamp
 }
 
@@ -33,11 +40,18 @@ export class GarbageCollector {
   #collectedCount = -1
   /** The safe point at which versions that this pass kept become obsolete, or expire. */
   #dueTs = NO_TS
+  /** The replica's `writtenRows` and newest commit at an earlier safe point. */
+  #mark: { readonly rows: number; readonly commitTs: Timestamp } | undefined
+  /** The rows of the last mark that the safe point has reached. */
+  #settledRows: number | undefined
+  #lastPass: { readonly settledRows: number; readonly endMs: number }
 
   constructor(replica: Replica, leadership: Leadership, commands: Commands) {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands
+    // How much garbage there is at the start is unknown.
+    this.#lastPass = { settledRows: Number.NEGATIVE_INFINITY, endMs: replica.context.nowMs }
   }
 
   get waiting(): boolean {
@@ -51,12 +65,28 @@ export class GarbageCollector {
     if (this.#leadership.checkServing() !== undefined) return
     const { changeCount } = state
     if (changeCount === this.#collectedCount && safePoint < this.#dueTs) return
-    this.#pass ??= { safePoint, from: descriptor.from, inFlight: false, changeCount, dueTs: MAX_TS }
+    if (!this.#isWorthwhile(safePoint)) return
+    const counts = { changeCount, settledRows: this.#settledRows ?? 0 }
+    this.#pass ??= { safePoint, from: descriptor.from, inFlight: false, ...counts, dueTs: MAX_TS }
+  }
+
+  #isWorthwhile(safePoint: Timestamp): boolean {
+    const { state, context } = this.#replica
+    const latest = { rows: state.writtenRows, commitTs: state.maxCommitTs }
+    this.#mark ??= latest
+    for (const mark of [this.#mark, latest].filter(({ commitTs }) => commitTs <= safePoint)) {
+      this.#settledRows = mark.rows
+      this.#mark = latest
+    }
+    if (!isLarge(state.size) || context.nowMs >= this.#lastPass.endMs + MAX_INTERVAL_MS) return true
+    if (this.#settledRows === undefined) return false
+    return this.#settledRows - this.#lastPass.settledRows >= MIN_WRITTEN_SHARE * state.size.rows
   }
 
   tick(): void {
     const pass = this.#pass
     if (pass === undefined || pass.inFlight) return
+    if (!this.#replica.scanSlots.collect.use(this.#replica, this.#replica.context.nowMs)) return
     pass.inFlight = true
     const { safePoint, from } = pass
     const limit = Math.min(VERSIONS_PER_PAGE, this.#replica.flare.region.pageRows)
@@ -95,5 +125,6 @@ export class GarbageCollector {
     this.stop()
     this.#collectedCount = pass.changeCount
     this.#dueTs = pass.dueTs
+    this.#lastPass = { settledRows: pass.settledRows, endMs: this.#replica.context.nowMs }
   }
 }

@@ -38,6 +38,7 @@ import { oracleActor, type TimestampUse } from '../timestamp-oracle/protocol.ts'
 import { RegionLoad } from './load.ts'
 import { encodeRegionEntry } from './log-entry.ts'
 import { type RegionMessage, type RegionProtocol, regionActor } from './protocol.ts'
+import type { ShardScanSlots } from './scan-slots.ts'
 
 const ORACLE_TIMEOUT_MS = 3000
 /** More than any one configuration change adds. */
@@ -52,6 +53,7 @@ export interface ReplicaOptions
   readonly options: NodeActorOptions
   readonly state: RegionReplica
   readonly cacheBudget: VersionCacheBudget
+  readonly scanSlots: ShardScanSlots
 }
 
 /** Statistics of an eventual region, whose data is outside the Raft state machine. */
@@ -78,6 +80,7 @@ export class Replica implements Peers<RegionDescriptor> {
   readonly driver: ActorRef<DriverProtocol>
   readonly load: RegionLoad
   readonly cacheBudget: VersionCacheBudget
+  readonly scanSlots: ShardScanSlots
   /** The applied state. A snapshot replaces it. */
   state: RegionReplica
   /** Recent changes, on a leader that has change feed subscribers. */
@@ -95,7 +98,7 @@ export class Replica implements Peers<RegionDescriptor> {
   /** The nodes of peers from a configuration that is not applied here yet. */
   readonly #peerCache = new Map<PeerId, NodeName>()
 
-  constructor({ options, state, cacheBudget, ...raftOptions }: ReplicaOptions) {
+  constructor({ options, state, cacheBudget, scanSlots, ...raftOptions }: ReplicaOptions) {
     const { id, namespace } = state.descriptor
     const { node, limits, workers } = options
     this.context = raftOptions.context
@@ -107,6 +110,7 @@ export class Replica implements Peers<RegionDescriptor> {
     this.data = new NamespaceKeys(namespace)
     this.state = state
     this.cacheBudget = cacheBudget
+    this.scanSlots = scanSlots
     this.store = storeActor.ref(node, node)
     this.driver = driverActor.ref(node, SYSTEM)
     const { region } = this.flare

@@ -70,6 +70,7 @@ export class Splits {
       return
     const fillRatio = this.#fillRatio(size)
     if (fillRatio >= 1) {
+      if (!this.#useSlot()) return
       const parts = Math.min(MAX_PARTS, Math.floor(2 * fillRatio))
       this.#start({ target: parts, ids: undefined, driverEpoch: 0 })
     } else if (hotKey !== undefined && this.#isInterior(hotKey)) {
@@ -102,6 +103,10 @@ export class Splits {
   #fillRatio({ bytes, rows }: Size): number {
     const { splitBytes, splitRows } = this.#replica.flare.region
     return Math.max(bytes / splitBytes, rows / splitRows)
+  }
+
+  #useSlot(): boolean {
+    return this.#replica.scanSlots.split.use(this.#replica, this.#replica.context.nowMs)
   }
 
   get #hasActors(): boolean {
@@ -155,6 +160,7 @@ export class Splits {
     scanRanges(context, [range], {
       isCancelled: () => attempt !== this.#attempt,
       onRows: (rows) => {
+        this.#useSlot()
         for (const [key, value] of rows) {
           const bytes = key.length + value.length
           sample.add(isEventual ? eventualKeyOf(key) : this.#splitKeyOf(versionOf(key).key), bytes)

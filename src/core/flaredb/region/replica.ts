@@ -60,6 +60,7 @@ export class RegionReplica {
   readonly #meta: Mutable<ReplicaMeta>
   #descriptorChanged = false
   #collections = 0
+  #writtenRows = 0
 
   constructor(meta: ReplicaMeta, sessions: readonly SessionRecord[], locks: Iterable<LockRow>) {
     this.#meta = { ...meta }
@@ -73,6 +74,11 @@ export class RegionReplica {
 
   get appliedIndex(): number {
     return this.#meta.appliedIndex
+  }
+
+  /** The versions that entries have added. It is not persisted. */
+  get writtenRows(): number {
+    return this.#writtenRows
   }
 
   /** Grows with every applied entry, except those of GC. It is not persisted. */
@@ -209,6 +215,7 @@ export class RegionReplica {
       rows++
       bytes += versionBytes(write.version)
     }
+    this.#writtenRows += rows - meta.size.rows
     meta.size = {
       rows: Math.max(0, rows - entry.freed.rows),
       bytes: Math.max(0, bytes - entry.freed.bytes),

@@ -1,8 +1,10 @@
-/** GC of a region that is no longer written. */
+/** When regions collect their garbage. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { regionActor } from '../../../../src/actors/flaredb/region/protocol.ts'
+import { createScanSlots } from '../../../../src/actors/flaredb/region/scan-slots.ts'
+import { regionId } from '../../../../src/core/flaredb/region/types.ts'
 import { commit, mutation, prewrite } from '../../../core/flaredb/region/commands.ts'
 import { FIRST, put, RegionCluster } from '../../../support/region-cluster.ts'
 
@@ -61,4 +63,42 @@ test('a version is dropped if a late commit overwrites it after a pass has visit
   await cluster.world.advance(5000)
   assert.equal(versions(), names.length + 1)
   assert.equal(await cluster.get('a'), 'late')
+})
+
+test('a large region is read only once the safe point has passed enough writes, or after an hour', async () => {
+  const cluster = new RegionCluster({ nodes: 1 })
+  await cluster.bootstrap()
+  const leader = await cluster.waitForServing()
+  const overwrite = async (times: number) => {
+    for (let i = 0; i < times; i++) await cluster.put('k0', 'new')
+  }
+  const versionsAfter = async (safePoint: Awaited<ReturnType<typeof cluster.timestamp>>) => {
+    cluster.send(regionActor.ref(leader, String(FIRST)), { kind: 'safe-point', safePoint })
+    await cluster.world.advance(3000)
+    return cluster.peer(leader)?.status.keys
+  }
+  for (let i = 0; i < 64; i++) await cluster.put(`k${i}`, 'x'.repeat(80_000))
+  await overwrite(1)
+  assert.equal(await versionsAfter(await cluster.timestamp()), 64, 'the first pass')
+
+  await overwrite(4)
+  const early = await cluster.timestamp()
+  assert.equal(await versionsAfter(early), 68, 'too few writes')
+  await overwrite(8)
+  assert.equal(await versionsAfter(early), 76, 'the others are above the safe point')
+  assert.equal(await versionsAfter(await cluster.timestamp()), 64)
+
+  await overwrite(1)
+  assert.equal(await versionsAfter(await cluster.timestamp()), 65)
+  await cluster.world.advance(3_600_000)
+  assert.equal(await versionsAfter(await cluster.timestamp()), 64)
+})
+
+test('only a few large regions of a shard scan at a time', () => {
+  const { collect } = createScanSlots()
+  const use = (id: number, nowMs: number, bytes = 2 ** 26) =>
+    collect.use({ id: regionId(id), size: { rows: 1, bytes } }, nowMs)
+  assert.deepEqual([use(1, 0), use(2, 0), use(3, 0), use(4, 0, 1000)], [true, true, false, true])
+  assert.deepEqual([use(1, 400), use(3, 400)], [true, false])
+  assert.deepEqual([use(3, 600), use(2, 600), use(1, 600)], [true, false, true])
 })
