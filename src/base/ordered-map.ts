@@ -92,8 +92,8 @@ export class OrderedMap<V> {
     const position = lowerBound(chunk.keys, key)
     if (chunk.keys[position] !== key) return false
     unshare(chunk)
-    chunk.keys.splice(position, 1)
-    chunk.values.splice(position, 1)
+    removeAt(chunk.keys, position)
+    removeAt(chunk.values, position)
     this.#size--
     if (chunk.keys.length === 0) {
       this.#chunks.splice(chunkIndex, 1)
@@ -209,4 +209,10 @@ function lowerBound(keys: readonly string[], key: string): number {
     else high = middle
   }
   return low
+}
+
+/** Keys are often deleted in order, and V8's `shift` moves no elements. */
+function removeAt(items: unknown[], position: number): void {
+  if (position === 0) items.shift()
+  else items.splice(position, 1)
 }
