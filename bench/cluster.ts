@@ -134,14 +134,16 @@ export class Cluster {
     return terms
   }
 
-  /** The Prometheus text of all running nodes. Empty for other systems than Plasma and etcd. */
+  /** The Prometheus text of all running nodes. Empty with IAM, and for other systems than Plasma and etcd. */
   async metrics(): Promise<string> {
     const scrape = async ({ http, endpoint }: NodeProcess): Promise<string> => {
       const response = await fetch(`http://${this.isPlasma ? http : endpoint}/metrics`)
       if (!response.ok) throw new Error(`/metrics has the status ${response.status}`)
       return response.text()
     }
-    const nodes = this.nodes.filter(({ isRunning }) => isRunning && this.#servesEtcd)
+    const nodes = this.nodes.filter(
+      ({ isRunning }) => isRunning && this.#servesEtcd && !this.#usesIam,
+    )
     const texts = nodes.map((node) => retry(READY_TIMEOUT_SECONDS, () => scrape(node)))
     return (await Promise.all(texts)).join('\n')
   }

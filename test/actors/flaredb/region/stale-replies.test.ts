@@ -6,6 +6,7 @@ import type { Commands } from '../../../../src/actors/flaredb/region/commands.ts
 import { Leadership } from '../../../../src/actors/flaredb/region/leadership.ts'
 import { LockResolver } from '../../../../src/actors/flaredb/region/lock-resolver.ts'
 import type { Replica } from '../../../../src/actors/flaredb/region/replica.ts'
+import { createScanSlots } from '../../../../src/actors/flaredb/region/scan-slots.ts'
 import { Splits } from '../../../../src/actors/flaredb/region/splits.ts'
 import { must } from '../../../../src/base/assert.ts'
 import { nodeName } from '../../../../src/base/ids.ts'
@@ -52,6 +53,7 @@ function fakeLeader() {
     data: fixture.disk.keys,
     flare: { region: { splitBytes: 1, splitRows: 1 } },
     load: { forgetWork() {}, pollSplitKey() {} },
+    scanSlots: createScanSlots(),
     raftPeer: { process() {} },
     requestTimestamps: (count: number, reply: () => void) =>
       requests.push({ message: { count }, reply }),
