@@ -33,7 +33,7 @@ interface MissingRow {
 }
 
 /** A larger value is cached only when it is read. Each cached byte brings a full garbage collection closer. */
-const MAX_WRITTEN_BYTES = 2048
+const MAX_CACHED_WRITE_BYTES = 2048
 const MAX_FETCH_ROWS = 512
 const MAX_FETCH_BYTES = 1024 * 1024
 /** Further fetches wait while this many bytes are being read. */
@@ -87,9 +87,9 @@ export class Values {
     }
   }
 
-  /** Caches a new version. `previousRevision` is that of the version it replaces, or 0. */
+  /** Caches a new version if it is small. `previousRevision` is that of the version it replaces, or 0. */
   onWritten(version: RevisionId, kv: KeyValue, previousRevision: number): void {
-    if (kv.value.length <= MAX_WRITTEN_BYTES) this.#cache.put(version, kv)
+    if (kv.value.length <= MAX_CACHED_WRITE_BYTES) this.#cache.put(version, kv)
     if (previousRevision > 0) this.#cache.supersede(previousRevision, kv)
   }
 

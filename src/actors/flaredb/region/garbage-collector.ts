@@ -24,6 +24,7 @@ interface Pass {
   inFlight: boolean
   /** The replica's `changeCount` when the pass began. */
   readonly changeCount: number
+  /** The collector's `#settledRows` when the pass began. */
   readonly settledRows: number
   dueTs: Timestamp
 }
@@ -42,7 +43,7 @@ export class GarbageCollector {
   #dueTs = NO_TS
   /** The replica's `writtenRows` and newest commit at an earlier safe point. */
   #mark: { readonly rows: number; readonly commitTs: Timestamp } | undefined
-  /** The rows of the last mark that the safe point has reached. */
+  /** How many of the written rows are known to be below the safe point. */
   #settledRows: number | undefined
   #lastPass: { readonly settledRows: number; readonly endMs: number }
 
@@ -74,6 +75,7 @@ export class GarbageCollector {
     const { state, context } = this.#replica
     const latest = { rows: state.writtenRows, commitTs: state.maxCommitTs }
     this.#mark ??= latest
+    // In an idle region, the safe point may have passed the latest write too.
     for (const mark of [this.#mark, latest].filter(({ commitTs }) => commitTs <= safePoint)) {
       this.#settledRows = mark.rows
       this.#mark = latest
