@@ -41,13 +41,16 @@ export class CostMeter {
     const operations = this.#operations
     const storedBytes = this.#total('values') * this.#cluster.nodes.length
     const threads = [...this.#totals].filter(([name]) => name.startsWith('thread '))
+    const hasMetrics = this.#totals.has('turns')
     return {
       busiestThreadMicros: Math.max(0, ...threads.map(([, micros]) => micros)) / operations,
       packets: this.#total('packets') / operations,
-      ...(this.#cluster.isPlasma && { turns: this.#total('turns') / operations }),
+      ...(this.#cluster.isPlasma && hasMetrics && { turns: this.#total('turns') / operations }),
       ...(storedBytes > 0 && {
         writeAmplification: this.#total('written') / storedBytes,
-        fullCollectionsPerGB: (this.#total('collections') * GB) / storedBytes,
+        ...(hasMetrics && {
+          fullCollectionsPerGB: (this.#total('collections') * GB) / storedBytes,
+        }),
       }),
     }
   }
@@ -69,6 +72,7 @@ export class CostMeter {
 
   async #scrape(): Promise<Counters> {
     const text = await this.#cluster.metrics()
+    if (text === '') return new Map()
     const sumOf = (samples: RegExp): number =>
       [...text.matchAll(samples)].reduce((sum, [, value]) => sum + Number(value), 0)
     return new Map([
