@@ -244,7 +244,9 @@ export class Lab {
   }
 }
 
+/** The kernel may take a second to mark the device as running. Until then, Node.js does not list its address. */
 const configure = (device: string, address: string, gateway: string): string =>
   `ip address add ${address}/24 dev ${device}
    ip link set dev ${device} up
-   ip route add default via ${gateway}`
+   ip route add default via ${gateway}
+   until ip link show dev ${device} | grep -q 'state UP'; do sleep 0.02; done`
