@@ -32,7 +32,7 @@ export interface KeyRange {
   readonly reverse?: boolean
 }
 
-/** The maximum size of one page of a scan. */
+/** The maximum size of one page of a scan. A smaller page need not be the last. */
 export interface PageLimit {
   readonly rows: number
   readonly bytes: number

@@ -56,6 +56,8 @@ export class LargeValues implements SizedStore {
   readonly #collections = new Steps()
   /** A read of pointers that overlaps a removal is repeated, because they may be stale. */
   #removals = 0
+  /** The bytes in files per row of the last page. */
+  #fileBytesPerRow = 0
 
   constructor(options: LargeValuesOptions) {
     this.#options = options
@@ -133,11 +135,16 @@ export class LargeValues implements SizedStore {
 
   #scanValues(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
     const removals = this.#removals
-    this.#store.scan(range, limit, (error, { rows, more } = { rows: [], more: false }) => {
+    // LevelDB would fill the page with pointers, of which only a few have room for their values.
+    const fitting = Math.ceil((limit.bytes + 1) / this.#fileBytesPerRow)
+    const rowLimit = { ...limit, rows: Math.min(limit.rows, fitting) }
+    this.#store.scan(range, rowLimit, (error, { rows, more } = { rows: [], more: false }) => {
       if (error !== undefined) return done(error)
       if (removals !== this.#removals) return this.#scanValues(range, limit, done)
       const pointers = orFail(done, () => rows.map((row) => this.#pointerOf(...row)))
       if (pointers === undefined) return
+      const fileBytes = pointers.reduce((sum, pointer) => sum + (pointer?.length ?? 0), 0)
+      this.#fileBytesPerRow = fileBytes / Math.max(1, rows.length)
       const sizes = rows.map(([key, stored], i) => key.length + (pointers[i] ?? stored).length)
       const page = rows.slice(0, countWithin(sizes, limit.bytes))
       const values = page.map(([, stored]) => stored)
