@@ -1,4 +1,4 @@
-/** The actors that the nodes of the benchmark load. They use only `plasma/actors`. */
+/** The actors that the nodes of the benchmark load. They use only `plasma-cluster/actors`. */
 
 import { z } from 'zod'
 import {

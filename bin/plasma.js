@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
  * The launcher. It is plain JavaScript so that an old Node can start it, in which case it switches
- * to the bundled Node. It runs the sources in a clone, and `dist` in a package.
+ * to the Node in node_modules. It runs the sources in a clone, and `dist` in a package.
  */
 
 import { spawn } from 'node:child_process'
@@ -27,8 +27,12 @@ if (Number(process.versions.node.split('.')[0]) >= MIN_NODE_VERSION) {
   process.argv[1] = main
   enableCompileCache()
   await import(pathToFileURL(main).href)
+} else if (process.argv[2] === 'new' && main !== source) {
+  // The project that will bring a newer Node does not exist yet.
+  process.argv[1] = main
+  await import(pathToFileURL(main).href)
 } else {
-  runOn(bundledNode())
+  runOn(installedNode())
 }
 
 /**
@@ -73,7 +77,7 @@ function defaultCache() {
   }
 }
 
-function bundledNode() {
+function installedNode() {
   const { resolve } = createRequire(import.meta.url)
   for (const family of ['node', 'node-bin']) {
     try {
@@ -85,7 +89,7 @@ function bundledNode() {
   }
   console.error(
     `plasma requires Node ${MIN_NODE_VERSION} or newer, but this is ${process.version}; ` +
-      'upgrade Node, or let npm install optional dependencies',
+      `upgrade Node, or in a project run: npm install --save-optional ${process.platform === 'darwin' ? 'node-bin' : 'node'}-${process.platform}-${process.arch}@${MIN_NODE_VERSION}`,
   )
   process.exit(1)
 }

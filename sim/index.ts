@@ -1,4 +1,4 @@
-/** The `plasma/sim` package export: runs your own actors in the deterministic simulator. */
+/** The `plasma-cluster/sim` package export: runs your own actors in the deterministic simulator. */
 
 import { installGuards } from './user/guards.ts'
 

@@ -11,7 +11,7 @@ import {
   internalHandler,
   query,
   z,
-} from 'plasma/actors'
+} from 'plasma-cluster/actors'
 import { CLUSTER_RESOURCE, MAX_PLANES, parseKey, REGISTRY_KEY, REGISTRY_KIND } from './names.ts'
 
 const CLUSTER_KIND = 'k8s-cluster'

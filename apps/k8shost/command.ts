@@ -17,7 +17,7 @@ import {
   useLocalNode,
   withClusterFlags,
   withSession,
-} from 'plasma/cli'
+} from 'plasma-cluster/cli'
 import { stringify } from 'yaml'
 import { cluster, type Status } from './actors.ts'
 import { kubeconfigOf } from './api-client.ts'
@@ -122,7 +122,7 @@ async function kubeconfig({ client }: Session, flags: ClusterFlags, key: string)
   if (status.url === undefined || status.ca === undefined) {
     throw new CommandError(`${key} has no address yet; it is ${summaryOf(status)}`)
   }
-  const launcher = new URL('bin/plasma.js', import.meta.resolve('plasma/package.json'))
+  const launcher = new URL('bin/plasma.js', import.meta.resolve('plasma-cluster/package.json'))
   const tls = (await shareableTlsFiles(flags)).map(([name, path]) => `--${name}=${path}`)
   const exec = {
     apiVersion: EXEC_API,

@@ -1,6 +1,6 @@
 /** Maps requests to a Kubernetes API server to IAM actions and resources. See docs/reference/k8shost.md. */
 
-import { z } from 'plasma/actors'
+import { z } from 'plasma-cluster/actors'
 import { API_RESOURCE } from './names.ts'
 
 const text = z.string().default('')

@@ -1,8 +1,8 @@
 /** What a tenant does with control planes. The commands and the smoke check share it. */
 
-import { CallFailed } from 'plasma/chainfire'
-import { CommandError, waitFor } from 'plasma/cli'
-import type { PlasmaClient } from 'plasma/client'
+import { CallFailed } from 'plasma-cluster/chainfire'
+import { CommandError, waitFor } from 'plasma-cluster/cli'
+import type { PlasmaClient } from 'plasma-cluster/client'
 import { cluster, type Status } from './actors.ts'
 import { scopeFor } from './permissions.ts'
 

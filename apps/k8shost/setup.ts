@@ -1,8 +1,8 @@
 /** Creates the server's account, the roles for users, and the server's config. */
 
 import { join } from 'node:path'
-import { type ClusterFlags, CommandError, setUpService } from 'plasma/cli'
-import type { PlasmaClient } from 'plasma/client'
+import { type ClusterFlags, CommandError, setUpService } from 'plasma-cluster/cli'
+import type { PlasmaClient } from 'plasma-cluster/client'
 import { ACCOUNT_PREFIX, API_RESOURCE, REGISTRY_KEY, REGISTRY_KIND, ROOT } from './names.ts'
 import { isAdvertisable } from './server/config.ts'
 import { requireSupport } from './server/server.ts'

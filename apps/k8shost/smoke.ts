@@ -10,7 +10,7 @@ import {
   type Log,
   retryFor,
   type SmokeContext,
-} from 'plasma/cli'
+} from 'plasma-cluster/cli'
 import { cluster, registry } from './actors.ts'
 import { requestApi } from './api-client.ts'
 import { objectPrefix, REGISTRY_KEY } from './names.ts'

@@ -1,7 +1,13 @@
 /** `plasma vm`. */
 
 import type { Command } from 'commander'
-import { openLog, printSetup, shutdownSignal, useLocalNode, withClusterFlags } from 'plasma/cli'
+import {
+  openLog,
+  printSetup,
+  shutdownSignal,
+  useLocalNode,
+  withClusterFlags,
+} from 'plasma-cluster/cli'
 import { runAgentFrom } from './agent/main.ts'
 import { addConsoleCommand } from './commands/console.ts'
 import { addHostCommands } from './commands/hosts.ts'

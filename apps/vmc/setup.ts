@@ -2,8 +2,8 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type ClusterFlags, makeDirectory, setUpService } from 'plasma/cli'
-import type { PlasmaClient } from 'plasma/client'
+import { type ClusterFlags, makeDirectory, setUpService } from 'plasma-cluster/cli'
+import type { PlasmaClient } from 'plasma-cluster/client'
 import { host } from './actors/host.ts'
 import { scheduler } from './actors/scheduler.ts'
 import { HOSTS_PREFIX } from './agent/registry.ts'

@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type AppSmoke, ensure, findProgram, retryFor, type SmokeContext } from 'plasma/cli'
+import { type AppSmoke, ensure, findProgram, retryFor, type SmokeContext } from 'plasma-cluster/cli'
 import { vm } from './actors/vm.ts'
 import { readIdentity } from './agent/identity.ts'
 import { INSTALL_QEMU, runAgentFrom } from './agent/main.ts'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { retrying, simulate } from 'plasma/sim'
+import { retrying, simulate } from 'plasma-cluster/sim'
 import { room } from './chat.ts'
 
 test('a reader sees every message after those it has joined with, once and in order', async () => {

@@ -1,6 +1,6 @@
 /** A chat room. A page joins with a query, and subscribes to the messages that follow. */
 
-import { collection, defineDurableActor, handler, query, z } from 'plasma/actors'
+import { collection, defineDurableActor, handler, query, z } from 'plasma-cluster/actors'
 
 const post = z.object({ name: z.string().min(1).max(40), text: z.string().min(1).max(1000) })
 const message = post.extend({ atMs: z.number() })

@@ -1,6 +1,6 @@
 /** The chat's page. `?room=NAME` selects the room, and `?endpoints=URL,…` the nodes. */
 
-import { connect } from 'plasma/browser'
+import { connect } from 'plasma-cluster/browser'
 
 const LOCAL_NODES = [2379, 2479, 2579].map((port) => `http://127.0.0.1:${port}`)
 

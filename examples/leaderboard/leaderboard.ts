@@ -3,7 +3,14 @@
  * writes only the rows that it touches, however many players there are.
  */
 
-import { type Collections, collection, defineDurableActor, handler, query, z } from 'plasma/actors'
+import {
+  type Collections,
+  collection,
+  defineDurableActor,
+  handler,
+  query,
+  z,
+} from 'plasma-cluster/actors'
 
 /** An entry changes up to three rows, and a handler may change 2048. */
 export const MAX_BATCH = 500

@@ -5,7 +5,7 @@
  */
 
 import { styleText } from 'node:util'
-import { connect } from 'plasma/client'
+import { connect } from 'plasma-cluster/client'
 import { endpoints } from '../endpoints.ts'
 import { type Entry, leaderboard, MAX_BATCH } from './leaderboard.ts'
 

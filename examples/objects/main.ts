@@ -5,7 +5,7 @@
  */
 
 import { styleText } from 'node:util'
-import { connect } from 'plasma/flare'
+import { connect } from 'plasma-cluster/flare'
 import { endpoints } from '../endpoints.ts'
 import { Conflict, type Event, Objects, type Stored } from './objects.ts'
 

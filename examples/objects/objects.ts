@@ -5,7 +5,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { type FlareClient, type Row, textOf, VersionMismatch } from 'plasma/flare'
+import { type FlareClient, type Row, textOf, VersionMismatch } from 'plasma-cluster/flare'
 
 export interface Stored<T> {
   readonly name: string

@@ -4,7 +4,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { connect } from 'plasma/client'
+import { connect } from 'plasma-cluster/client'
 import { endpoints } from '../endpoints.ts'
 import { startPaymentApi } from './payment-api.ts'
 import { order, stock } from './shop.ts'

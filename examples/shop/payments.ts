@@ -1,6 +1,6 @@
 /** The shop's two calls of a payment API. Every node needs PAYMENTS_URL and PAYMENTS_KEY in its environment. */
 
-import { ApplicationError, defineEffect, type EffectContext, z } from 'plasma/actors'
+import { ApplicationError, defineEffect, type EffectContext, z } from 'plasma-cluster/actors'
 
 async function post(path: string, body: object, context: EffectContext<'PAYMENTS_KEY'>) {
   const { secrets, idempotencyKey, signal } = context

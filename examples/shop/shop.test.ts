@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ApplicationError } from 'plasma/actors'
-import { retrying, simulate } from 'plasma/sim'
+import { ApplicationError } from 'plasma-cluster/actors'
+import { retrying, simulate } from 'plasma-cluster/sim'
 import { order, stock } from './shop.ts'
 
 const SKUS = ['apple', 'pear']

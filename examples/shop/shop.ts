@@ -8,7 +8,7 @@ import {
   query,
   resultHandler,
   z,
-} from 'plasma/actors'
+} from 'plasma-cluster/actors'
 import { charge, refund } from './payments.ts'
 
 export const stock = defineDurableActor({

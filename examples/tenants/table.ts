@@ -1,7 +1,7 @@
 /** Prints one row per request, with its decision and whether that was expected. */
 
 import { styleText } from 'node:util'
-import { CallFailed } from 'plasma/chainfire'
+import { CallFailed } from 'plasma-cluster/chainfire'
 import type { User } from './user.ts'
 
 /** Counts as denied if it returns false or the cluster rejects it. */

@@ -1,6 +1,6 @@
 /** A user with a client that authenticates with the user's API key. */
 
-import { connect, type PlasmaClient } from 'plasma/chainfire'
+import { connect, type PlasmaClient } from 'plasma-cluster/chainfire'
 import { endpoints } from '../endpoints.ts'
 
 /** An empty scope is the whole cluster. */

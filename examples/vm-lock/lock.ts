@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Operation, PlasmaClient } from 'plasma/chainfire'
+import type { Operation, PlasmaClient } from 'plasma-cluster/chainfire'
 
 export class Lock {
   readonly #cluster: PlasmaClient

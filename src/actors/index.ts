@@ -1,5 +1,5 @@
 /**
- * The `plasma/actors` package export.
+ * The `plasma-cluster/actors` package export.
  *
  * The program is a bundle, so an actor file gets its own copy of these modules. Definitions are
  * therefore plain data and functions: the node must not rely on their classes or on module state.

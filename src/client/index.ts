@@ -1,4 +1,4 @@
-/** `plasma/client`: calls the actors of a cluster. */
+/** `plasma-cluster/client`: calls the actors of a cluster. */
 
 export type { ListOptions } from '../core/durable/types.ts'
 export type { Actors, LoadedKind } from './actors/actors.ts'

@@ -134,7 +134,7 @@ function page(name: keyof typeof PAGES, directory: string): string {
   const exported = exportsOf(entry)
   const isType = ({ code }: Declaration): boolean => /^(interface|type) /.test(code)
   const blocks = [
-    `# plasma/${name}`,
+    `# plasma-cluster/${name}`,
     `Generated from the type declarations by \`npm run api\`. For an explanation, see [${basename(PAGES[name])}](../${PAGES[name]}).`,
     ...section(
       'Values',

@@ -50,7 +50,7 @@ it('the import rules report each kind of violation and nothing else', (t) => {
     'package.json':
       '{"name":"plasma","exports":{"./cli":"./src/cli/index.ts","./b":"./apps/b/actors.ts"}}',
     'src/cli/index.ts': '',
-    'apps/a/allowed.ts': "import 'plasma/cli'\nimport 'pino'\nimport './relative.ts'",
+    'apps/a/allowed.ts': "import 'plasma-cluster/cli'\nimport 'pino'\nimport './relative.ts'",
     'apps/a/relative.ts': "import '../../src/cli/index.ts'",
     'apps/b/actors.ts': '',
     'src/cli/by-path.ts': "await import('../../apps/b/actors.ts')",

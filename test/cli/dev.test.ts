@@ -21,7 +21,7 @@ export const idle = defineDurableActor({
 })`
 
 const actors = (version: number): string => `
-import { defineDurableActor, defineEffect, handler, resultHandler, z } from 'plasma/actors'
+import { defineDurableActor, defineEffect, handler, resultHandler, z } from 'plasma-cluster/actors'
 import { step } from './lib/step.ts'
 
 const ring = defineEffect({

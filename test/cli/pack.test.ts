@@ -1,9 +1,9 @@
-/** Packs the package, installs it in an empty directory, and runs it with the host's Node. */
+/** Packs the package, installs it in an empty directory, and runs it. The tutorial uses the host's Node. */
 
 import assert from 'node:assert/strict'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { delimiter, dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
@@ -24,7 +24,7 @@ import {
 } from './tutorial.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const { PATH } = USER_ENV
+const PATH = dirname(process.execPath) + delimiter + USER_ENV.PATH
 
 describe('the packed package', () => {
   let directory: string
@@ -41,11 +41,11 @@ describe('the packed package', () => {
 
   before(async () => {
     directory = mkdtempSync(join(tmpdir(), 'plasma-pack-'))
-    installed = join(directory, 'node_modules/plasma')
-    const args = ['pack', '--pack-destination', directory]
+    installed = join(directory, 'node_modules/plasma-cluster')
+    const args = ['run', 'release', '--', directory]
     const packed = await runProgram('npm', args, { cwd: ROOT, timeoutMs: 150_000 })
-    assert.equal(packed.code, 0, packed.stderr)
-    await shell(directory, STEPS.install)
+    assert.equal(packed.code, 0, packed.stdout + packed.stderr)
+    await shell(directory, 'npm init --yes && npm install ./*.tgz')
   })
   after(async () => {
     await node?.stop('SIGKILL')
@@ -55,6 +55,7 @@ describe('the packed package', () => {
   it('contains the build, docs and example configs, but no sources or node data', () => {
     assert.deepEqual(readdirSync(installed).sort(), [
       'ARCHITECTURE.md',
+      'CHANGELOG.md',
       'GUARANTEES.md',
       'LICENSE',
       'README.md',
@@ -77,7 +78,15 @@ describe('the packed package', () => {
     )
   })
 
-  it('generates a config and serves a put on the bundled Node', async () => {
+  it('has checksums and an SBOM, and installs no Node', async () => {
+    assert.match(await shell(directory, 'sha256sum -c SHA256SUMS'), /tgz: OK\n.*json: OK/)
+    const sbom = await shell(directory, 'cat *.spdx.json')
+    assert.match(sbom, /pkg:npm\/piscina/)
+    assert.ok(!sbom.includes(ROOT) && !sbom.includes('.tgz'), 'the SBOM names a path or a registry')
+    assert.ok(!existsSync(join(directory, 'node_modules/.bin/node')))
+  })
+
+  it('generates a config and serves a put', async () => {
     const options = ['--nodes', 'n1', '--access', 'open', '--apps', 'vmc,k8shost']
     const written = await plasma('init', 'mine', ...options)
     assert.equal(written.code, 0, written.stderr)
@@ -106,17 +115,17 @@ describe('the packed package', () => {
     assert.equal((await fetchPage({ address: ready.client, path: '/inspector' })).status, 200)
   })
 
-  it('provides plasma/browser as one file', () => {
+  it('provides plasma-cluster/browser as one file', () => {
     const code = readFileSync(join(installed, 'dist/src/client/browser/index.js'), 'utf8')
     assert.match(code, /^export \{.*\bconnect\b/ms)
     assert.doesNotMatch(code, /^import\b/m)
   })
 
-  it('provides plasma/flare, plasma/chainfire, plasma/iam and the flaredb command', async () => {
+  it('provides plasma-cluster/flare, plasma-cluster/chainfire, plasma-cluster/iam and the flaredb command', async () => {
     const { client } = readReady(directory)
-    const script = `import { connect, textOf } from 'plasma/flare'
-import { connect as connectChainfire } from 'plasma/chainfire'
-import { decide, policyOf } from 'plasma/iam'
+    const script = `import { connect, textOf } from 'plasma-cluster/flare'
+import { connect as connectChainfire } from 'plasma-cluster/chainfire'
+import { decide, policyOf } from 'plasma-cluster/iam'
 const cluster = connectChainfire({ endpoints: ['${client}'] })
 console.log(textOf((await cluster.kv.get('packed')).kvs[0].value))
 const question = { principal: { kind: 'user', id: 'ada' }, action: 'a:b:c', resource: { kind: 'd', id: 'e' }, context: { nowMs: 0 } }
@@ -146,13 +155,13 @@ db.close()`
   })
 
   it("loads the applications' actors, and provides their exports and k8shost-server", async () => {
-    const script = `import { connectOptionsOf } from 'plasma/cli'
-import { connect } from 'plasma/client'
+    const script = `import { connectOptionsOf } from 'plasma-cluster/cli'
+import { connect } from 'plasma-cluster/client'
 const client = connect(await connectOptionsOf({ endpoints: '${readReady(directory).client}' }))
 const loaded = (await client.actors.kinds()).map(({ kind }) => kind)
 client.close()
 for (const app of ['vmc', 'k8shost']) {
-  const kinds = Object.values(await import('plasma/apps/' + app)).flatMap(({ kind }) => kind ?? [])
+  const kinds = Object.values(await import('plasma-cluster/apps/' + app)).flatMap(({ kind }) => kind ?? [])
   console.log(app, kinds.length > 0, kinds.filter((kind) => !loaded.includes(kind)))
 }`
     const options = { cwd: directory, env: { PATH }, timeoutMs: 60_000 }
@@ -167,12 +176,12 @@ for (const app of ['vmc', 'k8shost']) {
   })
 
   it('provides type declarations for the clients', async () => {
-    const program = `import { connect } from 'plasma/chainfire'
-import { connect as connectFlare } from 'plasma/flare'
-import { decide } from 'plasma/iam'
-import { findProgram } from 'plasma/cli'
-import 'plasma/apps/k8shost'
-import 'plasma/apps/vmc'
+    const program = `import { connect } from 'plasma-cluster/chainfire'
+import { connect as connectFlare } from 'plasma-cluster/flare'
+import { decide } from 'plasma-cluster/iam'
+import { findProgram } from 'plasma-cluster/cli'
+import 'plasma-cluster/apps/k8shost'
+import 'plasma-cluster/apps/vmc'
 // @ts-expect-error
 findProgram(1)
 await connect({ endpoints: ['a:1'] }).kv.get('key')
@@ -193,15 +202,15 @@ decide(1, 2)`
     assert.equal(result.code, 0, result.stdout)
   })
 
-  it('loads only zod for plasma/actors', async () => {
+  it('loads only zod for plasma-cluster/actors', async () => {
     const script = `import { registerHooks } from 'node:module'
 const names = new Set()
 registerHooks({ resolve: (name, context, next) => (names.add(name), next(name, context)) })
-await import('plasma/actors')
+await import('plasma-cluster/actors')
 console.log([...names].filter((name) => !name.startsWith('.')).join())`
     const args = ['--input-type=module', '-e', script]
     const run = await runProgram(process.execPath, args, { cwd: directory, timeoutMs: 30_000 })
-    assert.equal(run.stdout, 'plasma/actors,zod\n', run.stderr)
+    assert.equal(run.stdout, 'plasma-cluster/actors,zod\n', run.stderr)
   })
 
   it('shuts down cleanly on SIGTERM', async () => {
@@ -245,6 +254,8 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
         ['actors.ts', 'actors.test.ts'].map((file) => readFileSync(join(project(), file), 'utf8')),
         codeBlocks('../../README.md', 'ts').map((block) => `${block}\n`),
       )
+      const lock = readFileSync(join(project(), 'package-lock.json'), 'utf8')
+      assert.doesNotMatch(lock, /"file:(?!vendor\/)|"link": true/)
       await shell(project(), 'npm run check -- --skipLibCheck false')
       assert.match(await shell(project(), 'npm test'), /pass 1/)
     })

@@ -22,7 +22,6 @@ const PORTS = [2379, 8081, 24791].flatMap((first) => NODES.map((_, i) => first +
 
 export const STEPS = stepsOf(
   PAGE,
-  'install',
   'create',
   'dev',
   'call',

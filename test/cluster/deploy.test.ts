@@ -24,7 +24,7 @@ const source = (version: 1 | 2, { reverse = false, more = '' } = {}): string => 
     version === 2 ? 'migrations: { 1: ({ n }) => ({ total: n }) },' : '',
     reverse ? 'reverseMigrations: { 1: ({ total }) => ({ n: total }) },' : '',
   ].join(' ')
-  return `import { collection, defineDurableActor, defineEffect, handler, query, resultHandler, z } from 'plasma/actors'
+  return `import { collection, defineDurableActor, defineEffect, handler, query, resultHandler, z } from 'plasma-cluster/actors'
 import { label } from 'legacy'
 const slow = defineEffect({ name: 'slow', input: z.object({}), output: z.number(), run: (_, { attempt }) => new Promise((done) => setTimeout(done, 200, attempt)) })
 export const counter = defineDurableActor({

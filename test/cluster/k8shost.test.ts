@@ -103,7 +103,7 @@ describe('k8shost', { skip }, () => {
   }
 
   before(async () => {
-    const sets = ['shards=0', 'actors=[plasma/apps/k8shost]']
+    const sets = ['shards=0', 'actors=[plasma-cluster/apps/k8shost]']
     const compaction = ['limits.keepSeconds=3600', 'limits.watchProgressMs=1000']
     const started = await startIamCluster({ tls: true, sets: [...sets, ...compaction] })
     cluster = started.cluster

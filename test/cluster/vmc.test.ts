@@ -104,7 +104,9 @@ describe('PlasmaVMC', { skip }, () => {
   }
 
   before(async () => {
-    const started = await startIamCluster({ sets: ['shards=0', 'actors=[plasma/apps/vmc]'] })
+    const started = await startIamCluster({
+      sets: ['shards=0', 'actors=[plasma-cluster/apps/vmc]'],
+    })
     cluster = started.cluster
     env = {
       NODE: process.execPath,

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { CertificateWithKey } from 'plasma/cli'
+import type { CertificateWithKey } from 'plasma-cluster/cli'
 import { base64, kubeconfigOf } from '../api-client.ts'
 import { objectPrefix } from '../names.ts'
 import { localHostOf, type Program, type ServerConfig, urlOf } from './config.ts'

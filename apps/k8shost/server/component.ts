@@ -3,7 +3,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { appendFileSync, renameSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Log } from 'plasma/cli'
+import type { Log } from 'plasma-cluster/cli'
 
 const MAX_BACKOFF_MS = 60_000
 /** After running this long, a process counts as stable, and its backoff starts again. */

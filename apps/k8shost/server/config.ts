@@ -2,15 +2,15 @@
 
 import { isIP } from 'node:net'
 import { dirname, resolve } from 'node:path'
-import { z } from 'plasma/actors'
+import { z } from 'plasma-cluster/actors'
 import {
   CommandError,
   clusterSection,
   connectOptionsOfSection,
   findProgram,
   loadConfigFile,
-} from 'plasma/cli'
-import type { ConnectOptions } from 'plasma/client'
+} from 'plasma-cluster/cli'
+import type { ConnectOptions } from 'plasma-cluster/client'
 import { MAX_PLANES } from '../names.ts'
 
 export const PROGRAMS = ['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'] as const

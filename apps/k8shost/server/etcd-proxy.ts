@@ -15,7 +15,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2'
 import { createServer, type Socket } from 'node:net'
-import type { ClientTls } from 'plasma/client'
+import type { ClientTls } from 'plasma-cluster/client'
 
 const MIB = 1024 * 1024
 /** A stream buffers at most its window in each direction. `maxSessionMemory` is in MB. */

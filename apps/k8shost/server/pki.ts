@@ -2,7 +2,7 @@
 
 import { generateKeyPair, X509Certificate } from 'node:crypto'
 import { promisify } from 'node:util'
-import { Authority, type CertificateWithKey } from 'plasma/cli'
+import { Authority, type CertificateWithKey } from 'plasma-cluster/cli'
 
 const AUTHORITY_DAYS = 3650
 const LEAF_DAYS = 365

@@ -4,10 +4,10 @@ import { readdir, rm } from 'node:fs/promises'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Calls } from 'plasma/actors'
-import { CallFailed, type PlasmaClient, textOf } from 'plasma/chainfire'
-import { CommandError, type Log, makeDirectory } from 'plasma/cli'
-import { connect } from 'plasma/client'
+import type { Calls } from 'plasma-cluster/actors'
+import { CallFailed, type PlasmaClient, textOf } from 'plasma-cluster/chainfire'
+import { CommandError, type Log, makeDirectory } from 'plasma-cluster/cli'
+import { connect } from 'plasma-cluster/client'
 import { type Entry, registry } from '../actors.ts'
 import { LOCK_KEY, REGISTRY_KEY } from '../names.ts'
 import type { ServerConfig } from './config.ts'
@@ -203,7 +203,7 @@ export async function requireSupport(client: Deps['client']): Promise<void> {
   }
   if (!(await client.actors.kinds()).some(({ kind }) => kind === registry.kind)) {
     throw new CommandError(
-      'the cluster lacks the actors of k8shost; add plasma/apps/k8shost to "actors" on every node',
+      'the cluster lacks the actors of k8shost; add plasma-cluster/apps/k8shost to "actors" on every node',
     )
   }
 }

@@ -12,7 +12,7 @@ import {
   internalHandler,
   query,
   z,
-} from 'plasma/actors'
+} from 'plasma-cluster/actors'
 import {
   type Assignment,
   assignment,

@@ -5,7 +5,12 @@
  * begins the next only after the host has sent `ended`. That is why it never runs on two hosts.
  */
 
-import { ApplicationError, type DurableContext, declareDurableActor, z } from 'plasma/actors'
+import {
+  ApplicationError,
+  type DurableContext,
+  declareDurableActor,
+  z,
+} from 'plasma-cluster/actors'
 
 /** These keep the states and the calls within the size limits of durable actors. */
 export const MAX_HOSTS = 256

@@ -5,7 +5,13 @@
  * where and when VMs run: a wrong one cannot make a VM run twice.
  */
 
-import { type DurableContext, defineDurableActor, handler, internalHandler, z } from 'plasma/actors'
+import {
+  type DurableContext,
+  defineDurableActor,
+  handler,
+  internalHandler,
+  z,
+} from 'plasma-cluster/actors'
 import { host as hostActor } from './host.ts'
 import {
   count,

@@ -7,7 +7,7 @@ import {
   handler,
   internalHandler,
   z,
-} from 'plasma/actors'
+} from 'plasma-cluster/actors'
 import { vmConsole } from './console.ts'
 import { host as hostActor } from './host.ts'
 import {

@@ -1,8 +1,8 @@
 /** The agent's config file. */
 
 import { availableParallelism, hostname, totalmem } from 'node:os'
-import { z } from 'plasma/actors'
-import { clusterSection } from 'plasma/cli'
+import { z } from 'plasma-cluster/actors'
+import { clusterSection } from 'plasma-cluster/cli'
 import { name } from '../actors/protocol.ts'
 
 const path = z.string({ error: 'must be a path' }).min(1, { error: 'must be a path' })

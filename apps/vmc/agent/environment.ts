@@ -1,7 +1,7 @@
 /** What an agent gets from outside, so that the simulator can run the same code as a host does. */
 
-import type { Log as FullLog } from 'plasma/cli'
-import type { ActorClient } from 'plasma/client'
+import type { Log as FullLog } from 'plasma-cluster/cli'
+import type { ActorClient } from 'plasma-cluster/client'
 import type { Registration } from '../actors/scheduler.ts'
 import type { Hypervisor } from '../hypervisor.ts'
 

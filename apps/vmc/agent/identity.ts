@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { existsSync, linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { CommandError, makeDirectory } from 'plasma/cli'
+import { CommandError, makeDirectory } from 'plasma-cluster/cli'
 import { sha256 } from '../qemu/disks.ts'
 
 /**

@@ -6,8 +6,13 @@ import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { promisify } from 'node:util'
-import { CommandError, connectOptionsOfSection, findProgram, loadConfigFile } from 'plasma/cli'
-import { connect } from 'plasma/client'
+import {
+  CommandError,
+  connectOptionsOfSection,
+  findProgram,
+  loadConfigFile,
+} from 'plasma-cluster/cli'
+import { connect } from 'plasma-cluster/client'
 import { kvmWorks, QemuHypervisor } from '../qemu/hypervisor.ts'
 import { NameTaken, runAgent } from './agent.ts'
 import { type AgentConfig, agentConfig } from './config.ts'

@@ -1,6 +1,6 @@
 /** A host's capacity, kept in Chainfire under a lease. */
 
-import { type PlasmaClient, textOf } from 'plasma/chainfire'
+import { type PlasmaClient, textOf } from 'plasma-cluster/chainfire'
 import { MAX_HOSTS } from '../actors/protocol.ts'
 import { type Registration, registration } from '../actors/scheduler.ts'
 import type { Registered, Registry } from './environment.ts'

@@ -2,8 +2,8 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
-import type { ClusterFlags, Session } from 'plasma/cli'
-import { ActorError, type PlasmaClient } from 'plasma/client'
+import type { ClusterFlags, Session } from 'plasma-cluster/cli'
+import { ActorError, type PlasmaClient } from 'plasma-cluster/client'
 import { vmConsole } from '../actors/console.ts'
 import { vm } from '../actors/vm.ts'
 import { checkKey, noSuchVm, readStatus, withVmSession } from './session.ts'

@@ -1,8 +1,15 @@
 /** The operator's commands for hosts. */
 
 import type { Command } from 'commander'
-import { type ClusterFlags, CommandError, confirm, EXIT, retryFor, type Session } from 'plasma/cli'
-import type { PlasmaClient } from 'plasma/client'
+import {
+  type ClusterFlags,
+  CommandError,
+  confirm,
+  EXIT,
+  retryFor,
+  type Session,
+} from 'plasma-cluster/cli'
+import type { PlasmaClient } from 'plasma-cluster/client'
 import { host } from '../actors/host.ts'
 import { SCHEDULER_KEY } from '../actors/protocol.ts'
 import { type Host, scheduler } from '../actors/scheduler.ts'

@@ -7,13 +7,13 @@ import {
   EXIT,
   type Session,
   withSession,
-} from 'plasma/cli'
-import { ActorError, type PlasmaClient } from 'plasma/client'
+} from 'plasma-cluster/cli'
+import { ActorError, type PlasmaClient } from 'plasma-cluster/client'
 import { NO_SUCH_VM, vm } from '../actors/vm.ts'
 import { statusOf, type VmStatus } from '../status.ts'
 
 const NOT_LOADED =
-  "the cluster does not run PlasmaVMC; add plasma/apps/vmc to actors in each node's config, and restart the nodes"
+  "the cluster does not run PlasmaVMC; add plasma-cluster/apps/vmc to actors in each node's config, and restart the nodes"
 
 /** Like `withSession`. The first argument names the subject of an error. */
 export const withVmSession = <Flags extends ClusterFlags>(

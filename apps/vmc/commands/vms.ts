@@ -1,7 +1,7 @@
 /** The tenant's commands that change and list VMs. */
 
 import { type Command, Option } from 'commander'
-import type { Calls } from 'plasma/actors'
+import type { Calls } from 'plasma-cluster/actors'
 import {
   type ClusterFlags,
   CommandError,
@@ -11,7 +11,7 @@ import {
   parseSize,
   type Session,
   waitFor,
-} from 'plasma/cli'
+} from 'plasma-cluster/cli'
 import {
   DISK_KINDS,
   MAX_CPUS,

@@ -47,7 +47,7 @@ export async function bundleActors(path: string): Promise<Bundle> {
     target: 'node24',
     sourcemap: 'inline',
     sourcesContent: false,
-    external: ['plasma/actors'],
+    external: ['plasma-cluster/actors'],
     plugins: [NO_ADDONS],
     logLevel: 'silent',
     // For CommonJS packages.

@@ -1,6 +1,6 @@
 /** The fixed files of a project from `plasma new`. */
 
-export const ACTOR = `import { defineDurableActor, handler, query, z } from 'plasma/actors'
+export const ACTOR = `import { defineDurableActor, handler, query, z } from 'plasma-cluster/actors'
 
 export const counter = defineDurableActor({
   kind: 'counter',
@@ -16,7 +16,7 @@ export const counter = defineDurableActor({
 `
 
 export const ACTOR_TEST = `import { test } from 'node:test'
-import { retrying, simulate } from 'plasma/sim'
+import { retrying, simulate } from 'plasma-cluster/sim'
 import { counter } from './actors.ts'
 
 test('every call counts once', async () => {
@@ -54,8 +54,8 @@ ${COMMANDS}
 \`npm run check\` checks the types. With \`npm run dev\` stopped, \`npm start\` runs the three nodes, and \`npm run deploy\`
 deploys the actors to them.
 
-The dependency \`plasma\` is a link to the copy that created this project. On another machine, run \`npm install PATH\`
-with the path of a copy or of its tarball. The documentation is in \`node_modules/plasma/docs\`; start with \`tutorial.md\`.
+Commit \`vendor\`, which holds Plasma itself, so that \`npm ci\` works on any machine.
+The documentation is in \`node_modules/plasma-cluster/docs\`; start with \`tutorial.md\`.
 `
 
 export const GITIGNORE = `node_modules/

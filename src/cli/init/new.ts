@@ -1,7 +1,8 @@
 /** `plasma new`: creates a project with an actor, a simulation test and a local cluster. */
 
+import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { basename, join, resolve } from 'node:path'
+import { basename, delimiter, join, resolve } from 'node:path'
 import { portsOf } from '../../local/ports.ts'
 import { PACKAGE_ROOT, RUNS_FROM_SOURCE } from '../../node/config/own-files.ts'
 import { NodeError } from '../../node/error.ts'
@@ -9,8 +10,7 @@ import { makeDirectory } from '../../node/os/directories.ts'
 import { initCluster } from './command.ts'
 import { ACTOR, ACTOR_TEST, COMMANDS, GITIGNORE, readme } from './new-files.ts'
 
-/** In a clone, the package's exports lead to the sources under this condition, so it needs no build. */
-const SOURCES = 'plasma-source'
+const MIN_NODE_VERSION = 24
 const NODES = ['n1', 'n2', 'n3']
 const PORT = 2379
 
@@ -30,6 +30,7 @@ export async function runNew(directory: string): Promise<void> {
       throw new NodeError(`${directory} is not empty; choose another directory`)
     }
     makeDirectory(directory)
+    packInto(resolve(directory, 'vendor'))
     for (const [file, text] of Object.entries(files)) writeFileSync(join(directory, file), text)
   } catch (error) {
     if (error instanceof NodeError) throw error
@@ -51,13 +52,31 @@ function packageName(directory: string): string {
   const words = basename(resolve(directory))
     .toLowerCase()
     .match(/[a-z0-9]+/g)
-  const name = words?.join('-') ?? 'plasma'
+  const name = words?.join('-') ?? 'plasma-project'
   // A package cannot have the name of its dependency.
-  return name === 'plasma' ? 'plasma-project' : name
+  return name === 'plasma-cluster' ? 'plasma-project' : name
 }
 
+/** The package is on no registry, so a project carries its tarball. A clone is built first. */
+function packInto(directory: string): void {
+  makeDirectory(directory)
+  const args = ['pack', `--ignore-scripts=${!RUNS_FROM_SOURCE}`, '--pack-destination', directory]
+  execFileSync('npm', args, { cwd: PACKAGE_ROOT, stdio: 'pipe' })
+}
+
+/** This process may run on a Node from node_modules, which the project will not have. */
+function systemNodeSuffices(): boolean {
+  const folders = (process.env.PATH ?? '').split(delimiter)
+  const PATH = folders.filter((folder) => !folder.includes('node_modules')).join(delimiter)
+  const env = { ...process.env, PATH, NODE_OPTIONS: '' }
+  const { stdout } = spawnSync('node', ['-p', 'process.versions.node'], { env, encoding: 'utf8' })
+  return Number.parseInt(stdout, 10) >= MIN_NODE_VERSION
+}
+
+const readOwn = (path: string) => JSON.parse(readFileSync(join(PACKAGE_ROOT, path), 'utf8'))
+
 function manifest(name: string): object {
-  const own = JSON.parse(readFileSync(join(PACKAGE_ROOT, 'package.json'), 'utf8'))
+  const own = readOwn('package.json')
   const { typescript, '@types/node': nodeTypes } = own.devDependencies
   const endpoints = NODES.map((_, i) => `127.0.0.1:${portsOf(PORT, i).client}`)
   return {
@@ -67,22 +86,21 @@ function manifest(name: string): object {
     scripts: {
       check: 'tsc',
       dev: 'plasma dev',
-      test: RUNS_FROM_SOURCE ? `node --conditions=${SOURCES} --test` : 'node --test',
+      test: 'node --test',
       start: 'plasma up cluster',
       deploy: `plasma deploy actors.ts --endpoints ${endpoints.join()}`,
     },
-    // The name `plasma` belongs to another package on the registry.
-    dependencies: { plasma: `file:${PACKAGE_ROOT}` },
+    dependencies: { [own.name]: `file:vendor/${own.name}-${own.version}.tgz` },
     devDependencies: { '@types/node': nodeTypes, typescript },
-    // Gives the scripts a Node that runs TypeScript, whichever one the host has.
-    optionalDependencies: own.optionalDependencies,
+    ...(systemNodeSuffices()
+      ? { engines: { node: `>=${MIN_NODE_VERSION}` } }
+      : { optionalDependencies: readOwn('bin/node/package.json').optionalDependencies }),
   }
 }
 
 const COMPILER_OPTIONS = {
   target: 'esnext',
   module: 'nodenext',
-  ...(RUNS_FROM_SOURCE && { customConditions: [SOURCES] }),
   types: ['node'],
   strict: true,
   noUncheckedIndexedAccess: true,

@@ -1,5 +1,5 @@
 /**
- * `plasma/browser`: a typed client of durable actors that needs only `fetch`. It imports nothing at run time, so a
+ * `plasma-cluster/browser`: a typed client of durable actors that needs only `fetch`. It imports nothing at run time, so a
  * page can load this one file.
  */
 
@@ -15,7 +15,7 @@ export interface BrowserOptions {
   readonly timeoutMs?: number | undefined
 }
 
-/** As the `ActorError` of `plasma/client`. */
+/** As the `ActorError` of `plasma-cluster/client`. */
 export class ActorError extends Error {
   override readonly name = 'ActorError'
   readonly code: ActorFailureCode

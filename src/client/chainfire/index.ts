@@ -1,4 +1,4 @@
-/** The `plasma/chainfire` package export. */
+/** The `plasma-cluster/chainfire` package export. */
 
 export type { Member } from '../../rpc/proto/etcdserverpb/cluster.ts'
 export type { BackupChunk, BackupOptions } from '../backup.ts'

@@ -1,4 +1,4 @@
-/** The `plasma/flare` package export. */
+/** The `plasma-cluster/flare` package export. */
 
 export { MAX_KEY_BYTES, MAX_VALUE_BYTES } from '../../core/flaredb/region/limits.ts'
 export { MAX_EXPIRY_MS } from '../../core/flaredb/region/timestamps.ts'

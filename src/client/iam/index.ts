@@ -1,5 +1,5 @@
 /**
- * The `plasma/iam` package export: evaluates policies in process, with the same code as the nodes.
+ * The `plasma-cluster/iam` package export: evaluates policies in process, with the same code as the nodes.
  * Local decisions are not audited, and a snapshot does not follow later changes.
  */
 

@@ -30,7 +30,7 @@ function explainUnresolved(missing: string, importer: string): ConfigProblem {
   const isPath = missing.includes(sep) && !missing.startsWith('@')
   const fix = isPath
     ? 'check the path, which must include the extension'
-    : missing === 'plasma'
+    : missing === 'plasma-cluster'
       ? `run npm install ${PACKAGE_ROOT} in that directory, or start with plasma new`
       : 'install it with npm in that directory'
   const location = locateText(importer, isPath ? basename(missing) : missing)

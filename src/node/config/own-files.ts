@@ -4,7 +4,7 @@
  */
 
 import { existsSync, readFileSync } from 'node:fs'
-import { registerHooks } from 'node:module'
+import module from 'node:module'
 import { dirname, join } from 'node:path'
 
 /** False in a built package. */
@@ -35,15 +35,16 @@ export function versionOfPackage(): string {
 let isRegistered = false
 
 /**
- * Makes imports of `plasma/…` on this thread resolve to the sources, if the program runs from them. In a clone,
- * the package's exports name a build that may be missing or older than the program.
+ * Makes imports of `plasma-cluster`, or of its alias `plasma`, on this thread resolve to the sources, if the program
+ * runs from them. In a clone, the package's exports name a build that may be missing or older than the program.
  */
 export function preferSources(): void {
   if (!RUNS_FROM_SOURCE || isRegistered) return
   isRegistered = true
-  registerHooks({
+  // Not a named import, because `plasma new` loads this file on Node 20.
+  module.registerHooks({
     resolve(specifier, context, next) {
-      if (!specifier.startsWith('plasma/')) return next(specifier, context)
+      if (!specifier.startsWith('plasma')) return next(specifier, context)
       const { conditions } = context
       try {
         return next(specifier, { ...context, conditions: [...conditions, 'plasma-source'] })

@@ -363,7 +363,7 @@ export const configSchema = z.strictObject({
     .array(z.string().min(1), { error: 'must be a list of files, like [./bank.ts]' })
     .default([])
     .describe(
-      'TypeScript or JavaScript files that export actor definitions, relative to this file, or plasma/apps/vmc and plasma/apps/k8shost',
+      'TypeScript or JavaScript files that export actor definitions, relative to this file, or plasma-cluster/apps/vmc and plasma-cluster/apps/k8shost',
     ),
   deploy: z
     .strictObject({

@@ -23,7 +23,7 @@ export interface DeployedCode {
   readonly newer: ReadonlyMap<string, Bundle>
 }
 
-const LIBRARY = 'plasma/actors'
+const LIBRARY = 'plasma-cluster/actors'
 const LIBRARY_URL = `file://${DEPLOYED_ROOT}library.mjs`
 const PLACE = new RegExp(`[( ]${DEPLOYED_ROOT}(.+?:\\d+):\\d+`, 'g')
 

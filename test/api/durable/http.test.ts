@@ -1,4 +1,4 @@
-/** The actors' HTTP API, through raw requests and through `plasma/browser`. */
+/** The actors' HTTP API, through raw requests and through `plasma-cluster/browser`. */
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -442,7 +442,7 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
     assert.deepEqual(schemas['diary.events.noted'], { type: 'string' })
   })
 
-  it('plasma/browser applies a call once although its response is lost', async () => {
+  it('plasma-cluster/browser applies a call once although its response is lost', async () => {
     const lossy = createServer(async (request, response) => {
       const headers = { 'idempotency-key': `${request.headers['idempotency-key']}` }
       await postJson(open, `${request.url}`, '"x"', { headers })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ActorError, simulate } from 'plasma/sim'
+import { ActorError, simulate } from 'plasma-cluster/sim'
 import { cluster as plane, REJECTED_TTL_MS, registry } from '../../../apps/k8shost/actors.ts'
 
 const LIMITS = { total: 3, perProject: 2 }

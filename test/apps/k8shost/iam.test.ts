@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import type { PlasmaClient } from 'plasma/client'
+import type { PlasmaClient } from 'plasma-cluster/client'
 import { requestApi } from '../../../apps/k8shost/api-client.ts'
 import { ACCOUNT_PREFIX, objectPrefix, ROOT } from '../../../apps/k8shost/names.ts'
 import { issueToken } from '../../../apps/k8shost/planes.ts'

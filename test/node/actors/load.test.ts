@@ -13,7 +13,7 @@ import { layoutOf } from '../../../src/node/config/schema.ts'
 const root = mkdtempSync(join(tmpdir(), 'plasma-actors-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-const IMPORT = "import { defineActor, defineDurableActor, z } from 'plasma/actors'\n"
+const IMPORT = "import { defineActor, defineDurableActor, z } from 'plasma-cluster/actors'\n"
 const durable = (kind: string, more = ''): string =>
   `defineDurableActor({ kind: '${kind}', state: z.object({}), handlers: {}, ${more} })\n`
 const local = (kind: string, more = ''): string =>
@@ -23,7 +23,7 @@ const local = (kind: string, more = ''): string =>
 function project(files: Record<string, string | undefined>, sets: string[] = [], linked = true) {
   const directory = mkdtempSync(join(root, 'p'))
   mkdirSync(join(directory, 'node_modules'))
-  if (linked) symlinkSync(PACKAGE_ROOT, join(directory, 'node_modules/plasma'))
+  if (linked) symlinkSync(PACKAGE_ROOT, join(directory, 'node_modules/plasma-cluster'))
   const config = `cluster: { name: test, secret: not a secret }
 actors: [${Object.keys(files)}]
 node: n1
@@ -67,7 +67,10 @@ test('each problem is reported with its file and line', async () => {
     [[{ 'a.ts': "\nthrow new RangeError('early')" }], /a\.ts:2: RangeError: early$/],
     [[{ 'a.ts': `${IMPORT}z.string().parse(1)` }], /a\.ts:2: ZodError/],
     [[{ 'a.ts': "\nimport './b'" }], /a\.ts:2: cannot find .*b; .*extension/],
-    [[{ 'a.ts': `\n${IMPORT}` }, [], false], /a\.ts:2: cannot find plasma; run npm install/],
+    [
+      [{ 'a.ts': `\n${IMPORT}` }, [], false],
+      /a\.ts:2: cannot find plasma-cluster; run npm install/,
+    ],
     [
       [{ 'a.ts': exported(durable('a')), 'b.ts': exported(local('a')) }],
       /b\.ts:2: actor a: this kind is defined twice/,

@@ -1,4 +1,4 @@
-/** The config files of programs that use `plasma/cli`. */
+/** The config files of programs that use `plasma-cluster/cli`. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

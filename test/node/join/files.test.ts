@@ -96,7 +96,7 @@ it("a joiner has the cluster's settings, but not those of one machine", async ()
 })
 
 it("a joiner runs the cluster's applications, but not its other actor files", async () => {
-  const member = load(join(root, 'a.yaml'), 'actors=[./bank.ts, plasma/apps/vmc]')
+  const member = load(join(root, 'a.yaml'), 'actors=[./bank.ts, plasma-cluster/apps/vmc]')
   assert.deepEqual((await joinFrom(member, 'b')).actors, member.actors.slice(1))
 })
 

@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { defineDurableActor, handler, internalHandler, z } from 'plasma/actors'
-import { defineSimulation } from 'plasma/sim'
+import { defineDurableActor, handler, internalHandler, z } from 'plasma-cluster/actors'
+import { defineSimulation } from 'plasma-cluster/sim'
 
 const assignment = z.object({ ticket: z.string(), agent: z.string(), revision: z.int() })
 

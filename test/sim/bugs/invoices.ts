@@ -11,8 +11,8 @@ import {
   handler,
   resultHandler,
   z,
-} from 'plasma/actors'
-import { defineSimulation } from 'plasma/sim'
+} from 'plasma-cluster/actors'
+import { defineSimulation } from 'plasma-cluster/sim'
 
 const DAY_MS = 86_400_000
 

@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { defineDurableActor, handler, z } from 'plasma/actors'
-import { defineSimulation, retrying } from 'plasma/sim'
+import { defineDurableActor, handler, z } from 'plasma-cluster/actors'
+import { defineSimulation, retrying } from 'plasma-cluster/sim'
 
 const SILENCE_MS = 60_000
 

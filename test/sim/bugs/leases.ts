@@ -4,8 +4,8 @@
  * The bug: a worker may take over a lease that has run out. If the former holder's timer is late, it frees the new lease.
  */
 
-import { defineDurableActor, handler, z } from 'plasma/actors'
-import { defineSimulation } from 'plasma/sim'
+import { defineDurableActor, handler, z } from 'plasma-cluster/actors'
+import { defineSimulation } from 'plasma-cluster/sim'
 
 const LEASE_MS = 30_000
 

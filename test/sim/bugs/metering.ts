@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { defineDurableActor, handler, internalHandler, z } from 'plasma/actors'
-import { defineSimulation, retrying } from 'plasma/sim'
+import { defineDurableActor, handler, internalHandler, z } from 'plasma-cluster/actors'
+import { defineSimulation, retrying } from 'plasma-cluster/sim'
 
 const HOUR_MS = 3_600_000
 const GRACE_MS = 300_000

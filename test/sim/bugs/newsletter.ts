@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { collection, defineDurableActor, handler, internalHandler, z } from 'plasma/actors'
-import { defineSimulation } from 'plasma/sim'
+import { collection, defineDurableActor, handler, internalHandler, z } from 'plasma-cluster/actors'
+import { defineSimulation } from 'plasma-cluster/sim'
 
 const BATCH = 2
 const REGULARS = ['bob', 'dan', 'fay', 'hal']

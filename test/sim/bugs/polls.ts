@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { defineDurableActor, handler, query, z } from 'plasma/actors'
-import { defineSimulation, retrying } from 'plasma/sim'
+import { defineDurableActor, handler, query, z } from 'plasma-cluster/actors'
+import { defineSimulation, retrying } from 'plasma-cluster/sim'
 
 const choice = z.enum(['yes', 'no'])
 

@@ -12,8 +12,8 @@ import {
   internalHandler,
   resultHandler,
   z,
-} from 'plasma/actors'
-import { defineSimulation } from 'plasma/sim'
+} from 'plasma-cluster/actors'
+import { defineSimulation } from 'plasma-cluster/sim'
 
 const step = z.enum(['flight', 'hotel'])
 const timeoutMs = 600_000

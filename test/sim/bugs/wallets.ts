@@ -5,8 +5,14 @@
  */
 
 import assert from 'node:assert/strict'
-import { declareDurableActor, defineDurableActor, handler, internalHandler, z } from 'plasma/actors'
-import { defineSimulation } from 'plasma/sim'
+import {
+  declareDurableActor,
+  defineDurableActor,
+  handler,
+  internalHandler,
+  z,
+} from 'plasma-cluster/actors'
+import { defineSimulation } from 'plasma-cluster/sim'
 
 const NAMES = ['ada', 'bob', 'eve']
 const payment = z.object({ to: z.string(), dollars: z.int() })

@@ -4,8 +4,8 @@
  * The bug: removing a page resets its revision, so a slow editor can overwrite a new page that has reached the same one.
  */
 
-import { defineDurableActor, handler, query, z } from 'plasma/actors'
-import { defineSimulation, retrying } from 'plasma/sim'
+import { defineDurableActor, handler, query, z } from 'plasma-cluster/actors'
+import { defineSimulation, retrying } from 'plasma-cluster/sim'
 
 export function wiki(isFixed: boolean) {
   const page = defineDurableActor({

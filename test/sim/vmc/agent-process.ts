@@ -1,7 +1,7 @@
 /** The real agent as a simulated process, which can be paused, cut off and killed at any await. */
 
-import type { ActorClient, SubscribeOptions } from 'plasma/client'
-import type { ClientContext } from 'plasma/sim'
+import type { ActorClient, SubscribeOptions } from 'plasma-cluster/client'
+import type { ClientContext } from 'plasma-cluster/sim'
 import type { Report } from '../../../apps/vmc/actors/host.ts'
 import { runAgent } from '../../../apps/vmc/agent/agent.ts'
 import type { Environment } from '../../../apps/vmc/agent/environment.ts'

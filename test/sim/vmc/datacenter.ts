@@ -1,6 +1,6 @@
 /** The truth of a simulated run of PlasmaVMC: which guests run where, and which disks exist. */
 
-import type { ClientContext } from 'plasma/sim'
+import type { ClientContext } from 'plasma-cluster/sim'
 import type { Registration } from '../../../apps/vmc/actors/scheduler.ts'
 import type { Registered } from '../../../apps/vmc/agent/environment.ts'
 import type { Disk, Launch } from '../../../apps/vmc/hypervisor.ts'

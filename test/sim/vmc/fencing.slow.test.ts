@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ClientContext, simulate } from 'plasma/sim'
+import { type ClientContext, simulate } from 'plasma-cluster/sim'
 import { SCHEDULER_KEY, type Spec } from '../../../apps/vmc/actors/protocol.ts'
 import { host, scheduler, vm, vmConsole } from '../../../apps/vmc/actors.ts'
 

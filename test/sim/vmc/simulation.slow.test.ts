@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { simulate } from 'plasma/sim'
+import { simulate } from 'plasma-cluster/sim'
 import { vmcSimulation } from './simulation.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-vmc-sim-'))

@@ -12,7 +12,7 @@ import {
   defineSimulation,
   type SimulationOptions,
   type WorkloadContext,
-} from 'plasma/sim'
+} from 'plasma-cluster/sim'
 import { DISK_KINDS, SCHEDULER_KEY } from '../../../apps/vmc/actors/protocol.ts'
 import { host, scheduler, vm, vmConsole } from '../../../apps/vmc/actors.ts'
 import { statusOf } from '../../../apps/vmc/status.ts'
