@@ -1,12 +1,11 @@
 /** A server process, and its resource use according to /proc. */
 
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { LOOPBACK, type LocalCluster, type LocalNode } from '../src/local/cluster.ts'
 import { LocalProcess } from '../src/local/process.ts'
+import { diskBytes, memoryBytes } from '../src/local/usage.ts'
 
 const TICKS_PER_SECOND = 100
-const BLOCK_BYTES = 512
 /** Writing this to `clear_refs` sets the peak resident memory to the current one. See proc(5). */
 const RESET_PEAK = '5'
 
@@ -87,13 +86,9 @@ export class NodeProcess {
 
   /** In bytes. Resident memory includes mapped files, which most systems use. Anonymous memory does not. */
   memory(): { resident: number; anonymous: number; peak: number } {
-    const status = this.isRunning ? readFileSync(this.#procFile('status'), 'utf8') : ''
-    const bytes = (field: RegExp): number => Number(field.exec(status)?.[1] ?? 0) * 1024
-    return {
-      resident: bytes(/^VmRSS:\s+(\d+)/m),
-      anonymous: bytes(/^RssAnon:\s+(\d+)/m),
-      peak: bytes(/^VmHWM:\s+(\d+)/m),
-    }
+    const bytes = (field: string): number =>
+      this.#child?.isRunning ? memoryBytes(this.#child.pid, field) : 0
+    return { resident: bytes('VmRSS'), anonymous: bytes('RssAnon'), peak: bytes('VmHWM') }
   }
 
   /** Returns the resident bytes, from which the peak now starts. */
@@ -102,15 +97,8 @@ export class NodeProcess {
     return this.memory().resident
   }
 
-  /** Allocated bytes, which include preallocated log files. */
   diskBytes(): number {
-    const { data } = this.#node
-    let blocks = 0
-    for (const name of readdirSync(data, { recursive: true, encoding: 'utf8' })) {
-      // A compaction may have deleted the file meanwhile.
-      blocks += statSync(join(data, name), { throwIfNoEntry: false })?.blocks ?? 0
-    }
-    return blocks * BLOCK_BYTES
+    return diskBytes(this.#node.data)
   }
 
   #procFile(name: string): string {

@@ -1,8 +1,8 @@
 /** Presents the results: as JSON, as tables for a terminal or in Markdown, and as charts. */
 
+import { lineCharts } from '../src/local/line-chart.ts'
 import type { Environment } from './environment.ts'
 import { evaluateGoals, type Goal, ratioToPeers } from './goals.ts'
-import { lineCharts } from './line-chart.ts'
 import { isPeer, PEERS } from './peers/peer.ts'
 import { type Measurement, type Result, rateOf } from './rows/row.ts'
 

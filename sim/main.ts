@@ -1,15 +1,18 @@
 /** The subcommands of `plasma sim`. Each loads its implementation when it runs. */
 
+import { randomInt } from 'node:crypto'
 import { type Command, CommanderError, Option } from 'commander'
 import { ConfigError } from '../src/node/config/problem.ts'
 import {
   parseSeed,
   parseSeeds,
+  parseSoakTime,
   positiveInteger,
   positiveNumber,
   type SeedRange,
   UsageError,
 } from './commands/arguments.ts'
+import { Output } from './commands/output.ts'
 import type { RunReal } from './commands/run.ts'
 import { EXIT } from './engine/report.ts'
 import { SUITES } from './suites.ts'
@@ -30,7 +33,12 @@ Exit codes: 0 pass, 1 safety violation, 2 inconclusive, 3 liveness violation,
 4 non-determinism, 5 invalid schedule or arguments, 6 the simulator failed,
 7 a schedule's expectation was not met.`
 
-export function addSimCommands(sim: Command, runReal: RunReal): void {
+type RunSoak = (
+  flags: { for: number; seed: number; out: string },
+  output: Output,
+) => Promise<number>
+
+export function addSimCommands(sim: Command, runReal: RunReal, runSoak: RunSoak): void {
   // Commander's exit code 1 would mean a safety violation. Subcommands inherit this.
   sim.exitOverride(({ exitCode, code, message }) => {
     throw new CommanderError(exitCode === 0 ? 0 : INVALID, code, message)
@@ -38,6 +46,15 @@ export function addSimCommands(sim: Command, runReal: RunReal): void {
   sim.helpCommand(true).addHelpText('after', HELP)
   addRunCommands(sim, runReal)
   addSearchCommands(sim)
+
+  withJsonFlag(sim.command('soak'))
+    .description('Run real nodes under load and faults, and draw their use of resources')
+    .requiredOption('--for <time>', 'how long, such as 90s, 10m or 1h', parseSoakTime)
+    .option('--seed <seed>', 'selects the faults (default: a random one)', parseSeed)
+    .option('--out <directory>', 'directory for the picture, samples and logs', 'sim-soak')
+    .action((flags) =>
+      exitWith(() => runSoak({ seed: randomInt(1e9), ...flags }, new Output(flags))),
+    )
 
   withJsonFlag(sim.command('mutants'))
     .description('Check that the simulator catches deliberate bugs (needs the sources)')

@@ -26,6 +26,14 @@ export function parseSeeds(text: string): SeedRange {
   return { from, to }
 }
 
+/** Returns microseconds. The upper limit bounds the history, which stays in memory. */
+export function parseSoakTime(text: string): number {
+  const [, count, unit = ''] = /^(\d+)([smh])$/.exec(text) ?? []
+  const seconds = Number(count) * 60 ** 'smh'.indexOf(unit)
+  if (seconds >= 10 && seconds <= 6 * 3600) return seconds * 1e6
+  throw new InvalidArgumentError('Give a time from 10s to 6h, such as 90s, 10m or 1h.')
+}
+
 export const positiveNumber =
   (max: number) =>
   (text: string): number => {

@@ -284,7 +284,11 @@ async function addToolCommands(program: Command): Promise<void> {
   const sim = program.command('sim').description('Run the deterministic simulator')
   if (isInvoked('sim')) {
     const { addSimCommands } = await import('../../sim/main.ts')
-    addSimCommands(sim, async (...args) => (await import('./sim/run.ts')).runReal(...args))
+    addSimCommands(
+      sim,
+      async (...args) => (await import('./sim/run.ts')).runReal(...args),
+      async (...args) => (await import('./sim/soak/run.ts')).runSoak(...args),
+    )
   }
 
   program

@@ -8,6 +8,7 @@ import { settingsOf } from './differences.ts'
 import { type LogRecord, RealNode } from './node.ts'
 
 export interface ClusterEvents {
+  readonly onLine: ((node: string, line: string) => void) | undefined
   onLeader(node: string, term: number): void
   onFailure(message: string): void
 }
@@ -24,8 +25,14 @@ export class RealCluster {
     this.local = local
     this.group = schedule.cluster.flare ? 'system' : 'chainfire'
     this.#events = events
-    const { onFailure } = events
-    const deps = { cluster: local, sets: settingsOf(schedule), onLog: this.#onLog, onFailure }
+    const { onFailure, onLine } = events
+    const deps = {
+      cluster: local,
+      sets: settingsOf(schedule),
+      onLog: this.#onLog,
+      onFailure,
+      onLine,
+    }
     this.nodes = local.nodes.map((node) => new RealNode(node, deps))
     for (const node of this.nodes.slice(0, schedule.cluster.nodes)) {
       local.writeConfig(node.local, 'access: open\n')

@@ -11,6 +11,7 @@ import {
 } from '../../../sim/engine/checkers/register-search.ts'
 import type { Violation } from '../../../sim/engine/report.ts'
 import type { ServiceCall } from '../../../sim/engine/service.ts'
+import { ActorError } from '../../client/actors/error.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { FlareError, Undetermined } from '../../client/flaredb/index.ts'
 import type { Versioned } from './registers.ts'
@@ -95,6 +96,8 @@ export class History {
     const result = await send().then(
       (value) => ({ ok: true, value }) as const,
       (error: unknown) => {
+        if (error instanceof ActorError)
+          return { ok: false, error, indeterminate: error.code === 'undetermined' } as const
         if (!(error instanceof CallFailed || error instanceof FlareError)) throw error
         const isUnknown =
           error instanceof CallFailed ? error.outcome === 'unknown' : error instanceof Undetermined

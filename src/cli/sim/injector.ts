@@ -40,16 +40,28 @@ export class Injector {
     this.#randomness = new Randomness(seed)
   }
 
-  /** Resolves when every step has been applied and undone. */
-  async play(): Promise<void> {
+  /**
+   * Resolves when every step has been applied and undone. With `oneAtATime`, a slow step delays the
+   * next, so that a busy machine cannot turn two faults into the loss of a quorum.
+   */
+  async play({ oneAtATime = false }): Promise<void> {
     const { clock } = this.#deps
     const playing: Promise<void>[] = []
     for (const step of this.steps) {
       // Also waits between steps of the same time, so that each has started before the next.
       await clock.wait(step.atUs - clock.nowUs)
       if (!clock.hasEnded) playing.push(this.#attempt(step, () => this.#fire(step)))
+      if (oneAtATime) await playing.at(-1)
     }
     await Promise.all(playing)
+  }
+
+  /** Runs an action that is not a step, and counts it among the faults if it succeeds. */
+  perform(kind: string, action: () => Promise<void>): Promise<void> {
+    return action().then(
+      () => this.#count(kind, 'done'),
+      (error: Error) => this.#deps.print(`${kind} failed: ${error.message}`),
+    )
   }
 
   async #attempt(step: Step, action: () => Promise<unknown>): Promise<void> {
@@ -228,8 +240,11 @@ export class Injector {
   }
 
   #record(step: Step, subject: string): void {
-    const { kind } = step.fault
     this.results.tookEffect(step)
+    this.#count(step.fault.kind, subject)
+  }
+
+  #count(kind: string, subject: string): void {
     this.faults.set(kind, (this.faults.get(kind) ?? 0) + 1)
     this.#deps.print(`${kind}: ${subject}`)
   }

@@ -23,6 +23,7 @@ interface NodeDeps {
   readonly cluster: LocalCluster
   /** Config overrides. */
   readonly sets: readonly string[]
+  readonly onLine: ((node: string, line: string) => void) | undefined
   onLog(node: RealNode, record: LogRecord): void
   /** The process exited although no step explains it. */
   onFailure(message: string): void
@@ -92,6 +93,7 @@ export class RealNode {
     const running: Running = { child, isReady: false, isPaused: false, started, requests: started }
     this.#running = running
     child.onLine((line) => {
+      this.#deps.onLine?.(this.name, line)
       const record = parseRecord(line)
       onLog(this, record)
       if (record.msg === 'ready') running.isReady = true
@@ -127,10 +129,12 @@ export class RealNode {
       this.#deps.onFailure(`${this.name} did not stop after SIGTERM`)
   }
 
-  /** Kills the process, and never starts it again. */
-  lose(): Promise<void> {
+  /** Kills the process, deletes its data, and never starts it again. */
+  async lose(): Promise<void> {
+    const { files } = this
     this.files = undefined
-    return this.end('SIGKILL')
+    await this.end('SIGKILL')
+    if (files) rmSync(files.data, { recursive: true, force: true })
   }
 
   /** Returns a function that resumes the same process. */

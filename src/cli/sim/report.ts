@@ -21,9 +21,16 @@ import {
   whyUnsupported,
 } from './differences.ts'
 import type { History } from './history.ts'
+import type { Samples } from './soak/samples.ts'
+
+/** The results of a soak test's additions. */
+export interface Added {
+  readonly histories: readonly History[]
+  readonly levels: ReturnType<Samples['levels']>
+}
 
 /** What was observed besides the calls. */
-export interface Observed {
+export interface Observed extends Partial<Added> {
   readonly violations: readonly Violation[]
   readonly leaderChangesUs: readonly number[]
   /** How often each kind of fault was injected. */
@@ -35,6 +42,7 @@ export interface Observed {
 
 export interface RealReport
   extends Differences,
+    Pick<Observed, 'levels'>,
     Pick<RunReport, 'name' | 'verdict' | 'faults' | 'violations'> {
   /** Why the absence of violations would prove nothing. */
   readonly doubts: readonly string[]
@@ -49,12 +57,14 @@ export interface RealReport
 /** Checks the history. */
 export function reportOf(schedule: Schedule, history: History, observed: Observed): RealReport {
   const { name, expect, timeline } = schedule
-  const { calls, indeterminate } = history
-  const { leaderChangesUs, faults, failedSteps } = observed
-  const undecided = history.check()
+  const histories = [history, ...(observed.histories ?? [])]
+  const calls = histories.flatMap((each) => each.calls)
+  const indeterminate = histories.reduce((sum, each) => sum + each.indeterminate, 0)
+  const { leaderChangesUs, faults, failedSteps, levels } = observed
+  const undecided = histories.flatMap((each) => each.check())
   const violations = mostSevereFirst([
     ...observed.violations,
-    ...history.violations,
+    ...histories.flatMap((each) => each.violations),
     ...checkLimits(expect, { calls, leaderChangesUs }),
     ...(expect.allSteps ? failedSteps : []),
   ])
@@ -66,7 +76,10 @@ export function reportOf(schedule: Schedule, history: History, observed: Observe
     ...(calls.some(({ ok, write }) => ok && write) ? [] : ['no write succeeded']),
     ...(timeline.length > 0 && !hasSteps ? ['no step was applied'] : []),
   ]
-  const { skipped, approximated } = differencesOf(schedule)
+  // A soak test is never simulated, so it has nothing to differ from.
+  const { skipped, approximated } = levels
+    ? { skipped: [], approximated: [] }
+    : differencesOf(schedule)
   return {
     name,
     verdict: violations.length === 0 && doubts.length > 0 ? 'unknown' : verdictOf(violations),
@@ -78,6 +91,7 @@ export function reportOf(schedule: Schedule, history: History, observed: Observe
     },
     service: measure({ calls, leaderChangesUs }),
     faults,
+    ...(levels && { levels }),
     skipped: [...skipped, ...failedSteps.map(({ message }) => message)],
     approximated: [...approximated, ...observed.approximated],
     violations,
@@ -93,6 +107,10 @@ export function formatReport(report: RealReport): string {
     `  ${counts.operations} calls, ${counts.completed} completed, ${counts.indeterminate} indeterminate, ${service.leaderChanges} leader changes`,
     `  ${formatService(service)}`,
     `  faults: ${faults.join(', ') || 'none'}`,
+    ...(report.levels ?? []).map(
+      ({ resource, of, middleThird = '-', lastThird = '-' }) =>
+        `  ${resource}, ${of}: ${middleThird} in the middle third, ${lastThird} in the last`,
+    ),
     ...formatDifferences(report),
     ...(violations.length > 0 ? [formatFailure(report)] : []),
   ].join('\n')

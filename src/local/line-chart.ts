@@ -2,7 +2,7 @@
 
 export interface LineChart {
   readonly title: string
-  /** Every chart has the same lines in the same order, so they share a legend. */
+  /** The charts share a legend, in which a name has one color. */
   readonly lines: readonly {
     readonly name: string
     readonly points: readonly { readonly x: number; readonly y: number }[]
@@ -22,18 +22,19 @@ const HEIGHT = 220
 const PLOT = { left: 52, right: 280, top: 36, bottom: 180 }
 const LEGEND = { height: 24, spacing: 90 }
 const TICKS = 4
-const COLORS = ['#d9822b', '#2f6fde', '#2a9d5c', '#b0409c', '#7a7a7a']
+const COLORS = ['#d9822b', '#2f6fde', '#2a9d5c', '#b0409c', '#7a7a7a', '#d64545', '#1aa3b0']
 
 export function lineCharts(charts: readonly LineChart[], figure: Figure): string {
   const width = WIDTH * Math.min(COLUMNS, charts.length)
   const height = LEGEND.height + HEIGHT * Math.ceil(charts.length / COLUMNS)
-  const legend = (charts[0]?.lines ?? []).map(
-    ({ name }, i) =>
+  const names = [...new Set(charts.flatMap(({ lines }) => lines.map(({ name }) => name)))]
+  const legend = names.map(
+    (name, i) =>
       `<text x="${PLOT.left + i * LEGEND.spacing}" y="16" font-size="13" fill="${colorOf(i)}">● ${name}</text>`,
   )
   const panels = charts.map((chart, i) => {
     const [x, y] = [WIDTH * (i % COLUMNS), LEGEND.height + HEIGHT * Math.floor(i / COLUMNS)]
-    return `<g transform="translate(${x} ${y})">\n${panel(chart, figure)}\n</g>`
+    return `<g transform="translate(${x} ${y})">\n${panel(chart, figure, names)}\n</g>`
   })
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" font-family="sans-serif" font-size="11" fill="#888">
 <title>${figure.title}</title>
@@ -42,7 +43,11 @@ ${[...legend, ...panels].join('\n')}
 `
 }
 
-function panel({ title, lines }: LineChart, { xUnit, isLogarithmic }: Figure): string {
+function panel(
+  { title, lines }: LineChart,
+  { xUnit, isLogarithmic }: Figure,
+  names: string[],
+): string {
   const all = lines.flatMap(({ points }) => points)
   const given = all.map(({ x }) => x)
   const xs = isLogarithmic ? [...new Set(given)] : ticksFor(given)
@@ -64,9 +69,9 @@ function panel({ title, lines }: LineChart, { xUnit, isLogarithmic }: Figure): s
     ]),
     ...xs.map((x) => label(atX(x), PLOT.bottom + 12, 'middle', compact(x))),
     label((PLOT.left + PLOT.right) / 2, PLOT.bottom + 27, 'middle', xUnit),
-    ...lines.map(({ points }, i) => {
+    ...lines.map(({ name, points }) => {
       const path = points.map(({ x, y }) => `${atX(x)},${atY(y)}`).join(' ')
-      return `<polyline points="${path}" fill="none" stroke="${colorOf(i)}" stroke-width="2"/>`
+      return `<polyline points="${path}" fill="none" stroke="${colorOf(names.indexOf(name))}" stroke-width="2"/>`
     }),
   ].join('\n')
 }

@@ -1,0 +1,33 @@
+/** `plasma sim soak`. */
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import { runProgram } from '../support/child.ts'
+import { PLASMA } from '../support/program.ts'
+
+const soak = (...args: string[]) =>
+  runProgram(process.execPath, [PLASMA, 'sim', 'soak', ...args], { timeoutMs: 300_000 })
+
+it('applies every kind of fault, and draws the resources', async (t) => {
+  const out = mkdtempSync(join(tmpdir(), 'plasma-soak-'))
+  t.after(() => rmSync(out, { recursive: true, force: true }))
+  const { code, stdout, stderr } = await soak('--for', '20s', '--seed', '1', '--out', out)
+  assert.equal(code, 0, stderr)
+  assert.equal(
+    Object.keys(JSON.parse(stdout).faults).sort().join(' '),
+    'backup compact crash deploy join lease-expiry partition pause remove replace',
+  )
+  assert.deepEqual(readdirSync(out), ['soak.json', 'soak.svg'])
+  const picture = readFileSync(join(out, 'soak.svg'), 'utf8')
+  for (const word of ['Disk', 'memory', 'descriptors', 'p99'])
+    assert.ok(picture.includes(word), word)
+})
+
+it('rejects a time without a unit', async () => {
+  const { code, stderr } = await soak('--for', '60')
+  assert.equal(code, 5)
+  assert.match(stderr, /Give a time from 10s to 6h/)
+})
