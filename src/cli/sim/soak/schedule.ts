@@ -10,7 +10,7 @@ const BASE = `schedule: 1
 name: soak
 seed: 0
 cluster: { nodes: 3, joining-nodes: 1, compact-entries: 1000, flare: { split-size: 4MiB } }
-workload: { clients: 3, keys: 64, think-time: 100ms, value-size: 3KiB }
+workload: { clients: 3, keys: 64, think-time: 200ms, value-size: 3KiB }
 timeline: []
 `
 
