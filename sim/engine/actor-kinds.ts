@@ -14,7 +14,14 @@ export function actorKinds(): string[] {
   const unused = (): never => {
     throw new Error('these actors never start')
   }
-  const deps = { disk: unused, roster: unused, confirmedRoster: unused, saveRoster: unused }
+  const deps = {
+    disk: unused,
+    roster: unused,
+    confirmedRoster: unused,
+    saveRoster: unused,
+    versions: unused,
+    raiseDiskVersion: unused,
+  }
   const options = { ...identity, ...services, workers: 0, userThreads: 0, limits: GROUP_LIMITS }
   return defineActors(options, deps).map(({ kind }) => kind)
 }

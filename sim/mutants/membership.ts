@@ -4,6 +4,11 @@ import { edit, mutant } from './mutant.ts'
 
 export const MEMBERSHIP = [
   mutant(
+    'upgrade-skips-disks',
+    'no member can be rolled back once the cluster version is raised',
+    edit('core/membership/upgrade.ts', 'reportOf(each).disk >= version', 'each !== undefined'),
+  ),
+  mutant(
     'removal-ignores-quorum',
     'a removal is refused unless a majority of the other voters is up',
     edit('core/membership/availability.ts', 'running * 2 > voters.length', 'running > 0'),

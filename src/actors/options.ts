@@ -6,6 +6,7 @@ import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
 import type { DurableLimits } from '../core/durable/limits.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
+import type { NodeVersions } from '../core/membership/upgrade.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
 import type { ActorDefinition } from '../runtime/index.ts'
 import type { StoreStats } from '../storage/store.ts'
@@ -60,6 +61,9 @@ export interface NodeActorDeps {
    * replica has committed. `roster` may return it only later.
    */
   saveRoster(roster: Roster, from?: NodeName): void
+  versions(): NodeVersions
+  /** `versions` shows it once it is durable. A failure is only logged. */
+  raiseDiskVersion(version: number): void
   /** Tells all threads at once the highest epoch of an `auth-marker` that this node has applied. */
   readonly authMarker?: { raise(epoch: number): void }
   /** The kinds of durable actors that this node can run. Default: none. */

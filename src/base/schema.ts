@@ -43,11 +43,11 @@ type NamedSchemas = Readonly<Record<string, Schema<unknown>>>
 export type Shape =
   | { readonly type: 'count' | 'int' | 'id' | 'bool' | 'nothing' | 'never' }
   | { readonly type: 'text' | 'bytes'; readonly max: number }
-  | { readonly type: 'optional'; readonly item: Schema<unknown> }
+  | { readonly type: 'optional' | 'added'; readonly item: Schema<unknown> }
   | { readonly type: 'list'; readonly item: Schema<unknown>; readonly max: number }
   | { readonly type: 'oneOf'; readonly values: readonly string[] }
   | { readonly type: 'pair'; readonly first: Schema<unknown>; readonly second: Schema<unknown> }
-  | { readonly type: 'struct'; readonly fields: NamedSchemas; readonly isExtensible?: boolean }
+  | { readonly type: 'struct'; readonly fields: NamedSchemas }
   | { readonly type: 'union'; readonly discriminant: string; readonly variants: NamedSchemas }
   | { readonly type: 'recursive'; outer(): Schema<unknown> }
 
@@ -176,6 +176,15 @@ export function optional<T>(item: Schema<T>): Schema<T | undefined> {
   }
 }
 
+/**
+ * An optional field that a later release has added to the end of a struct. While it is undefined, the
+ * struct is encoded as it was without it.
+ */
+export const added = <T>(item: Schema<T>): Schema<T | undefined> => ({
+  ...optional(item),
+  shape: { type: 'added', item },
+})
+
 /** An array of at most `max` items. */
 export function list<T>(item: Schema<T>, max: number): Schema<readonly T[]> {
   const expected = `a list of at most ${max}`
@@ -236,7 +245,7 @@ export interface StructSchema<T> extends Schema<T> {
   readonly shape: Shape & { readonly type: 'struct' }
   /** Field names, in tuple order. */
   readonly names: readonly string[]
-  /** Writes the fields into `tuple`, starting at `offset`. */
+  /** Writes the fields into `tuple`, from `offset` to its end. */
   encodeInto(tuple: unknown[], offset: number, value: T): void
   /** Adds the fields from `offset` to the end of `tuple` to `target`, and returns it. */
   decodeFrom(tuple: readonly unknown[], offset: number, target: object): T
@@ -251,6 +260,7 @@ export function struct<T extends object>(
   const names = Object.keys(fields)
   const schemas = Object.values(fields) as Schema<unknown>[]
   const width = names.length
+  const minWidth = schemas.findLastIndex(({ shape }) => shape?.type !== 'added') + 1
   const expected = `a tuple of ${width}`
 
   function encodeInto(tuple: unknown[], offset: number, value: T): void {
@@ -258,10 +268,11 @@ export function struct<T extends object>(
     for (let i = 0; i < width; i++) {
       tuple[offset + i] = (schemas[i] as Schema<unknown>).encode(source[names[i] as string])
     }
+    for (let i = width; i > minWidth && tuple.at(-1) === null; i--) tuple.pop()
   }
 
   function decodeFrom(tuple: readonly unknown[], offset: number, target: object): T {
-    if (tuple.length !== offset + width) return fail(expected)
+    if (tuple.length < offset + minWidth || tuple.length > offset + width) return fail(expected)
     const result = target as Record<string, unknown>
     let i = 0
     try {
@@ -289,16 +300,6 @@ export function struct<T extends object>(
     decode: (input) => (Array.isArray(input) ? decodeFrom(input, 0, {}) : fail(expected)),
   }
 }
-
-/** A struct that also decodes the shorter tuples of older versions. Added fields must be optional. */
-export const extensible = <T>(schema: StructSchema<T>): Schema<T> => ({
-  ...schema,
-  shape: { ...schema.shape, isExtensible: true },
-  decode: (input) => schema.decode(Array.isArray(input) ? pad(input, schema.names.length) : input),
-})
-
-const pad = (tuple: readonly unknown[], width: number): readonly unknown[] =>
-  tuple.length >= width ? tuple : [...tuple, ...new Array(width - tuple.length).fill(null)]
 
 type UnionOf<D extends string, V> = {
   [K in keyof V]: { readonly [P in D]: K } & V[K]

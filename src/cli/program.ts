@@ -243,6 +243,11 @@ const CLIENT_COMMANDS: readonly [name: string, description: string, load: Comman
     () => import('./membership/command.ts'),
   ],
   [
+    'upgrade',
+    'Show the versions of the members, and finalize an upgrade',
+    () => import('./membership/upgrade.ts'),
+  ],
+  [
     'import',
     'Copy the keys and leases of a live etcd, and follow it until the cutover',
     () => import('./import/command.ts'),

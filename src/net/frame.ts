@@ -2,7 +2,7 @@
  * Frames carry encoded envelopes over a link. The sending shard builds a frame for one shard of one
  * node, and the main threads in between read only its header.
  *
- *     "Pl" | version | lane (+128 if compressed) | shard (2) | count (2) | msgpack array of tuples
+ *     "Pl" | layout | lane (+128 if compressed) | shard (2) | count (2) | msgpack array of tuples
  *
  * A frame exceeds its lane's target size only if a single tuple does, and never exceeds 4 MiB.
  * Decoding throws `MalformedMessage`. The runtime's codec validates the tuples themselves.
@@ -14,9 +14,6 @@ import { acquireBuffer, releaseBuffer } from '../base/buffer-pool.ts'
 import { type Bytes, concatBytes } from '../base/bytes.ts'
 import { arrayLength, pack, packShared, unpack, unpackTrusted } from '../base/msgpack.ts'
 import { MalformedMessage } from '../base/schema.ts'
-
-/** The wire versions of this build. Peers use the highest one that both support. */
-export const WIRE_VERSIONS = { min: 20, max: 20 } as const
 
 /** The stream of a link that carries a frame. */
 export type FrameLane = 'raft' | 'bulk'
@@ -31,6 +28,7 @@ export const MAX_FRAME_BYTES: number = 4 * 1024 * 1024
 /** The largest log entry. An entry travels in one frame, together with its envelope. */
 export const MAX_ENTRY_BYTES: number = MAX_FRAME_BYTES - 64 * 1024
 
+const LAYOUT = 1
 const HEADER_BYTES = 8
 const MAX_TUPLES = 0xffff
 const LANES: readonly FrameLane[] = ['raft', 'bulk']
@@ -100,7 +98,7 @@ function encodeOrSplit(
   assert(length <= MAX_FRAME_BYTES, `a message of ${length} bytes is too long for a frame`)
   const frame = acquireBuffer(length)
   frame.set(body, HEADER_BYTES)
-  frame.set([MAGIC_0, MAGIC_1, WIRE_VERSIONS.max, LANES.indexOf(lane)])
+  frame.set([MAGIC_0, MAGIC_1, LAYOUT, LANES.indexOf(lane)])
   const header = new DataView(frame.buffer, 0, HEADER_BYTES)
   header.setUint16(4, shard)
   header.setUint16(6, tuples.length)
@@ -176,10 +174,7 @@ function readHeader(frame: Bytes, lastShard: number): Header {
   if (frame[0] !== MAGIC_0 || frame[1] !== MAGIC_1) {
     throw new MalformedMessage('frame.magic', '"Pl"')
   }
-  const version = frame[2] as number
-  if (version < WIRE_VERSIONS.min || version > WIRE_VERSIONS.max) {
-    throw new MalformedMessage('frame.version', `${WIRE_VERSIONS.min} to ${WIRE_VERSIONS.max}`)
-  }
+  if (frame[2] !== LAYOUT) throw new MalformedMessage('frame.layout', `${LAYOUT}`)
   const laneByte = frame[3] as number
   const isCompressed = laneByte >= COMPRESSED
   const lane = LANES[isCompressed ? laneByte - COMPRESSED : laneByte]

@@ -23,10 +23,9 @@ const signature = bytes(64)
 const pem = text(256 * 1024)
 const settings = list(pair(text(256), text(4096)), 128)
 
-/** Sent by the member. It must keep this form in all wire versions. */
+/** Sent by the member. It must keep this form in all releases. */
 export const memberHello = struct({
-  minVersion: count,
-  maxVersion: count,
+  clusterVersion: count,
   /** Made with the member's key, which it does not reveal. */
   proof: signature,
   /** The joiner's IP address as the member sees it. */

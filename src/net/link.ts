@@ -30,8 +30,6 @@ export interface PeerIdentity {
   readonly clientUrl: string
   /** Node-level handshake payload, opaque to the links. */
   readonly greeting: Bytes
-  /** The negotiated wire version. */
-  readonly wireVersion: number
 }
 
 export interface LinkEvents {

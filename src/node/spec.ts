@@ -47,7 +47,11 @@ export interface NodeSpec {
   /** One element, shared by all threads: the cluster ID, or 0 until it is known. */
   readonly clusterId: BigUint64Array
   /** Updated in place, so that a restarted worker starts with the newest. Read it through `RosterAccess`. */
-  readonly roster: { current: Roster | undefined; confirmed: Roster | undefined }
+  readonly roster: {
+    current: Roster | undefined
+    confirmed: Roster | undefined
+    diskVersion: number
+  }
   readonly version: string
   /** The settings that must be equal on all nodes. */
   readonly settings: readonly Setting[]
@@ -123,7 +127,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
   return {
     cluster: config.cluster.name,
     clusterId: input.clusterId,
-    roster: { current: identity.cluster?.roster, confirmed },
+    roster: { current: identity.cluster?.roster, confirmed, diskVersion: identity.diskVersion },
     version,
     settings: clusterSettings(config),
     activity: NodeActivity.counters(lastShard(layoutOf(config))),

@@ -25,7 +25,7 @@ import type { ActorKind, Address, AskResult, Definition, Message, Thrown } from 
 interface Route {
   readonly to: Address
   readonly from: Address
-  /** Why the message does not fit this node's version of a user's protocol. It is not delivered. */
+  /** Why the message does not fit this node's version of the protocol. It is not delivered. */
   readonly mismatch?: Thrown
 }
 
@@ -77,11 +77,9 @@ export function describeThrown(error: unknown): Thrown {
 
 export class Codec {
   readonly #protocols = new Map<string, ReadonlyMap<string, Definition>>()
-  readonly #builtIn = new Set<string>()
 
   constructor(kinds: readonly ActorKind[]) {
-    for (const { kind, protocol, userDefined } of kinds) {
-      if (!userDefined) this.#builtIn.add(kind)
+    for (const { kind, protocol } of kinds) {
       assert(!this.#protocols.has(kind), `actor kind ${kind} is registered twice`)
       this.#protocols.set(kind, new Map(Object.entries(protocol)))
     }
@@ -108,7 +106,7 @@ export class Codec {
     return tuple
   }
 
-  /** Throws `MalformedMessage`, which names the field, unless the tuple fits a built-in protocol. */
+  /** Throws `MalformedMessage` unless it is an envelope. A payload that does not fit fails only its request. */
   decode(tuple: unknown): Envelope {
     if (!Array.isArray(tuple)) throw new MalformedMessage('', 'a tuple')
     const type = envelopeType.decode(tuple[0])
@@ -127,10 +125,8 @@ export class Codec {
       const message = this.#decodeMessage(type, to, kind, tuple[8])
       return type === 'message' ? { type, to, from, message } : { type, to, from, id, run, message }
     } catch (cause) {
-      const error = prefixErrorPath(kind, cause)
-      if (this.#builtIn.has((type === 'reply' ? from : to).kind)) throw error
-      // Nodes run different actor files during a deployment, which must not cost them their link.
-      const mismatch = describeThrown(error)
+      // Nodes run different code during a deployment or an upgrade, which must not cost them their link.
+      const mismatch = describeThrown(prefixErrorPath(kind, cause))
       if (type !== 'reply') return { type, to, from, id, run, message: { kind }, mismatch }
       const result = { ok: false, reason: 'failed', thrown: mismatch } as const
       return { type, to, from, id, run, kind, result }

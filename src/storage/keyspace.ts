@@ -11,7 +11,7 @@
  *     z | shard (2) | s              the range of records in the shard's segments
  *
  * State machines define further sections and prefixes; docs/internals/storage.md lists all of them. Numbers
- * are big-endian, so byte order is numeric order. Changing the layout requires a new `DISK_VERSION`.
+ * are big-endian, so byte order is numeric order. The layout can only be extended.
  */
 
 import { assert, must } from '../base/assert.ts'

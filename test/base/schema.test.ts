@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import {
+  added,
   bool,
   bytes,
   count,
   encodeChecked,
-  extensible,
   id,
   int,
   list,
@@ -139,11 +139,15 @@ test('nothing matches only null, and never matches no input', () => {
   assert.equal(decodeError(never, null).expected, 'absent')
 })
 
-test('an extensible struct decodes an older tuple only if the missing fields are optional', () => {
-  const schema = extensible(struct({ first: count, added: optional(count) }))
-  assert.deepEqual(schema.decode([1]), { first: 1, added: undefined })
-  assert.equal(decodeError(schema, []).path, 'first')
-  assert.equal(decodeError(schema, [1, 2, 3]).expected, 'a tuple of 2')
+test('a struct with added fields is encoded as before until they are set', () => {
+  const schema = struct({ first: optional(count), second: added(count), third: added(count) })
+  for (const tuple of [[null], [1], [1, 2], [1, null, 3]]) {
+    assert.deepEqual(schema.encode(schema.decode(tuple)), tuple)
+  }
+  assert.deepEqual(schema.decode([1, 2]), { first: 1, second: 2, third: undefined })
+  for (const tuple of [[], [1, 2, 3, 4]]) {
+    assert.equal(decodeError(schema, tuple).expected, 'a tuple of 3')
+  }
 })
 
 test('encodeChecked rejects a value that could not be decoded', () => {

@@ -6,7 +6,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { NodeName } from '../../src/base/ids.ts'
-import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import type { LinkLane, LinkPeer, Links } from '../../src/net/link.ts'
 import type { LinkRecorder } from '../net/link-recorder.ts'
 
@@ -59,7 +58,6 @@ export function linksContract(name: string, open: () => Promise<LinksUnderTest>)
         assert.match(peer?.publicKey ?? '', /^[0-9a-f]{64}$/)
         assert.match(peer?.incarnation ?? '', /^[0-9a-f]{32}$/)
         assert.equal(peer?.shards, 2)
-        assert.equal(peer?.wireVersion, WIRE_VERSIONS.max)
       }),
     )
 

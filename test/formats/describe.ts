@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 import { pack } from '../../src/base/msgpack.ts'
 import type { Schema } from '../../src/base/schema.ts'
 import { handWrittenSample } from './samples/hand-written-schemas.ts'
-import { listen, partsOf } from './schema-spy.ts'
+import { listen } from './schema-spy.ts'
 
 export type Tree = string | number | readonly Tree[] | { readonly [key: string]: Tree }
 
-/** The schemas that are in the dump, by `partsOf`. */
+/** The schemas that are in the dump, by their shapes. */
 export const described = new Set<object>()
 
 /** Throws if a hand-written schema has no sample, or does not decode it. */
@@ -25,13 +25,14 @@ export function describe(schema: Schema<unknown>, path: string, isNested = false
     assert.deepEqual(schema.decode(tuple), value, path)
     return describeSample(pack(tuple), used, path)
   }
-  described.add(partsOf(shape))
+  described.add(shape)
   switch (shape.type) {
     case 'text':
     case 'bytes':
       return `${shape.type} ${shape.max}`
     case 'optional':
-      return { '(optional)': part(shape.item) }
+    case 'added':
+      return { [`(${shape.type})`]: part(shape.item) }
     case 'list':
       return { [`(list ${shape.max})`]: part(shape.item) }
     case 'oneOf':
@@ -40,8 +41,7 @@ export function describe(schema: Schema<unknown>, path: string, isNested = false
       return { '(pair)': [part(shape.first, '0'), part(shape.second, '1')] }
     case 'struct': {
       const entries = Object.entries(shape.fields).map(([name, field]) => [name, part(field, name)])
-      const fields = Object.fromEntries(entries)
-      return shape.isExtensible ? { '(extensible)': fields } : fields
+      return Object.fromEntries(entries)
     }
     case 'union': {
       const variants = Object.entries(shape.variants).map(([name, variant], tag) => [
@@ -114,6 +114,8 @@ function generate(schema: Schema<unknown>, path: string, counter: { last: number
       return shape.values[0]
     case 'optional':
       return part(shape.item)
+    case 'added':
+      return undefined
     case 'list':
       return [part(shape.item)]
     case 'pair':

@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { changedEntries, readDump, refusal, toYaml } from './compare.ts'
-import type { Tree } from './describe.ts'
+import { readDump, refusals } from './compare.ts'
 import { type DumpFile, generate } from './generate.ts'
 
 const { dump, missing } = await generate()
@@ -15,42 +14,51 @@ test('every schema and every hand-written encoder is in the dump', () => {
 
 for (const [name, file] of Object.entries(dump)) {
   test(`the formats equal those in ${name}.yaml`, () => {
-    const recorded = readDump(name) ?? { versions: {}, formats: {} }
-    const changed = changedEntries(recorded, file)
-    const show = ({ versions, formats }: DumpFile) =>
-      toYaml({ versions, ...Object.fromEntries(changed.map((key) => [key, formats[key]])) })
-    try {
-      assert.equal(show(file), show(recorded))
-    } catch (error) {
-      const problem = refusal(recorded, file, false) ?? 'the dump is out of date'
-      assert.fail(
-        `${problem}, then run npm run formats. If only names or samples have changed, run ` +
-          `npm run formats -- --names-only instead.\n${(error as Error).message}`,
-      )
-    }
+    const recorded = readDump(name)
+    const changed = Object.keys({ ...recorded, ...file }).filter(
+      (key) => JSON.stringify(recorded[key]) !== JSON.stringify(file[key]),
+    )
+    assert.deepEqual(changed, [], `run npm run formats, which checks the change of ${changed}`)
   })
 }
 
-test('a change is recorded only under a raised version, unless it is a renaming', () => {
-  const at = (version: number, row: Tree, others = {}): DumpFile => ({
-    versions: { DISK_VERSION: version },
-    formats: { row, ...others },
-  })
-  const row = { a: 'count', b: 'count' }
-  const before = at(1, row)
-  for (const after of [at(1, { a: 'count', c: 'count' }), at(1, row, { other: 'id' })]) {
-    assert.match(refusal(before, after, false) ?? '', /raise DISK_VERSION/)
-    assert.equal(refusal(before, after, true), undefined)
-  }
-  const changes = [
-    { b: 'count', a: 'count' },
-    { a: 'count', b: 'int' },
-    { ...row, c: 'count' },
+const row = { a: 'count', b: 'text 8' }
+const kind = { '(union)': { put: { '(tag)': 0 } } }
+const before = { row, kind, '(actor a)': { '(message m)': row }, key: { '(sample)': '0x01' } }
+const check = (change: DumpFile, mayExtend: boolean, namesOnly = false): string =>
+  refusals(before, { ...before, ...change }, { mayExtend, namesOnly }).join('\n')
+
+test('an extension needs a new cluster version', () => {
+  const extensions: DumpFile[] = [
+    { row: { ...row, c: { '(added)': 'count' } } },
+    { row: { ...row, b: 'text 16' } },
+    { kind: { '(union)': { ...kind['(union)'], get: { '(tag)': 1 } } } },
+    { '(actor a)': { '(message first)': row, '(message m)': row } },
+    { '(actor b)': {} },
+    { other: 'id' },
   ]
-  for (const changed of changes) {
-    assert.match(refusal(before, at(1, changed), true) ?? '', /row has changed; raise DISK_VERSION/)
-    assert.equal(refusal(before, at(2, changed), false), undefined)
+  for (const change of extensions) {
+    assert.match(check(change, false), /needs a new cluster version/)
+    assert.equal(check(change, true), '')
   }
-  assert.ok(refusal(before, at(1, row, { '(actor new)': {} }), true))
-  assert.ok(refusal(before, at(0, row), false))
+})
+
+test('no version allows an incompatible change', () => {
+  const changes: DumpFile[] = [
+    { row: { b: 'count', a: 'text 8' } },
+    { row: { a: 'count' } },
+    { row: { ...row, a: 'int' } },
+    { row: { ...row, b: 'text 4' } },
+    { row: { ...row, c: { '(optional)': 'count' } } },
+    { kind: { '(union)': { get: { '(tag)': 0 }, put: { '(tag)': 1 } } } },
+    { '(actor a)': { '(message n)': row } },
+    { key: { '(sample)': '0x02' } },
+  ]
+  for (const change of changes) assert.match(check(change, true, true), /incompatible/)
+})
+
+test('a renaming must be declared', () => {
+  const change = { row: { a: 'count', c: 'text 8' } }
+  assert.match(check(change, true), /row\.b was moved, renamed or removed/)
+  assert.equal(check(change, false, true), '')
 })

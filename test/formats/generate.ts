@@ -6,11 +6,8 @@ import { registerHooks } from 'node:module'
 import type { Tree } from './describe.ts'
 import { positional } from './schema-spy.ts'
 
-/** One file of the dump. A change of its formats requires that all of its versions are raised. */
-export interface DumpFile {
-  readonly versions: Readonly<Record<string, number>>
-  readonly formats: Readonly<Record<string, Tree>>
-}
+/** The formats in one file of the dump, by name. */
+export type DumpFile = Readonly<Record<string, Tree>>
 
 export interface Generated {
   /** By file name, without the extension. */
@@ -71,8 +68,8 @@ export async function generate(): Promise<Generated> {
   const { described } = await import('./describe.ts')
   const { SECTIONS } = await import('./samples/index.ts')
   const dump: Record<string, DumpFile> = {}
-  for (const [name, { versions, section }] of Object.entries(SECTIONS)) {
-    dump[name] = { versions, formats: await section.entries() }
+  for (const [name, section] of Object.entries(SECTIONS)) {
+    dump[name] = await section.entries()
   }
 
   const { result: scripts } = await coverage.post('Profiler.takePreciseCoverage')

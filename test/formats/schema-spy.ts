@@ -30,16 +30,12 @@ function spy<Args extends unknown[]>(create: (...args: Args) => Schema<unknown>)
       }
     }
     if (shape?.type === 'struct' || shape?.type === 'union' || shape?.type === 'oneOf') {
-      positional.set(partsOf(shape), new Error().stack?.split('\n')[2]?.trim() ?? '')
+      positional.set(shape, new Error().stack?.split('\n')[2]?.trim() ?? '')
     }
     return schema
   }
 }
 
-/** Identifies a schema, also after `extensible` has copied it. */
-export const partsOf = (shape: real.Shape): object => ('fields' in shape ? shape.fields : shape)
-
-export const extensible = spy(real.extensible)
 export const list = spy(real.list)
 export const oneOf = spy<string[]>(real.oneOf)
 export const optional = spy(real.optional)

@@ -279,6 +279,8 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
         .invite.id,
     }),
   }),
+  'plasma.v1.Membership/GetUpgradeStatus': audited({}),
+  'plasma.v1.Membership/FinalizeUpgrade': audited({}),
   'plasma.v1.Membership/ListInvites': audited({}),
   'plasma.v1.Deployments/Upload': [
     {

@@ -15,7 +15,6 @@ import {
   PLAIN_FRAMES,
   peekShard,
   TARGET_FRAME_BYTES,
-  WIRE_VERSIONS,
 } from '../../src/net/frame.ts'
 
 const hex = (bytes: Bytes | undefined): string => Buffer.from(bytes ?? []).toString('hex')
@@ -139,7 +138,7 @@ describe('malformed frames', () => {
     ['over the cap', new Uint8Array(MAX_FRAME_BYTES + 1), 'frame'],
     ['foreign', edited((f) => f.fill(0, 0, 2)), 'frame.magic'],
     ['of version 0', edited((f) => f.fill(0, 2, 3)), 'frame.version'],
-    ['of a later version', edited((f) => f.fill(WIRE_VERSIONS.max + 1, 2, 3)), 'frame.version'],
+    ['of another layout', edited((f) => f.fill(2, 2, 3)), 'frame.layout'],
     ['for an unknown lane', edited((f) => f.fill(2, 3, 4)), 'frame.lane'],
     ['without tuples', edited((f) => f.fill(0, 6, 8)), 'frame.count'],
     ['inconsistent with its tuple count', edited((f) => f.fill(1, 7, 8)), 'frame.body'],

@@ -1,7 +1,6 @@
 /** The link port's contract over hyperswarm and in memory; test/sim/network.test.ts runs it over simulated links. */
 
 import type { NodeName } from '../../src/base/ids.ts'
-import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import type { PeerIdentity } from '../../src/net/link.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
 import { LinkRecorder } from './link-recorder.ts'
@@ -20,7 +19,6 @@ linksContract('loopback', async (): Promise<LinksUnderTest> => {
       userThreads: 0,
       clientUrl: 'http://127.0.0.1:2379',
       greeting: new Uint8Array(),
-      wireVersion: WIRE_VERSIONS.max,
     }
     return { name: identity.name, links: network.join(identity, recorder), recorder }
   }

@@ -6,6 +6,7 @@ import { after, before, describe, it } from 'node:test'
 import DHT from 'hyperdht'
 import { createSigner } from '../../src/base/crypto.ts'
 import { nodeName } from '../../src/base/ids.ts'
+import { VERSIONS } from '../../src/base/versions.ts'
 import type { JoinReply, ProvedApplication } from '../../src/net/join-messages.ts'
 import type { Dht, DhtServer, Endpoint } from '../../src/net/swarm/hyperswarm-types.ts'
 import { joinKeys } from '../../src/net/swarm/identity.ts'
@@ -42,10 +43,14 @@ describe('redemption', { timeout: 60_000 }, () => {
       port: 0,
       connectionKeepAlive: 500,
     })
-    const server = new RedemptionServer(member, async (application) => {
-      received.push(application)
-      return REPLY
-    })
+    const server = new RedemptionServer(
+      member,
+      async (application) => {
+        received.push(application)
+        return REPLY
+      },
+      () => VERSIONS.max,
+    )
     listener = dht.createServer().on('connection', (stream) => {
       const lane = new Lane(stream, 'inbound')
       accepted.push(lane)

@@ -6,6 +6,7 @@ import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { initialRoster } from '../../src/core/membership/roster.ts'
 import { setUpThread } from '../../src/node/thread.ts'
+import { UNUSED_DEPS } from '../support/node-deps.ts'
 import { testSpec } from '../support/node-spec.ts'
 
 test('limits reach the Raft groups and the client server', () => {
@@ -43,7 +44,7 @@ test('large link frames are compressed unless links.compress is false', () => {
     const { frames } = setUpThread(
       testSpec({ links: { host: '127.0.0.1', port: 0, compress } }),
       0,
-      { roster: () => undefined, confirmedRoster: () => undefined, saveRoster: () => {} },
+      UNUSED_DEPS,
       { actors: userActorDeps([]) },
     )
     const [frame] = frames.encodeFrames(0, 'raft', [['v'.repeat(10_000)]])

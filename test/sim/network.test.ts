@@ -4,7 +4,6 @@ import { Network } from '../../sim/engine/world/network.ts'
 import { Randomness } from '../../sim/engine/world/random.ts'
 import { Scheduler } from '../../sim/engine/world/scheduler.ts'
 import type { NodeName } from '../../src/base/ids.ts'
-import { WIRE_VERSIONS } from '../../src/net/frame.ts'
 import { type LinkEnd, type LinksUnderTest, linksContract } from '../contracts/links.ts'
 import { LinkRecorder } from '../net/link-recorder.ts'
 
@@ -40,7 +39,6 @@ function attach(network: Network, name: NodeName): LinkEnd {
     shards: 2,
     userThreads: 0,
     clientUrl: 'http://127.0.0.1:2379',
-    wireVersion: WIRE_VERSIONS.max,
   }
   const links = network.attach(name, {
     identity,

@@ -23,6 +23,7 @@ import {
 } from '../../src/api/server.ts'
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
+import { VERSIONS } from '../../src/base/versions.ts'
 import { actorServiceDeps } from '../../src/node/routers.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
@@ -94,6 +95,7 @@ export const backupOf = (membership: Membership): SnapshotDeps => ({
   ...membership,
   clusterName: 'demo',
   plasmaVersion: '0.0.0',
+  diskVersion: () => VERSIONS.max,
   settings: [],
   activity: new NodeActivity(NodeActivity.counters(0), 0),
   log: NOOP_LOG,

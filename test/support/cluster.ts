@@ -49,6 +49,8 @@ export class TestCluster {
   readonly nodes: readonly LocalNode[]
   /** The credential with which `invite` and `join` create tickets, for `access: iam`. */
   token = ''
+  /** The build that nodes start with from now on. Commands always use `PLASMA`. */
+  program = PLASMA
   /** Client TLS settings, or undefined without TLS. */
   readonly tls: ClientTls | undefined
   readonly #sets: readonly string[]
@@ -154,8 +156,12 @@ export class TestCluster {
 
   /** Runs `plasma invite` against a node, and returns the ticket. */
   invite(via: number, ...args: readonly string[]): Promise<string> {
-    const env = { ...this.environment, PLASMA_TOKEN: this.token }
-    return plasma(['invite', '--endpoints', this.node(via).endpoint, ...args], env)
+    return this.run(['invite', '--endpoints', this.node(via).endpoint, ...args])
+  }
+
+  /** Runs a command against this cluster. Returns its output, or throws its error. */
+  run(args: readonly string[]): Promise<string> {
+    return plasma(args, { ...this.environment, PLASMA_TOKEN: this.token })
   }
 
   isRunning(i: number): boolean {
@@ -171,7 +177,7 @@ export class TestCluster {
     const node = this.node(i)
     // Always explicit, so that a test does not depend on the machine's core count.
     const shards = this.#sets.some((set) => set.startsWith('shards=')) ? [] : [defaultShards()]
-    const argv = [PLASMA, ...nodeArguments(node.file, [...shards, ...this.#sets]), ...args]
+    const argv = [this.program, ...nodeArguments(node.file, [...shards, ...this.#sets]), ...args]
     const options = { exitWithParent: true }
     const child =
       this.#hosts[i]?.spawn(process.execPath, argv, options) ??

@@ -21,6 +21,7 @@ import type { Chainfire, GroupStatus } from '../../src/api/chainfire/router/chai
 import { createChainfireRouter } from '../../src/api/chainfire/router/router.ts'
 import { type GroupId, groupId, type NodeName, nodeName } from '../../src/base/ids.ts'
 import type { Log } from '../../src/base/ports.ts'
+import { VERSIONS } from '../../src/base/versions.ts'
 import type { KvMachine } from '../../src/core/chainfire/kv/machine.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import type { Change } from '../../src/core/membership/changes.ts'
@@ -144,6 +145,8 @@ export class InlineCluster {
       disk: () => store.stats(),
       roster: () => this.roster(name),
       confirmedRoster: () => this.roster(name),
+      versions: () => ({ release: 'test', ...VERSIONS, disk: VERSIONS.max }),
+      raiseDiskVersion: () => {},
       saveRoster: (roster) => this.#rosters.set(name, roster),
       ...this.#options.userActors?.(name),
     })

@@ -10,4 +10,6 @@ export const UNUSED_DEPS: NodeActorDeps = {
   roster: notRun,
   confirmedRoster: notRun,
   saveRoster: notRun,
+  versions: notRun,
+  raiseDiskVersion: notRun,
 }

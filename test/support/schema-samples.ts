@@ -43,6 +43,7 @@ export function samplesOf(schema: Schema<unknown>, root: string, custom: CustomS
       case 'oneOf':
         return shape.values
       case 'optional':
+      case 'added':
         return [undefined, ...generate(shape.item, path)]
       case 'list': {
         const items = generate(shape.item, path)

@@ -3,6 +3,7 @@
  * - rosters with the same version are equal;
  * - versions never go back, in the system group or in a node's cache;
  * - a member becomes active only after the groups have given it its role;
+ * - no member runs a release that lacks the cluster version;
  * - a forged roster stays with the nodes that the forger reached;
  * - a node that knows of a removal gets no link or message from the removed key.
  *
@@ -111,6 +112,14 @@ export class RosterChecker {
     this.#stored.set(revision, roster.version)
   }
 
+  /** `node` is running a release that supports cluster versions up to `max`. */
+  checkRelease(node: NamedKey, max: number): void {
+    const roster = this.latest
+    if (roster === undefined || roster.clusterVersion <= max || !isListed(roster, node)) return
+    const message = `${node.name} runs a release that lacks cluster version ${roster.clusterVersion}`
+    this.#events.report('roster.release', message)
+  }
+
   /** `node` got a link with the owner of `key`, or a frame from it. */
   onPeerInput({ name, files }: CachingNode, key: string): void {
     const removed = files.roster?.removed.find((member) => member.key === key)
@@ -121,7 +130,7 @@ export class RosterChecker {
 }
 
 function stepsBetween(before: Roster, after: Roster): RosterStep[] {
-  const steps: RosterStep[] = []
+  const steps: RosterStep[] = after.clusterVersion > before.clusterVersion ? ['upgraded'] : []
   for (const { id, state, role, replaces } of after.members) {
     const old = before.members.find((member) => member.id === id)
     if (old?.state !== state) steps.push(state)

@@ -115,6 +115,20 @@ function replaceAll(plan: Plan): void {
   }
 }
 
+/** A rolling upgrade beside the other changes, with a rollback that races with the finalization. */
+function upgrade(plan: Plan, nodes: number): void {
+  const install = (node: string, release: 'old' | 'new'): Fault => {
+    return { kind: 'install', node, release, restartUs: plan.random.longTailed(0, SECOND) }
+  }
+  for (let round = 0; round < 2; round++) {
+    for (let i = 1; i <= nodes; i++) plan.add(install(`n${i}`, 'new'))
+    plan.wait(2 * SECOND)
+    plan.add({ kind: 'finalize' })
+  }
+  const on = { mark: plan.random.pick(['upgrade.disk-raised', 'roster.upgraded']), occurrence: 1 }
+  plan.steps.push({ on, atUs: 0, forUs: 0, fault: install(plan.anyNode(), 'old') })
+}
+
 const GROWING = [join, join, joinAndPromote, replace, replace]
 const OTHERS = [remove, remove, replaceDisk, removeDuringOutage]
 
@@ -147,5 +161,8 @@ export function generateMembership(
       ...interruption(random, 'membership'),
     })
   }
+  const upgrades = new Plan(randomness.stream('fault', 'upgrade'), cluster)
+  if (upgrades.random.below(4) === 0) upgrade(upgrades, cluster.nodes + plan.joiningNodes)
+  plan.steps.push(...upgrades.steps)
   return plan
 }

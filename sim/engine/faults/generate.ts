@@ -140,10 +140,11 @@ function idlePartitions(steps: readonly Step[], random: RandomStream): Step[] {
 
 /**
  * Drops the wiped disk from timelines in which a node leaves: together they can legitimately lose
- * acknowledged writes, and `--rejoin` ends with the first removal.
+ * acknowledged writes, and `--rejoin` ends with the first removal. Likewise for an upgrade, after which
+ * the old release rightly refuses to rejoin.
  */
 function dropUnsafeCombinations(steps: readonly Step[]): Step[] {
-  const leaves = steps.some(({ fault }) => fault.kind === 'remove' || fault.kind === 'replace')
+  const leaves = steps.some(({ fault }) => ['remove', 'replace', 'install'].includes(fault.kind))
   return steps.filter(({ fault }) => !leaves || fault.kind !== 'wipe')
 }
 

@@ -4,6 +4,8 @@
  */
 
 import { groupActor } from '../../../src/actors/chainfire/group/protocol.ts'
+import { SYSTEM } from '../../../src/actors/chainfire/system/group.ts'
+import { membershipActor } from '../../../src/actors/membership/protocol.ts'
 import { must } from '../../../src/base/assert.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { lastShard } from '../../../src/runtime/index.ts'
@@ -238,6 +240,12 @@ export class Injector {
           else this.#skip(obstacle)
         })
         return
+      case 'install':
+        this.#forEachTarget(fault.node, (node) => this.#install(node, fault))
+        return
+      case 'finalize':
+        this.#finalize()
+        return
       case 'invalid-change':
         this.#results.tookEffect(step)
         this.#changes.submitInvalid(fault.change)
@@ -262,6 +270,32 @@ export class Injector {
     })
   }
 
+  #install(node: SimNode, { release, restartUs }: FaultOf<'install'>): void {
+    if (node.files.roster === undefined) {
+      this.#skip(`${node.name} had not joined the cluster yet`)
+      return
+    }
+    this.#record('install', [node])
+    this.#kill(node)
+    node.release = release
+    this.#after(restartUs, node.name, () => this.#start(node))
+  }
+
+  #finalize(): void {
+    const node = this.#world.members.find(({ up, paused }) => up && !paused)
+    if (node === undefined) {
+      this.#skip('no member was running')
+      return
+    }
+    this.#results.tookEffect(this.#step)
+    const actor = membershipActor.ref(node.name, SYSTEM)
+    node.shards[0]?.external.ask(actor, { kind: 'finalize-upgrade' }, 10_000, (result) => {
+      if (result.ok) this.#world.rosters.observe(result.value, node.name)
+      else if (result.reason === 'rejected' && result.error.code === 'not-upgraded')
+        this.#world.mark('upgrade.refused', node.name)
+    })
+  }
+
   #kill(node: SimNode): void {
     node.crash()
     this.#world.onExit(node.name)
@@ -274,6 +308,11 @@ export class Injector {
 
   #start(node: SimNode): void {
     if (node.up || this.#stopped || !this.#changes.mayStart(node)) return
+    if (node.versions.disk > node.versions.max) {
+      // The old release exits, and its message tells the operator to install the new one.
+      if (node.process > 0) this.#world.mark('upgrade.rollback-refused', node.name)
+      node.release = 'new'
+    }
     node.start(this.#rejoins.has(node.name))
     // A node with a full or wiped disk may exit at once, so keep retrying.
     this.#after(REJOIN_US, node.name, () => this.#start(node))

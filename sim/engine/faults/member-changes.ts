@@ -27,7 +27,7 @@ import { emptyFiles } from '../world/identity-files.ts'
 import type { SimNode } from '../world/node.ts'
 import type { RandomStream } from '../world/random.ts'
 import { GROUPS, type World } from '../world/world.ts'
-import type { FaultOf, INVALID_CHANGES, MemberChange } from './schedule.ts'
+import type { FaultOf, INVALID_CHANGES } from './schedule.ts'
 
 type Change = MessageOf<MembershipProtocol, 'change'>['change']
 type InvalidChange = (typeof INVALID_CHANGES)[number]
@@ -103,7 +103,10 @@ export class MemberChanges {
   }
 
   /** Returns the reason if the change is not requested as described. */
-  submit(node: SimNode, fault: Extract<MemberChange, { node: unknown }>): string | undefined {
+  submit(
+    node: SimNode,
+    fault: FaultOf<'join' | 'promote' | 'remove' | 'replace'>,
+  ): string | undefined {
     if (fault.kind === 'join') this.#run(this.#join(node, fault.role))
     else if (fault.kind === 'promote') this.#run(this.#promote(node))
     else return this.#submitDeparture(node, fault)

@@ -435,6 +435,13 @@ export interface ScriptedCompare {
 /** With `dead`, the node that is replaced or removed first loses power and never returns. */
 export type MemberChange =
   | { readonly kind: 'join'; readonly node: string; readonly role: Role }
+  | {
+      readonly kind: 'install'
+      readonly node: Target
+      readonly release: 'old' | 'new'
+      readonly restartUs: number
+    }
+  | { readonly kind: 'finalize' }
   | { readonly kind: 'promote'; readonly node: Target }
   | {
       readonly kind: 'remove'

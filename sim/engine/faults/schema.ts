@@ -492,6 +492,15 @@ const FAULTS: Kinds<Fault> = {
       dead,
     }),
   ],
+  install: [
+    'Kills a node, and starts it with another release',
+    mapping({
+      node,
+      release: optional('release', choice(['old', 'new']), 'Nodes begin with the old one', 'new'),
+      restartUs,
+    }),
+  ],
+  finalize: ['Asks once to raise the cluster version', mapping({})],
   'invalid-change': [
     'Sends a membership change that must be refused',
     mapping({ change: required('change', choice(INVALID_CHANGES), 'The change') }),

@@ -21,6 +21,7 @@ const UNANNOUNCED = [
   'remove',
   'replace',
   'invalid-change',
+  'finalize',
 ]
 
 export class SpanRecorder {

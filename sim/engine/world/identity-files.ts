@@ -2,6 +2,7 @@
 
 import { keyBytes } from '../../../src/base/bytes.ts'
 import { sha256 } from '../../../src/base/crypto.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import {
   type AdmissionOptions,
   type Decision,
@@ -17,6 +18,9 @@ import type { Roster } from '../../../src/core/membership/roster.ts'
 import type { RosterCache } from '../../../src/core/membership/roster-cache.ts'
 import { AdmissionChecker } from '../checkers/admission.ts'
 
+/** Simulated releases have the same code, and differ only in the cluster versions that they support. */
+export const RELEASES = { old: VERSIONS, new: { min: VERSIONS.max, max: VERSIONS.max + 1 } }
+
 /** A real node keeps these next to its store, and replaces each of them atomically. */
 export interface IdentityFiles {
   readonly incarnation: string
@@ -25,6 +29,8 @@ export interface IdentityFiles {
   /** The cached roster. Undefined until the node has a cluster. */
   roster: Roster | undefined
   provisional?: RosterCache['provisional']
+  /** Set once the first phase of a finalization has raised it. */
+  diskVersion?: number
   /** The directory was created by `--rejoin`. */
   rejoined: boolean
   readonly starts: string[]
@@ -42,6 +48,7 @@ interface ProcessSetup extends Pick<AdmissionOptions, 'rejoin'> {
   readonly start: string
   readonly address: string
   readonly config: ClusterConfig
+  readonly release?: keyof typeof RELEASES
   /** Called before a roster replaces the one in `files`. */
   onRoster?(roster: Roster): void
   report(invariant: string, message: string): void
@@ -88,6 +95,7 @@ export function startAdmission(files: IdentityFiles, setup: ProcessSetup): PeerA
   const admission = new CheckedAdmission(new AdmissionChecker({ self, config, files, report }), {
     self,
     incarnation: files.incarnation,
+    versions: RELEASES[setup.release ?? 'new'],
     isBootstrapNode: address === name,
     config,
     configuredMembers: config.members,

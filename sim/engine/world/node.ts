@@ -16,10 +16,12 @@ import { type NodeName, nodeName } from '../../../src/base/ids.ts'
 import type { Mark } from '../../../src/base/marks.ts'
 import type { Log } from '../../../src/base/ports.ts'
 import { MalformedMessage } from '../../../src/base/schema.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import type { PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { ClusterConfig } from '../../../src/core/membership/identity.ts'
 import { memberNamed, type Roster } from '../../../src/core/membership/roster.ts'
-import { decodeFrame, encodeFrames, WIRE_VERSIONS } from '../../../src/net/frame.ts'
+import type { NodeVersions } from '../../../src/core/membership/upgrade.ts'
+import { decodeFrame, encodeFrames } from '../../../src/net/frame.ts'
 import type { LinkEvents, LinkLane, Links } from '../../../src/net/link.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
 import { lastShard, type ShardLayout } from '../../../src/runtime/index.ts'
@@ -32,7 +34,7 @@ import type { RowStore } from '../../../src/storage/store.ts'
 import type { Recorder } from '../trace/recorder.ts'
 import type { NodeClock } from './clock.ts'
 import type { OpenShardStore, ShardStoreSetup, SimDisk } from './disk.ts'
-import { emptyFiles, type IdentityFiles, startAdmission } from './identity-files.ts'
+import { emptyFiles, type IdentityFiles, RELEASES, startAdmission } from './identity-files.ts'
 import type { Network } from './network.ts'
 import { type ProcessServices, SimulatedPlatform } from './platform.ts'
 import type { Randomness, RandomStream } from './random.ts'
@@ -61,6 +63,7 @@ interface NodeEvents {
   actor(event: ActorEvent): void
   /** Called after each turn of a shard. */
   onTurn(shard: Shard): void
+  onDiskRaised(): void
   /** An actor presented a roster as committed. */
   onRosterSeen(roster: Roster): void
   /** The roster is about to replace the cached one. */
@@ -112,6 +115,8 @@ export class SimNode {
   #downSinceUs = 0
   #isStore = false
   files: IdentityFiles
+  /** Change it only while the node is down. */
+  release: keyof typeof RELEASES = 'old'
 
   constructor(setup: NodeSetup) {
     this.setup = setup
@@ -125,6 +130,12 @@ export class SimNode {
 
   get key(): string {
     return this.files.key
+  }
+
+  get versions(): NodeVersions {
+    const { diskVersion = VERSIONS.max, roster } = this.files
+    const disk = Math.max(diskVersion, roster?.clusterVersion ?? 0)
+    return { release: this.release, ...RELEASES[this.release], disk }
   }
 
   /** Whether the node started as a store, and so hosts only regions. */
@@ -176,7 +187,6 @@ export class SimNode {
       shards: workers,
       userThreads,
       clientUrl: '',
-      wireVersion: WIRE_VERSIONS.max,
     }
     const shards: (Shard | undefined)[] = []
     const links = network.attach(name, {
@@ -199,6 +209,7 @@ export class SimNode {
         start: `${name}/${number}`,
         address: name,
         config,
+        release: this.release,
         rejoin: rejoin && roster === undefined,
         onRoster: this.setup.events.onRosterCached,
         report: this.setup.events.onViolation,
@@ -334,19 +345,27 @@ export class SimNode {
   #program(number: number): ShardProgram {
     const { admission, store } = must(this.#running, 'a program requires a running node')
     const { scheduler, clock, events } = this.setup
+    const onMainThread = (task: () => void): void =>
+      void scheduler.after(
+        this.#random.longTailed(10, 300),
+        { node: this.name, kind: 'roster' },
+        () => this.#run(number, 'roster', task),
+      )
     return this.setup.program({
       disk: () => store.stats(),
       authMarker: this.authMarker,
       roster: () => admission.roster,
       confirmedRoster: () => admission.confirmedRoster,
+      versions: () => this.versions,
+      raiseDiskVersion: (version) =>
+        onMainThread(() => {
+          if (this.setup.disk.freeBytes === 0) return
+          this.files.diskVersion = version
+          events.onDiskRaised()
+        }),
       saveRoster: (roster, from) => {
         events.onRosterSeen(roster)
-        // A worker posts the roster to the main thread.
-        scheduler.after(this.#random.longTailed(10, 300), { node: this.name, kind: 'roster' }, () =>
-          this.#run(number, 'roster', () =>
-            this.#obeyAdmission(admission.update(roster, clock.monotonicMs(), from)),
-          ),
-        )
+        onMainThread(() => this.#obeyAdmission(admission.update(roster, clock.monotonicMs(), from)))
       },
     })
   }

@@ -31,6 +31,7 @@ import { Recorder } from '../trace/recorder.ts'
 import type { RecordOptions } from '../trace/types.ts'
 import { NodeClock } from './clock.ts'
 import { SimDisk } from './disk.ts'
+import { RELEASES } from './identity-files.ts'
 import { type Member, memberOn, regionOn } from './inspection.ts'
 import { MicrotaskDrain } from './microtasks.ts'
 import { Network } from './network.ts'
@@ -320,6 +321,7 @@ export class World {
           }
         },
         onTurn: (shard) => this.#checkInvariants(node, shard),
+        onDiskRaised: () => this.mark('upgrade.disk-raised', name),
         onRosterSeen: (roster) => this.rosters.observe(roster, name),
         onRosterCached: (roster) => this.rosters.onCached(roster, node),
         onPeerInput: (key) => this.rosters.onPeerInput(node, key),
@@ -350,6 +352,7 @@ export class World {
     this.groups.check(node, shard, GROUPS, nowUs)
     this.flare?.check(node, shard, nowUs)
     this.#leadership.check()
+    this.rosters.checkRelease(node, RELEASES[node.release].max)
   }
 
   #program({ name, files, isStore }: SimNode, deps: NodeActorDeps): ShardProgram {

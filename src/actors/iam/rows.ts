@@ -6,17 +6,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { sha256 } from '../../base/crypto.ts'
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
-import {
-  bool,
-  bytes,
-  count,
-  extensible,
-  type Infer,
-  list,
-  optional,
-  struct,
-  text,
-} from '../../base/schema.ts'
+import { bool, bytes, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import { bodyOf, type ChainHead, genesisOf, headOf, nextLink } from '../../core/iam/audit/chain.ts'
 
 /** `iam/<kind>/<id>`: policy, keys and revocations, which every node caches in memory. */
@@ -42,14 +32,12 @@ const MAX_KEY_LENGTH = 1_024
 const MAX_SUMMARY_LENGTH = 500
 const MAX_ROW_BYTES = 1 << 20
 
-const changedRow = extensible(
-  struct({
-    key: text(MAX_KEY_LENGTH),
-    deleted: bool,
-    /** The new value as text, unless it is secret. */
-    summary: optional(text(MAX_SUMMARY_LENGTH + 1)),
-  }),
-)
+const changedRow = struct({
+  key: text(MAX_KEY_LENGTH),
+  deleted: bool,
+  /** The new value as text, unless it is secret. */
+  summary: optional(text(MAX_SUMMARY_LENGTH + 1)),
+})
 
 export interface AdminRecord extends Infer<typeof adminRecord> {}
 const adminRecord = recordCodec(

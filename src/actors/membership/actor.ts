@@ -63,6 +63,12 @@ class Membership implements Actor<MembershipProtocol> {
       this.#distributor.receive(roster, caller.address.node)
       caller.reply(undefined)
     },
+    'get-node-versions': (_, caller) =>
+      caller.reply({ key: this.#options.publicKey, versions: this.#nodeDeps.versions() }),
+    'raise-disk-version': ({ version }) => {
+      const { disk, max } = this.#nodeDeps.versions()
+      if (disk < version && version <= max) this.#nodeDeps.raiseDiskVersion(version)
+    },
   }
 
   constructor(

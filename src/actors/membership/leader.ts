@@ -16,6 +16,7 @@ import {
   type Roster,
   replicasOf,
 } from '../../core/membership/roster.ts'
+import { withClusterVersion } from '../../core/membership/upgrade.ts'
 import {
   type Caller,
   type Context,
@@ -40,6 +41,7 @@ import type { Distributor } from './distributor.ts'
 import { ASK_OPTIONS, observe } from './observe.ts'
 import type { MembershipError, MembershipRequests } from './protocol.ts'
 import { ROSTER_KEY, rosterRecord } from './rows.ts'
+import { raiseDisks } from './upgrade.ts'
 
 /** The pause between rounds. It doubles while they find nothing to do but wait. */
 const MIN_PAUSE_MS = 20
@@ -47,6 +49,8 @@ const MAX_PAUSE_MS = 500
 const MAX_CALLERS = 256
 
 type AnyCaller = Caller<never, MembershipError>
+
+type Finalizer = SenderOf<MembershipRequests, 'finalize-upgrade'>
 
 interface ChangeRequest {
   readonly change: Change
@@ -70,6 +74,7 @@ export class Leader {
   readonly #system: SystemClient
   readonly #timer: Timer
   readonly #queued: ChangeRequest[] = []
+  readonly #finalizers: Finalizer[] = []
   /** All callers that have no reply yet, with the error that they get on a step-down. */
   readonly #callers = new Map<AnyCaller, MembershipError>()
   #isInRound = false
@@ -93,6 +98,11 @@ export class Leader {
     change: ({ change }, caller) => {
       if (!this.#admit(caller)) return
       this.#queued.push({ change, caller })
+      if (!this.#isInRound) this.#timer.start(0)
+    },
+    'finalize-upgrade': (_, caller) => {
+      if (!this.#admit(caller)) return
+      this.#finalizers.push(caller)
       if (!this.#isInRound) this.#timer.start(0)
     },
   }
@@ -192,6 +202,10 @@ export class Leader {
 
   #report(before: Roster, after: Roster): void {
     const context = this.#context
+    const { clusterVersion } = after
+    if (clusterVersion > before.clusterVersion) {
+      context.log.info({ clusterVersion }, 'cluster version raised')
+    }
     for (const { id, name, role, state } of after.members) {
       if (memberWithId(before, id)?.state === state) continue
       context.log.info({ id, member: name, role, state }, 'member changed its state')
@@ -209,7 +223,33 @@ export class Leader {
 
   #startRound(): void {
     this.#isInRound = true
-    this.#runRound(this.#queued.splice(0))
+    if (this.#finalizers.length > 0) this.#finalize(this.#finalizers.splice(0))
+    else this.#runRound(this.#queued.splice(0))
+  }
+
+  /** The commit compares the record, so it fails if the members are not those whose disks were raised. */
+  #finalize(callers: readonly Finalizer[]): void {
+    const finish = (outcome: Roster | MembershipError): void => {
+      for (const caller of callers) {
+        this.#callers.delete(caller)
+        if ('code' in outcome) caller.reject(outcome)
+        else caller.reply(outcome)
+      }
+      this.#runRound(this.#queued.splice(0))
+    }
+    this.#read((stored) => {
+      if (stored === undefined) return finish(NO_LEADER)
+      raiseDisks(this.#context, stored.roster, (version) => {
+        if (typeof version !== 'number') return finish(version)
+        const roster = withClusterVersion(stored.roster, version)
+        // It may be repeated, so an unknown outcome needs no error of its own.
+        this.#commit(stored, roster, (written) =>
+          finish(
+            written === 'written' ? roster : written === 'refused' ? WRITE_REFUSED : NO_LEADER,
+          ),
+        )
+      })
+    })
   }
 
   #runRound(requests: readonly ChangeRequest[]): void {
@@ -235,7 +275,7 @@ export class Leader {
 
   #endRound(isSettled: boolean): void {
     this.#isInRound = false
-    if (this.#queued.length > 0) this.#timer.start(0)
+    if (this.#queued.length + this.#finalizers.length > 0) this.#timer.start(0)
     else if (!isSettled) this.#timer.start(this.#pauseMs)
     this.#pauseMs = Math.min(2 * this.#pauseMs, MAX_PAUSE_MS)
   }

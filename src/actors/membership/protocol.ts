@@ -15,8 +15,9 @@ import {
 } from '../../base/schema.ts'
 import { change } from '../../core/membership/changes.ts'
 import { progress } from '../../core/membership/plan.ts'
-import { MAX_MEMBERS, member, roster } from '../../core/membership/roster.ts'
-import { declareActor, request } from '../../runtime/index.ts'
+import { MAX_MEMBERS, member, memberKey, roster } from '../../core/membership/roster.ts'
+import { nodeVersions } from '../../core/membership/upgrade.ts'
+import { declareActor, message, request } from '../../runtime/index.ts'
 import { leadershipProtocol } from '../chainfire/group/protocol.ts'
 
 /** `message` says what was wrong and how to fix it. After `timeout` the outcome is unknown. */
@@ -33,6 +34,7 @@ const error = struct({
     'learner-behind',
     'too-many-members',
     'would-lose-quorum',
+    'not-upgraded',
   ),
   message: text(1024),
 })
@@ -46,6 +48,8 @@ export const membershipRequests = {
     { change },
     { reply: struct({ roster, member, warnings: list(text(1024), 8) }), error },
   ),
+  /** Raises the cluster version to the highest of any member. Repeating it has no effect. */
+  'finalize-upgrade': request({}, { reply: roster, error }),
   /** The progress of each member that is joining or leaving, as the leader last saw it. */
   'get-progress': request(
     {},
@@ -61,6 +65,10 @@ export const membershipProtocol = {
   'get-version': request({}, { reply: optional(count), lane: 'system' }),
   /** The sender's confirmed roster, for the receiver's node to cache. */
   'save-roster': request({ roster }, { reply: nothing }),
+  /** `key` identifies the data directory. */
+  'get-node-versions': request({}, { reply: struct({ key: memberKey, versions: nodeVersions }) }),
+  /** Ignored if the node's release does not support the version. */
+  'raise-disk-version': message({ version: count }),
 }
 export type MembershipProtocol = typeof membershipProtocol
 

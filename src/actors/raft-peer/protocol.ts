@@ -55,7 +55,7 @@ const transferOptions = { reply: count, error: oneOf('unwanted'), bulk: true }
 /** Declares the Raft message of a service. Raft itself retransmits those that are lost. */
 export const raftEnvelope = <Sender extends object>(sender: Fields<Sender>) =>
   message<Sender & { message: RaftMessage }>(
-    { ...sender, message: raftMessage } as Fields<Sender & { message: RaftMessage }>,
+    { message: raftMessage, ...sender } as Fields<Sender & { message: RaftMessage }>,
     { lane: 'consensus' },
   )
 

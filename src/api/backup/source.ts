@@ -25,6 +25,8 @@ import {
 export interface BackupDeps extends GroupSectionDeps {
   readonly clusterName: string
   readonly plasmaVersion: string
+  /** Unlike this node's roster, it is never behind the cluster version. */
+  diskVersion(): number
   readonly settings: readonly Setting[]
   /** Undefined if FlareDB is disabled. */
   readonly flare: AsyncFlareRouter | undefined
@@ -66,7 +68,10 @@ export async function* takeBackup(
     const writes = (): number => activity.batches + progress.appliedIndex
     let lastWrites = writes()
     let startMs = external.nowMs()
-    for await (const bytes of writeBackup(records(deps, progress, needsQuorum), contents)) {
+    const version = deps.diskVersion()
+    const pieces = writeBackup(records(deps, progress, needsQuorum), contents, version)
+    for await (const bytes of pieces) {
+      if (deps.diskVersion() !== version) throw unavailable('an upgrade was finalized meanwhile')
       const workMs = external.nowMs() - startMs
       yield { bytes, remainingBytes: progress.remainingAfter(bytes), defects: contents.defects }
       const isBusy = writes() !== lastWrites

@@ -70,6 +70,14 @@ export async function changeRoster(
   return toOutcome(await askAsync(external, actor, { kind: 'change', change }, timeoutMs))
 }
 
+/** Resolves once the roster has the new cluster version. It may be repeated after any failure. */
+export async function finalizeUpgrade(caller: Caller): Promise<MembershipOutcome<Roster>> {
+  const { node, external, timeoutMs } = caller
+  const actor = membershipActor.ref(node, SYSTEM)
+  const result = await askAsync(external, actor, { kind: 'finalize-upgrade' }, timeoutMs)
+  return result.ok || result.reason === 'rejected' ? toOutcome(result) : NO_QUORUM
+}
+
 /** Other errors are refusals, for which the state of the cluster must change first. */
 const CODES: Partial<Record<MembershipError['code'], CodeNumber>> = {
   'in-progress': Code.UNAVAILABLE,

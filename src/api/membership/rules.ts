@@ -14,4 +14,6 @@ export const MEMBERSHIP_RULES = rulesFor(MembershipDefinition, {
   createInvite: onSystem('cluster:invite:create'),
   listInvites: onSystem('cluster:invite:list'),
   revokeInvite: onSystem('cluster:invite:revoke'),
+  getUpgradeStatus: onSystem('chainfire:member:read'),
+  finalizeUpgrade: writeMembers,
 })

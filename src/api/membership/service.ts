@@ -18,6 +18,7 @@ import type { MembershipDeps } from './deps.ts'
 import { inviteHandlers } from './invite-handlers.ts'
 import { changeMembers, clientUrlsOf, findMember } from './members.ts'
 import { NO_QUORUM, type Progress, readProgress, refusal, statusOf } from './roster-client.ts'
+import { upgradeHandlers } from './upgrade-handlers.ts'
 
 const MAX_NAME_LENGTH = 64
 /** Short, because the list is needed most when there is no quorum. */
@@ -70,6 +71,7 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
       removed: deps.roster()?.removed.some((member) => member.id === id) ?? false,
     }),
     ...inviteHandlers(deps),
+    ...upgradeHandlers(deps),
   })
 }
 

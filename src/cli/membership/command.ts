@@ -29,11 +29,16 @@ interface ChangeFlags extends ClusterFlags {
 /** The command waits by itself, to show warnings and progress, and to outlast its endpoint. */
 const RECORD_ONLY = { wait: false }
 
-export function defineCommand(member: Command): void {
-  withClusterFlags(member).configureHelp({ showGlobalOptions: true })
-  member.hook('preAction', useLocalNode).hook('preAction', () => {
-    if (!process.stdout.isTTY) member.setOptionValue('json', true)
+/** The command finds a local node by itself, and prints JSON to a pipe. */
+export function withMemberFlags(command: Command): void {
+  withClusterFlags(command).configureHelp({ showGlobalOptions: true })
+  command.hook('preAction', useLocalNode).hook('preAction', () => {
+    if (!process.stdout.isTTY) command.setOptionValue('json', true)
   })
+}
+
+export function defineCommand(member: Command): void {
+  withMemberFlags(member)
   member
     .command('list')
     .alias('ls')

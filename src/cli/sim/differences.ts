@@ -29,6 +29,8 @@ const UNSUPPORTED = {
   disconnect: 'a link can only be open or blocked',
   'corrupt-disk': 'only the simulated disk can be damaged',
   misconfigure: 'only the simulator starts misconfigured processes',
+  install: 'all nodes run this release',
+  finalize: 'all nodes run this release',
   'invalid-change': 'only the simulator builds invalid membership changes',
 }
 export type UnsupportedKind = keyof typeof UNSUPPORTED

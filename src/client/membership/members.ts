@@ -4,11 +4,12 @@ import {
   type ClusterMember,
   type ListMembersResponse,
   MembershipDefinition,
+  type UpgradeStatus,
   type MemberChange as WireChange,
 } from '../../rpc/proto/plasma/v1/membership.ts'
 import type { CallOptions, Endpoints, UnaryMethod } from '../endpoints.ts'
 
-export type { ClusterMember }
+export type { ClusterMember, UpgradeStatus }
 export type MemberList = ListMembersResponse
 
 export interface MemberChange extends WireChange {
@@ -65,6 +66,20 @@ export class Members {
   /** Whether the endpoint knows that the removal of this ID is complete. It needs no valid token. */
   async isRemoved(id: string, options: CallOptions = {}): Promise<boolean> {
     return (await this.#endpoints.read(fullName, methods.checkRemoval, { id }, options)).removed
+  }
+
+  /** The cluster version, and the release of each member that replies. */
+  upgradeStatus(options: CallOptions = {}): Promise<UpgradeStatus> {
+    return this.#endpoints.read(fullName, methods.getUpgradeStatus, {}, options)
+  }
+
+  /**
+   * Raises the cluster version, after which no member can be rolled back. Rejects with
+   * `membership: not-upgraded` while a member is down or runs an older release. It may be repeated.
+   */
+  async finalizeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
+    const repeatable = { ...options, repeatable: true }
+    return (await this.#endpoints.write(fullName, methods.finalizeUpgrade, {}, repeatable)).response
   }
 
   async #change<Request>(

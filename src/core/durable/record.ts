@@ -3,7 +3,6 @@
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
   count,
-  extensible,
   type Infer,
   list,
   oneOf,
@@ -102,68 +101,66 @@ const session = struct({
 
 export interface ActorRecord extends Infer<typeof actorRecord> {}
 export const actorRecord = recordCodec(
-  extensible(
-    struct({
-      /** JSON text. Empty, with version 0, until a handler has returned, and after a deletion. */
-      state: text(MAX_STATE_BYTES),
-      stateVersion: count,
-      timers: list(
-        struct({
-          name: nameSchema,
-          id: text(MAX_TIMER_ID_BYTES),
-          dueMs: count,
-          repeat: text(MAX_REPEAT_BYTES),
-          attempts: count,
-        }),
-        MAX_TIMERS,
-      ),
-      outbox: list(outboxMessage, 2 * MAX_SENDS),
-      /** The last number that a message or a task has got. */
-      lastSequence: count,
-      /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
-      overflowFrom: count,
-      overflowTo: count,
-      /** An upper bound on the size of those rows. */
-      overflowBytes: count,
-      failures: list(
-        struct({
-          handler: nameSchema,
-          input: errorSchema,
-          message: errorSchema,
-          stack: text(MAX_STACK_BYTES),
-          atMs: count,
-        }),
-        MAX_FAILURES,
-      ),
-      /** When a deleted actor evicts its sessions. */
-      evictMs: optional(count),
-      /** The due time of the actor's entry in the wake-up index, if it has one. */
-      wakeMs: optional(count),
-      /** Least recently used first. */
-      sessions: list(session, MAX_RESULTS),
-      /** The highest ID of an evicted session. */
-      evicted: timestampSchema,
-      /** The version of the definition that last ran, if it had the `iam` option. */
-      iamVersion: optional(count),
-      collections: list(struct({ name: nameSchema, id: count, count }), MAX_COLLECTIONS),
-      lastCollectionId: count,
-      /** No row of a dropped collection is below this key. Undefined if none is left. */
-      sweepFrom: optional(text(4096)),
-      /**
-       * The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. `firstId` is the
-       * task that is due then, or 0 if that takes a scan to find.
-       */
-      queues: list(
-        struct({ name: nameSchema, count, firstMs: count, firstId: count, wakeMs: count }),
-        MAX_QUEUES,
-      ),
-      tasks: count,
-      deadLetters: count,
-      /** An estimate of the size of both. */
-      taskBytes: count,
-      lastEvent: count,
-    }),
-  ),
+  struct({
+    /** JSON text. Empty, with version 0, until a handler has returned, and after a deletion. */
+    state: text(MAX_STATE_BYTES),
+    stateVersion: count,
+    timers: list(
+      struct({
+        name: nameSchema,
+        id: text(MAX_TIMER_ID_BYTES),
+        dueMs: count,
+        repeat: text(MAX_REPEAT_BYTES),
+        attempts: count,
+      }),
+      MAX_TIMERS,
+    ),
+    outbox: list(outboxMessage, 2 * MAX_SENDS),
+    /** The last number that a message or a task has got. */
+    lastSequence: count,
+    /** The numbers of the overflow rows, whose messages follow the outbox. `overflowTo` is exclusive. */
+    overflowFrom: count,
+    overflowTo: count,
+    /** An upper bound on the size of those rows. */
+    overflowBytes: count,
+    failures: list(
+      struct({
+        handler: nameSchema,
+        input: errorSchema,
+        message: errorSchema,
+        stack: text(MAX_STACK_BYTES),
+        atMs: count,
+      }),
+      MAX_FAILURES,
+    ),
+    /** When a deleted actor evicts its sessions. */
+    evictMs: optional(count),
+    /** The due time of the actor's entry in the wake-up index, if it has one. */
+    wakeMs: optional(count),
+    /** Least recently used first. */
+    sessions: list(session, MAX_RESULTS),
+    /** The highest ID of an evicted session. */
+    evicted: timestampSchema,
+    /** The version of the definition that last ran, if it had the `iam` option. */
+    iamVersion: optional(count),
+    collections: list(struct({ name: nameSchema, id: count, count }), MAX_COLLECTIONS),
+    lastCollectionId: count,
+    /** No row of a dropped collection is below this key. Undefined if none is left. */
+    sweepFrom: optional(text(4096)),
+    /**
+     * The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. `firstId` is the
+     * task that is due then, or 0 if that takes a scan to find.
+     */
+    queues: list(
+      struct({ name: nameSchema, count, firstMs: count, firstId: count, wakeMs: count }),
+      MAX_QUEUES,
+    ),
+    tasks: count,
+    deadLetters: count,
+    /** An estimate of the size of both. */
+    taskBytes: count,
+    lastEvent: count,
+  }),
 )
 
 export type SessionTable = Pick<ActorRecord, 'sessions' | 'evicted'>

@@ -11,6 +11,7 @@
  * counts unless its key is in the roster.
  */
 
+import { type VersionRange, versionMismatch } from '../../base/versions.ts'
 import {
   type ClusterConfig,
   configDifference,
@@ -55,6 +56,8 @@ export type Decision =
 export interface AdmissionOptions {
   readonly self: NodeProcess
   readonly incarnation: string
+  /** Those of this release. A new cluster starts at the highest. */
+  readonly versions: VersionRange
   /** See `NodeProfile.isBootstrapNode`. */
   readonly isBootstrapNode: boolean
   /** From the data directory if it belongs to a cluster, otherwise from the config file. */
@@ -239,11 +242,13 @@ export class PeerAdmission {
     return isTrusted ? this.#replace(cache, withClaimed(cache, next, peer.key), nowMs) : undefined
   }
 
-  /** Returns the reason to exit if the new roster lacks this node. */
+  /** Returns the reason to exit if the new roster lacks this node, or needs another release. */
   #replace(current: RosterCache, next: RosterCache, nowMs: number): string | undefined {
     if (next === current) return undefined
     const { config, self } = this.#options
     const { roster } = next
+    const mismatch = this.#checkVersion(roster)
+    if (mismatch !== undefined) return mismatch
     const removal = removalOf(roster, self)
     if (removal === undefined && !isMember(roster, self)) {
       // Not saved: with that roster, the next start would pass for a rejoin.
@@ -476,6 +481,8 @@ export class PeerAdmission {
   /** The first roster of an empty node rests on the secret alone. */
   #join(peer: string, roster: Roster, nowMs: number): Decision {
     const { config, self, rejoin } = this.#options
+    const mismatch = this.#checkVersion(roster)
+    if (mismatch !== undefined) return exit(mismatch)
     const listed = isMember(roster, self)
     if (!listed && !mayRejoin(roster, config.members, self.name)) {
       return exit(needsTicket(roster, self.name))
@@ -499,14 +506,18 @@ export class PeerAdmission {
   }
 
   #bootstrap(others: readonly NodeProfile[]): void {
-    const { proposedId, self, restored } = this.#options
+    const { proposedId, self, restored, versions } = this.#options
     const members = [self, ...others].map(({ name, key, address }) => ({
       name,
       key,
       peerUrls: address === '' ? [] : [`udp://${address}`],
     }))
-    const roster = initialRoster(proposedId, members)
+    const roster = initialRoster(proposedId, members, versions.max)
     this.#adopt({ roster: restored ? withJoiningMembers(roster, others) : roster })
+  }
+
+  #checkVersion({ clusterVersion }: Roster): string | undefined {
+    return versionMismatch('the cluster', clusterVersion, this.#options.versions)
   }
 
   #adopt(cache: RosterCache): void {

@@ -64,6 +64,7 @@ export interface Refusal {
     | 'learner-behind'
     | 'too-many-members'
     | 'would-lose-quorum'
+    | 'not-upgraded'
   /** What was wrong, and how to fix it. */
   readonly message: string
 }

@@ -19,7 +19,7 @@ export function survivorRoster(old: Roster, clusterId: string, name: string, key
     .filter((member) => member.key !== '' && member.key !== key)
     .map((member) => ({ id: member.id, name: member.name, key: member.key }))
   return {
-    ...initialRoster(clusterId, [{ name, key, peerUrls }]),
+    ...initialRoster(clusterId, [{ name, key, peerUrls }], old.clusterVersion),
     removed: [...old.removed, ...others].slice(-MAX_REMOVED),
     secretAdmits: false,
   }

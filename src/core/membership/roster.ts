@@ -17,6 +17,7 @@ import {
   struct,
   text,
 } from '../../base/schema.ts'
+import { VERSIONS } from '../../base/versions.ts'
 
 export const memberId = text(16)
 export const memberName = branded<NodeName>(text(256))
@@ -74,6 +75,8 @@ export const roster = struct({
    * first removal, because the removed node knows the secret.
    */
   secretAdmits: bool,
+  /** No member writes or sends the formats of a later one. See upgrade.ts. */
+  clusterVersion: count,
 })
 
 const namesOf = (members: readonly Member[]): NodeName[] => members.map(({ name }) => name)
@@ -110,7 +113,11 @@ function hash32(text: string): number {
 }
 
 /** Version 0, in which all initial members are voters. */
-export function initialRoster(clusterId: string, initial: readonly InitialMember[]): Roster {
+export function initialRoster(
+  clusterId: string,
+  initial: readonly InitialMember[],
+  clusterVersion = VERSIONS.max,
+): Roster {
   const members = initial.map(({ name, key, peerUrls = [] }): Member => {
     return {
       id: memberIdOf(hash32(`${clusterId} ${name}`), hash32(`${name} ${clusterId}`)),
@@ -123,7 +130,7 @@ export function initialRoster(clusterId: string, initial: readonly InitialMember
       replaces: undefined,
     }
   })
-  return { clusterId, version: 0, members, removed: [], secretAdmits: true }
+  return { clusterId, version: 0, members, removed: [], secretAdmits: true, clusterVersion }
 }
 
 /** Makes an ID of two random 32-bit numbers. It has no leading zero, which etcdctl would drop. */

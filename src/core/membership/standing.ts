@@ -30,11 +30,12 @@ export function isRejoining(
   return theirs === undefined || !isMember(theirs, peer) || theirs.version > roster.version
 }
 
-/** Whether `next` is a later roster of the same cluster. No change takes a removal back. */
+/** Whether `next` is a later roster of the same cluster. No change takes a removal or an upgrade back. */
 export function supersedes(next: Roster, current: Roster): boolean {
   return (
     next.clusterId === current.clusterId &&
     next.version > current.version &&
+    next.clusterVersion >= current.clusterVersion &&
     (current.secretAdmits || !next.secretAdmits) &&
     !next.members.some(({ key }) => isRevoked(current, key))
   )

@@ -1,7 +1,7 @@
 /**
  * The layout of a backup file. Integers are big-endian.
  *
- *     file  = "PLASMABACKUP" | format version (4) | frame... | zeros | SHA-256 of all earlier bytes (32)
+ *     file  = "PLASMABACKUP" | cluster version (4) | frame... | zeros | SHA-256 of all earlier bytes (32)
  *     frame = type (1) | payload length (4) | msgpack payload | CRC-32 of the frame's other bytes (4)
  *
  * The last frame is the manifest. The zeros pad the file to a multiple of 512 bytes before the hash,
@@ -15,7 +15,6 @@ import { encodeChecked, MalformedMessage, type Schema } from '../../base/schema.
 import { type BackupRecord, RECORD_SCHEMAS, type RecordOf } from './records.ts'
 
 export const MAGIC = keyBytes('PLASMABACKUP')
-export const FORMAT_VERSION = 5
 export const PREAMBLE_BYTES = MAGIC.length + 4
 export const HASH_BYTES = 32
 export const FRAME_HEADER_BYTES = 5

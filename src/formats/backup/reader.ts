@@ -3,11 +3,11 @@
 import { createHash } from 'node:crypto'
 import { type Bytes, EMPTY, equalBytes, getUint32 } from '../../base/bytes.ts'
 import { MalformedMessage } from '../../base/schema.ts'
+import { FIRST_VERSION, VERSIONS, versionMismatch } from '../../base/versions.ts'
 import { Contents } from './contents.ts'
 import {
   decodeFrame,
   encodeFrame,
-  FORMAT_VERSION,
   FRAME_HEADER_BYTES,
   frameBytes,
   HASH_BYTES,
@@ -93,11 +93,8 @@ async function readPreamble(input: Input): Promise<void> {
     throw new InvalidBackup(known?.[2] ?? 'is not a Plasma backup; "plasma backup" creates one')
   }
   const version = getUint32(await input.take(PREAMBLE_BYTES), MAGIC.length)
-  if (version !== FORMAT_VERSION) {
-    throw new InvalidBackup(
-      `has backup format ${version}, but this version of Plasma reads format ${FORMAT_VERSION}; use the version that wrote it`,
-    )
-  }
+  const mismatch = versionMismatch('is a backup that', version, { ...VERSIONS, min: FIRST_VERSION })
+  if (mismatch !== undefined) throw new InvalidBackup(mismatch)
 }
 
 async function readFrame(input: Input): Promise<ReturnType<typeof decodeFrame>> {

@@ -1,6 +1,6 @@
 /**
  * The records of a backup. They are logical: nothing here depends on the disk or wire format, so
- * these schemas change only together with `FORMAT_VERSION`. The order is
+ * these schemas can only be extended. The order is
  *
  *     header
  *     group, leases..., pairs...     for `chainfire`, and then for `system`

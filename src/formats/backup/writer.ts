@@ -2,8 +2,9 @@
 
 import { createHash } from 'node:crypto'
 import { type Bytes, concatBytes, putUint32 } from '../../base/bytes.ts'
+import { FIRST_VERSION } from '../../base/versions.ts'
 import { Contents } from './contents.ts'
-import { encodeFrame, FORMAT_VERSION, MAGIC, PREAMBLE_BYTES, paddingAfter } from './frames.ts'
+import { encodeFrame, MAGIC, PREAMBLE_BYTES, paddingAfter } from './frames.ts'
 import type { BackupRecord } from './records.ts'
 
 /**
@@ -14,6 +15,7 @@ import type { BackupRecord } from './records.ts'
 export async function* writeBackup(
   records: AsyncIterable<BackupRecord> | Iterable<BackupRecord>,
   contents = new Contents(),
+  clusterVersion = FIRST_VERSION,
 ): AsyncGenerator<Bytes, void> {
   const hash = createHash('sha256')
   let length = 0
@@ -25,16 +27,16 @@ export async function* writeBackup(
   for await (const record of records) {
     contents.add(record)
     const frame = encodeFrame(record)
-    yield hashed(length === 0 ? concatBytes(preamble(), frame) : frame)
+    yield hashed(length === 0 ? concatBytes(preamble(clusterVersion), frame) : frame)
   }
   yield hashed(encodeFrame({ type: 'manifest', ...contents.finish().manifest }))
   if (paddingAfter(length) > 0) yield hashed(new Uint8Array(paddingAfter(length)))
   yield hash.digest()
 }
 
-function preamble(): Bytes {
+function preamble(clusterVersion: number): Bytes {
   const bytes = new Uint8Array(PREAMBLE_BYTES)
   bytes.set(MAGIC)
-  putUint32(bytes, MAGIC.length, FORMAT_VERSION)
+  putUint32(bytes, MAGIC.length, clusterVersion)
   return bytes
 }

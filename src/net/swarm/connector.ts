@@ -231,7 +231,7 @@ export class Connector {
   }
 }
 
-function identify({ introduction, wireVersion }: AuthenticatedPeer): PeerIdentity {
+function identify({ introduction }: AuthenticatedPeer): PeerIdentity {
   const { name, publicKey, incarnation, shards, userThreads, clientUrl, greeting } = introduction
   return {
     name: nodeName(name),
@@ -241,7 +241,6 @@ function identify({ introduction, wireVersion }: AuthenticatedPeer): PeerIdentit
     userThreads,
     clientUrl,
     greeting,
-    wireVersion,
   }
 }
 

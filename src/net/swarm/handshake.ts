@@ -12,6 +12,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
 import { bytes, count, type Infer, list, oneOf, struct, text } from '../../base/schema.ts'
+import { formatVersions, overlaps, type VersionRange } from '../../base/versions.ts'
 import type { Lane } from './lane.ts'
 
 /** A `rendezvous` connection only identifies the node at an address. */
@@ -24,7 +25,7 @@ const MAX_GREETING_BYTES = 1024 * 1024
 const hexText = (length: number) => text(2 * length)
 
 /**
- * First message: the supported wire versions and one proof per secret. The responder sends proofs only after
+ * First message: the accepted cluster versions and one proof per secret. The responder sends proofs only after
  * verifying the initiator's.
  */
 export interface Hello extends Infer<typeof helloSchema> {}
@@ -153,11 +154,6 @@ const constantTimeEqual = (a: Bytes, b: Bytes): boolean =>
 
 export const HANDSHAKE_TIMEOUT_MS = 2_000
 
-export interface VersionRange {
-  readonly min: number
-  readonly max: number
-}
-
 /** This node's handshake parameters. */
 export interface HandshakeOptions {
   readonly secrets: readonly string[]
@@ -169,7 +165,6 @@ export interface HandshakeOptions {
 export interface AuthenticatedPeer {
   readonly introduction: Introduction
   readonly purpose: Purpose
-  readonly wireVersion: number
 }
 
 /** A failure without `cause` is transient: the connection closed or sent malformed data. */
@@ -209,9 +204,11 @@ export async function authenticate(
     }
     if (secret === undefined)
       return rejected('secret', 'the nodes have no cluster secret in common')
-    const wireVersion = commonVersion(options.versions, remoteHello)
-    if (wireVersion === undefined)
-      return rejected('version', versionMismatch(options.versions, remoteHello))
+    const theirs = { min: remoteHello.minVersion, max: remoteHello.maxVersion }
+    if (!overlaps(options.versions, theirs)) {
+      const ranges = `${formatVersions(theirs)}, this node ${formatVersions(options.versions)}`
+      return rejected('version', `the peer accepts cluster version ${ranges}`)
+    }
     lane.markAuthenticated()
     lane.writeHandshake(encodeIntroduction(options.introduction, secret, localBinding))
     const introduction = decodeIntroduction(
@@ -220,7 +217,7 @@ export async function authenticate(
       remoteBinding,
     )
     if (introduction === undefined) return rejected('secret', 'the introduction has an invalid MAC')
-    return { ok: true, remote: { introduction, purpose: remoteHello.purpose, wireVersion } }
+    return { ok: true, remote: { introduction, purpose: remoteHello.purpose } }
   } catch (error) {
     return failed(errorMessage(error))
   } finally {
@@ -269,21 +266,6 @@ function buildHello(
     purpose,
     proofs: secrets.map((secret) => proveSecret(secret, purpose, binding)),
   })
-}
-
-interface Offer {
-  readonly minVersion: number
-  readonly maxVersion: number
-}
-
-function commonVersion(local: VersionRange, remote: Offer): number | undefined {
-  const best = Math.min(local.max, remote.maxVersion)
-  return best >= local.min && best >= remote.minVersion ? best : undefined
-}
-
-function versionMismatch(local: VersionRange, remote: Offer): string {
-  const range = `${remote.minVersion} to ${remote.maxVersion}`
-  return `the peer supports wire versions ${range}, this node ${local.min} to ${local.max}`
 }
 
 const rejected = (cause: RejectionCause, reason: string): AuthResult => ({

@@ -2,7 +2,7 @@
  * The probe with which `plasma doctor` asks the node at an address about itself. Unlike a handshake
  * it names no sender, so it has no effect on that node. See docs/internals/links.md.
  *
- * The request and the reply must keep their format in all wire versions, so that a probe can report
+ * The request and the reply must keep their format in all releases, so that a probe can report
  * a version mismatch.
  */
 
@@ -10,8 +10,8 @@ import { createHmac, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
 import { bytes, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
-import { WIRE_VERSIONS } from '../frame.ts'
-import type { VersionRange } from './handshake.ts'
+import type { VersionRange } from '../../base/versions.ts'
+import { VERSIONS } from '../../base/versions.ts'
 import type { SecretStream } from './hyperswarm-types.ts'
 import { Lane } from './lane.ts'
 import type { SwarmOptions } from './swarm-options.ts'
@@ -98,7 +98,7 @@ export class ProbeServer {
   }
 
   #reply(request: readonly Bytes[], lane: Lane): Reply {
-    const { cluster, secrets, versions = WIRE_VERSIONS, greeting, clock } = this.#options
+    const { cluster, secrets, versions = VERSIONS, greeting, clock } = this.#options
     if (!haveCommon(proveProbe(secrets, 'request', lane), request)) {
       return { ...versions, proofs: [], description: undefined }
     }

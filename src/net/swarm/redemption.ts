@@ -9,7 +9,7 @@ import { type Bytes, concatBytes } from '../../base/bytes.ts'
 import { verifySignature } from '../../base/crypto.ts'
 import { pack, unpack } from '../../base/msgpack.ts'
 import type { Signer } from '../../base/ports.ts'
-import { WIRE_VERSIONS } from '../frame.ts'
+import { versionMismatch } from '../../base/versions.ts'
 import {
   type Application,
   type JoinReply,
@@ -47,13 +47,19 @@ async function read(lane: Lane, timeoutMs: number): Promise<unknown> {
 /** The member's side. */
 export class RedemptionServer {
   readonly #signer: Signer
+  readonly #clusterVersion: () => number
   readonly #redeem: (application: ProvedApplication) => Promise<JoinReply>
   /** Connections that have not sent their request or have their reply, oldest first. */
   readonly #silent = new Set<Lane>()
   #redeeming = 0
 
   /** `signer` has the node's key. Anybody can make up a ticket, so `redeem` must look it up cheaply. */
-  constructor(signer: Signer, redeem: (application: ProvedApplication) => Promise<JoinReply>) {
+  constructor(
+    signer: Signer,
+    redeem: (application: ProvedApplication) => Promise<JoinReply>,
+    clusterVersion: () => number,
+  ) {
+    this.#clusterVersion = clusterVersion
     this.#signer = signer
     this.#redeem = redeem
   }
@@ -88,10 +94,8 @@ export class RedemptionServer {
   async #readApplication(lane: Lane): Promise<ProvedApplication | undefined> {
     const source = lane.remoteAddress?.host ?? ''
     const proof = this.#signer.sign(joinStatement('member', lane))
-    const { min: minVersion, max: maxVersion } = WIRE_VERSIONS
-    lane.writeHandshake(
-      pack(memberHello.encode({ minVersion, maxVersion, proof, observedHost: source })),
-    )
+    const clusterVersion = this.#clusterVersion()
+    lane.writeHandshake(pack(memberHello.encode({ clusterVersion, proof, observedHost: source })))
     try {
       const request = joinRequest.decode(await read(lane, STEP_TIMEOUT_MS))
       const { application, ticketKey, key } = request
@@ -126,8 +130,7 @@ export class RedemptionClient {
       const isMember = keys.some((key) =>
         verifySignature(key, joinStatement('member', lane), hello.proof),
       )
-      const isCompatible =
-        hello.minVersion <= WIRE_VERSIONS.max && hello.maxVersion >= WIRE_VERSIONS.min
+      const isCompatible = versionMismatch('the cluster', hello.clusterVersion) === undefined
       if (isMember && isCompatible)
         return { type: 'member', lane, observedHost: hello.observedHost }
       lane.close('unusable node')

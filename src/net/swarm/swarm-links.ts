@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.ts'
 import { type Bytes, EMPTY } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Log } from '../../base/ports.ts'
-import { WIRE_VERSIONS } from '../frame.ts'
+import { VERSIONS } from '../../base/versions.ts'
 import type {
   LinkFailure,
   LinkLane,
@@ -352,7 +352,7 @@ class HyperswarmLinks implements SwarmLinks {
     return new Connector({
       handshake: {
         secrets,
-        versions: versions ?? WIRE_VERSIONS,
+        versions: versions ?? VERSIONS,
         introduction: this.#buildIntroduction(),
       },
       proveKey: (lane) => proveKey(this.#options.identity.seed, lane.handshakeHash, lane.initiator),
@@ -401,7 +401,7 @@ class HyperswarmLinks implements SwarmLinks {
     return {
       onUp: ({ peer, raft }) => {
         const relay = raft.route.type === 'relay' ? raft.route.name : undefined
-        log.info({ peer: peer.name, wire: peer.wireVersion, relay }, 'link is up')
+        log.info({ peer: peer.name, relay }, 'link is up')
         this.#recordOf(peer.name)
         this.#traversal.neighbors.add(peer.name, peer.publicKey, raft)
         this.#contacts.removeStaleKeys(peer.name, peer.publicKey)

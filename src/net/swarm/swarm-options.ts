@@ -3,9 +3,10 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import type { Clock, Log, Random } from '../../base/ports.ts'
+import type { VersionRange } from '../../base/versions.ts'
 import type { LinkEvents, PeerIdentity } from '../link.ts'
 import type { Lookup } from './bootstrap-addresses.ts'
-import type { RejectionCause, VersionRange } from './handshake.ts'
+import type { RejectionCause } from './handshake.ts'
 import type { NodeIdentity } from './node-identity.ts'
 
 export interface SwarmOptions {
@@ -41,7 +42,7 @@ export interface SwarmOptions {
   readonly admit: (peer: PeerIdentity) => Admission
   /** Called on every rejection, by this node or by the peer. */
   readonly onRejected?: (rejection: Rejection) => void
-  /** Wire versions to offer; those of this build when absent. */
+  /** The cluster versions to offer, which each handshake reads again. Default: those of this build. */
   readonly versions?: VersionRange
   /** Persists peers' keys and addresses across restarts. */
   readonly peerCache?: PeerCache

@@ -3,17 +3,16 @@
 import type { NodeActivity } from '../../api/backup/activity.ts'
 import { type BackupDeps, takeBackup } from '../../api/backup/source.ts'
 import type { Log, Meter } from '../../base/ports.ts'
-import type { Roster } from '../../core/membership/roster.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import type { Store } from '../../storage/store.ts'
+import type { RosterAccess } from '../cluster/roster-channel.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { flareRouter, routerTimeoutMs } from '../routers.ts'
 import type { NodeSpec } from '../spec.ts'
 import { BackupSchedule, filePrefix } from './schedule.ts'
 
-export interface BackupThread {
+export interface BackupThread extends Pick<RosterAccess, 'roster' | 'versions'> {
   readonly activity: NodeActivity
-  roster(): Roster | undefined
 }
 
 const TICK_MS = 1000
@@ -21,11 +20,12 @@ const TICK_MS = 1000
 export const backupDeps = (
   spec: NodeSpec,
   external: ExternalCaller,
-  { activity, roster }: BackupThread,
+  { activity, roster, versions }: BackupThread,
 ): BackupDeps => ({
   node: spec.tree.node,
   clusterName: spec.cluster,
   plasmaVersion: spec.version,
+  diskVersion: () => versions().disk,
   settings: spec.settings,
   timeoutMs: routerTimeoutMs(spec.tree),
   flare: spec.tree.flare && flareRouter(spec, external),

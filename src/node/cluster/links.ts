@@ -6,6 +6,7 @@ import { tryUpdateFile } from '../../base/best-effort.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
 import type { Log } from '../../base/ports.ts'
 import { MalformedMessage } from '../../base/schema.ts'
+import { VERSIONS } from '../../base/versions.ts'
 import type { Decision } from '../../core/membership/admission.ts'
 import { differingSettings, majorityOf, type NodeProfile } from '../../core/membership/identity.ts'
 import { type Member, nodesOf, type Roster } from '../../core/membership/roster.ts'
@@ -64,6 +65,13 @@ export class NodeLinks {
         port: links.port,
         bootstrap: links.bootstrap,
         dht: links.dht,
+        versions: {
+          // An older release might not even decode the roster that tells it to exit.
+          get min() {
+            return admission.confirmedRoster?.clusterVersion ?? VERSIONS.min
+          },
+          max: VERSIONS.max,
+        },
         isBootstrapping: () => admission.roster === undefined,
         events: {
           up: (peer) => this.#up(peer),
@@ -175,7 +183,7 @@ export class NodeLinks {
       {
         secret: `cluster.secret differs from that of ${others}; give every node of the cluster the same secret`,
         cluster: `cluster.name differs from that of ${others}: ${reason}; correct it, or links.bootstrap`,
-        version: `this version of Plasma is incompatible with ${others}: ${reason}; run the same version on all nodes`,
+        version: `this version of Plasma is incompatible with ${others}: ${reason}; install the release that they run`,
       }[cause],
     )
   }

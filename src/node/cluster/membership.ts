@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { tryUpdateFile } from '../../base/best-effort.ts'
 import type { Log } from '../../base/ports.ts'
+import { VERSIONS } from '../../base/versions.ts'
 import { PeerAdmission, rejoinObstacle } from '../../core/membership/admission.ts'
 import {
   type ClusterConfig,
@@ -142,6 +143,7 @@ export class NodeMembership {
     this.admission = new PeerAdmission({
       self,
       incarnation,
+      versions: VERSIONS,
       isBootstrapNode: links.bootstrap.includes(address),
       config: this.#clusterConfig,
       configuredMembers,
@@ -171,6 +173,20 @@ export class NodeMembership {
   saveRoster(roster: Roster, from?: string): void {
     const reason = this.admission.update(roster, SYSTEM_CLOCK.monotonicMs(), from)
     if (reason !== undefined) this.exit(reason)
+  }
+
+  get diskVersion(): number {
+    return this.directory.identity.diskVersion
+  }
+
+  /** Changes `diskVersion` only if the write succeeds. */
+  raiseDiskVersion(diskVersion: number): void {
+    if (diskVersion <= this.diskVersion) return
+    const identity = { ...this.directory.identity, diskVersion }
+    if (!tryUpdateFile('FORMAT', this.#log, () => writeFormat(this.directory.path, identity)))
+      return
+    this.directory = { ...this.directory, identity }
+    this.#log.info({ diskVersion }, 'data directory upgraded')
   }
 
   /** Exits the process. A removed node first answers its calls, one of which may await the removal. */
@@ -247,7 +263,9 @@ export class NodeMembership {
   #setCluster({ roster, provisional }: RosterCache): void {
     const { name } = this.config.cluster
     const cluster = { name, ...this.#clusterConfig, roster, ...(provisional && { provisional }) }
-    this.directory = { ...this.directory, identity: { ...this.directory.identity, cluster } }
+    const diskVersion = Math.max(this.diskVersion, roster.clusterVersion)
+    const identity = { ...this.directory.identity, diskVersion, cluster }
+    this.directory = { ...this.directory, identity }
   }
 }
 

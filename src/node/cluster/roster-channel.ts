@@ -1,41 +1,49 @@
 /**
- * Gives every thread a copy of the roster. The main thread owns it: workers send it the rosters that
- * their actors learn, and it broadcasts those that it has accepted.
+ * Gives every thread a copy of the roster and the disk version. The main thread owns them: workers send
+ * it the rosters that their actors learn, and it broadcasts those that it has accepted.
  */
 
 import { BroadcastChannel } from 'node:worker_threads'
+import type { NodeActorDeps } from '../../actors/options.ts'
 import type { NodeName } from '../../base/ids.ts'
+import { VERSIONS } from '../../base/versions.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { NodeSpec } from '../spec.ts'
 import type { NodeMembership } from './membership.ts'
 
-export interface RosterAccess {
-  /** This thread's copy, which may be stale. Undefined until the node has a cluster. */
-  readonly roster: () => Roster | undefined
-  /** Like `roster`, but never a provisional one. */
-  readonly confirmedRoster: () => Roster | undefined
-  /** See `PeerAdmission.update`. */
-  readonly saveRoster: (roster: Roster, from?: NodeName) => void
-}
+export type RosterAccess = Pick<
+  NodeActorDeps,
+  'roster' | 'confirmedRoster' | 'saveRoster' | 'versions' | 'raiseDiskVersion'
+>
 
 type Message =
   | { readonly type: 'ask' }
   | { readonly type: 'save'; readonly roster: Roster; readonly from: NodeName | undefined }
+  | { readonly type: 'raise'; readonly version: number }
   | { readonly type: 'current'; readonly rosters: NodeSpec['roster'] }
 
-type Spec = Pick<NodeSpec, 'storeDirectory' | 'roster'>
-type Owner = Pick<NodeMembership, 'roster' | 'confirmedRoster' | 'saveRoster' | 'onRoster'>
+type Spec = Pick<NodeSpec, 'storeDirectory' | 'roster' | 'version'>
+type Owner = Pick<
+  NodeMembership,
+  'roster' | 'confirmedRoster' | 'saveRoster' | 'onRoster' | 'diskVersion' | 'raiseDiskVersion'
+>
 
 /** Serves the workers until the process exits. Main thread only. */
 export function shareRoster(spec: Spec, owner: Owner): RosterAccess {
   const publish = (): void => {
     spec.roster.current = owner.roster
     spec.roster.confirmed = owner.confirmedRoster
+    spec.roster.diskVersion = owner.diskVersion
     post({ type: 'current', rosters: spec.roster })
+  }
+  const raiseDiskVersion = (version: number): void => {
+    owner.raiseDiskVersion(version)
+    publish()
   }
   const post = open(spec, (message) => {
     if (message.type === 'ask') publish()
     if (message.type === 'save') owner.saveRoster(message.roster, message.from)
+    if (message.type === 'raise') raiseDiskVersion(message.version)
   })
   owner.onRoster(publish)
   publish()
@@ -43,6 +51,8 @@ export function shareRoster(spec: Spec, owner: Owner): RosterAccess {
     roster: () => owner.roster,
     confirmedRoster: () => owner.confirmedRoster,
     saveRoster: (roster, from) => owner.saveRoster(roster, from),
+    versions: () => ({ release: spec.version, ...VERSIONS, disk: owner.diskVersion }),
+    raiseDiskVersion,
   }
 }
 
@@ -58,6 +68,8 @@ export function followRoster(spec: Spec): RosterAccess {
     roster: () => rosters.current,
     confirmedRoster: () => rosters.confirmed,
     saveRoster: (roster, from) => post({ type: 'save', roster, from }),
+    versions: () => ({ release: spec.version, ...VERSIONS, disk: rosters.diskVersion }),
+    raiseDiskVersion: (version) => post({ type: 'raise', version }),
   }
 }
 

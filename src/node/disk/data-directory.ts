@@ -10,6 +10,7 @@
 import { createHash } from 'node:crypto'
 import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { VERSIONS, versionMismatch } from '../../base/versions.ts'
 import type { ClusterConfig } from '../../core/membership/identity.ts'
 import { type Roster, roster as rosterSchema } from '../../core/membership/roster.ts'
 import type { RosterCache } from '../../core/membership/roster-cache.ts'
@@ -22,16 +23,12 @@ import { makeDirectory } from '../os/directories.ts'
 import { processStart } from '../os/process-table.ts'
 import { checkStoreOwner, claimStore, hasData, syncDirectory } from './start-history.ts'
 
-/**
- * Incremented with every change of the on-disk format. A directory of another version is rejected.
- */
-export const DISK_VERSION = 19
-
 const RESTORE_HINT =
   'restore it, or resynchronize from the other nodes with --rejoin or plasma member replace'
 
 /** The content of `FORMAT`. */
 export interface Identity {
+  /** The highest cluster version whose formats the directory may hold. */
   readonly diskVersion: number
   readonly node: string
   /** 32 bytes in hex. */
@@ -145,7 +142,8 @@ export function beginRestore(options: DirectoryOptions, clusterId: string): Iden
     checkRestorable(path)
     lockDirectory(path, node)
     const directory = newDirectory(options, false)
-    const identity = { ...directory.identity, restore: { clusterId, isFinished: false } }
+    const restore = { clusterId, isFinished: false }
+    const identity = { ...directory.identity, diskVersion: VERSIONS.max, restore }
     // Written first as well, so that an interruption leaves nothing that starts as an empty node.
     writeFormat(path, identity)
     rmSync(join(path, 'store'), { recursive: true, force: true })
@@ -188,7 +186,8 @@ export function createJoinedDirectory(options: JoinedDirectoryOptions): void {
     // A node that never had a cluster may have left it, with another key.
     rmSync(join(path, 'FORMAT'), { force: true })
     openPeerCache(join(path, 'peers.json')).save(peers)
-    const identity = { diskVersion: DISK_VERSION, node, publicKey, incarnation, rejoined: false }
+    const diskVersion = cluster.roster.clusterVersion
+    const identity = { diskVersion, node, publicKey, incarnation, rejoined: false }
     writeDirectory({ path, keySeed: seed, identity: { ...identity, cluster } })
     releaseDataDirectory(path)
   })
@@ -246,7 +245,7 @@ export function writeAtomically(path: string, content: string, mode = 0o600): vo
 
 function newDirectory({ path, node }: DirectoryOptions, rejoined: boolean): DataDirectory {
   const { seed, publicKey, incarnation } = createIdentity()
-  const identity = { diskVersion: DISK_VERSION, node, publicKey, incarnation, rejoined }
+  const identity = { diskVersion: VERSIONS.min, node, publicKey, incarnation, rejoined }
   return { path, identity, keySeed: seed }
 }
 
@@ -285,11 +284,11 @@ function readDirectory({ path, clusterName, node }: DirectoryOptions): DataDirec
   return { path, identity, keySeed }
 }
 
-/** Reads `FORMAT`. Throws `NodeError` if it is damaged or of another version. */
+/** Reads `FORMAT`. Throws `NodeError` if it is damaged or of an unsupported version. */
 export function readIdentity(path: string): Identity {
   const format = readFormat(path)
   const damaged = new NodeError(`${path}/FORMAT is damaged; ${RESTORE_HINT}`)
-  if (format?.diskVersion !== DISK_VERSION || !isComplete(format)) throw damaged
+  if (typeof format?.diskVersion !== 'number' || !isComplete(format)) throw damaged
   const { rosterChecksum, cluster, ...identity } = format
   if (cluster === undefined) return identity
   const cache = parseCache(cluster)
@@ -326,15 +325,13 @@ function checksumOf({ roster, provisional }: RosterCache): string {
     .digest('hex')
 }
 
-/** Parses `FORMAT` without validating it. Throws `NodeError` if it names another version. */
+/** Parses `FORMAT` without validating it. Throws `NodeError` if it names an unsupported version. */
 function readFormat(path: string): Format | undefined {
   const identity = parseJson(readFileSync(join(path, 'FORMAT'), 'utf8')) as Format | undefined
-  const version = identity?.diskVersion
-  if (typeof version === 'number' && version !== DISK_VERSION) {
-    throw new NodeError(
-      `${path} was written by ${version > DISK_VERSION ? 'a newer' : 'an older'} version (format ${version}, ` +
-        `this one reads ${DISK_VERSION}); start that version, or use another data directory`,
-    )
+  // The roster's is lower after an interrupted finalization, which a later release cannot finish.
+  for (const version of [identity?.diskVersion, identity?.cluster?.roster?.clusterVersion]) {
+    const mismatch = typeof version === 'number' && versionMismatch(path, version)
+    if (mismatch) throw new NodeError(mismatch)
   }
   return identity
 }

@@ -1,8 +1,8 @@
 /** Explains why the node at one address does not answer, or cannot be linked with this one. */
 
+import { formatVersions } from '../../base/versions.ts'
 import { configDifference, type NodeProfile } from '../../core/membership/identity.ts'
 import { isMember, mayRejoin, needsTicket, removalOf } from '../../core/membership/standing.ts'
-import type { VersionRange } from '../../net/swarm/handshake.ts'
 import type { NoReply } from '../../net/swarm/prober.ts'
 import {
   type AddressFacts,
@@ -73,8 +73,6 @@ function noReply(address: string, reply: NoReply, { addresses }: Facts): Verdict
       )
 }
 
-const range = ({ min, max }: VersionRange): string => (min === max ? `${min}` : `${min} to ${max}`)
-
 function mismatch(address: string, remote: RemoteNode, facts: Facts): Verdict | undefined {
   const { node } = facts
   const { versions, details } = remote
@@ -96,7 +94,7 @@ function mismatch(address: string, remote: RemoteNode, facts: Facts): Verdict | 
     const older = versions.max < node.versions.max ? 'that node' : 'this node'
     return error(
       'version',
-      `the node at ${address} has wire version ${range(versions)}, this node ${range(node.versions)}`,
+      `the node at ${address} accepts cluster version ${formatVersions(versions)}, this node ${formatVersions(node.versions)}`,
       `upgrade Plasma on ${older}`,
     )
   }

@@ -7,8 +7,8 @@ import { lookup } from 'node:dns/promises'
 import { isIPv4 } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { overlaps, VERSIONS } from '../../base/versions.ts'
 import { sortedMembers } from '../../core/membership/identity.ts'
-import { WIRE_VERSIONS } from '../../net/frame.ts'
 import { decodeGreeting } from '../../net/node-profile.ts'
 import { checkEndpoint, parseEndpoint } from '../../net/swarm/endpoint.ts'
 import type { Endpoint } from '../../net/swarm/hyperswarm-types.ts'
@@ -76,7 +76,7 @@ function nodeFacts(config: NodeConfig): NodeFacts {
   return {
     name,
     cluster: cluster.name,
-    versions: WIRE_VERSIONS,
+    versions: VERSIONS,
     config: { members, settings: clusterSettings(config) },
     linksHost: links.host,
     key: identity?.publicKey ?? '',
@@ -164,7 +164,7 @@ async function examine(
 function decodeReply({ versions, details }: NodeReply): RemoteNode {
   if (details === undefined) return { versions, details }
   const { greeting, ...rest } = details
-  const isCompatible = versions.min <= WIRE_VERSIONS.max && versions.max >= WIRE_VERSIONS.min
+  const isCompatible = overlaps(versions, VERSIONS)
   try {
     const profile = isCompatible ? decodeGreeting(greeting).profile : undefined
     return { versions, details: { ...rest, profile } }

@@ -1,9 +1,9 @@
 /** What `plasma doctor` finds out about a node and its peers, and what it concludes. Plain data. */
 
+import type { VersionRange } from '../../base/versions.ts'
 import type { ClusterConfig, NodeProfile } from '../../core/membership/identity.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { LinkPeer, NatType } from '../../net/link.ts'
-import type { VersionRange } from '../../net/swarm/handshake.ts'
 import type { NoReply, Pong } from '../../net/swarm/prober.ts'
 
 export interface Facts {

@@ -45,8 +45,10 @@ export function serveJoiners(deps: WelcomeDeps): (lane: Lane) => void {
   }
   const signer = createSigner(Buffer.from(membership.directory.keySeed, 'hex'))
   const logged = new Set<string>()
-  const server = new RedemptionServer(signer, (application) =>
-    reply(deps, redemption, application, logged),
+  const server = new RedemptionServer(
+    signer,
+    (application) => reply(deps, redemption, application, logged),
+    () => membership.roster?.clusterVersion ?? membership.diskVersion,
   )
   return (lane) => {
     server.accept(lane).catch((error: unknown) => thread.log.error({ error }, 'redemption failed'))

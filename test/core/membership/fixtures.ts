@@ -1,6 +1,7 @@
 /** Rosters and views of groups, written compactly. */
 
 import { groupId, nodeName, peerId } from '../../../src/base/ids.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import type { ClusterHealth } from '../../../src/core/membership/availability.ts'
 import type { GroupView, PeerView } from '../../../src/core/membership/group-plan.ts'
 import type { Member, Roster } from '../../../src/core/membership/roster.ts'
@@ -14,6 +15,7 @@ export function rosterOf(members: Record<string, MemberFields>): Roster {
     version: 1,
     removed: [],
     secretAdmits: true,
+    clusterVersion: VERSIONS.max,
     members: Object.entries(members).map(([id, fields]) => ({
       id,
       key: `key-${id}`,

@@ -1,5 +1,6 @@
 /** Node processes that consist only of `PeerAdmission`, and handshakes between them. */
 
+import { VERSIONS } from '../../../src/base/versions.ts'
 import { type Decision, PeerAdmission } from '../../../src/core/membership/admission.ts'
 import type { NodeStart } from '../../../src/core/membership/identity.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
@@ -42,6 +43,7 @@ export class Process {
     this.name = name
     this.disk = disk
     this.admission = new PeerAdmission({
+      versions: VERSIONS,
       self: { name, key: disk.key, start, address },
       incarnation: `disk-${disk.key}`,
       isBootstrapNode: address === name,

@@ -19,6 +19,7 @@ import * as install from '../../../src/actors/raft-peer/snapshot-install.ts'
 import { localRowPrefix } from '../../../src/actors/user/local-context.ts'
 import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { FIRST_VERSION, VERSIONS } from '../../../src/base/versions.ts'
 import type { EventualState } from '../../../src/core/flaredb/eventual/types.ts'
 import { type RegionDescriptor, regionId } from '../../../src/core/flaredb/region/types.ts'
 import { roster as rosterSchema } from '../../../src/core/membership/roster.ts'
@@ -172,7 +173,7 @@ disk.output('name of a file of large values', () =>
   new DiskSegmentFiles({ directory: 'store', sync: true }, 'values').pathOf(3),
 )
 
-const roster = valueFor(rosterSchema.encode)
+const roster = { ...valueFor(rosterSchema.encode), clusterVersion: FIRST_VERSION }
 const seed = '01'.repeat(32)
 const identity = { seed, publicKey: publicKeyOf(seed), incarnation: '02'.repeat(16) }
 const cluster = {
@@ -188,7 +189,7 @@ disk.output('files of a data directory', () => {
   try {
     createJoinedDirectory({ path, node: 'n1', identity, cluster, peers: [peer] })
     writeFormat(path, {
-      ...readIdentity(path),
+      ...JSON.parse(readFileSync(join(path, 'FORMAT'), 'utf8')),
       restore: { clusterId: '05'.repeat(8), isFinished: true },
       cluster: {
         ...cluster,
@@ -198,7 +199,7 @@ disk.output('files of a data directory', () => {
         },
       },
     })
-    readIdentity(path)
+    if (VERSIONS.min === FIRST_VERSION) readIdentity(path)
     starts.recordStart(path, starts.startId('seed', '06'.repeat(8)))
     starts.writePeerStarts(path, [{ name: 'n2', key: peer.publicKey, start: '07'.repeat(8) }])
     starts.markSuperseded(path, 'reason')

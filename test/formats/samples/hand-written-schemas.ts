@@ -17,7 +17,6 @@ const SAMPLES: Readonly<Record<string, unknown>> = {
     { key, action: 'delete', value: new Uint8Array(), ttlMs: 0, expect: 5n },
   ],
   error: { reason: 'undetermined' },
-  mode: { mode: 'eventual', epoch: 7, sealed: true },
   resource: { kind: 'key', id: 'a', org: 'b' },
   labels: { tier: 'gold' },
   attributes: scalars,

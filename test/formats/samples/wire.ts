@@ -40,9 +40,13 @@ import { counting, key, secret, value } from './values.ts'
 export const wire = new Section()
 
 // Envelopes name the actor kind and the message, so those names are format, and their order is not.
-for (const { kind, protocol } of builtInActors()) {
+for (const actor of builtInActors()) {
+  const { kind, protocol, placement, threads = 'system' } = actor as ActorDefinition
   wire.add(`(actor ${kind})`, () => {
-    const messages: Record<string, Tree> = {}
+    // The sender of a frame computes the receiver's shard.
+    const messages: Record<string, Tree> = placement
+      ? { '(placement)': `${placement} ${threads}` }
+      : {}
     for (const [name, definition] of Object.entries(protocol).sort(([a], [b]) =>
       a < b ? -1 : 1,
     )) {
@@ -61,13 +65,6 @@ for (const { kind, protocol } of builtInActors()) {
   })
 }
 
-// The sender of a frame computes the receiver's shard.
-wire.output('placement of actors', () =>
-  builtInActors()
-    .filter((actor): actor is ActorDefinition => 'placement' in actor)
-    .map(({ kind, placement, threads = 'system' }) => `${kind} ${placement} ${threads}`)
-    .sort(),
-)
 wire.output('shard of a key', () => ['chainfire', 'ké', '7'].map((name) => shardOfKey(name, 1000)))
 wire.output('first candidate of a region', () => pickByRegion(regionId(70_000), 1000))
 

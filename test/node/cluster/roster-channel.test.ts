@@ -15,6 +15,10 @@ it('a roster that one worker saves reaches all threads, and those that start lat
     roster: first,
     confirmedRoster: first,
     from: '',
+    diskVersion: 1,
+    raiseDiskVersion(version: number) {
+      owner.diskVersion = version
+    },
     onRoster: (listener: (roster: Roster) => void) => void listeners.push(listener),
     saveRoster(roster: Roster, from = '') {
       owner.from = from
@@ -22,7 +26,11 @@ it('a roster that one worker saves reaches all threads, and those that start lat
       for (const listener of listeners) listener(roster)
     },
   }
-  const spec = { storeDirectory: 'store', roster: { current: undefined, confirmed: undefined } }
+  const spec = {
+    storeDirectory: 'store',
+    version: '',
+    roster: { current: undefined, confirmed: undefined, diskVersion: 1 },
+  }
   const main = shareRoster(spec, owner)
   const staleSpec = structuredClone(spec)
   const workers = [followRoster(structuredClone(spec)), followRoster(structuredClone(spec))]
@@ -30,9 +38,13 @@ it('a roster that one worker saves reaches all threads, and those that start lat
     until(
       10_000,
       () => 'a thread has an old roster',
-      () => [main, ...workers].every(({ roster }) => roster()?.version === 1),
+      () =>
+        [main, ...workers].every(
+          ({ roster, versions }) => roster()?.version === 1 && versions().disk === 2,
+        ),
     )
   workers[0]?.saveRoster(afterJoin(first, 'n2', 'other'), nodeName('n3'))
+  workers[0]?.raiseDiskVersion(2)
   await agree()
   assert.deepEqual([owner.from, workers[1]?.confirmedRoster()], ['n3', first])
   assert.equal(followRoster(structuredClone(spec)).roster()?.version, 1)

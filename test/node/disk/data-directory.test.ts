@@ -20,16 +20,13 @@ import { userActorDeps } from '../../../src/actors/user/definitions.ts'
 import { must } from '../../../src/base/assert.ts'
 import { groupId, nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
 import { createIdentity } from '../../../src/net/swarm/node-identity.ts'
 import { openPeerCache } from '../../../src/net/swarm/peers-file.ts'
 import { type JoinOptions, NodeMembership } from '../../../src/node/cluster/membership.ts'
 import { type ConfigInput, configSchema } from '../../../src/node/config/schema.ts'
-import {
-  createJoinedDirectory,
-  DISK_VERSION,
-  readIdentity,
-} from '../../../src/node/disk/data-directory.ts'
+import { createJoinedDirectory, readIdentity } from '../../../src/node/disk/data-directory.ts'
 import { requestRecovery } from '../../../src/node/offline/recovery.ts'
 import { skipEntry } from '../../../src/node/offline/skip-entry.ts'
 import { verifyAudits } from '../../../src/node/offline/verify-audit.ts'
@@ -142,14 +139,14 @@ describe('a data directory in another format is rejected and left untouched', ()
 
   for (const [name, run] of Object.entries(commands)) {
     it(`by ${name}`, async () => {
-      for (const diskVersion of [DISK_VERSION - 1, DISK_VERSION + 1]) {
+      for (const diskVersion of [VERSIONS.min - 1, VERSIONS.max + 1]) {
         const data = initializedDirectory()
         writeFileSync(join(data, 'FORMAT'), JSON.stringify({ diskVersion }))
         rmSync(join(data, 'lock'))
         // A successful start would restrict this mode.
         chmodSync(data, 0o755)
         const before = snapshot(data)
-        const message = new RegExp(`version \\(format ${diskVersion}, this one reads`)
+        const message = new RegExp(`has cluster version ${diskVersion}, but this release`)
         await assert.rejects(run(data), { name: 'NodeError', message })
         assert.deepEqual(snapshot(data), before)
       }

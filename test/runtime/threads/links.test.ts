@@ -49,7 +49,6 @@ const identityOf = (name: NodeName): PeerIdentity => ({
   userThreads: 0,
   clientUrl: 'http://127.0.0.1:2379',
   greeting: new Uint8Array(),
-  wireVersion: 1,
 })
 
 beforeEach(() => {

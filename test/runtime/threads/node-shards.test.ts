@@ -38,7 +38,6 @@ const PEER: PeerIdentity = {
   userThreads: 0,
   clientUrl: '',
   greeting: new Uint8Array(),
-  wireVersion: 1,
 }
 
 let directory = ''

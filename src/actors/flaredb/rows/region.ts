@@ -12,9 +12,9 @@ import {
   putUint64,
 } from '../../../base/bytes.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { extensible, list, optional, type Schema, struct } from '../../../base/schema.ts'
+import { list, optional, type Schema, struct } from '../../../base/schema.ts'
 import { timestampOfVersion } from '../../../core/flaredb/eventual/hybrid-clock.ts'
-import { type RegionMode, regionMode, STRONG } from '../../../core/flaredb/eventual/types.ts'
+import { regionMode } from '../../../core/flaredb/eventual/types.ts'
 import {
   type ReplicaChanges,
   type ReplicaMeta,
@@ -67,25 +67,17 @@ type DescriptorState = Pick<
   'descriptor' | 'announced' | 'mergeTarget' | 'mergedSource' | 'mode' | 'conversionTs'
 >
 
-/** A record without a mode is strong. */
-const orStrong = (schema: Schema<RegionMode>): Schema<RegionMode> => ({
-  encode: schema.encode,
-  decode: (input) => (input === null ? STRONG : schema.decode(input)),
-})
-
 const MAX_ANNOUNCED = 64
 const APPLIED_BYTES = 64
 
-const descriptorStateSchema: Schema<DescriptorState> = extensible(
-  struct({
-    descriptor,
-    announced: list(regionPeer, MAX_ANNOUNCED),
-    mergeTarget: optional(descriptor),
-    mergedSource: optional(descriptor),
-    mode: orStrong(regionMode),
-    conversionTs: optional(timestampSchema),
-  }),
-)
+const descriptorStateSchema: Schema<DescriptorState> = struct({
+  descriptor,
+  announced: list(regionPeer, MAX_ANNOUNCED),
+  mergeTarget: optional(descriptor),
+  mergedSource: optional(descriptor),
+  mode: regionMode,
+  conversionTs: optional(timestampSchema),
+})
 
 /** Encodes one write of a log entry. */
 export function regionOp(keys: NamespaceKeys, write: RegionWrite): StoreOp {

@@ -3,7 +3,7 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { type PeerId, peerIdSchema as peer } from '../../../base/ids.ts'
 import { pack, unpack } from '../../../base/msgpack.ts'
-import { bool, extensible, list, optional, type Schema, struct } from '../../../base/schema.ts'
+import { bool, list, optional, type Schema, struct } from '../../../base/schema.ts'
 import {
   descriptor,
   type RegionDescriptor,
@@ -32,9 +32,12 @@ export interface PeerMarker {
 const MARKER_PREFIX = 'region/'
 /** `absorbed` may be omitted on disk. */
 type StoredMarker = Omit<PeerMarker, 'absorbed'> & { readonly absorbed: boolean | undefined }
-const markerSchema: Schema<StoredMarker> = extensible(
-  struct({ region, peer, alive: bool, absorbed: optional(bool) }),
-)
+const markerSchema: Schema<StoredMarker> = struct({
+  region,
+  peer,
+  alive: bool,
+  absorbed: optional(bool),
+})
 
 export const peerMarkerKey = (id: RegionId): Bytes => nodeKey(`${MARKER_PREFIX}${id}`)
 

@@ -5,7 +5,6 @@ import { type RecordCodec, recordCodec } from '../../../base/record-codec.ts'
 import {
   bytes,
   count,
-  extensible,
   type Infer,
   list,
   MalformedMessage,
@@ -83,24 +82,22 @@ const resourceRef: Schema<ResourceRef> = {
   },
 }
 
-export const auditRecord: Schema<AuditRecord> = extensible(
-  struct<AuditRecord>({
-    atMs: count,
-    kind: oneOf('authn', 'authz', 'token', 'admin', 'audit'),
-    principal: optional(principalRef),
-    action: auditText,
-    resource: optional(resourceRef),
-    outcome: oneOf('allowed', 'denied', 'failed'),
-    reason: auditText,
-    rule: optional(auditText),
-    role: optional(auditText),
-    revision: count,
-    source: auditText,
-    count,
-    untilMs: count,
-    details: mapOf(scalar),
-  }),
-)
+export const auditRecord: Schema<AuditRecord> = struct<AuditRecord>({
+  atMs: count,
+  kind: oneOf('authn', 'authz', 'token', 'admin', 'audit'),
+  principal: optional(principalRef),
+  action: auditText,
+  resource: optional(resourceRef),
+  outcome: oneOf('allowed', 'denied', 'failed'),
+  reason: auditText,
+  rule: optional(auditText),
+  role: optional(auditText),
+  revision: count,
+  source: auditText,
+  count,
+  untilMs: count,
+  details: mapOf(scalar),
+})
 
 /**
  * Truncates a record's strings to the format's limit. They come from clients, and one oversized

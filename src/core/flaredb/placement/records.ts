@@ -2,16 +2,7 @@
 
 import { type NodeName, nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
 import { recordCodec } from '../../../base/record-codec.ts'
-import {
-  bool,
-  count,
-  extensible,
-  type Infer,
-  list,
-  oneOf,
-  optional,
-  struct,
-} from '../../../base/schema.ts'
+import { bool, count, type Infer, list, oneOf, optional, struct } from '../../../base/schema.ts'
 import {
   descriptor,
   mode,
@@ -50,13 +41,11 @@ const modeChange = struct({
 
 export interface NamespaceRecord extends Infer<typeof namespaceRecord> {}
 export const namespaceRecord = recordCodec(
-  extensible(
-    struct({
-      namespace: extensible(namespace),
-      quota,
-      change: optional(modeChange),
-    }),
-  ),
+  struct({
+    namespace: namespace,
+    quota,
+    change: optional(modeChange),
+  }),
 )
 
 /** The lowest IDs that have never been reserved. */

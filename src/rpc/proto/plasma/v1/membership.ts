@@ -163,6 +163,35 @@ export interface RevokeInviteResponse {
   readonly invite: Invite | undefined;
 }
 
+export interface GetUpgradeStatusRequest {
+}
+
+export interface FinalizeUpgradeRequest {
+}
+
+export interface UpgradeStatus {
+  readonly clusterVersion: number;
+  readonly members: readonly MemberVersions[];
+  /** There is no quorum, so the version and the list are the last that the serving node knows. */
+  readonly stale: boolean;
+}
+
+export interface MemberVersions {
+  readonly name: string;
+  /** Unset if the member did not reply. */
+  readonly versions: NodeVersions | undefined;
+}
+
+export interface NodeVersions {
+  /** Such as 0.2.0. */
+  readonly release: string;
+  /** The cluster versions that the release supports. */
+  readonly min: number;
+  readonly max: number;
+  /** The version of the data directory. A release must support it to start. */
+  readonly disk: number;
+}
+
 function createBaseClusterMember(): ClusterMember {
   return {
     id: "",
@@ -1382,6 +1411,280 @@ export const RevokeInviteResponse: MessageFns<RevokeInviteResponse> = {
   },
 };
 
+function createBaseGetUpgradeStatusRequest(): GetUpgradeStatusRequest {
+  return {};
+}
+
+export const GetUpgradeStatusRequest: MessageFns<GetUpgradeStatusRequest> = {
+  encode(_: GetUpgradeStatusRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GetUpgradeStatusRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGetUpgradeStatusRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFinalizeUpgradeRequest(): FinalizeUpgradeRequest {
+  return {};
+}
+
+export const FinalizeUpgradeRequest: MessageFns<FinalizeUpgradeRequest> = {
+  encode(_: FinalizeUpgradeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FinalizeUpgradeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFinalizeUpgradeRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseUpgradeStatus(): UpgradeStatus {
+  return { clusterVersion: 0, members: [], stale: false };
+}
+
+export const UpgradeStatus: MessageFns<UpgradeStatus> = {
+  encode(message: UpgradeStatus, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.clusterVersion !== 0) {
+      writer.uint32(8).uint32(message.clusterVersion);
+    }
+    for (const v of message.members) {
+      MemberVersions.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.stale !== false) {
+      writer.uint32(24).bool(message.stale);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UpgradeStatus {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUpgradeStatus() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.clusterVersion = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.members.push(MemberVersions.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.stale = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMemberVersions(): MemberVersions {
+  return { name: "", versions: undefined };
+}
+
+export const MemberVersions: MessageFns<MemberVersions> = {
+  encode(message: MemberVersions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    if (message.versions !== undefined) {
+      NodeVersions.encode(message.versions, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MemberVersions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMemberVersions() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.versions = NodeVersions.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNodeVersions(): NodeVersions {
+  return { release: "", min: 0, max: 0, disk: 0 };
+}
+
+export const NodeVersions: MessageFns<NodeVersions> = {
+  encode(message: NodeVersions, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.release !== "") {
+      writer.uint32(10).string(message.release);
+    }
+    if (message.min !== 0) {
+      writer.uint32(16).uint32(message.min);
+    }
+    if (message.max !== 0) {
+      writer.uint32(24).uint32(message.max);
+    }
+    if (message.disk !== 0) {
+      writer.uint32(32).uint32(message.disk);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeVersions {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeVersions() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.release = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.min = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.max = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.disk = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 export type MembershipDefinition = typeof MembershipDefinition;
 export const MembershipDefinition = {
   name: "Membership",
@@ -1459,6 +1762,24 @@ export const MembershipDefinition = {
       requestType: RevokeInviteRequest as typeof RevokeInviteRequest,
       requestStream: false,
       responseType: RevokeInviteResponse as typeof RevokeInviteResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Reports the cluster version and the members' releases. It also works without a quorum. */
+    getUpgradeStatus: {
+      name: "GetUpgradeStatus",
+      requestType: GetUpgradeStatusRequest as typeof GetUpgradeStatusRequest,
+      requestStream: false,
+      responseType: UpgradeStatus as typeof UpgradeStatus,
+      responseStream: false,
+      options: {},
+    },
+    /** Raises the cluster version to the highest of any member. Fails with `not-upgraded` unless all run and support it. */
+    finalizeUpgrade: {
+      name: "FinalizeUpgrade",
+      requestType: FinalizeUpgradeRequest as typeof FinalizeUpgradeRequest,
+      requestStream: false,
+      responseType: UpgradeStatus as typeof UpgradeStatus,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,53 @@
+/** Opens the data that earlier releases wrote, and runs the actors that they deployed. */
+
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { it, type TestContext } from 'node:test'
+import { VERSIONS } from '../../src/base/versions.ts'
+import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
+import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
+import { connectServices } from '../releases/services.ts'
+import { TestCluster } from '../support/cluster.ts'
+
+it('supports the cluster version of the last release', () => {
+  const last = Math.max(...RELEASES.map(({ clusterVersion }) => clusterVersion))
+  assert.ok(VERSIONS.min <= last && last <= VERSIONS.max)
+})
+
+for (const { release, clusterVersion, apiKey, directory } of RELEASES) {
+  async function check(t: TestContext, fill: (cluster: TestCluster) => unknown): Promise<void> {
+    const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
+    t.after(() => cluster.stop())
+    await fill(cluster)
+    await cluster.startNode(0)
+    const { services, close } = connectServices(
+      { endpoints: cluster.endpoints, token: apiKey },
+      'kept',
+    )
+    t.after(close)
+    for (const service of services) {
+      await service.write(RECORDED_WRITES + 1)
+      for (let n = 1; n <= RECORDED_WRITES + 1; n++) await service.check(n)
+    }
+  }
+
+  it(`restores a backup from ${release}`, (t) =>
+    check(t, (cluster) => {
+      const flags = ['-c', cluster.directory, '--set', 'access=iam']
+      return cluster.run(['restore', join(directory, 'cluster.backup'), ...flags])
+    }))
+
+  if (clusterVersion < VERSIONS.min) continue
+
+  it(`opens a data directory from ${release}`, (t) =>
+    check(t, (cluster) =>
+      execFileSync('tar', ['-xzf', join(directory, 'data.tar.gz'), '-C', cluster.directory]),
+    ))
+
+  it(`serves the protobuf API of ${release}`, () => {
+    const args = ['breaking', 'proto', '--against', join(directory, 'proto.binpb.gz')]
+    const { status, output } = spawnSync('node_modules/.bin/buf', args, { cwd: PACKAGE_ROOT })
+    assert.equal(status, 0, output.join(''))
+  })
+}

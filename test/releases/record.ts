@@ -1,0 +1,49 @@
+/** `npm run release:record`: keeps a data directory, a backup and the protobuf API of this release. */
+
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { VERSIONS } from '../../src/base/versions.ts'
+import { versionOfPackage } from '../../src/node/config/own-files.ts'
+import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
+import { RECORDED_WRITES } from './releases.ts'
+import { ACTOR_FILE, connectServices } from './services.ts'
+
+const release = versionOfPackage()
+const directory = join(import.meta.dirname, release)
+// Fails if the release is already recorded.
+mkdirSync(directory)
+const iam = await startIamCluster({ nodes: 1 })
+const { cluster } = iam
+const apiKey = await createFirstAdministrator(iam)
+await cluster.run(['deploy', ACTOR_FILE])
+const { services, close } = connectServices(cluster, 'kept')
+for (let n = 1; n <= RECORDED_WRITES; n++) {
+  for (const service of services) await service.write(n)
+  if (n !== RECORDED_WRITES / 2) continue
+  // The first half is then in LevelDB's tables, and the second in the logs.
+  await cluster.child(0).stop()
+  await cluster.startNode(0)
+}
+close()
+await cluster.run(['backup', join(directory, 'cluster.backup')])
+await cluster.kill(0)
+const omitted = ['lock', 'ready.json', 'LOG*'].map((name) => `--exclude=${name}`)
+execFileSync('tar', [
+  '-czf',
+  join(directory, 'data.tar.gz'),
+  ...omitted,
+  '-C',
+  cluster.directory,
+  'data',
+])
+await cluster.stop()
+execFileSync('buf', [
+  'build',
+  'proto',
+  '--exclude-source-info',
+  '-o',
+  join(directory, 'proto.binpb.gz'),
+])
+const description = { release, clusterVersion: VERSIONS.max, apiKey }
+writeFileSync(join(directory, 'release.json'), `${JSON.stringify(description, null, 2)}\n`)
