@@ -247,17 +247,17 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
   describe('the tutorial', { skip: unlessInstalled(CHROMIUM) }, () => {
     const project = () => join(directory, 'shop')
 
-    it("creates a project with the README's code, which type-checks and passes its test", async () => {
+    it("creates a project, which type-checks and passes its tests, also with the README's code", async () => {
       assert.match(await shell(directory, STEPS.create), /created shop/)
       assert.match((await plasma('new', 'shop')).stderr, /shop is not empty/)
-      assert.deepEqual(
-        ['actors.ts', 'actors.test.ts'].map((file) => readFileSync(join(project(), file), 'utf8')),
-        codeBlocks('../../README.md', 'ts').map((block) => `${block}\n`),
-      )
+      const files = ['order.ts', 'order.test.ts'].map((file) => join(project(), file))
+      const blocks = codeBlocks('../../README.md', 'ts')
+      for (const [i, file] of files.entries()) writeFileSync(file, blocks[i] ?? '')
       const lock = readFileSync(join(project(), 'package-lock.json'), 'utf8')
       assert.doesNotMatch(lock, /"file:(?!vendor\/)|"link": true/)
       await shell(project(), 'npm run check -- --skipLibCheck false')
-      assert.match(await shell(project(), 'npm test'), /pass 1/)
+      assert.match(await shell(project(), 'npm test'), /pass 2/)
+      for (const file of files) rmSync(file)
     })
 
     it('reloads the shop when it is saved, and pays in the inspector', (t) => develop(t, project()))

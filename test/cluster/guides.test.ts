@@ -163,7 +163,13 @@ describe('the guides', { ...NEEDS_LAB, timeout: 400_000 }, () => {
     })
 
     it('a rolling upgrade', async () => {
-      const steps = stepsOf('running-a-cluster.md#rolling-upgrade', 'list', 'upgrade', 'wait')
+      const steps = stepsOf(
+        'running-a-cluster.md#rolling-upgrade',
+        'list',
+        'upgrade',
+        'wait',
+        'finalize',
+      )
       for (const [name, machine] of Object.entries({ n1, n2, n3 })) {
         await waitForVoters(n1, steps.list, HEALTHY)
         const readPid = () => machine.run(`cat ~/plasma@${name}.pid`)
@@ -172,6 +178,8 @@ describe('the guides', { ...NEEDS_LAB, timeout: 400_000 }, () => {
         await machine.run(steps.wait.replaceAll('n1', name))
         assert.notEqual(await readPid(), oldPid)
       }
+      await waitForVoters(n1, steps.list, HEALTHY)
+      assert.match(await n1.run(steps.finalize), /"clusterVersion"/)
     })
 
     it('replacing a dead machine', async () => {

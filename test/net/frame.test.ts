@@ -36,7 +36,7 @@ describe('frames', () => {
     ]
     assert.equal(
       hex(singleFrame(tuples, 2)),
-      '506c14000002000292' + '94a26e3107c0c3' + '94c4020102d30000000000000005ffcb3ff8000000000000',
+      '506c01000002000292' + '94a26e3107c0c3' + '94c4020102d30000000000000005ffcb3ff8000000000000',
     )
   })
 
@@ -137,7 +137,7 @@ describe('malformed frames', () => {
     ['header only', singleFrame([[1]]).slice(0, 8), 'frame'],
     ['over the cap', new Uint8Array(MAX_FRAME_BYTES + 1), 'frame'],
     ['foreign', edited((f) => f.fill(0, 0, 2)), 'frame.magic'],
-    ['of version 0', edited((f) => f.fill(0, 2, 3)), 'frame.version'],
+    ['of layout 0', edited((f) => f.fill(0, 2, 3)), 'frame.layout'],
     ['of another layout', edited((f) => f.fill(2, 2, 3)), 'frame.layout'],
     ['for an unknown lane', edited((f) => f.fill(2, 3, 4)), 'frame.lane'],
     ['without tuples', edited((f) => f.fill(0, 6, 8)), 'frame.count'],

@@ -104,6 +104,7 @@ const SOURCES = [
   'build.ts',
   'main.ts',
   'package.json',
+  'tsconfig.json',
 ]
 
 /** Builds in an empty directory. Throws unless `npm run formats` accepts the patch. */

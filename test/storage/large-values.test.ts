@@ -205,15 +205,34 @@ describe('large values in real files', () => {
     for (const read of reads) assert.equal(await read(), text)
   })
 
+  async function openValues(t: TestContext) {
+    const directory = mkdtempSync(join(tmpdir(), 'plasma-values-'))
+    const level = await openLevelStore({ directory, sync: false })
+    const files = new DiskSegmentFiles({ directory, sync: false }, 'values')
+    t.after(() => level.close().then(() => rmSync(directory, { recursive: true })))
+    t.after(() => files.close())
+    const limits = { ...LIMITS, segmentBytes: 1e6 }
+    const store = new LargeValues({ store: level, files, range: VALUE_RANGE, limits })
+    return { level, files, store }
+  }
+
+  it('are scanned without reading each pointer for many pages', async (t) => {
+    const { level, store } = await openValues(t)
+    await promisify(store.commit.bind(store))(KEYS.map((key) => put(key, key.padEnd(3000))))
+    const scans = t.mock.method(level, 'scan')
+    const rows: Row[] = []
+    while (rows.length < KEYS.length) {
+      const limit = { rows: 1000, bytes: 10_000 }
+      const page = await promisify(store.scan.bind(store))(rangeAfter(VALUE_RANGE, rows), limit)
+      assert.equal(page?.rows.length, 3)
+      rows.push(...page.rows)
+    }
+    assert.ok(scans.mock.calls.slice(1).every(({ arguments: [, limit] }) => limit.rows <= 4))
+  })
+
   for (const method of ['getMany', 'scan'] as const) {
     it(`are found by a ${method} whose pointers a collection overtakes`, async (t) => {
-      const directory = mkdtempSync(join(tmpdir(), 'plasma-values-'))
-      const level = await openLevelStore({ directory, sync: false })
-      const files = new DiskSegmentFiles({ directory, sync: false }, 'values')
-      t.after(() => level.close().then(() => rmSync(directory, { recursive: true })))
-      t.after(() => files.close())
-      const limits = { ...LIMITS, segmentBytes: 1e6 }
-      const store = new LargeValues({ store: level, files, range: VALUE_RANGE, limits })
+      const { level, files, store } = await openValues(t)
       await promisify(store.commit.bind(store))([put('v1', text)])
       const original = promisify(level[method].bind(level)) as (...args: unknown[]) => unknown
       const late = async (...args: unknown[]): Promise<void> => {

@@ -390,3 +390,15 @@ describe('the first node of a cluster that has grown', () => {
     assert.equal(original.n1.exit, undefined)
   })
 })
+
+it('a node exits on a cluster version that it does not support, and saves nothing', () => {
+  const [first, second] = bootstrapCluster()
+  const before = rosterOf(first)
+  const raised = { ...before, version: 1, clusterVersion: before.clusterVersion + 1 }
+  assert.match(first.admission.update(raised, 0) ?? '', /install a newer release/)
+  assert.equal(first.disk.roster, before)
+
+  const empty = start(first.name, { rejoin: true })
+  const decision = empty.admission.admit({ ...second.admission.profile(0), roster: raised }, 0)
+  assert.match(decision.type === 'exit' ? decision.reason : '', /install a newer release/)
+})

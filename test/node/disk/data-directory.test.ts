@@ -93,7 +93,10 @@ describe('a data directory is rejected', () => {
       edited(({ roster }) => ({ roster: { ...roster, version: 9 } })),
       /FORMAT is damaged/,
     ],
-    'of an older format': [write('FORMAT', '{"diskVersion":7}'), /older version \(format 7/],
+    'of an older format': [
+      write('FORMAT', '{"diskVersion":7}'),
+      /cluster version 7, .* cannot be upgraded/,
+    ],
     'without its key': [remove('key'), /key is missing/],
     "with another directory's key": [foreign('key'), /key is missing, damaged or from another/],
     'without its store': [remove('store'), /store is missing/],

@@ -1,10 +1,11 @@
 /** `plasma sim soak`: a long real run that loads all services, and samples the nodes' resources. */
 
-import { appendFileSync, mkdirSync, rmSync } from 'node:fs'
+import { appendFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Output } from '../../../../sim/commands/output.ts'
 import { EXIT } from '../../../../sim/engine/report.ts'
 import { connect } from '../../../client/connect.ts'
+import { makeDirectory } from '../../../node/os/directories.ts'
 import { retryFor } from '../../smoke/check.ts'
 import { History } from '../history.ts'
 import { type Playing, runReal, SERVE_TIMEOUT_MS } from '../run.ts'
@@ -26,7 +27,7 @@ export async function runSoak(
 ): Promise<number> {
   const schedule = soakSchedule(seed, durationUs)
   const log = join(out, 'soak-nodes.log')
-  mkdirSync(out, { recursive: true })
+  makeDirectory(out)
   rmSync(log, { force: true })
   output.message(`${schedule.name}: drawing ${join(out, 'soak.svg')}`)
   const code = await runReal(schedule, output, {
