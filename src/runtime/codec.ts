@@ -77,9 +77,11 @@ export function describeThrown(error: unknown): Thrown {
 
 export class Codec {
   readonly #protocols = new Map<string, ReadonlyMap<string, Definition>>()
+  readonly #builtIn = new Set<string>()
 
   constructor(kinds: readonly ActorKind[]) {
-    for (const { kind, protocol } of kinds) {
+    for (const { kind, protocol, userDefined } of kinds) {
+      if (!userDefined) this.#builtIn.add(kind)
       assert(!this.#protocols.has(kind), `actor kind ${kind} is registered twice`)
       this.#protocols.set(kind, new Map(Object.entries(protocol)))
     }
@@ -106,7 +108,7 @@ export class Codec {
     return tuple
   }
 
-  /** Throws `MalformedMessage` unless it is an envelope. A payload that does not fit fails only its request. */
+  /** Throws `MalformedMessage` unless it is an envelope, or if a built-in message within a node does not fit. */
   decode(tuple: unknown): Envelope {
     if (!Array.isArray(tuple)) throw new MalformedMessage('', 'a tuple')
     const type = envelopeType.decode(tuple[0])
@@ -125,8 +127,11 @@ export class Codec {
       const message = this.#decodeMessage(type, to, kind, tuple[8])
       return type === 'message' ? { type, to, from, message } : { type, to, from, id, run, message }
     } catch (cause) {
+      const error = prefixErrorPath(kind, cause)
+      const { kind: owner } = type === 'reply' ? from : to
+      if (from.node === to.node && this.#builtIn.has(owner)) throw error
       // Nodes run different code during a deployment or an upgrade, which must not cost them their link.
-      const mismatch = describeThrown(prefixErrorPath(kind, cause))
+      const mismatch = describeThrown(error)
       if (type !== 'reply') return { type, to, from, id, run, message: { kind }, mismatch }
       const result = { ok: false, reason: 'failed', thrown: mismatch } as const
       return { type, to, from, id, run, kind, result }

@@ -198,7 +198,7 @@ export interface ActorKind<P extends Protocol = Protocol> {
   /** Unique in the cluster. It is part of the wire format. */
   readonly kind: string
   readonly protocol: P
-  /** Set by the node for users' actors, whose errors are passed on to callers. */
+  /** Set by the node for users' actors, whose protocols may differ between nodes. */
   readonly userDefined?: boolean
   ref(node: NodeName, key: string): ActorRef<P>
 }

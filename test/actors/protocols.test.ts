@@ -135,7 +135,8 @@ function tryDecode(tuple: unknown): Envelope | undefined {
   // Capturing stack traces would dominate the running time.
   Error.stackTraceLimit = 0
   try {
-    return codec.decode(tuple)
+    const envelope = codec.decode(tuple)
+    return envelope.mismatch === undefined ? envelope : undefined
   } catch (error) {
     if (error instanceof MalformedMessage) return undefined
     throw error

@@ -48,13 +48,13 @@ it('the import rules report each kind of violation and nothing else', (t) => {
     'src/other/a.ts': "import 'node:fs'",
     'test/cluster/internal.ts': "import '../../src/actors/iam/actor.ts'",
     'package.json':
-      '{"name":"plasma","exports":{"./cli":"./src/cli/index.ts","./b":"./apps/b/actors.ts"}}',
+      '{"name":"plasma-cluster","exports":{"./cli":"./src/cli/index.ts","./b":"./apps/b/actors.ts"}}',
     'src/cli/index.ts': '',
     'apps/a/allowed.ts': "import 'plasma-cluster/cli'\nimport 'pino'\nimport './relative.ts'",
     'apps/a/relative.ts': "import '../../src/cli/index.ts'",
     'apps/b/actors.ts': '',
     'src/cli/by-path.ts': "await import('../../apps/b/actors.ts')",
-    'src/node/by-name.ts': "import 'plasma/b'",
+    'src/node/by-name.ts': "import 'plasma-cluster/b'",
     'apps/b/other.ts': "import '../a/allowed.ts'",
   }
   const output = runTool(t, files, 'depcruise', '--output-type', 'json', 'src', 'apps', 'test')

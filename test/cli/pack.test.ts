@@ -59,6 +59,7 @@ describe('the packed package', () => {
       'GUARANTEES.md',
       'LICENSE',
       'README.md',
+      'SECURITY.md',
       'bin',
       'contrib',
       'dist',

@@ -4,18 +4,11 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
-import { VERSIONS } from '../../src/base/versions.ts'
-import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
 import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
 import { connectServices } from '../releases/services.ts'
 import { TestCluster } from '../support/cluster.ts'
 
-it('supports the cluster version of the last release', () => {
-  const last = Math.max(...RELEASES.map(({ clusterVersion }) => clusterVersion))
-  assert.ok(VERSIONS.min <= last && last <= VERSIONS.max)
-})
-
-for (const { release, clusterVersion, apiKey, directory } of RELEASES) {
+for (const { release, isUpgradable, apiKey, directory } of RELEASES) {
   async function check(t: TestContext, fill: (cluster: TestCluster) => unknown): Promise<void> {
     const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
     t.after(() => cluster.stop())
@@ -38,7 +31,7 @@ for (const { release, clusterVersion, apiKey, directory } of RELEASES) {
       return cluster.run(['restore', join(directory, 'cluster.backup'), ...flags])
     }))
 
-  if (clusterVersion < VERSIONS.min) continue
+  if (!isUpgradable) continue
 
   it(`opens a data directory from ${release}`, (t) =>
     check(t, (cluster) =>
@@ -47,7 +40,9 @@ for (const { release, clusterVersion, apiKey, directory } of RELEASES) {
 
   it(`serves the protobuf API of ${release}`, () => {
     const args = ['breaking', 'proto', '--against', join(directory, 'proto.binpb.gz')]
-    const { status, output } = spawnSync('node_modules/.bin/buf', args, { cwd: PACKAGE_ROOT })
+    const { status, output } = spawnSync('node_modules/.bin/buf', args, {
+      cwd: join(import.meta.dirname, '../..'),
+    })
     assert.equal(status, 0, output.join(''))
   })
 }

@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { VERSIONS } from '../../src/base/versions.ts'
 import type { UpgradeStatus } from '../../src/client/membership/members.ts'
 import { buildNext, NEXT } from '../releases/next.ts'
 import { ACTOR_FILE, connectServices, type Service } from '../releases/services.ts'
@@ -108,7 +107,7 @@ it('upgrades, rolls back, upgrades and finalizes under load', async (t) => {
   await assert.rejects(upgrade('finalize'), /n3 did not report a version/)
   await install(next.program, 2)
   assert.deepEqual([0, 1, 2].filter(hasVisit), [])
-  assert.equal((await upgrade('status')).clusterVersion, VERSIONS.max)
+  assert.equal((await upgrade('status')).clusterVersion, NEXT.version - 1)
   phase = 'the finalization'
   for (const _ of [1, 2]) assert.equal((await upgrade('finalize')).clusterVersion, NEXT.version)
   await progress()

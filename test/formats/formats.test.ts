@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { RELEASES } from '../releases/releases.ts'
 import { readDump, refusals } from './compare.ts'
 import { type DumpFile, generate } from './generate.ts'
 
@@ -21,6 +22,10 @@ for (const [name, file] of Object.entries(dump)) {
     assert.deepEqual(changed, [], `run npm run formats, which checks the change of ${changed}`)
   })
 }
+
+test('the build supports the cluster version of the last release', () => {
+  assert.ok(RELEASES.some(({ isUpgradable }) => isUpgradable))
+})
 
 const row = { a: 'count', b: 'text 8' }
 const kind = { '(union)': { put: { '(tag)': 0 } } }

@@ -105,7 +105,7 @@ describe('link admission', () => {
       },
     ))
 
-  it('rejects a node without a common wire version', () =>
+  it('rejects a node without a common cluster version', () =>
     withNodes(
       () => pair({}, { versions: { min: VERSIONS.max + 1, max: 99 } }),
       async (a, b) => {

@@ -2,19 +2,29 @@
 
 import { globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { VERSIONS } from '../../src/base/versions.ts'
 
 export interface Release {
   readonly release: string
   readonly clusterVersion: number
+  /** Whether this build must open its data. */
+  readonly isUpgradable: boolean
   /** Of the administrator in its data. */
   readonly apiKey: string
   /** Holds `data.tar.gz`, `cluster.backup` and `proto.binpb.gz`. */
   readonly directory: string
 }
 
-export const RELEASES: readonly Release[] = globSync(
-  join(import.meta.dirname, '*/release.json'),
-).map((file) => ({ ...JSON.parse(readFileSync(file, 'utf8')), directory: dirname(file) }))
+const files = globSync(join(import.meta.dirname, '*/release.json'))
+
+export const RELEASES: readonly Release[] = files.map((file) => {
+  const stored = JSON.parse(readFileSync(file, 'utf8'))
+  return {
+    ...stored,
+    isUpgradable: stored.clusterVersion >= VERSIONS.min,
+    directory: dirname(file),
+  }
+})
 
 /** The writes to each service in a release's data. */
 export const RECORDED_WRITES = 20

@@ -42,9 +42,15 @@ const FROM_KIND = 5
 const KIND = 7
 const PAYLOAD = 8
 
+/** Within a node it is a bug. From another node, which may run another release, it only fails. */
 function assertMalformed(envelope: Envelope, position: number, value: unknown, message: RegExp) {
-  const tuple = codec.encode(envelope).with(position, value)
-  assert.throws(() => codec.decode(tuple), { name: 'MalformedMessage', message })
+  const decode = (node = envelope.from.node) =>
+    codec.decode(
+      codec.encode({ ...envelope, from: { ...envelope.from, node } }).with(position, value),
+    )
+  assert.throws(() => decode(envelope.to.node), { name: 'MalformedMessage', message })
+  const remote = decode()
+  assert.match(JSON.stringify(remote.type === 'reply' ? remote.result : remote.mismatch), message)
 }
 
 test('every type of envelope and result survives structured clone and msgpack', () => {

@@ -317,14 +317,16 @@ test('a batch with a malformed or misaddressed envelope is rejected entirely', a
   const receive = (...tuples: unknown[]) => node.shard(0).receive(tuples, N2)
   const remote = refOf('probe', 'a', N2)
   const valid = encode(refOf('probe'), remote)
-  assert.throws(() => receive(valid, valid.with(8, [7])), { name: 'MalformedMessage' })
+  assert.throws(() => receive(valid, valid.with(7, 7)), { name: 'MalformedMessage' })
   const forged = encode(refOf('probe'), refOf('probe'))
   assert.throws(() => receive(valid, forged), { name: 'ForeignEnvelope' })
   assert.throws(() => receive(valid, encode(remote, remote)), { name: 'ForeignEnvelope' })
   await world.settled()
   assert.deepEqual(seen, ['start'])
-  receive(valid)
+  // A payload that does not fit may be from a newer release.
+  receive(valid.with(8, [7]), valid)
   await world.settled()
+  assert.deepEqual(node.shard(0).inspect().deadLetters.counts, { malformed: 1 })
   assert.deepEqual(seen, ['start', 'text'])
 })
 

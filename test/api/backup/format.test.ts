@@ -183,5 +183,6 @@ test('the error for a foreign file says what it is', async () => {
   await rejects(bolt, /snapshot of etcd.*plasma import/)
   await rejects(gzipSync(FILE), /gzip/)
   await rejects(Buffer.from('cluster:\n  name: test\n'), /not a Plasma backup/)
-  await rejects(Buffer.from(FILE).fill(9, 15, 16), /has backup format 9/)
+  await rejects(Buffer.from(FILE).fill(9, 15, 16), /has cluster version 9/)
+  await rejects(Buffer.from(FILE).fill(99, 15, 16), /install a newer release/)
 })

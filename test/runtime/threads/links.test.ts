@@ -142,8 +142,8 @@ test('a frame that a worker cannot decode closes the link', async () => {
     from: refOf('x', 'x', N2),
     message: add(1),
   })
-  const reason = await rejectionFor(frameOf(1, tuple, tuple.with(8, ['one'])))
-  assert.equal(reason, 'n2: malformed message: add.amount must be an integer')
+  const reason = await rejectionFor(frameOf(1, tuple, tuple.with(9, 'one')))
+  assert.equal(reason, 'n2: malformed message: value must be a count')
 })
 
 test('a forged sender address closes the link', async () => {
