@@ -1,9 +1,17 @@
-/** Packs the package, installs it in an empty directory, and runs it. The tutorial uses the host's Node. */
+/** Packs the package, installs it in an empty directory, and runs it with the host's Node. */
 
 import assert from 'node:assert/strict'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, dirname, join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
@@ -24,7 +32,7 @@ import {
 } from './tutorial.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-const PATH = dirname(process.execPath) + delimiter + USER_ENV.PATH
+const { PATH } = USER_ENV
 
 describe('the packed package', () => {
   let directory: string
@@ -46,6 +54,10 @@ describe('the packed package', () => {
     const packed = await runProgram('npm', args, { cwd: ROOT, timeoutMs: 150_000 })
     assert.equal(packed.code, 0, packed.stdout + packed.stderr)
     await shell(directory, 'npm init --yes && npm install ./*.tgz')
+    // The package brings no Node. On an old host, the launcher switches to one that is installed beside it.
+    const nodePackage = `node_modules/node-${process.platform}-${process.arch}`
+    assert.ok(!existsSync(join(directory, nodePackage)))
+    symlinkSync(dirname(dirname(process.execPath)), join(directory, nodePackage))
   })
   after(async () => {
     await node?.stop('SIGKILL')
