@@ -134,7 +134,7 @@ export class Codec {
       const mismatch = describeThrown(error)
       if (type !== 'reply') return { type, to, from, id, run, message: { kind }, mismatch }
       const result = { ok: false, reason: 'failed', thrown: mismatch } as const
-      return { type, to, from, id, run, kind, result }
+      return { type, to, from, id, run, kind, result, mismatch }
     }
   }
 

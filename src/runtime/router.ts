@@ -82,6 +82,8 @@ const FAILURES: Readonly<Partial<Record<DeadLetterReason, AskFailure>>> = {
   stopped: 'unreachable',
 }
 
+const WARNING_INTERVAL_MS = 10_000
+
 /** Larger replies, such as pages of a scan, would fill the raft lane and crowd out heartbeats. */
 const MAX_RAFT_LANE_REPLY_BYTES = 4096
 
@@ -94,6 +96,7 @@ export class Router {
   readonly #pending = new NumberMap<PendingRequest>()
   readonly #deadlines = new Deadlines<RequestDeadline>()
   #lastRequestId = 0
+  #nextWarningMs = Number.NEGATIVE_INFINITY
   #shardBatches = new Map<number, unknown[]>()
   /** By node, then by shard and stream. */
   #linkBatches = new Map<NodeName, Map<number, LinkBatch>>()
@@ -213,7 +216,16 @@ export class Router {
     return this.#options.registry.shardOf(address, this.#platform) === shard
   }
 
+  #warnOfMismatch({ from, to }: Envelope, { message: reason }: Thrown): void {
+    const { clock, log } = this.#platform
+    if (clock.monotonicMs() < this.#nextWarningMs) return
+    this.#nextWarningMs = clock.monotonicMs() + WARNING_INTERVAL_MS
+    const route = { from: formatAddress(from), to: formatAddress(to) }
+    log.warn({ ...route, reason }, "a message does not fit this node's protocol")
+  }
+
   #deliver(envelope: Envelope): void {
+    if (envelope.mismatch !== undefined) this.#warnOfMismatch(envelope, envelope.mismatch)
     if (envelope.type === 'reply') {
       this.#deliverReply(envelope)
       return

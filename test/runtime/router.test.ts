@@ -16,6 +16,7 @@ import type { LocalMode } from '../../src/runtime/router.ts'
 import { collectGarbage } from '../support/garbage.ts'
 import { InlineWorld } from '../support/inline-world.ts'
 import { MemoryStore } from '../support/memory-store.ts'
+import { recordingLog } from '../support/recording-log.ts'
 import {
   consensus,
   counter,
@@ -305,6 +306,21 @@ test('a broken link loses messages in flight, and the request times out', async 
   const retry = ask('2')
   await world.settled()
   assert.ok((await retry).ok)
+})
+
+test("a peer's message or reply that does not fit is logged, but not each time", () => {
+  const probe = recorder('probe', [])
+  const route = { to: refOf('probe'), from: refOf('probe', 'a', N2), id: 1, run: 1 }
+  for (const envelope of [
+    { ...route, type: 'message', message: normal('text') },
+    { ...route, type: 'reply', kind: 'query', result: { ok: false, reason: 'timeout' } },
+  ] as const) {
+    const log = recordingLog()
+    const { node } = singleNode([probe], {}, new MemoryStore(), { log })
+    const tuple = new Codec([probe]).encode(envelope).with(8, [7])
+    node.shard(0).receive([tuple, tuple], N2)
+    assert.equal(JSON.stringify(log.records).match(/does not fit/g)?.length, 1)
+  }
 })
 
 test('a batch with a malformed or misaddressed envelope is rejected entirely', async () => {
