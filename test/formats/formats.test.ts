@@ -27,6 +27,13 @@ test('the build supports the cluster version of the last release', () => {
   assert.ok(RELEASES.some(({ isUpgradable }) => isUpgradable))
 })
 
+test('a backup can get a new type of frame', () => {
+  const old = readDump('backup')
+  const { '(one of)': types } = old['frame types'] as Record<string, DumpFile>
+  const extended = { ...old, 'frame types': { '(one of)': { ...types, next: 99 } } }
+  assert.deepEqual(refusals(old, extended, { mayExtend: true, namesOnly: false }), [])
+})
+
 const row = { a: 'count', b: 'text 8' }
 const kind = { '(union)': { put: { '(tag)': 0 } } }
 const before = { row, kind, '(actor a)': { '(message m)': row }, key: { '(sample)': '0x01' } }

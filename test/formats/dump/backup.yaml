@@ -82,13 +82,13 @@ file:
           state: { (one of): { stale: 0, missing: 1, unfinished: 2 } }
           reason: text 1024
 frame types:
-  (sample):
-    - header
-    - group
-    - leases
-    - pairs
-    - flare
-    - namespace
-    - rows
-    - manifest
-    - defect
+  (one of):
+    header: 0
+    group: 1
+    leases: 2
+    pairs: 3
+    flare: 4
+    namespace: 5
+    rows: 6
+    manifest: 7
+    defect: 8

@@ -1,3 +1,4 @@
+import { oneOf } from '../../../src/base/schema.ts'
 import { readBackup } from '../../../src/formats/backup/reader.ts'
 import { type BackupRecord, RECORD_SCHEMAS } from '../../../src/formats/backup/records.ts'
 import { writeBackup } from '../../../src/formats/backup/writer.ts'
@@ -44,7 +45,7 @@ const RECORDS: readonly BackupRecord[] = [
   },
 ]
 
-backup.output('frame types', () => Object.keys(RECORD_SCHEMAS))
+backup.schema('frame types', oneOf(...Object.keys(RECORD_SCHEMAS)))
 backup.sample(
   'file',
   RECORDS,
