@@ -35,7 +35,7 @@ function advice({ clusterVersion, members, stale }: UpgradeStatus): string {
   const upgraded = all.filter(({ max }) => max > clusterVersion).length
   if (stale) return 'It may be outdated, because the cluster has no leader.'
   if (all.length < members.length) return 'Wait until all members reply.'
-  if (upgraded === 0) return 'There is nothing to finalize.'
+  if (upgraded === 0) return 'It is the highest that the members support.'
   if (all.some(({ disk }) => disk > clusterVersion))
     return 'A finalization was interrupted. Upgrade all members, and run plasma upgrade finalize.'
   return upgraded < all.length
