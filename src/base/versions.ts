@@ -12,7 +12,7 @@ export interface VersionRange {
 /** That of Plasma 0.2.0. Every later release restores the backups from this version on. */
 export const FIRST_VERSION = 21
 
-/** The cluster versions of this build. `min` is the `max` of the previous release. */
+/** The cluster versions of this build. `min` is the `max` of the previous minor release. */
 export const VERSIONS: VersionRange = { min: 21, max: 21 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>

@@ -2,7 +2,7 @@
 
 import type { Bytes } from '../base/bytes.ts'
 import { pack, unpack } from '../base/msgpack.ts'
-import { bool, list, optional, pair, struct, text } from '../base/schema.ts'
+import { bool, count, list, optional, pair, struct, text } from '../base/schema.ts'
 import type {
   ClusterConfig,
   NodeProcess,
@@ -32,6 +32,7 @@ const greeting = struct<Greeting>({
     running: bool,
     established: bool,
     isBootstrapNode: bool,
+    maxVersion: count,
     linked: list(struct<NodeProcess>({ ...start, address: shortText }), MAX_MEMBERS),
     lastStarts: list(struct<NodeStart>(start), MAX_MEMBERS),
   }),

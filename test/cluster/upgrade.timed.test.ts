@@ -103,7 +103,9 @@ it('upgrades, rolls back, upgrades and finalizes under load', async (t) => {
     await install(PLASMA, (leader + i) % 3, i === 0 ? 'SIGKILL' : 'SIGTERM')
 
   for (const i of [0, 1]) await install(next.program, i)
+  phase = 'SIGTERM of n3'
   await cluster.child(2).stop()
+  await progress()
   await assert.rejects(upgrade('finalize'), /n3 did not report a version/)
   await install(next.program, 2)
   assert.deepEqual([0, 1, 2].filter(hasVisit), [])
@@ -137,4 +139,6 @@ it('upgrades, rolls back, upgrades and finalizes under load', async (t) => {
     [],
   )
   await assert.rejects(cluster.join(), /incompatible version/)
+  for (const i of [1, 2]) await cluster.kill(i)
+  await assert.rejects(upgrade('finalize'), /leader|majority/)
 })

@@ -1,7 +1,11 @@
 /** Pins every stored or transmitted format. See README.md. */
 
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { test } from 'node:test'
+import { gunzipSync } from 'node:zlib'
+import { VERSIONS } from '../../src/base/versions.ts'
 import { RELEASES } from '../releases/releases.ts'
 import { readDump, refusals } from './compare.ts'
 import { type DumpFile, generate } from './generate.ts'
@@ -33,6 +37,18 @@ test('a backup can get a new type of frame', () => {
   const extended = { ...old, 'frame types': { '(one of)': { ...types, next: 99 } } }
   assert.deepEqual(refusals(old, extended, { mayExtend: true, namesOnly: false }), [])
 })
+
+for (const { release, clusterVersion, directory } of RELEASES) {
+  test(`the formats extend those of ${release}, whatever the dump says`, () => {
+    const released = JSON.parse(
+      String(gunzipSync(readFileSync(join(directory, 'formats.json.gz')))),
+    )
+    const permissions = { mayExtend: clusterVersion < VERSIONS.max, namesOnly: true }
+    for (const [name, file] of Object.entries(dump)) {
+      assert.deepEqual(refusals(released[name], file, permissions), [])
+    }
+  })
+}
 
 const row = { a: 'count', b: 'text 8' }
 const kind = { '(union)': { put: { '(tag)': 0 } } }

@@ -1,10 +1,12 @@
-/** `npm run release:record`: keeps a data directory, a backup and the protobuf API of this release. */
+/** `npm run release:record`: keeps a data directory, a backup, the formats and the protobuf API of this release. */
 
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { VERSIONS } from '../../src/base/versions.ts'
 import { versionOfPackage } from '../../src/node/config/own-files.ts'
+import { readDump } from '../formats/compare.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import { RECORDED_WRITES } from './releases.ts'
 import { ACTOR_FILE, connectServices } from './services.ts'
@@ -45,5 +47,8 @@ execFileSync('buf', [
   '-o',
   join(directory, 'proto.binpb.gz'),
 ])
+const names = readdirSync('test/formats/dump').map((file) => basename(file, '.yaml'))
+const dump = Object.fromEntries(names.map((name) => [name, readDump(name)]))
+writeFileSync(join(directory, 'formats.json.gz'), gzipSync(JSON.stringify(dump)))
 const description = { release, clusterVersion: VERSIONS.max, apiKey }
 writeFileSync(join(directory, 'release.json'), `${JSON.stringify(description, null, 2)}\n`)

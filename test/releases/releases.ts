@@ -11,7 +11,7 @@ export interface Release {
   readonly isUpgradable: boolean
   /** Of the administrator in its data. */
   readonly apiKey: string
-  /** Holds `data.tar.gz`, `cluster.backup` and `proto.binpb.gz`. */
+  /** Holds `data.tar.gz`, `cluster.backup`, `formats.json.gz` and `proto.binpb.gz`. */
   readonly directory: string
 }
 

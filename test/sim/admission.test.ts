@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { AdmissionChecker } from '../../sim/engine/checkers/admission.ts'
+import { VERSIONS } from '../../src/base/versions.ts'
 import type { Decision } from '../../src/core/membership/admission.ts'
 import type { NodeProcess, NodeProfile, NodeStart } from '../../src/core/membership/identity.ts'
 import { initialRoster, type Roster } from '../../src/core/membership/roster.ts'
@@ -23,6 +24,7 @@ const peer = (...linked: NodeProcess[]): NodeProfile => ({
   running: true,
   established: false,
   isBootstrapNode: true,
+  maxVersion: VERSIONS.max,
   incarnation: '',
   linked,
   lastStarts: [],

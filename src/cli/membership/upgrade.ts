@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import colors from 'picocolors'
 import { formatVersions } from '../../base/versions.ts'
 import type { UpgradeStatus } from '../../client/membership/members.ts'
+import { NodeError } from '../../node/error.ts'
 import { formatTable } from '../output.ts'
 import { type Session, withAdminSession } from '../session.ts'
 import { withMemberFlags } from './command.ts'
@@ -17,7 +18,16 @@ export function defineCommand(upgrade: Command): void {
   upgrade
     .command('finalize')
     .description('Raise the cluster version, after which no member can be rolled back')
-    .action(withAdminSession(async (s) => print(s, await s.client.members.finalizeUpgrade())))
+    .action(withAdminSession(finalize))
+}
+
+async function finalize(session: Session): Promise<void> {
+  const { members } = session.client
+  // Otherwise the call would be retried until its deadline, whose error explains nothing.
+  if ((await members.upgradeStatus()).stale) {
+    throw new NodeError('the cluster has no leader; start all members, and try again')
+  }
+  print(session, await members.finalizeUpgrade())
 }
 
 function print({ out }: Session, status: UpgradeStatus): void {

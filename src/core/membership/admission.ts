@@ -56,7 +56,7 @@ export type Decision =
 export interface AdmissionOptions {
   readonly self: NodeProcess
   readonly incarnation: string
-  /** Those of this release. A new cluster starts at the highest. */
+  /** Those of this release. */
   readonly versions: VersionRange
   /** See `NodeProfile.isBootstrapNode`. */
   readonly isBootstrapNode: boolean
@@ -167,6 +167,7 @@ export class PeerAdmission {
       running: this.#running,
       established: this.#isEstablished(nowMs),
       isBootstrapNode: this.#options.isBootstrapNode,
+      maxVersion: this.#options.versions.max,
       linked: [...this.#linked.values()].slice(0, MAX_MEMBERS),
       lastStarts: [...this.#lastStarts.values()],
     }
@@ -512,7 +513,9 @@ export class PeerAdmission {
       key,
       peerUrls: address === '' ? [] : [`udp://${address}`],
     }))
-    const roster = initialRoster(proposedId, members, versions.max)
+    // A restore has already written the formats of this release.
+    const limits = restored ? [] : others.map(({ maxVersion }) => maxVersion)
+    const roster = initialRoster(proposedId, members, Math.min(versions.max, ...limits))
     this.#adopt({ roster: restored ? withJoiningMembers(roster, others) : roster })
   }
 

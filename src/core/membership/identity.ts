@@ -43,6 +43,8 @@ export interface NodeProfile extends NodeProcess {
   readonly established: boolean
   /** Whether its address is in its `links.bootstrap`, which is rarely true of a copy on another machine. */
   readonly isBootstrapNode: boolean
+  /** The highest cluster version that its release supports. */
+  readonly maxVersion: number
   /** The processes that it is linked with now. */
   readonly linked: readonly NodeProcess[]
   /** The last start of each node that it was ever linked with. */

@@ -183,7 +183,7 @@ export class NodeLinks {
       {
         secret: `cluster.secret differs from that of ${others}; give every node of the cluster the same secret`,
         cluster: `cluster.name differs from that of ${others}: ${reason}; correct it, or links.bootstrap`,
-        version: `this version of Plasma is incompatible with ${others}: ${reason}; install the release that they run`,
+        version: `this version of Plasma is incompatible with ${others}: ${reason}; run the same release on all nodes`,
       }[cause],
     )
   }

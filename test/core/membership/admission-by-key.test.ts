@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { must } from '../../../src/base/assert.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import { ESTABLISHED_MS } from '../../../src/core/membership/admission.ts'
 import type { Role, Roster } from '../../../src/core/membership/roster.ts'
 import { afterJoin, afterRejoin, afterRemoval } from '../../support/rosters.ts'
@@ -401,4 +402,12 @@ it('a node exits on a cluster version that it does not support, and saves nothin
   const empty = start(first.name, { rejoin: true })
   const decision = empty.admission.admit({ ...second.admission.profile(0), roster: raised }, 0)
   assert.match(decision.type === 'exit' ? decision.reason : '', /install a newer release/)
+})
+
+it('a new cluster starts at the highest version that all members support', () => {
+  const nodes = MEMBERS.map((name, i) =>
+    start(name, { maxVersion: VERSIONS.max + (i < 2 ? 1 : 0) }),
+  )
+  for (const _ of MEMBERS) handshakeAll(nodes)
+  for (const node of nodes) assert.equal(rosterOf(node).clusterVersion, VERSIONS.max)
 })

@@ -25,6 +25,7 @@ interface Setup {
   readonly address?: string
   readonly rejoin?: boolean
   readonly restored?: boolean
+  readonly maxVersion?: number
 }
 
 let counter = 0
@@ -43,7 +44,7 @@ export class Process {
     this.name = name
     this.disk = disk
     this.admission = new PeerAdmission({
-      versions: VERSIONS,
+      versions: { ...VERSIONS, max: setup.maxVersion ?? VERSIONS.max },
       self: { name, key: disk.key, start, address },
       incarnation: `disk-${disk.key}`,
       isBootstrapNode: address === name,

@@ -5524,10 +5524,10 @@ link decision:
       reason: text 1024
 link greeting:
   (sample): |-
-    0x929ca27431a27432a27433a27434a274359291a274369192a27437a2743896a274390a9198a37431
+    0x929da27431a27432a27433a27434a274359291a274369192a27437a2743896a274390a9198a37431
     31a3743132a3743133a3743134000091a3743135a37431369193a3743137a3743138a3743139c315
-    c3c2c39194a3743235a3743236a3743237a37432389193a3743239a3743330a37433319192a37433
-    32a3743333
+    c3c2c3199194a3743236a3743237a3743238a37432399193a3743330a3743331a37433329192a374
+    3333a3743334
   (schemas):
     - profile:
         name: text 256
@@ -5558,6 +5558,7 @@ link greeting:
         running: bool
         established: bool
         isBootstrapNode: bool
+        maxVersion: count
         linked:
           (list 256): { name: text 256, key: text 64, start: text 256, address: text 256 }
         lastStarts: { (list 256): { name: text 256, key: text 64, start: text 256 } }

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { nodeName } from '../../../src/base/ids.ts'
+import { VERSIONS } from '../../../src/base/versions.ts'
 import type { NodeProfile } from '../../../src/core/membership/identity.ts'
 import { initialRoster, type Roster } from '../../../src/core/membership/roster.ts'
 import type { LinkPeer } from '../../../src/net/link.ts'
@@ -42,7 +43,13 @@ function answer(
   change: Partial<NodeProfile> = {},
   rest: Partial<RemoteDetails> = {},
 ) {
-  const flags = { running: true, established: true, isBootstrapNode: true, incarnation: '' }
+  const flags = {
+    running: true,
+    established: true,
+    isBootstrapNode: true,
+    maxVersion: VERSIONS.max,
+    incarnation: '',
+  }
   const lists = { linked: [], lastStarts: [] }
   const profile = {
     ...processOf(name),
