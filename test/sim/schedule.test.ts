@@ -175,7 +175,14 @@ it('generation is deterministic and covers every fault kind', () => {
   }
   assert.deepEqual(
     [...kinds].sort(),
-    [...Object.keys(FAULT_GENERATORS), ...MEMBER_CHANGES, 'invalid-change', 'call'].sort(),
+    [
+      ...Object.keys(FAULT_GENERATORS),
+      ...MEMBER_CHANGES,
+      'invalid-change',
+      'install',
+      'finalize',
+      'call',
+    ].sort(),
   )
 })
 

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { nodeName } from '../../../src/base/ids.ts'
-import { VERSIONS } from '../../../src/base/versions.ts'
 import type { NodeProfile } from '../../../src/core/membership/identity.ts'
 import { initialRoster, type Roster } from '../../../src/core/membership/roster.ts'
 import type { LinkPeer } from '../../../src/net/link.ts'
