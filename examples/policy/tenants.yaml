@@ -1,7 +1,7 @@
 # Two tenants on one cluster. Try it:
-#   npx plasma iam can user/ada compute:vm:start vm/web-1 --policy examples/policy/tenants.yaml --org acme --project shop
-#   npx plasma iam explain user/eve compute:vm:stop vm/web-1 --policy examples/policy/tenants.yaml --org acme --project shop
-#   npx plasma iam who-can compute:vm:delete vm/web-1 --policy examples/policy/tenants.yaml --org acme --project shop
+#   plasma iam can user/ada compute:vm:start vm/web-1 --policy examples/policy/tenants.yaml --org acme --project shop
+#   plasma iam explain user/eve compute:vm:stop vm/web-1 --policy examples/policy/tenants.yaml --org acme --project shop
+#   plasma iam who-can compute:vm:delete vm/web-1 --policy examples/policy/tenants.yaml --org acme --project shop
 roles:
   - name: roles/ProjectAdmin
     permissions:
