@@ -44,14 +44,14 @@ export class GarbageCollector {
   /** The replica's `writtenRows` and newest commit at an earlier safe point. */
   #mark: { readonly rows: number; readonly commitTs: Timestamp } | undefined
   /** How many of the written rows are known to be below the safe point. */
-  #settledRows: number | undefined
+  #settledRows = 0
   #lastPass: { readonly settledRows: number; readonly endMs: number }
 
   constructor(replica: Replica, leadership: Leadership, commands: Commands) {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands
-    // How much garbage there is at the start is unknown.
+    // The first pass does not wait, or a region whose leaders keep restarting would never be collected.
     this.#lastPass = { settledRows: Number.NEGATIVE_INFINITY, endMs: replica.context.nowMs }
   }
 
@@ -67,7 +67,7 @@ export class GarbageCollector {
     const { changeCount } = state
     if (changeCount === this.#collectedCount && safePoint < this.#dueTs) return
     if (!this.#isWorthwhile(safePoint)) return
-    const counts = { changeCount, settledRows: this.#settledRows ?? 0 }
+    const counts = { changeCount, settledRows: this.#settledRows }
     this.#pass ??= { safePoint, from: descriptor.from, inFlight: false, ...counts, dueTs: MAX_TS }
   }
 
@@ -81,7 +81,6 @@ export class GarbageCollector {
       this.#mark = latest
     }
     if (!isLarge(state.size) || context.nowMs >= this.#lastPass.endMs + MAX_INTERVAL_MS) return true
-    if (this.#settledRows === undefined) return false
     return this.#settledRows - this.#lastPass.settledRows >= MIN_WRITTEN_SHARE * state.size.rows
   }
 

@@ -94,6 +94,18 @@ test('a large region is read only once the safe point has passed enough writes, 
   assert.equal(await versionsAfter(await cluster.timestamp()), 64)
 })
 
+test('a new leader of a large, busy region collects at once, because it may not lead for long', async () => {
+  const cluster = new RegionCluster({ nodes: 1 })
+  await cluster.bootstrap()
+  const leader = await cluster.waitForServing()
+  for (let i = 0; i < 64; i++) await cluster.put('hot', 'x'.repeat(80_000))
+  const safePoint = await cluster.timestamp()
+  for (let i = 0; i < 30; i++) await cluster.put('hot', 'y'.repeat(80_000))
+  cluster.send(regionActor.ref(leader, String(FIRST)), { kind: 'safe-point', safePoint })
+  await cluster.world.advance(3000)
+  assert.equal(cluster.peer(leader)?.status.keys, 31)
+})
+
 test('only a few large regions of a shard scan at a time', () => {
   const { collect } = createScanSlots()
   const use = (id: number, nowMs: number, bytes = 2 ** 26) =>
