@@ -24,7 +24,7 @@ export const copy = defineDurableActor({
 const add = handler(z.object({ key: z.string(), id: z.int() }), (state, { key, id }, context) => {
   record(state, id)
   context.send(copy, key).add(id)
-  return [...state.ids]
+  return state.ids.slice(-30)
 })
 export const journal = defineDurableActor({ kind: 'journal', state, handlers: { read, release, add } })
 `
