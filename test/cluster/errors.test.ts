@@ -107,12 +107,9 @@ describe('a node that cannot start prints a one-line error', () => {
     const file = join(cluster.node(0).data, 'FORMAT')
     const format = readFileSync(file, 'utf8')
     writeFileSync(file, format.replace(/"diskVersion": \d+/, '"diskVersion": 99'))
-    assert.match(await start(), /a newer version \(format 99/)
+    assert.match(await start(), /has cluster version 99, .*; install a newer release/)
     writeFileSync(file, format.replace(/"diskVersion": \d+/, '"diskVersion": 1'))
-    assert.match(
-      await start(),
-      /an older version \(format 1, this one reads \d+\); start that version/,
-    )
+    assert.match(await start(), /has cluster version 1, .* cannot be upgraded/)
     writeFileSync(file, format)
   })
 
