@@ -19,7 +19,7 @@ import {
   signAccessToken,
   verifyAccessToken,
 } from '../../../formats/iam/jwt.ts'
-import { STALE_POLICY, type TokenDeps } from './deps.ts'
+import { isActiveNow, STALE_POLICY, type TokenDeps } from './deps.ts'
 import type { Keyring } from './keyring.ts'
 
 export interface TokenSpec {
@@ -54,7 +54,10 @@ export interface IssuedToken {
 export const newId = (randomBytes: RandomBytes): string =>
   Buffer.from(randomBytes(16)).toString('hex')
 
-type MinterDeps = Pick<TokenDeps, 'cache' | 'clock' | 'randomBytes' | 'issuer' | 'policy'>
+type MinterDeps = Pick<
+  TokenDeps,
+  'cache' | 'catchUp' | 'clock' | 'randomBytes' | 'issuer' | 'policy'
+>
 
 export class TokenMinter {
   readonly #deps: MinterDeps
@@ -77,12 +80,13 @@ export class TokenMinter {
    */
   async issue(spec: TokenSpec): Promise<Outcome<IssuedToken>> {
     const { principal, client, scope, session, actor, notAfter = Infinity, streamEndMs } = spec
-    const { cache, randomBytes, issuer, policy } = this.#deps
+    const { cache, randomBytes, issuer } = this.#deps
     const now = this.now()
     if (!now.ok) return now
-    if (!policy.isActive(principal)) return INACTIVE_PRINCIPAL
+    // Read before any wait, or the token could escape a revocation of the caller's credential.
     const [cachedEpoch = 0, ...actorEpochs] = epochsOf(cache, subjectOf(principal), actor)
     const epochs = [Math.max(cachedEpoch, spec.epoch ?? 0), ...actorEpochs]
+    if (!(await isActiveNow(this.#deps, principal))) return INACTIVE_PRINCIPAL
     const signer = await this.#keyring.signer(now.value)
     if (!signer.ok) return signer
     const iat = Math.floor(now.value / 1000)
@@ -110,7 +114,7 @@ export class TokenMinter {
 }
 const INACTIVE_PRINCIPAL = failure('denied', 'the principal is deleted or disabled')
 
-type VerifierDeps = Pick<TokenDeps, 'cache' | 'clock' | 'issuer' | 'policy'>
+type VerifierDeps = Pick<TokenDeps, 'cache' | 'catchUp' | 'clock' | 'issuer' | 'policy'>
 
 /** Verifies access tokens: signature, audience, expiry and revocation. */
 export class TokenVerifier {
@@ -125,7 +129,11 @@ export class TokenVerifier {
   /** Returns undefined for an invalid token. Without `audience`, any audience is accepted. */
   async verify(token: string, audience?: string): Promise<AccessClaims | undefined> {
     const claims = await this.#verifySignature(token, { audience })
-    return claims !== undefined && this.isStillValid(claims) ? claims : undefined
+    const principal = claims && parseSubject(claims.sub)
+    if (claims === undefined || principal === undefined) return undefined
+    return (await isActiveNow(this.#deps, principal)) && this.isStillValid(claims)
+      ? claims
+      : undefined
   }
 
   /**

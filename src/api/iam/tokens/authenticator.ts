@@ -93,11 +93,10 @@ export class TokenAuthenticator implements Authenticator {
         : this.#countFailure(INVALID_TOKEN)
     }
     const credential = bearerCredentialOf(fields)
-    if (credential === undefined)
-      return this.#countFailure(
-        this.#authenticateCertificate(peer.certificate) ?? noCredentialStatus(fields),
-      )
-    const result = this.authenticateSecret(credential)
+    const result =
+      credential === undefined
+        ? this.#authenticateCertificate({ fields, peer }, established !== undefined)
+        : this.authenticateSecret(credential)
     return result instanceof Promise
       ? result.then((resolved) => this.#countFailure(resolved))
       : this.#countFailure(result)
@@ -171,9 +170,19 @@ export class TokenAuthenticator implements Authenticator {
     }))
   }
 
-  #authenticateCertificate(certificate: X509Certificate | undefined): Caller | Status | undefined {
-    const principal = certificate && certificatePrincipal(certificate, this.#deps.trustDomain)
-    if (principal === undefined || !this.#deps.policy.isActive(principal)) return undefined
+  #authenticateCertificate(
+    call: CallCredentials,
+    isFinal: boolean,
+  ): Caller | Status | Promise<Caller | Status> {
+    const { catchUp, policy, trustDomain } = this.#deps
+    const { certificate } = call.peer
+    const principal = certificate && certificatePrincipal(certificate, trustDomain)
+    if (principal === undefined) return noCredentialStatus(call.fields)
+    if (!policy.isActive(principal)) {
+      if (isFinal) return noCredentialStatus(call.fields)
+      // The principal may have just been created on another node.
+      return catchUp().then(() => this.#authenticateCertificate(call, true))
+    }
     const caller = memoize(
       this.#byCertificate,
       certificate as X509Certificate,

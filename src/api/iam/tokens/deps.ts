@@ -48,6 +48,15 @@ export interface TokenPolicy {
   isAllowed(caller: ScopedPrincipal, action: string, resource: ResourceRef): boolean
 }
 
+/** Like `isActive`, but also if the principal or its issuer has just been created on another node. */
+export async function isActiveNow(
+  { policy, catchUp }: Pick<TokenDeps, 'policy' | 'catchUp'>,
+  principal: PrincipalRef,
+): Promise<boolean> {
+  if (!policy.isActive(principal)) await catchUp()
+  return policy.isActive(principal)
+}
+
 export const STALE_POLICY = failure(
   'unavailable',
   "this node's copy of the policy is stale; try another node",

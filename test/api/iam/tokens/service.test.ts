@@ -1,7 +1,7 @@
 /** The token service on a three-node cluster: issuance, rotation, revocation and credentials. */
 
 import assert from 'node:assert/strict'
-import { generateKeyPairSync } from 'node:crypto'
+import { generateKeyPairSync, type X509Certificate } from 'node:crypto'
 import { after, before, describe, it } from 'node:test'
 import type { TokenEvent } from '../../../../src/api/iam/tokens/audited-service.ts'
 import type { OAuthClient, TokenGrant } from '../../../../src/api/iam/tokens/service.ts'
@@ -155,6 +155,32 @@ describe('tokens', { timeout: 600_000 }, () => {
     assert.equal(reasonOf(await staleNode.service.refresh(refreshToken, '')), 'unavailable')
     assert.equal(reasonOf(await staleNode.service.revoke(refreshToken)), 'unavailable')
     unwrap(await first.service.refresh(refreshToken, ''))
+  })
+
+  it('of a new principal are accepted by a node that has not heard of it yet', async () => {
+    // The principal appears with the node's next poll, which also brings the marker's epoch.
+    const lagging = async (): Promise<TokenNode> => {
+      const { policy } = world
+      let known = 0
+      world.policy = { ...policy, isActive: () => node.cache.epochOf('user/marker') > known }
+      const node = world.node(1)
+      world.policy = policy
+      await node.sync()
+      known = node.cache.epochOf('user/marker')
+      unwrap(await first.revoker.revokeAll({ kind: 'user', id: 'marker' }, NOTE))
+      return node
+    }
+    const grant = await first.service.issueForFederated(ADA, '')
+    assert.deepEqual(await principalOf(await lagging(), accessOf(grant)), ADA)
+    unwrap(await (await lagging()).service.refresh(refreshOf(grant), ''))
+    const certificate = {
+      subjectAltName: 'URI:spiffe://test/user/ada',
+      validToDate: new Date(world.clock.wallMs() + 60_000),
+    } as X509Certificate
+    const call = { fields: {}, peer: { ...NO_PEER, certificate } }
+    assert.partialDeepStrictEqual(await (await lagging()).authenticator.authenticate(call), {
+      principal: { kind: 'user', id: 'ada' },
+    })
   })
 
   it('are not reported as invalid by a node whose policy is stale', async () => {
