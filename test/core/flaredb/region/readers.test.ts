@@ -268,6 +268,18 @@ describe('GcScan', () => {
       { numRuns: 500 },
     )
   })
+
+  it("skips a busy key's versions above the safe point", () => {
+    const disk = diskOf(Array.from({ length: 100 }, (_, i) => rowOf('a', i + 1, 'put', 0)))
+    const collect = new GcScan(FULL_RANGE, timestamp(3n * MS), 10)
+    let pages = 0
+    for (; !collect.done; pages++) {
+      const found = disk.page({ ...collect.span(), rows: 5 })
+      collect.add(found.rows, found.more)
+    }
+    assert.deepEqual([pages, collect.drops.length], [2, 2])
+    assert.ok(collect.dueTs <= 4n * MS)
+  })
 })
 
 const nameOf = (row: VersionRow): string => `${textOf(row.key)}@${row.commitTs}`

@@ -10,7 +10,7 @@ import { keyAfter, type Range } from '../descriptor.ts'
 import type { Size } from '../entry.ts'
 import { COMMIT_RECORD_RETENTION_MS, MAX_PAGE_VERSIONS } from '../limits.ts'
 import { type Position, type VersionRow, type VersionSpan, versionBytes } from '../rows.ts'
-import { composeTs, earlierTs, MAX_TS, physicalMs } from '../timestamps.ts'
+import { composeTs, earlierTs, MAX_TS, physicalMs, previousTs } from '../timestamps.ts'
 import { type Timestamp, timestamp } from '../types.ts'
 import { isVisible } from './mvcc-scan.ts'
 
@@ -86,7 +86,9 @@ export class GcScan {
       this.#done = true
       return
     }
-    this.#from = { key: last.key, commitTs: timestamp(last.commitTs - 1n) }
+    // A busy key has many versions above the safe point, which every scan would read again.
+    if (last.commitTs > this.#safePoint) this.#keepUntil(timestamp(this.#safePoint + 1n))
+    this.#from = { key: last.key, commitTs: earlierTs(previousTs(last.commitTs), this.#safePoint) }
   }
 
   #visit(row: VersionRow): void {
