@@ -53,18 +53,19 @@ export class Operator {
     const { role } = node
     // The node may exit before the response arrives.
     node.role = undefined
-    try {
-      await this.#change(async (client, members) => {
-        const isStaying = members.some(
-          (member) => member.id === id && (stops || member.state !== 'leaving'),
-        )
-        if (isStaying) await client.members.remove(id, { wait: stops })
-      })
-      if (stops) await node.lose()
-    } catch (error) {
+    await this.#change(async (client, members) => {
+      if (members.some((member) => member.id === id && member.state !== 'leaving'))
+        await client.members.remove(id, { wait: false })
+    }).catch((error) => {
       if (node.files) node.role = role
       throw error
-    }
+    })
+    if (!stops) return
+    // From here on the node will exit, even if this wait times out.
+    await this.#change(async (client, members) => {
+      if (members.some((member) => member.id === id)) await client.members.remove(id)
+    })
+    await node.lose()
   }
 
   /** Reserves a place unless an earlier attempt did, and runs `plasma join` with a ticket for it. */

@@ -21,8 +21,11 @@ export class Samples {
       const pid = cluster.local.processes.get(local)?.pid
       if (!isListening || !files || pid === undefined) continue
       try {
+        const memory = memoryBytes(pid, 'VmRSS')
+        // A killed process has none while it awaits its parent.
+        if (memory === 0) continue
         this.#add('Disk, MiB', name, diskBytes(files.data) / MIB)
-        this.#add('Resident memory, MiB', name, memoryBytes(pid, 'VmRSS') / MIB)
+        this.#add('Resident memory, MiB', name, memory / MIB)
         this.#add('File descriptors', name, readdirSync(`/proc/${pid}/fd`).length)
       } catch {
         // The process has just exited, or the system has no /proc.
