@@ -1,6 +1,7 @@
 /** Encodes watch responses. Thousands of streams may watch one key, so they share what is equal. */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { ChurnMap } from '../../base/churn-map.ts'
 import {
   encodeFields,
   encoderOf,
@@ -36,13 +37,13 @@ const EMPTY_MESSAGE: WatchMessage = {
 export class WatchFrames {
   readonly #headerOf: (header: Header) => ResponseHeader
   /** The encoded events of the page that has `#header`, whichever watchers select them. */
-  readonly #page = new Map<WatchEvent, Bytes>()
+  readonly #page = new ChurnMap<WatchEvent, Bytes>()
   #header: Header | undefined
   /** The most recent selection of them, and its encoding. */
   #events: readonly WatchEvent[] | undefined
   #encoded: readonly Bytes[] = []
   /** The frames of those events, by watch ID. */
-  readonly #frames = new Map<number, Frame>()
+  readonly #frames = new ChurnMap<number, Frame>()
   #bytes = 0
 
   constructor(headerOf: (header: Header) => ResponseHeader) {

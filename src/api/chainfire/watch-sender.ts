@@ -5,6 +5,7 @@
  */
 
 import type { Bytes } from '../../base/bytes.ts'
+import { ChurnMap } from '../../base/churn-map.ts'
 import type { StreamingCall } from '../../rpc/grpc/service.ts'
 import type { WatchResponse } from './router/chainfire.ts'
 import type { WatchFrames } from './watch-frames.ts'
@@ -33,7 +34,7 @@ export class WatchMemory {
   /** The other senders that hold parts of a revision, oldest first. */
   readonly assembling = new Set<WatchSender>()
   readonly #maxBytes: number
-  readonly #references = new Map<ArrayBufferLike, number>()
+  readonly #references = new ChurnMap<ArrayBufferLike, number>()
   #bytes = 0
   #largest: WatchSender | undefined
   /** Whether `#largest` has released bytes since it was chosen. */

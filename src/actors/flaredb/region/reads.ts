@@ -8,6 +8,7 @@
  */
 
 import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { ChurnMap } from '../../../base/churn-map.ts'
 import { beginChanges } from '../../../core/flaredb/region/read/changes.ts'
 import {
   beginRead,
@@ -60,7 +61,7 @@ export class Reads {
   readonly #replica: Replica
   readonly #leadership: Leadership
   readonly #commands: Commands
-  readonly #scans = new Set<Scan>()
+  readonly #scans = new ChurnMap<Scan, true>()
 
   constructor(replica: Replica, leadership: Leadership, commands: Commands) {
     this.#replica = replica
@@ -107,7 +108,7 @@ export class Reads {
   abort(): void {
     this.#replica.raftPeer.abortReads()
     if (this.#replica.intact) return
-    for (const { request } of this.#scans) this.#fail(request)
+    for (const { request } of this.#scans.keys()) this.#fail(request)
     this.#scans.clear()
   }
 
@@ -179,7 +180,7 @@ export class Reads {
 
   #startScan(scan: Scan): void {
     if (!this.#verifyEpoch(scan.request)) return
-    this.#scans.add(scan)
+    this.#scans.set(scan, true)
     this.#continueScan(scan)
   }
 

@@ -7,6 +7,7 @@
  * remove any watcher or fill any stream.
  */
 
+import { ChurnMap } from '../../../base/churn-map.ts'
 import type { Mark } from '../../../base/marks.ts'
 import { compareRevisions, type RevisionId } from '../mvcc/key-index.ts'
 import { type Delivery, type Header, NO_WATCHER, response, revisionTooLarge } from './delivery.ts'
@@ -44,7 +45,7 @@ export class Dispatcher {
   readonly #limits: WatchLimits
   readonly #loop = this.#run()
   /** Unanswered reads by request ID: at most two. */
-  readonly #reads = new Map<number, Read<unknown>>()
+  readonly #reads = new ChurnMap<number, Read<unknown>>()
   #lastRequestId = 0
   /** The cohort that waits for its history. The synced watchers do not wait with it. */
   #catchUp: { readonly cohort: Cohort; readonly read: Read<HistoryResult> } | undefined
