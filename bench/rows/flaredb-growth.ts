@@ -23,6 +23,8 @@ const pointRow = (size: number, name: string, title: string, operation: Operatio
   cluster: 'flaredb-growth',
   peers: [],
   inRounds: true,
+  // LevelDB compacts after every 64 MB, which shorter rounds of puts would mostly miss.
+  roundSeconds: operation === put ? 20 : 5,
   timeoutSeconds: 1800,
   keys: (scale) => scaled(size, scale),
   async prepare(cluster, scale) {
