@@ -84,7 +84,7 @@ export class Connection {
   /** Rejects with `CallFailed`, which proves that a write was not sent. `deadline` is in Unix milliseconds. */
   async ready(deadline: number): Promise<void> {
     const until = Math.min(deadline, Date.now() + CONNECT_TIMEOUT_MS)
-    const timer = setTimeout(() => this.#diagnose(), (until - Date.now()) / 2)
+    const timer = setTimeout(() => this.#diagnose(), Math.max(0, until - Date.now()) / 2)
     let channel: Channel
     let error: Error | undefined
     do {
