@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import lock from '../../package-lock.json' with { type: 'json' }
 import { connect } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
 import { Child, type ProgramResult, runProgram } from '../support/child.ts'
@@ -94,7 +95,11 @@ describe('the packed package', () => {
   it('has checksums and an SBOM, and installs no Node', async () => {
     assert.match(await shell(directory, 'sha256sum -c SHA256SUMS'), /tgz: OK\n.*json: OK/)
     const sbom = await shell(directory, 'cat *.spdx.json')
-    assert.match(sbom, /pkg:npm\/piscina/)
+    const listed = JSON.parse(sbom).packages.map(({ name }: { name: string }) => name)
+    const needed = Object.entries(lock.packages)
+      .filter(([, entry]) => !('dev' in entry || 'link' in entry))
+      .map(([path]) => path.split('node_modules/').at(-1) || lock.name)
+    assert.deepEqual(new Set(listed), new Set(needed))
     assert.ok(!sbom.includes(ROOT) && !sbom.includes('.tgz'), 'the SBOM names a path or a registry')
     assert.ok(!existsSync(join(directory, 'node_modules/.bin/node')))
   })
