@@ -12,7 +12,8 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import './imports.js'
 
-const MIN_NODE_VERSION = 24
+/** The first release of Node 24 with long-term support. */
+const MIN_NODE_VERSION = '24.11'
 /** The only V8 flag that Plasma sets. Without it, the young generation of each thread grows to 128 MB. */
 const YOUNG_HEAP = '--max-semi-space-size=16'
 /** Preloaded in every process and thread. */
@@ -22,7 +23,7 @@ const source = join(root, 'main.ts')
 const main = existsSync(source) ? source : join(root, 'dist/main.js')
 
 const isPrepared = setNodeOptions()
-if (Number(process.versions.node.split('.')[0]) >= MIN_NODE_VERSION) {
+if (process.versions.node.localeCompare(MIN_NODE_VERSION, 'en', { numeric: true }) >= 0) {
   if (!isPrepared && process.argv[2] === 'node') reexec()
   process.argv[1] = main
   enableCompileCache()
@@ -87,9 +88,10 @@ function installedNode() {
       // Not installed for this platform under this name.
     }
   }
+  const platform = `${process.platform}-${process.arch}`
   console.error(
     `plasma requires Node ${MIN_NODE_VERSION} or newer, but this is ${process.version}; ` +
-      `upgrade Node, or in a project run: npm install --save-optional ${process.platform === 'darwin' ? 'node-bin' : 'node'}-${process.platform}-${process.arch}@${MIN_NODE_VERSION}`,
+      `upgrade Node, or in a project run: npm install --save-optional ${platform === 'darwin-arm64' ? 'node-bin' : 'node'}-${platform}@24`,
   )
   process.exit(1)
 }

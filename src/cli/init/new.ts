@@ -10,7 +10,8 @@ import { makeDirectory } from '../../node/os/directories.ts'
 import { initCluster } from './command.ts'
 import { ACTOR, ACTOR_TEST, COMMANDS, GITIGNORE, readme } from './new-files.ts'
 
-const MIN_NODE_VERSION = 24
+/** As in bin/plasma.js. */
+const MIN_NODE_VERSION = '24.11'
 const NODES = ['n1', 'n2', 'n3']
 const PORT = 2379
 
@@ -70,7 +71,7 @@ function systemNodeSuffices(): boolean {
   const PATH = folders.filter((folder) => !folder.includes('node_modules')).join(delimiter)
   const env = { ...process.env, PATH, NODE_OPTIONS: '' }
   const { stdout } = spawnSync('node', ['-p', 'process.versions.node'], { env, encoding: 'utf8' })
-  return Number.parseInt(stdout, 10) >= MIN_NODE_VERSION
+  return (stdout ?? '').localeCompare(MIN_NODE_VERSION, 'en', { numeric: true }) >= 0
 }
 
 const readOwn = (path: string) => JSON.parse(readFileSync(join(PACKAGE_ROOT, path), 'utf8'))
@@ -86,6 +87,8 @@ function manifest(name: string): object {
     scripts: {
       check: 'tsc',
       dev: 'plasma dev',
+      // It explains a Node that is too old, which would find no test and succeed.
+      pretest: 'plasma --version',
       test: 'node --test',
       start: 'plasma up cluster',
       deploy: `plasma deploy actors.ts --endpoints ${endpoints.join()}`,
