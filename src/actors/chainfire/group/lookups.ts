@@ -12,7 +12,7 @@ import type { MessageOf, SenderOf, Task } from '../../../runtime/index.ts'
 import { refused } from '../schemas.ts'
 import type { GroupHandlers, GroupProtocol } from './protocol.ts'
 import type { Replica } from './replica.ts'
-import type { Values } from './values.ts'
+import type { Caching, Values } from './values.ts'
 
 type Versions = readonly (RevisionId | undefined)[]
 type Request<K extends 'get' | 'previous-values'> = MessageOf<GroupProtocol, K> & {
@@ -71,7 +71,7 @@ export class Lookups {
     const { pagePairs, pageBytes } = this.#replica.options.limits
     const header = this.#replica.header()
     const wanted = keys.slice(0, pagePairs).map((key) => ({ key, revision: header.revision }))
-    this.#fetch(this.#locate(wanted, pageBytes), true, (pairs) => {
+    this.#fetch(this.#locate(wanted, pageBytes), 'popular', (pairs) => {
       this.#size -= keys.length
       if (pairs === undefined) caller.rejectNow(refused('no-leader'))
       else caller.replyNow({ header, pairs })
@@ -81,7 +81,8 @@ export class Lookups {
   #readPrevious(): void {
     const { pairs: wanted, caller } = this.#previous.peek() as Request<'previous-values'>
     const versions = this.#locate(wanted, this.#replica.options.limits.watchSliceBytes)
-    this.#fetch(versions, versions.length <= MAX_CACHED_PREVIOUS, (pairs) => {
+    const caches = this.#replica.options.workers > 0 ? 'all' : 'popular'
+    this.#fetch(versions, versions.length <= MAX_CACHED_PREVIOUS ? caches : 'none', (pairs) => {
       if (pairs === undefined) caller.rejectNow('no-leader')
       else caller.replyNow(pairs)
       this.#previous.shift()
@@ -109,7 +110,7 @@ export class Lookups {
   /** Passes undefined if the store cannot be read now. */
   #fetch(
     versions: Versions,
-    caches: boolean,
+    caches: Caching,
     onPairs: (pairs: readonly (KeyValue | undefined)[] | undefined) => void,
   ): void {
     if (versions.length === 0) {

@@ -16,10 +16,13 @@ import type { Replica } from './replica.ts'
 /** Receives undefined if a snapshot is replacing the rows. */
 type OnValues = (values: readonly KeyValue[] | undefined) => void
 
+/** Which of the values that a lookup reads from disk enter the cache. */
+export type Caching = 'all' | 'popular' | 'none'
+
 interface Lookup {
   readonly versions: readonly RevisionId[]
   readonly values: (KeyValue | undefined)[]
-  readonly caches: boolean
+  readonly caches: Caching
   readonly onValues: OnValues
   /** The rows that have yet to be fetched. */
   readonly rows: MissingRow[]
@@ -33,7 +36,9 @@ interface MissingRow {
 }
 
 /** A larger value is cached only when it is read. Each cached byte brings a full garbage collection closer. */
-const MAX_CACHED_WRITE_BYTES = 2048
+const MAX_SMALL_BYTES = 2048
+/** With `popular`, one in this many larger values is cached, which soon includes those that are read often. */
+const LARGE_MISSES = 8
 const MAX_FETCH_ROWS = 512
 const MAX_FETCH_BYTES = 1024 * 1024
 /** Further fetches wait while this many bytes are being read. */
@@ -50,6 +55,7 @@ export class Values {
   readonly #waiting = new Fifo<number>()
   #bytesInFlight = 0
   #lastLookup = 0
+  #largeMisses = 0
 
   constructor(replica: Replica) {
     this.#replica = replica
@@ -58,12 +64,11 @@ export class Values {
 
   /**
    * Calls back before it returns if all versions are cached. The caller bounds their number and size:
-   * a version is no larger than its row (`RevisionRows.bytesOf`). Without `caches`, the cache stays as
-   * it is.
+   * a version is no larger than its row (`RevisionRows.bytesOf`).
    */
-  get(versions: readonly RevisionId[], caches: boolean, onValues: OnValues): void {
+  get(versions: readonly RevisionId[], caches: Caching, onValues: OnValues): void {
     const cache = this.#cache
-    const values = versions.map((id) => (caches ? cache.get(id) : cache.peek(id)))
+    const values = versions.map((id) => (caches === 'none' ? cache.peek(id) : cache.get(id)))
     if (!values.includes(undefined)) {
       onValues(values as KeyValue[])
       return
@@ -89,7 +94,7 @@ export class Values {
 
   /** Caches a new version if it is small. `previousRevision` is that of the version it replaces, or 0. */
   onWritten(version: RevisionId, kv: KeyValue, previousRevision: number): void {
-    if (kv.value.length <= MAX_CACHED_WRITE_BYTES) this.#cache.put(version, kv)
+    if (kv.value.length <= MAX_SMALL_BYTES) this.#cache.put(version, kv)
     if (previousRevision > 0) this.#cache.supersede(previousRevision, kv)
   }
 
@@ -142,13 +147,18 @@ export class Values {
     const usesRow = 2 * pairs.reduce((sum, kv) => sum + dataBytes(kv), 0) >= missing.bytes
     missing.indexes.forEach((index, i) => {
       const kv = pairs[i] as KeyValue
-      if (!caches) {
+      if (!this.#admits(caches, kv)) {
         values[index] = usesRow ? kv : copyPair(kv, copyToSlab)
       } else {
         values[index] = copyPair(kv, ownBytes)
         this.#cache.put(versions[index] as RevisionId, values[index])
       }
     })
+  }
+
+  #admits(caches: Caching, { value }: KeyValue): boolean {
+    if (caches !== 'popular') return caches === 'all'
+    return value.length <= MAX_SMALL_BYTES || this.#largeMisses++ % LARGE_MISSES === 0
   }
 
   #missingRows(versions: Lookup['versions'], values: Lookup['values']): MissingRow[] {

@@ -71,13 +71,32 @@ test('a linearizable get does not share the batch of a serializable one', async 
   )
 })
 
-test('previous values that several shards request at once are read from disk once', async (t) => {
+async function startFromDisk() {
   const { cluster, leader, group } = await start()
   // The restart finds the rows on disk, and applies no entry that would cache them.
   await cluster.ask(leader, group, { kind: 'defragment' })
   cluster.crash(leader)
   cluster.start(leader)
   await cluster.leader()
+  return { cluster, leader, group }
+}
+
+test('large values are cached only if they are read often', async (t) => {
+  const { cluster, leader, group } = await startFromDisk()
+  const { mock } = t.mock.method(MemoryStore.prototype, 'getMany')
+  const rowsRead = async (keys: readonly string[]): Promise<number> => {
+    mock.resetCalls()
+    await cluster.ask(leader, group, { kind: 'get', keys: keys.map(bytes), serializable: true })
+    return mock.calls.flatMap((call) => call.arguments[0]).length
+  }
+  await rowsRead(KEYS)
+  assert.ok((await rowsRead(KEYS)) > KEYS.length / 2)
+  for (const key of KEYS) for (let i = 0; i < 8; i++) await rowsRead([key])
+  assert.equal(await rowsRead(KEYS), 0)
+})
+
+test('previous values that several shards request at once are read from disk once', async (t) => {
+  const { cluster, leader, group } = await startFromDisk()
   const getMany = t.mock.method(MemoryStore.prototype, 'getMany')
   const pairs = KEYS.map((key) => ({ key: bytes(key), revision: 2 }))
   const ask = () =>
