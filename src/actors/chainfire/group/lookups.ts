@@ -81,6 +81,7 @@ export class Lookups {
   #readPrevious(): void {
     const { pairs: wanted, caller } = this.#previous.peek() as Request<'previous-values'>
     const versions = this.#locate(wanted, this.#replica.options.limits.watchSliceBytes)
+    // Without workers, no other watch server will ask for them.
     const caches = this.#replica.options.workers > 0 ? 'all' : 'popular'
     this.#fetch(versions, versions.length <= MAX_CACHED_PREVIOUS ? caches : 'none', (pairs) => {
       if (pairs === undefined) caller.rejectNow('no-leader')

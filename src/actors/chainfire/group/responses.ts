@@ -318,16 +318,12 @@ export class Responses {
     onPairs: (pairs: readonly KeyValue[]) => void,
   ): void {
     const versions = matches.filter(needsRow)
-    this.#values.get(
-      versions,
-      versions.length <= MAX_CACHED_PAIRS ? 'popular' : 'none',
-      (stored) => {
-        let next = 0
-        if (stored === undefined) this.#fail(response, caller, 'no-leader')
-        else
-          onPairs(matches.map((each) => pairOf(each, needsRow(each) ? stored[next++] : undefined)))
-      },
-    )
+    const caches = versions.length <= MAX_CACHED_PAIRS ? 'popular' : 'none'
+    this.#values.get(versions, caches, (stored) => {
+      let next = 0
+      if (stored === undefined) this.#fail(response, caller, 'no-leader')
+      else onPairs(matches.map((each) => pairOf(each, needsRow(each) ? stored[next++] : undefined)))
+    })
   }
 }
 
