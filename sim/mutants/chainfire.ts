@@ -210,7 +210,7 @@ export const CHAINFIRE = [
     'applying an entry sees the writes of earlier entries in its batch',
     edit('actors/chainfire/group/applier.ts', 'values.reader(this.#unwritten)', 'values.reader()'),
     // The cache would hide the bug, unless one batch overflows it.
-    edit('actors/chainfire/group/values.ts', 'kv.value.length <= MAX_CACHED_WRITE_BYTES', 'false'),
+    edit('actors/chainfire/group/values.ts', 'kv.value.length <= MAX_SMALL_BYTES', 'false'),
   ),
   mutant(
     'unfinished-command-visible',
