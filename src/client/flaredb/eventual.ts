@@ -106,8 +106,13 @@ export class EventualNamespace {
   ): Promise<readonly EventualPart[]> {
     const request = { namespace: this.name, ops: ops.map(opOf), after }
     const callOptions = { ...options, ...REPEATABLE }
-    const response = await this.#calls.write(SERVICE, METHODS.rawBatchWrite, request, callOptions)
-    return response.parts.map(partOf)
+    const result = await this.#calls.writeTracked(
+      SERVICE,
+      METHODS.rawBatchWrite,
+      request,
+      callOptions,
+    )
+    return result.response.parts.map((part) => partOf(part, result.maybeApplied))
   }
 
   async page(options: EventualPageOptions = {}): Promise<EventualPage> {
@@ -155,9 +160,13 @@ export class EventualNamespace {
   }
 }
 
-function partOf({ ops, outcome }: RawBatchPart): EventualPart {
+/** `maybeApplied`: an earlier attempt got no response, so the failure of this one proves nothing. */
+function partOf({ ops, outcome }: RawBatchPart, maybeApplied: boolean): EventualPart {
   if (outcome?.$case === 'written') return { ops, version: outcome.value.version, error: undefined }
   const { reason = 'undetermined', text = 'the response has no outcome' } = outcome?.value ?? {}
-  const Kind = reason === 'undetermined' ? Undetermined : FlareError
-  return { ops, version: undefined, error: new Kind(reason, text) }
+  const isUndetermined = maybeApplied || reason === 'undetermined'
+  const error = isUndetermined
+    ? new Undetermined('undetermined', text)
+    : new FlareError(reason, text)
+  return { ops, version: undefined, error }
 }
