@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { Endpoints } from '../../src/client/endpoints.ts'
 import {
   type Change,
   connect,
@@ -57,6 +58,19 @@ describe('the FlareDB client', { timeout: 30_000 }, () => {
     await assert.rejects(db.admin.createNamespace('typo', 'eventaul' as never), invalid)
     assert.equal(await ns.get('unsent'), undefined)
     assert.equal(textOf(Buffer.from('\ufeffa')), '\ufeffa')
+  })
+
+  it('reports a failed part of a batch as undetermined after a lost attempt', async (t) => {
+    const outcome = { $case: 'failure', value: { reason: 'unavailable', text: 'no replica' } }
+    const result = { response: { parts: [{ ops: [0], outcome }] }, maybeApplied: false }
+    t.mock.method(Endpoints.prototype, 'write', async () => result)
+    for (const maybeApplied of [false, true]) {
+      result.maybeApplied = maybeApplied
+      for (const ns of [db.namespace(), db.eventual('cache')]) {
+        const [part] = await ns.batch([{ op: 'delete', key: 'a' }])
+        assert.equal(part?.error instanceof Undetermined, maybeApplied)
+      }
+    }
   })
 
   it('gets what it put, with the version that the put returned', async () => {
