@@ -83,6 +83,12 @@ export interface NodeActorDeps {
   readonly startAttempt?: StartAttempt
 }
 
+/** Whether the additions of a cluster version may be written and sent. A provisional roster may be forged. */
+export const hasClusterVersion = (
+  deps: Pick<NodeActorDeps, 'confirmedRoster'>,
+  version: number,
+): boolean => (deps.confirmedRoster()?.clusterVersion ?? 0) >= version
+
 export interface GroupLimits {
   readonly tickMs: number
   readonly electionTicks: number

@@ -12,8 +12,11 @@ export interface VersionRange {
 /** That of Plasma 0.2.0. Every later release restores the backups from this version on. */
 export const FIRST_VERSION = 21
 
+/** That of Plasma 0.3. Its additions to formats are written only once the cluster has reached it. */
+export const VERSION_0_3 = 22
+
 /** The cluster versions of this build. `min` is the `max` of the previous minor release. */
-export const VERSIONS: VersionRange = { min: 21, max: 21 }
+export const VERSIONS: VersionRange = { min: 21, max: 22 }
 
 export const overlaps = (a: VersionRange, b: VersionRange): boolean =>
   a.min <= b.max && b.min <= a.max

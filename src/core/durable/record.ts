@@ -2,6 +2,7 @@
 
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
+  added,
   count,
   type Infer,
   list,
@@ -160,6 +161,8 @@ export const actorRecord = recordCodec(
     /** An estimate of the size of both. */
     taskBytes: count,
     lastEvent: count,
+    /** The counters at the actor's last deletion. What they had numbered by then is not part of its present life. */
+    formerLife: added(struct({ lastSequence: count, overflowTo: count, lastEvent: count })),
   }),
 )
 
@@ -188,6 +191,7 @@ export const NEW_RECORD: ActorRecord = {
   deadLetters: 0,
   taskBytes: 0,
   lastEvent: 0,
+  formerLife: undefined,
 }
 
 /** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */

@@ -379,6 +379,7 @@ deployments:
       deadLetters: count
       taskBytes: count
       lastEvent: count
+      formerLife: { (added): { lastSequence: count, overflowTo: count, lastEvent: count } }
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"
