@@ -5,7 +5,7 @@ import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import { hostActor } from '../../src/actors/durable/protocol.ts'
 import { describeIssues } from '../../src/actors/durable/values.ts'
 import type { UserActor } from '../../src/actors/user/definitions.ts'
-import type { CallResult } from '../../src/core/durable/types.ts'
+import type { AttemptResult } from '../../src/core/durable/types.ts'
 import { runAttempt } from '../../src/node/actors/effects.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
 import type { Simulation } from '../engine/simulation.ts'
@@ -83,7 +83,7 @@ export class Fakes<Shared> {
     const node = this.#options.sim.world.node(host.node)
     const shard = node.shards[Number(host.key)]
     const thread = `${host.node}/${host.key}/${Math.floor(token / TOKENS_PER_RUNNER)}`
-    const done = (result: CallResult): void => {
+    const done = (result: AttemptResult): void => {
       if (node.shards[Number(host.key)] !== shard) return
       shard?.external.send(hostActor.ref(host.node, host.key), {
         kind: 'attempt-ended',
@@ -94,7 +94,11 @@ export class Fakes<Shared> {
     return this.start(claim, done, thread)
   }
 
-  start(claim: Claim, done: (result: CallResult) => void, thread = ''): ReturnType<StartAttempt> {
+  start(
+    claim: Claim,
+    done: (result: AttemptResult) => void,
+    thread = '',
+  ): ReturnType<StartAttempt> {
     const { sim, tasks } = this.#options
     const { microtasks } = sim.world
     const abort = runAttempt(claim, done, {

@@ -58,10 +58,10 @@ class Committed {
 
   /** Includes the timers that wait for a retry. */
   get tasks(): number {
-    return this.record.timers.reduce(
-      (n, { attempts }) => n + Math.sign(attempts),
-      this.record.tasks,
-    )
+    const { timers, tasks, queues } = this.record
+    // Those of a former life are only in the queues.
+    const queued = queues.reduce((sum, { count }) => sum + count, 0)
+    return Math.max(tasks, queued) + timers.filter(({ attempts }) => attempts > 0).length
   }
 
   stateAs(definition: DurableActor | undefined): unknown {

@@ -4,7 +4,7 @@
  */
 
 /** Also stops cycles. */
-const MAX_DEPTH = 100
+export const MAX_DEPTH = 100
 
 /**
  * Encodes `value`, or returns the empty string for `undefined`. A property that is `undefined` is

@@ -200,7 +200,7 @@ function auditOptions({ audit }: NodeConfig, keySeed: string): AuditOptions {
   return { ...AUDIT_DEFAULTS, keepBytes: audit.keepBytes, signingSeed }
 }
 
-export function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
+export function flareOptions({ flare, limits }: NodeConfig): FlareOptions | undefined {
   if (!flare.enabled) return undefined
   const labels = flare.labels.map((label) => {
     const [name = '', value = ''] = label.split('=')
@@ -212,8 +212,10 @@ export function flareOptions({ flare }: NodeConfig): FlareOptions | undefined {
   const merge = { ...defaults.merge, enabled: flare.merge, bytes: defaults.merge.bytes * scale }
   const deadMs = deadSeconds * 1000
   const silentMs = Math.min(defaults.silentMs, deadMs / 2)
-  const placement = { ...defaults, replicas, deadMs, silentMs, merge }
   const scaled = { ...region, splitBytes, maxBytes: region.maxBytes * scale }
+  // A store still accepts writes after it has received the largest region.
+  const minFreeBytes = limits.minFreeBytes + scaled.maxBytes
+  const placement = { ...defaults, replicas, deadMs, silentMs, merge, minFreeBytes }
   return { ...FLARE_OPTIONS, labels, placement, region: scaled }
 }
 

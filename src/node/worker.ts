@@ -1,5 +1,6 @@
 /** The entry point of a worker thread, which runs one shard. */
 
+import { freezeSharedObjects } from '../actors/durable/prototypes.ts'
 import { ActivitySlot } from '../runtime/threads/activity-slot.ts'
 import type { WorkerTask } from '../runtime/threads/deps.ts'
 import { runWorkerShard } from '../runtime/threads/worker-shard.ts'
@@ -16,7 +17,10 @@ export const runShard = (task: WorkerTask): Promise<void> =>
     const spec = config as NodeSpec
     const { durableActors, localActors } = await loadActors(spec.actorFiles)
     const { code } = spec.deployed
-    const deployed = code && shard > spec.tree.workers ? await loadDeployed(code) : []
+    const isUserThread = shard > spec.tree.workers
+    const deployed = code && isUserThread ? await loadDeployed(code) : []
+    // After the imports, which may install polyfills.
+    if (isUserThread) freezeSharedObjects()
     const actors = { localActors, durableActors: [...durableActors, ...deployed] }
     const user = { actors, slot: new ActivitySlot(activity) }
     return setUpThread(spec, shard, followRoster(spec), user)

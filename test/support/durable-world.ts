@@ -121,6 +121,12 @@ export class DurableWorld extends FlareWorld {
     return rows.map(({ value }: { value: ActorTask }) => value)
   }
 
+  /** Of the actors' namespace, or 0 for none. Waits until the regions know it. */
+  async setQuota(bytes: number): Promise<void> {
+    await this.value(this.flare().setNamespaceQuota('_actors', { bytes, keys: undefined }))
+    await this.cluster.world.advance(3000)
+  }
+
   /** Splits the last region at an actor. */
   async splitAt(actor: string): Promise<void> {
     const regions = await this.cluster.routes(ACTORS_NAMESPACE_ID)

@@ -26,7 +26,7 @@ import {
 } from '../../../src/core/durable/record.ts'
 import type { CallOutcome } from '../../../src/core/durable/run.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
-import type { ActorId, CallResult, EventPage } from '../../../src/core/durable/types.ts'
+import type { ActorId, AttemptResult, EventPage } from '../../../src/core/durable/types.ts'
 import type { Timer } from '../../../src/runtime/index.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
@@ -45,7 +45,7 @@ export interface ModelServices extends Omit<UserCode, 'kinds'> {
   /** Returns a function that aborts the attempt. */
   startAttempt(
     claim: Claim,
-    done: (result: CallResult) => void,
+    done: (result: AttemptResult) => void,
   ): (reason: 'timeout' | 'cancelled') => void
   onCommit(actor: ModelActor, writes: RowWrites): void
 }
@@ -86,7 +86,12 @@ export class ModelActor {
     this.#services = services
     this.#context = context
     this.#code = { kinds: services.kindsOf(id, NEW_RECORD), run, stackOf, intercept }
-    const shared = { code: this.#code, limits: LIMITS, scheduler: ONE_HANDLER_PER_JOB }
+    const shared = {
+      code: this.#code,
+      limits: LIMITS,
+      scheduler: ONE_HANDLER_PER_JOB,
+      hasClusterVersion: () => true,
+    }
     this.#environment = new HostEnvironment(context, shared, claims)
     this.#chores = new Chores(this.#environment, submit)
     this.#wakeUp = context.createTimer(() => {

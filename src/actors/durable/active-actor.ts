@@ -3,7 +3,8 @@
 import { must } from '../../base/assert.ts'
 import type { KeyText } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
-import type { Batch, LoadedActor } from '../../core/durable/batch.ts'
+import { type Batch, dataBytes, type LoadedActor } from '../../core/durable/batch.ts'
+import { collectionRange } from '../../core/durable/keys.ts'
 import { type ActorRecord, recordBytes } from '../../core/durable/record.ts'
 import { type Misses, RowCache } from '../../core/durable/row-cache.ts'
 import type { RegionWriteError } from '../../core/flaredb/region/types.ts'
@@ -43,6 +44,8 @@ export interface QueuedJob {
   replay: Replay | undefined
   /** There was no space for its rows, so it waits until it is the oldest job that needs rows. */
   hasLostRows: boolean
+  /** Its batch found no space. It gets one to itself, which is committed if it frees some. */
+  runsAlone: boolean
 }
 
 export class ActiveActor implements LoadedActor {
@@ -97,6 +100,15 @@ export class ActiveActor implements LoadedActor {
       : 2 * (record?.state.length ?? 0)
     const loaded = (record ? recordBytes(record) : 0) + stateBytes + (this.#rows?.bytes ?? 0)
     return ACTOR_BYTES + this.row.length + loaded
+  }
+
+  /** Whether its state, collections and dead letters take less space than in `before`, the batch's first record. */
+  hasShrunk(before: ActorRecord): boolean {
+    const { from } = collectionRange(this.row, 0)
+    const { to } = collectionRange(this.row, this.record.lastCollectionId)
+    const growth = this.#rows?.growth((row) => row >= from && row < to) ?? 0
+    const isDeleted = before.stateVersion > 0 && this.record.stateVersion === 0
+    return isDeleted || dataBytes(this.record) + growth < dataBytes(before)
   }
 
   dropRows(): void {

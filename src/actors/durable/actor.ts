@@ -22,7 +22,7 @@ import {
 } from '../../runtime/index.ts'
 import { DateVerification } from '../flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../flaredb/region-supervisor/protocol.ts'
-import type { NodeActorDeps, NodeActorOptions } from '../options.ts'
+import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../options.ts'
 import { BatchSender } from './batch-sender.ts'
 import { ActorCache } from './cache.ts'
 import { EffectRunner } from './effect-runner.ts'
@@ -101,6 +101,7 @@ class HostActor implements Actor<HostProtocol> {
         (sending) => new BatchSender(context, sending),
       ),
       limits,
+      hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys()),
       waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),

@@ -1,6 +1,6 @@
 /**
  * The work that an actor's record leaves for later, one step per commit: moving overflow rows back into
- * the outbox, and deleting the rows of dropped collections. The wake-up index offers an actor again after a failure.
+ * the outbox, and deleting the rows of dropped collections and dead letters. The wake-up index offers an actor again after a failure.
  */
 
 import type { KeyText } from '../../base/bytes.ts'
@@ -50,7 +50,7 @@ export class Chores {
       // It is not loaded yet, or a newer host has moved it.
       if (value === undefined) return
       rows.set(row, undefined)
-      batch.setRecord(actor, refill(record, overflowRecord.decode(value), nowMs))
+      batch.setRecord(actor, refill(actor.row, record, overflowRecord.decode(value), nowMs))
     } else {
       const sweepFrom = sweep(actor.row, record, rows, Math.min(SWEEP_ROWS, limits.pageRows))
       if (rows.hasMissed) return

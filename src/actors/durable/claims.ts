@@ -34,6 +34,8 @@ export class Claims {
     const effect = definition?.handlers[task.handler]?.effect
     // Another node may have the code.
     if (effect === undefined) return 'blocked'
+    // Its lease has ended because its reports could not be committed. Another attempt would repeat its work.
+    if (this.#runner.has(actor, task.id)) return 'running'
     if (task.attempts > effect.retry.attempts + MAX_LOST_ATTEMPTS) return 'exhausted'
     if (this.#runner.acquire(effect, this.#resumed.has(queueId(actor, task)))) {
       this.#claims.push({ effect, actor, task })

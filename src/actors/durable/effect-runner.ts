@@ -8,7 +8,7 @@ import { actorRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import { failedOutcome, outcomeOf, retryDelayMs } from '../../core/durable/tasks.ts'
-import type { ActorId, CallResult } from '../../core/durable/types.ts'
+import type { ActorId, AttemptResult } from '../../core/durable/types.ts'
 import type { Timer } from '../../runtime/index.ts'
 import type { Claim, StartAttempt } from './attempt.ts'
 import type { BatchItem, BatchSenderOptions } from './batch-sender.ts'
@@ -145,13 +145,18 @@ export class EffectRunner {
     this.#startTimer(attempt)
   }
 
+  /** Whether an attempt of the task runs, or has ended and is not reported yet. */
+  has(actor: ActorId, task: number): boolean {
+    return this.#byTask.has(idOf(actor, task))
+  }
+
   /** The task has its result, so an attempt that still runs is of no use. */
   onResult(actor: ActorId, task: number): void {
     const attempt = this.#byTask.get(idOf(actor, task))
     if (attempt !== undefined) this.#end(attempt)
   }
 
-  onEnded(token: number, result: CallResult): void {
+  onEnded(token: number, result: AttemptResult): void {
     const attempt = this.#attempts.get(token)
     if (attempt?.abort === undefined) return
     const isUnexpected = result.type === 'threw' && result.code === undefined

@@ -25,7 +25,7 @@ export interface EffectOptions<
   /** Shown in logs and metrics, and names its fake in a simulation. */
   readonly name: string
   readonly input: Input
-  /** Only what this schema returns is stored. */
+  /** Only what this schema returns is stored, up to 64 KiB. Otherwise the result has the reason `invalid-output`. */
   readonly output: Output
   /** Per attempt. Default: 30 000. */
   readonly timeoutMs?: number
@@ -33,7 +33,7 @@ export interface EffectOptions<
   readonly retry?: RetryOptions
   /** The most attempts at a time on one user thread, up to 1000. Default: 100. */
   readonly concurrency?: number
-  /** Variables of the node's environment that `run` gets. Their values are removed from its errors and its output. */
+  /** Variables of the node's environment that `run` gets. They are removed from error messages, and an output with one is refused. */
   readonly secrets?: readonly Secret[]
   /** Returns a JSON value or nothing. It is retried if it throws anything but an `ApplicationError`. */
   run(input: z.output<Input>, context: EffectContext<NoInfer<Secret>>): Promise<z.input<Output>>

@@ -6,12 +6,7 @@ import type { Mark } from '../../base/marks.ts'
 import type { Batch } from '../../core/durable/batch.ts'
 import { type DurableLimits, MAX_RUNS } from '../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../core/durable/record.ts'
-import type {
-  CallOutcome,
-  Environment,
-  Invocation,
-  InvocationResult,
-} from '../../core/durable/run.ts'
+import type { Environment, Invocation, InvocationResult, Observed } from '../../core/durable/run.ts'
 import { retryDelayMs } from '../../core/durable/tasks.ts'
 import type { ActorId } from '../../core/durable/types.ts'
 import type { ActiveActor, QueuedJob } from './active-actor.ts'
@@ -23,7 +18,12 @@ import type { Scheduler } from './scheduler.ts'
 
 const LOG_INTERVAL_MS = 1000
 const UNKNOWN_ZONE_MS = 24 * 60 * 60 * 1000
-const OUTCOME_LABELS = { returned: 'returned', threw: 'threw', rejected: 'postponed' } as const
+const OUTCOME_LABELS = {
+  returned: 'returned',
+  threw: 'threw',
+  rejected: 'postponed',
+  dropped: 'dropped',
+} as const
 
 const TOO_MANY_RUNS: InvocationResult = {
   type: 'threw',
@@ -35,13 +35,14 @@ interface Shared {
   readonly code: UserCode
   readonly limits: DurableLimits
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
+  readonly hasClusterVersion: Environment['hasClusterVersion']
 }
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
-type Observed = CallOutcome | { readonly type: 'dead' }
 
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
+  readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly #context: HostContext
   readonly #code: UserCode
   readonly #scheduler: Shared['scheduler']
@@ -52,7 +53,9 @@ export class HostEnvironment implements Environment {
   readonly #logged = new Set<string>()
   #loggedUntilMs = 0
 
-  constructor(context: HostContext, { code, limits, scheduler }: Shared, claims: Claims) {
+  constructor(context: HostContext, shared: Shared, claims: Claims) {
+    const { code, limits, scheduler } = shared
+    this.hasClusterVersion = shared.hasClusterVersion
     this.#claims = claims
     this.limits = limits
     this.#context = context
@@ -99,7 +102,7 @@ export class HostEnvironment implements Environment {
 
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult {
     const context = this.#context
-    const { queued } = this.#running
+    const { queued, batch } = this.#running
     // The replay may be that of another timer, from before this one was due.
     const isUsable = (queued.replay?.nowMs ?? 0) >= (invocation.dueMs ?? 0)
     const replay = (isUsable && queued.replay) || { nowMs: context.wallMs, random: [], runs: 0 }
@@ -118,6 +121,9 @@ export class HostEnvironment implements Environment {
       seconds,
     )
     this.#scheduler.countHandler()
+    // A call needs space only if it is recorded, which its job knows.
+    const hasRun = result.type === 'returned' || result.type === 'threw'
+    batch.needsSpace ||= hasRun && invocation.source !== 'call'
     if (result.type === 'missed') {
       this.mark('durable.rows-missed')
       queued.replay = replay
@@ -174,7 +180,9 @@ export class HostEnvironment implements Environment {
   }
 
   claim(actor: ActorId, task: Task) {
-    return this.#claims.claim(this.#code.kinds.get(actor.kind), actor, task)
+    const claim = this.#claims.claim(this.#code.kinds.get(actor.kind), actor, task)
+    this.#running.batch.needsSpace ||= claim === 'claimed'
+    return claim
   }
 
   observe(invocation: Invocation, outcome: Observed): void {
@@ -201,7 +209,7 @@ export class HostEnvironment implements Environment {
     const label = OUTCOME_LABELS[outcome.type]
     meter.count(`plasma_actor_${source}s_total{kind="${kind}",outcome="${label}"}`)
     if (source === 'result' && task !== undefined) this.#claims.onResult(invocation, task)
-    if (outcome.type === 'returned') return
+    if (outcome.type === 'returned' || outcome.type === 'dropped') return
     this.mark(`durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`)
     if (outcome.type === 'rejected') {
       this.#log('actor handler postponed', invocation, { reason: outcome.text })

@@ -5,13 +5,16 @@
  * Every commit rewrites the region's header row, and expects the version that this executor last saw. If
  * that holds, nothing else has written to the region in between, so everything in memory was up to date. A
  * batch of queries proves the same by a linearizable read of the header. Loads therefore need no quorum.
+ *
+ * If a disk or the quota is full, the jobs of a rejected batch run again, each alone. One that shrinks its actor is
+ * then committed like a deletion.
  */
 
 import type { KeyText } from '../../base/bytes.ts'
 import { Heap } from '../../base/heap.ts'
 import { Batch } from '../../core/durable/batch.ts'
 import { headerRow } from '../../core/durable/keys.ts'
-import { NEW_RECORD, numberRecord } from '../../core/durable/record.ts'
+import { type ActorRecord, NEW_RECORD, numberRecord } from '../../core/durable/record.ts'
 import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, Timestamp } from '../../core/flaredb/region/types.ts'
 import type { Context } from '../../runtime/index.ts'
@@ -45,6 +48,12 @@ export interface ExecutorOptions {
   onCommitted(batch: Batch): void
   /** What is in memory may be stale, so the executor must be closed. */
   onStale(): void
+}
+
+/** The actor of a job that has a batch to itself, and its record before that job. */
+interface Alone {
+  readonly actor: ActiveActor
+  readonly before: ActorRecord
 }
 
 export class Executor implements Runnable {
@@ -92,6 +101,7 @@ export class Executor implements Runnable {
       misses: undefined,
       replay: undefined,
       hasLostRows: false,
+      runsAlone: false,
     }
     this.#jobs.add(queued)
     scheduler.addJob(actor, job.bytes)
@@ -151,13 +161,15 @@ export class Executor implements Runnable {
   }
 
   runBatch(): void {
-    const { environment, scheduler, region, onWork } = this.#options
+    const { scheduler, region } = this.#options
     const batch = new Batch(region.from)
     const finished: QueuedJob[] = []
     const postponed: QueuedJob[] = []
     const used = new Set<ActiveActor>()
+    let alone: Alone | undefined
     for (let actor = this.#ready.first; actor !== undefined; actor = this.#ready.first) {
       if (!scheduler.fits(actor.costUs) || !batch.hasSpaceFor(actor)) break
+      if (alone !== undefined || (used.size > 0 && actor.queue.peek()?.runsAlone)) break
       this.#ready.pop()
       actor.isScheduled = false
       // Its jobs may have been withdrawn since it was scheduled.
@@ -166,26 +178,35 @@ export class Executor implements Runnable {
         // A query sees only what is committed, so that it does not depend on this commit.
         if (queued.job.isQuery && batch.changed.has(actor)) postponed.push(queued)
         else {
+          if (queued.runsAlone) alone = { actor, before: actor.record }
           used.add(actor)
-          onWork(
-            actor.row,
-            scheduler.charge(actor, () => environment.run(queued, batch, queued.job.run)),
-          )
-          queued.misses = actor.usedRows?.takeMisses()
-          if (queued.misses !== undefined) this.#repeating.add(queued)
-          else {
-            queued.status = 'finished'
-            finished.push(queued)
-          }
+          if (this.#run(queued, batch)) finished.push(queued)
         }
       }
       this.#schedule(actor)
     }
-    for (const queued of postponed.reverse()) {
+    this.#requeue(postponed)
+    this.#commit(batch, finished, used, alone)
+  }
+
+  /** Returns false if the job must run again once its rows are loaded. */
+  #run(queued: QueuedJob, batch: Batch): boolean {
+    const { environment, scheduler, onWork } = this.#options
+    const { actor, job } = queued
+    const us = scheduler.charge(actor, () => environment.run(queued, batch, job.run))
+    onWork(actor.row, us)
+    queued.misses = actor.usedRows?.takeMisses()
+    if (queued.misses !== undefined) this.#repeating.add(queued)
+    else queued.status = 'finished'
+    return queued.status === 'finished'
+  }
+
+  #requeue(jobs: readonly QueuedJob[]): void {
+    for (const queued of jobs.toReversed()) {
+      queued.status = 'waiting'
       queued.actor.queue.unshift(queued)
       this.#schedule(queued.actor)
     }
-    this.#commit(batch, finished, used)
   }
 
   #schedule(actor: ActiveActor): void {
@@ -199,15 +220,21 @@ export class Executor implements Runnable {
     this.#ready.push(actor)
   }
 
-  #commit(batch: Batch, jobs: readonly QueuedJob[], used: Set<ActiveActor>): void {
+  #commit(batch: Batch, jobs: readonly QueuedJob[], used: Set<ActiveActor>, alone?: Alone): void {
     const { context, region, environment, headerValue, onStale, onCommitted } = this.#options
     const writes = batch.finish(context.wallMs, environment.limits.retryMs)
     const queries = jobs.filter(({ job }) => job.isQuery)
+    const changes = jobs.filter(({ job }) => !job.isQuery)
+    const freesSpace = !batch.needsSpace || alone?.actor.hasShrunk(alone.before) === true
     const end = (error: RegionWriteError | undefined): void => {
       environment.endBatch(error === undefined)
       for (const actor of used) actor.usedRows?.endBatch(error === undefined)
       if (error !== undefined) this.#unload(used)
-      for (const queued of jobs) if (!queued.job.isQuery) this.#end(queued, error)
+      const isShort = error?.reason === 'no-space' || error?.reason === 'quota'
+      if (isShort && alone === undefined) {
+        for (const queued of changes) queued.runsAlone = true
+        this.#requeue(changes)
+      } else for (const queued of changes) this.#end(queued, error)
       if (error === undefined) onCommitted(batch)
     }
     this.#phase = 'committing'
@@ -220,7 +247,8 @@ export class Executor implements Runnable {
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
     const fence = { row, version: this.#headerVersion }
-    region.write(writes, fence, batch.needsNewTimestamp, (result) => {
+    const { needsNewTimestamp } = batch
+    region.write(writes, fence, { needsNewTimestamp, freesSpace }, (result) => {
       if (!result.ok && result.error.reason === 'undetermined') {
         context.mark('durable.commit-undetermined')
         onStale()

@@ -85,8 +85,8 @@ export interface DurableContext<
   /** Does nothing if no such timer is pending. */
   cancelTimer(name: Timer, id?: string): void
   /**
-   * Deletes this actor's state, collections, timers and failures when the handler returns. Its reply, messages,
-   * effects and events still take place. The next call, message or result starts with a new state.
+   * Deletes this actor with its collections, timers and dead letters when the handler returns. Its reply, messages,
+   * effects and events still take place, but their results are dropped. The next call or message starts a new actor.
    */
   deleteSelf(): void
 }

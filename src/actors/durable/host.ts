@@ -48,6 +48,7 @@ export interface HostServices {
   readonly scheduler: Scheduler
   readonly cache: ActorCache
   readonly effects: EffectRunner
+  hasClusterVersion(version: number): boolean
   /** A call that has not started after this long is withdrawn, because its caller has given up. */
   readonly waitMs: number
 }
@@ -123,6 +124,7 @@ export class Host {
         isQuery: asksOnly,
         run: (batch, actor) => {
           const { record, outcome } = applyCall(actor.record, call, asksOnly, this.#environment)
+          batch.needsSpace ||= record !== actor.record
           batch.setRecord(actor, record)
           return outcome.type === 'missed' ? undefined : outcome
         },

@@ -4,7 +4,7 @@ import { applyEviction, applyMessages, applyTimers } from '../../core/durable/ap
 import type { Batch } from '../../core/durable/batch.ts'
 import { actorOfRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
-import { numberRecord, overflowRecord } from '../../core/durable/record.ts'
+import { type ActorRecord, numberRecord, overflowRecord } from '../../core/durable/record.ts'
 import type { Environment } from '../../core/durable/run.ts'
 import { applyQueue } from '../../core/durable/run-tasks.ts'
 import type { ActiveActor } from './active-actor.ts'
@@ -42,13 +42,31 @@ export function runWakeUp(
   dueMs: number,
 ): void {
   const before = applyEviction(actor.record, environment.nowMs)
-  const id = actorOfRow(actor.row)
-  const after = applyTimers(before, id, environment)
+  const after = applyTimers(before, actorOfRow(actor.row), environment)
   batch.setRecord(actor, after)
   const due = after.queues.filter(({ wakeMs }) => wakeMs <= environment.nowMs)
-  for (const { name } of due.sort((a, b) => a.wakeMs - b.wakeMs)) {
+  runQueues(environment, batch, actor, due)
+  if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
+}
+
+/** Lets the effects that found no place try again, before the actor's wake-up. */
+export function runBlocked(environment: Environment, batch: Batch, actor: ActiveActor): void {
+  const { nowMs } = environment
+  const blocked = actor.record.queues.filter(
+    ({ firstMs, wakeMs }) => firstMs <= nowMs && nowMs < wakeMs,
+  )
+  runQueues(environment, batch, actor, blocked)
+}
+
+function runQueues(
+  environment: Environment,
+  batch: Batch,
+  actor: ActiveActor,
+  queues: ActorRecord['queues'],
+): void {
+  const id = actorOfRow(actor.row)
+  for (const { name } of queues.toSorted((a, b) => a.wakeMs - b.wakeMs)) {
     if (!batch.hasSpaceFor(actor)) break
     batch.setRecord(actor, applyQueue(actor.record, id, name, environment))
   }
-  if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
 }

@@ -1,11 +1,13 @@
 /**
  * An actor's parsed state, which stays in memory between handlers. A handler gets it through proxies that
  * log its writes. The log undoes a handler that fails, and limits the checks to the values that have changed.
+ * Its objects inherit nothing, so any string is an ordinary key.
  */
 
 import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { checkSize, MAX_STATE_BYTES, utf8Length } from '../../core/durable/limits.ts'
+import { dropPrototypes, IS_PROXY } from './prototypes.ts'
 import { checkValue, isAccepted, memberSchema, type OnDefault } from './state.ts'
 
 type Members = Record<string, unknown>
@@ -45,17 +47,23 @@ class Tracker implements ProxyHandler<Members> {
     this.#name = name
   }
 
-  get(target: Members, key: string): unknown {
+  get(target: Members, key: string | symbol): unknown {
+    if (key === IS_PROXY) return true
+    if (this.#run.phase === 'ended') this.#checkOpen()
+    if (typeof key === 'symbol' || !Object.hasOwn(target, key))
+      return isArrayMember(target, key) ? Reflect.get(target, key) : undefined
     const value = target[key]
-    if (this.#run.phase === 'checking') return value
-    this.#checkOpen()
+    if (this.#run.phase === 'checking' || typeof value !== 'object' || value === null) return value
     // What the handler has stored is its own, or a proxy already.
-    const isStored = typeof value === 'object' && value !== null && Object.hasOwn(target, key)
-    if (!isStored || this.before.has(key)) return value
+    if (this.before.has(key)) return value
     this.#children ??= new Map()
     const child = this.#children.get(key) ?? new Tracker(this.#run, value as Members, this, key)
     this.#children.set(key, child)
     return child.proxy
+  }
+
+  has(target: Members, key: string): boolean {
+    return Object.hasOwn(target, key) || isArrayMember(target, key)
   }
 
   set(target: Members, key: string, value: unknown): boolean {
@@ -66,7 +74,7 @@ class Tracker implements ProxyHandler<Members> {
     this.#log(key)
     // It will be deleted.
     if (value === undefined) this.#keepOrder()
-    setMember(target, key, value)
+    setMember(target, key, dropPrototypes(value))
     return true
   }
 
@@ -244,6 +252,9 @@ function isValid(schema: z.ZodType, tracker: Tracker, onDefault: OnDefault): boo
   }
   return true
 }
+
+const isArrayMember = (target: Members, key: string | symbol): boolean =>
+  Array.isArray(target) && key !== '__proto__' && key in target
 
 /** Unlike an assignment, it treats `__proto__` as any other name. */
 function setMember(target: Members, key: string, value: unknown): void {

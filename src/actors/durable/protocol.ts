@@ -4,6 +4,7 @@
  */
 
 import {
+  added,
   bool,
   count,
   type Infer,
@@ -25,7 +26,6 @@ import {
 import type { Delivery } from '../../core/durable/outbox.ts'
 import {
   actorIdSchema,
-  callResultSchema,
   callResults,
   errorSchema,
   inputSchema,
@@ -35,7 +35,7 @@ import {
 } from '../../core/durable/record.ts'
 import type { CallOutcome } from '../../core/durable/run.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
-import type { ActorErrorCode } from '../../core/durable/types.ts'
+import type { ActorErrorCode, AttemptResult } from '../../core/durable/types.ts'
 import {
   commandResult,
   descriptor,
@@ -76,6 +76,11 @@ const errorCode: Schema<ActorErrorCode> = oneOf(
 const callOutcome: Schema<CallOutcome> = union('type', {
   ...callResults,
   rejected: struct({ code: errorCode, text: errorSchema }),
+})
+
+const attemptResult: Schema<AttemptResult> = union('type', {
+  ...callResults,
+  'invalid-output': struct({ message: errorSchema }),
 })
 
 const delivery = struct<Delivery>({
@@ -136,7 +141,7 @@ export const linkProtocol = {
     { reply: queryResult, error: regionError },
   ),
   'commit-rows': request(
-    { epoch, ops: writeOps, needsNewTimestamp: bool },
+    { epoch, ops: writeOps, needsNewTimestamp: bool, freesSpace: added(bool) },
     { reply: commandResult, error: writeError },
   ),
   work: message({ busyMs: count, keys: list(key, MAX_SAMPLED_KEYS) }),
@@ -157,7 +162,7 @@ const hostProtocol = {
   'report-attempts': request({ region, reports }, wanted),
   'await-events': request({ region, ...poll }, notices),
   /** From `StartAttempt`. */
-  'attempt-ended': message({ token: count, result: callResultSchema }),
+  'attempt-ended': message({ token: count, result: attemptResult }),
   /** Starts no more effects, because the thread will be replaced. The reply is the number that still run. */
   retire: request({}, { reply: count }),
   /** From the node's other user threads: their milliseconds of work per second. */

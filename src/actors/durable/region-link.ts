@@ -74,9 +74,9 @@ class RegionLink implements AttachedCoprocessor {
       this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
     'load-rows': ({ epoch, query, linearizable }, caller) =>
       this.#region.read({ epoch, query }, linearizable, caller),
-    'commit-rows': ({ epoch, ops, needsNewTimestamp }, caller) => {
+    'commit-rows': ({ epoch, ops, needsNewTimestamp, freesSpace = false }, caller) => {
       const command = { op: 'write', ops, idempotencyKeys: [] } as const
-      this.#region.write({ epoch, command }, needsNewTimestamp, caller)
+      this.#region.write({ epoch, command }, { needsNewTimestamp, freesSpace }, caller)
     },
     work: ({ busyMs, keys }) => this.#region.addWork(busyMs, keys),
     'move-host': ({ shard }) => {

@@ -15,6 +15,7 @@ import type { TaskRows } from '../../core/durable/tasks.ts'
 import type { ActiveActor } from './active-actor.ts'
 import type { Collection, CollectionDefinition, RangeOptions } from './collection.ts'
 import type { DurableActor } from './definition.ts'
+import { dropPrototypes } from './prototypes.ts'
 import { checkValue, loadValue } from './state.ts'
 import { boundedJson } from './values.ts'
 
@@ -169,7 +170,7 @@ export class RowAccess {
     const row = rowRecord.decode(stored)
     try {
       const format = { name: 'value', schema, version, migrations, reverseMigrations }
-      return loadValue(format, row.json, row.version)
+      return dropPrototypes(loadValue(format, row.json, row.version))
     } catch (error) {
       const where = `the row ${JSON.stringify(decodeRowKey(key))} of ${name}`
       this.incompatibility ??= `${where} cannot be loaded: ${(error as Error)?.message}`

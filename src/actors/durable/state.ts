@@ -8,6 +8,7 @@ import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { utf8Length } from '../../core/durable/limits.ts'
 import type { DurableActor } from './definition.ts'
+import { isPlainObject } from './prototypes.ts'
 import { describeIssues, rejectPromise } from './values.ts'
 
 type Members = Record<string, unknown>
@@ -154,10 +155,4 @@ function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): str
     if (path !== undefined) return `.${key}${path}`
   }
   return undefined
-}
-
-function isPlainObject(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return false
-  const prototype = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null
 }

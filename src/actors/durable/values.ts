@@ -3,6 +3,7 @@
 import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { checkSize } from '../../core/durable/limits.ts'
+import { parseWith } from './prototypes.ts'
 
 const MAX_ISSUES = 3
 
@@ -26,7 +27,7 @@ export function parseInput(
   } catch (error) {
     return { error: `the input of ${name} is not JSON: ${(error as Error).message}` }
   }
-  const parsed = schema.safeParse(json)
+  const parsed = parseWith(schema, json, text)
   if (parsed.success) return { value: parsed.data }
   return { error: `the input of ${name} is invalid: ${describeIssues('input', parsed.error)}` }
 }
@@ -40,7 +41,7 @@ export function checkedJson(
   maxBytes: number,
 ): { readonly text: string; readonly value: unknown } {
   const text = boundedJson(value, role, maxBytes)
-  const parsed = schema.safeParse(text === '' ? undefined : JSON.parse(text))
+  const parsed = parseWith(schema, text === '' ? undefined : JSON.parse(text), text)
   if (parsed.success) return { text, value: parsed.data }
   throw new TypeError(`the ${role} of ${owner} is invalid: ${describeIssues(role, parsed.error)}`)
 }

@@ -17,11 +17,12 @@ import {
   wakeRow,
 } from '../../core/durable/keys.ts'
 import { actorRecord, numberRecord } from '../../core/durable/record.ts'
+import { MAX_WAIT_FACTOR } from '../../core/durable/run-tasks.ts'
 import type { ResultRow } from '../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../runtime/index.ts'
 import type { Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
-import { runWakeUp } from './jobs.ts'
+import { runBlocked, runWakeUp } from './jobs.ts'
 import type { RegionClient, ScanPage } from './region-client.ts'
 
 /** Cluster time can jump, so a long wait is checked at this interval. */
@@ -62,7 +63,7 @@ export class WakeIndex {
   start(): void {
     const { region, context } = this.#options
     this.#write(this.#header(this.indexedVersion), () => {
-      if (this.indexedVersion === region.descriptor.epoch.version) this.#sleep()
+      if (this.indexedVersion === region.descriptor.epoch.version) this.#begin()
       else {
         context.mark('durable.index-rebuilt')
         this.#rebuild(region.from)
@@ -75,6 +76,34 @@ export class WakeIndex {
     if (row === undefined || (this.#position !== undefined && this.#position <= row)) return
     this.#position = row
     if (this.#isSleeping) this.#sleep()
+  }
+
+  #begin(): void {
+    const { region, environment } = this.#options
+    const { nowMs, limits } = environment
+    const untilMs = nowMs + MAX_WAIT_FACTOR * limits.retryMs
+    this.#sleep()
+    this.#resumeBlocked(wakeRow(region.from, nowMs, ''), wakeRow(region.from, untilMs + 1, ''))
+  }
+
+  /**
+   * Only the previous host knew which actors wait for a place for an effect. Their entries are all in this range.
+   * If it cannot be read, they wait until those are due.
+   */
+  #resumeBlocked(from: KeyText, to: KeyText): void {
+    const { region, environment, submit } = this.#options
+    const run: Job['run'] = (batch, actor) => runBlocked(environment, batch, actor)
+    region.scan({ from, to, limit: environment.limits.pageRows, reverse: false }, (result) => {
+      if (!result.ok) return
+      const { rows, next } = result.value
+      const entries = rows.map(({ key }) => parseRow(key)).filter((row) => row.type === 'wake')
+      let pending = entries.length + 1
+      const done = (): void => {
+        if (--pending === 0 && next !== undefined) this.#resumeBlocked(next, to)
+      }
+      for (const { actor } of entries) submit({ actor, bytes: 0, run, done })
+      done()
+    })
   }
 
   #after(delayMs: number, next: () => void): void {
@@ -181,7 +210,7 @@ export class WakeIndex {
     const { version } = this.#options.region.descriptor.epoch
     this.#write(this.#header(version), () => {
       this.indexedVersion = version
-      this.#sleep()
+      this.#begin()
     })
   }
 

@@ -17,6 +17,9 @@ export interface DiskLimits {
   readonly clientLevelZeroFiles: number
 }
 
+/** The reserve of the groups that must write for data to be read or freed. */
+export const MIN_RESERVED_BYTES = 4 * 1024 * 1024
+
 const STATS_TTL_MS = 250
 
 export class DiskAdmission {

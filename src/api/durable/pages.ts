@@ -36,7 +36,8 @@ export function selectRows(
         throw new TypeError('an ID is a positive integer')
       }
       const rowOf = collection === TASKS ? taskRow : deadLetterRow
-      const range = { from: rowOf(actor, (last ?? 0) + 1), to: rowOf(actor, 2 ** 53) }
+      const first = Math.max(last ?? 0, record.formerLife?.lastSequence ?? 0) + 1
+      const range = { from: rowOf(actor, first), to: rowOf(actor, 2 ** 53) }
       return { ok: true, value: { ...range, limit, show: ({ value }) => showTask(value) } }
     }
     // No collection has the ID 0.

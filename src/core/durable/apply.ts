@@ -1,5 +1,6 @@
 /** Applies calls, messages and timers to an actor's record. */
 
+import { isFormer } from './deletion.ts'
 import { DISCARD, isRepair, type RoutedCall } from './iam.ts'
 import { keyRow } from './keys.ts'
 import { RETENTION_MS } from './limits.ts'
@@ -139,10 +140,13 @@ export function applyMessages(
 function applyMessage(
   before: ActorRecord,
   { from, to }: Delivery,
-  { handler, input, task }: Delivery['messages'][number],
+  { handler, input, task, sequence }: Delivery['messages'][number],
   environment: Environment,
 ): Omit<Applied, 'outcome'> | undefined {
-  if (handler === '') {
+  const isFromFormerLife =
+    isFormer(before, sequence) && from.kind === to.kind && from.key === to.key
+  // A request among those ends like a reply, which only removes its task.
+  if (handler === '' || isFromFormerLife) {
     const record = applyOutcome(before, to, task, input, environment)
     return record && { record }
   }

@@ -38,6 +38,11 @@ export class Batch {
   firstWakeRow: KeyText | undefined
   /** It applies or acknowledges messages, so a backup may have it only with the commits that led to it. */
   needsNewTimestamp = false
+  /**
+   * It records a call, runs a handler or starts an effect. Any other batch only finishes earlier work, and is
+   * committed also when storage is short.
+   */
+  needsSpace = false
   /** The actors that have emitted events. */
   readonly emitters = new Set<LoadedActor>()
   readonly #start: KeyText
@@ -126,3 +131,7 @@ function nextWakeMs(
   for (const queue of record.queues) wakeMs = Math.min(wakeMs, queue.wakeMs)
   return Math.min(wakeMs, record.evictMs ?? wakeMs)
 }
+
+/** The size of an actor's state, and a lower bound on that of its collections and dead letters. */
+export const dataBytes = ({ state, collections, deadLetters }: ActorRecord): number =>
+  state.length + ROW_BYTES * collections.reduce((sum, { count }) => sum + count, deadLetters)

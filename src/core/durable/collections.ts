@@ -4,7 +4,7 @@
  */
 
 import type { KeyText } from '../../base/bytes.ts'
-import { collectionRange } from './keys.ts'
+import { collectionRange, deadLetterRow } from './keys.ts'
 import type { ActorRecord } from './record.ts'
 import type { RowCache } from './row-cache.ts'
 
@@ -26,24 +26,34 @@ export function dropCollections(
   return { collections, lastCollectionId: table.lastCollectionId, sweepFrom }
 }
 
-/** Deletes up to `limit` rows of dropped collections. Returns the new `sweepFrom`. */
+/** Deletes up to `limit` dead letters of a former life, or rows of dropped collections. Returns the new `sweepFrom`. */
 export function sweep(
   actor: KeyText,
-  { collections, lastCollectionId, sweepFrom }: CollectionTable,
+  record: ActorRecord,
   rows: RowCache,
   limit: number,
 ): KeyText | undefined {
+  const { sweepFrom } = record
   if (sweepFrom === undefined) return undefined
-  const live = collections
-    .map(({ id }) => collectionRange(actor, id))
-    .sort((a, b) => (a.from < b.from ? -1 : 1))
-    .find(({ to }) => to > sweepFrom)
-  const to = live?.from ?? collectionRange(actor, lastCollectionId).to
+  const { to, next } = nextGarbage(actor, record, sweepFrom)
   const keys: KeyText[] = []
   rows.scan({ from: sweepFrom, to, reverse: false, limit }, (key) => keys.push(key))
   // A page of large rows is shorter than the limit, and the next one is not needed yet.
-  if (keys.length === 0) return rows.hasMissed ? sweepFrom : live?.to
+  if (keys.length === 0) return rows.hasMissed ? sweepFrom : next
   rows.takeMisses()
   for (const key of keys) rows.set(key, undefined)
   return keys.at(-1)
+}
+
+/** The rows from `from` up to `to` are garbage, and more may be from `next` on. */
+function nextGarbage(actor: KeyText, record: ActorRecord, from: KeyText) {
+  const { collections, lastCollectionId, formerLife } = record
+  const first = collectionRange(actor, 0).from
+  if (from < first)
+    return { to: deadLetterRow(actor, (formerLife?.lastSequence ?? 0) + 1), next: first }
+  const live = collections
+    .map(({ id }) => collectionRange(actor, id))
+    .sort((a, b) => (a.from < b.from ? -1 : 1))
+    .find(({ to }) => to > from)
+  return { to: live?.from ?? collectionRange(actor, lastCollectionId).to, next: live?.to }
 }

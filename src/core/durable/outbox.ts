@@ -30,6 +30,8 @@ const SEQUENCES_PER_MS = 128
 const STALLED_RETRIES = 3
 /** After this many, an actor whose overflow rows are full too no longer lets messages wait. */
 const DEADLOCK_RETRIES = 60
+/** An overflow row with the refusal of a request takes up to this many times the space of that request. */
+const REFUSAL_FACTOR = 20
 /** More than the longest key of an overflow row. */
 const OVERFLOW_KEY_BYTES = 640
 
@@ -62,6 +64,13 @@ export function placeSends(
   return waitedMs < DEADLOCK_RETRIES * limits.retryMs ? 'wait' : 'fail'
 }
 
+/**
+ * A request cannot fail without a reply. Those replies may exceed the limit of the overflow rows, by enough for all
+ * the requests that another actor can hold, so that one always gets rid of them.
+ */
+export const canRefuseRequest = (record: ActorRecord, limits: DurableLimits): boolean =>
+  record.overflowBytes < (1 + REFUSAL_FACTOR) * limits.overflowBytes
+
 const overflowRowBytes = (sends: readonly Send[]): number => OVERFLOW_KEY_BYTES + sumBytes(sends)
 
 /** Accounts for a new overflow row. */
@@ -85,9 +94,21 @@ export const canRefill = (record: ActorRecord, limits: DurableLimits): boolean =
   hasOverflow(record) && fitsHalves(record.outbox, [], 1, limits)
 
 /** Adds the messages of the first overflow row. */
-export function refill(record: ActorRecord, sends: readonly Send[], nowMs: number): ActorRecord {
+export function refill(
+  actor: KeyText,
+  record: ActorRecord,
+  sends: readonly Send[],
+  nowMs: number,
+): ActorRecord {
   const overflowBytes = record.overflowBytes - overflowRowBytes(sends)
-  return enqueue({ ...record, overflowFrom: record.overflowFrom + 1, overflowBytes }, sends, nowMs)
+  const after = { ...record, overflowFrom: record.overflowFrom + 1, overflowBytes }
+  if (record.overflowFrom >= (record.formerLife?.overflowTo ?? 0))
+    return enqueue(after, sends, nowMs)
+  // They get numbers of the new life, so those to the actor itself become replies, which nothing awaits.
+  const harmless = sends.map((send) =>
+    actorRow(send.to) === actor ? newSend(send.to, '', '{}', send.task) : send,
+  )
+  return enqueue(after, harmless, nowMs)
 }
 
 /**

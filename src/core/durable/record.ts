@@ -146,7 +146,7 @@ export const actorRecord = recordCodec(
     iamVersion: optional(count),
     collections: list(struct({ name: nameSchema, id: count, count }), MAX_COLLECTIONS),
     lastCollectionId: count,
-    /** No row of a dropped collection is below this key. Undefined if none is left. */
+    /** No row that a sweep must delete is below this key. Undefined if none is left. */
     sweepFrom: optional(text(4096)),
     /**
      * The queues that have tasks. None is due before `firstMs`, and the actor looks at `wakeMs`. `firstId` is the

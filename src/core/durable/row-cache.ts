@@ -102,6 +102,15 @@ export class RowCache {
     this.#undo.clear()
   }
 
+  /** By how many bytes the values that `commit` has passed on have grown, among the rows that `counts` selects. */
+  growth(counts: (key: KeyText) => boolean): number {
+    let bytes = 0
+    for (const [key, old] of this.#batchUndo) {
+      if (counts(key)) bytes += (this.#entries.get(key)?.length ?? 0) - (old?.length ?? 0)
+    }
+    return bytes
+  }
+
   /** Takes back what `commit` has passed on, unless it was stored. */
   endBatch(isStored: boolean): void {
     if (!isStored) for (const [key, entry] of this.#batchUndo) this.#store(key, entry)

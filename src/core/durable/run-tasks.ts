@@ -1,5 +1,6 @@
 /** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
 
+import { isFormer } from './deletion.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import type { ActorRecord, Task } from './record.ts'
 import { type Applied, type Environment, type Invocation, run, type Threw } from './run.ts'
@@ -30,7 +31,7 @@ export interface AttemptReport {
 /** The tasks of one queue that one job handles. */
 const QUEUE_STEPS = 16
 /** A task that cannot proceed is tried again after as long as it has waited, up to this many times `retryMs`. */
-const MAX_WAIT_FACTOR = 30
+export const MAX_WAIT_FACTOR = 30
 
 const REQUEST_TIMEOUT = failedOutcome({
   reason: 'timeout',
@@ -178,7 +179,8 @@ function applyDue(
   const claim = environment.claim(actor, claimed)
   if (claim === 'blocked') return claim
   if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
-  const after = replaceTask(record, environment.rows, task, claimed)
+  const next = claim === 'running' ? { ...task, dueMs } : claimed
+  const after = replaceTask(record, environment.rows, task, next)
   environment.keepRows()
   return after
 }
@@ -196,6 +198,13 @@ function runTask(
   const { id, handler, input, peer } = task
   const source = task.type as 'result' | 'message' | 'timer'
   const invocation = { ...actor, handler, input, source, caller: { actor: peer }, task: id }
+  // Only a handler that has returned starts an effect or a request, so an actor without a state was deleted since.
+  if (isFormer(before, id) || (task.type === 'result' && before.stateVersion === 0)) {
+    const record = removeTask(before, rows, stored)
+    environment.keepRows()
+    environment.observe(invocation, { type: 'dropped' })
+    return record
+  }
   const { record, outcome } = consume(removeTask(before, rows, stored), invocation, environment)
   if (outcome.type === 'returned') return record
   if (outcome.type === 'missed') return undefined

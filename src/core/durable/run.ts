@@ -3,11 +3,12 @@
 import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
-import { dropCollections } from './collections.ts'
+import { VERSION_0_3 } from '../../base/versions.ts'
+import { deleteState, endLife } from './deletion.ts'
 import type { CallAccess } from './iam.ts'
 import { actorRow, eventRow } from './keys.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
-import { addOverflow, enqueue, newSend, placeSends } from './outbox.ts'
+import { addOverflow, canRefuseRequest, enqueue, newSend, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send, Task } from './record.ts'
 import type { RowCache } from './row-cache.ts'
 import { outcomeOf, type TaskRows } from './tasks.ts'
@@ -42,6 +43,9 @@ export type Missed = { readonly type: 'missed' }
 
 export type CallOutcome = CallResult | Rejected
 
+/** `dead`: it has become a dead letter. `dropped`: it did not run, because its actor was deleted. */
+export type Observed = CallOutcome | { readonly type: 'dead' } | { readonly type: 'dropped' }
+
 export type InvocationResult =
   | {
       readonly type: 'returned'
@@ -59,6 +63,8 @@ export interface Environment {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
   readonly limits: DurableLimits
+  /** Whether the formats of this cluster version may be written. */
+  hasClusterVersion(version: number): boolean
   /** False once the current input has done its share of work. */
   readonly hasBudget: boolean
   /** The actor's rows. `settle` or `keepRows` must follow their changes. */
@@ -78,11 +84,11 @@ export interface Environment {
   nextDueMs(timer: PendingTimer): number | undefined
   /**
    * Reserves the next attempt of an effect, which starts after the commit. `blocked`: it cannot start now.
-   * `exhausted`: too many attempts were lost.
+   * `running`: this thread still has the last one. `exhausted`: too many attempts were lost.
    */
-  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'exhausted'
+  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'running' | 'exhausted'
   /** Reports what became of a handler that no client waits for. */
-  observe(invocation: Invocation, outcome: CallOutcome | { readonly type: 'dead' }): void
+  observe(invocation: Invocation, outcome: Observed): void
   mark(name: Mark): void
 }
 
@@ -112,26 +118,22 @@ export function run(
   environment: Environment,
 ): Applied {
   const result = environment.invoke(invocation, before)
-  const { source, caller, task } = invocation
+  const { source, task } = invocation
   const outcome = outcomeFor(result, invocation)
   if (outcome.type === 'rejected' || outcome.type === 'missed') {
     environment.settle('undone')
     return { record: before, outcome }
   }
   const sends = result.type === 'returned' ? [...result.sends] : []
-  if (source === 'request') {
-    const requester = must(caller.actor, 'a request has a sender')
-    sends.push(newSend(requester, '', outcomeOf(outcome, 'request'), task))
-  }
+  if (source === 'request') sends.push(replyTo(invocation, outcome))
   // A task can wait without keeping its sender's later messages out.
   const isIncoming = source === 'request' || (source === 'message' && task === undefined)
   const place = placeSends(before, sends, isIncoming, environment)
   if (place === 'wait' || place === 'fail') {
     environment.settle('undone')
     environment.mark('durable.outbox-full')
-    // A request cannot fail without a reply.
-    if (place === 'wait' || source === 'request') return { record: before, outcome: OUTBOX_FULL }
-    return { record: before, outcome: overflowFull(before, environment.limits) }
+    if (place === 'wait') return { record: before, outcome: OUTBOX_FULL }
+    return refuse(before, invocation, environment)
   }
   let record = before
   if (result.type === 'returned') record = keep(result, invocation, environment)
@@ -140,9 +142,27 @@ export function run(
     const stack = ('stack' in result && result.stack) || ''
     record = addFailure(record, invocation, { message: outcome.message, stack }, environment)
   }
-  if (place === 'outbox') return { record: enqueue(record, sends, environment.nowMs), outcome }
-  environment.mark('durable.outbox-overflow')
-  return { record: addOverflow(record, sends), outcome, overflow: sends }
+  if (place === 'overflow') environment.mark('durable.outbox-overflow')
+  record =
+    place === 'outbox' ? enqueue(record, sends, environment.nowMs) : addOverflow(record, sends)
+  const isDeleted = result.type === 'returned' && record.stateVersion === 0
+  if (isDeleted && environment.hasClusterVersion(VERSION_0_3))
+    record = endLife(actorRow(invocation), record)
+  return place === 'outbox' ? { record, outcome } : { record, outcome, overflow: sends }
+}
+
+function replyTo({ caller, task }: Invocation, result: CallResult): Send {
+  const requester = must(caller.actor, 'a request has a sender')
+  return newSend(requester, '', outcomeOf(result, 'request'), task)
+}
+
+/** Fails a message or a request whose actor has no space for what it sends. That ends a deadlock. */
+function refuse(record: ActorRecord, invocation: Invocation, { limits }: Environment): Applied {
+  const outcome = overflowFull(record, limits)
+  if (invocation.source !== 'request') return { record, outcome }
+  if (!canRefuseRequest(record, limits)) return { record, outcome: OUTBOX_FULL }
+  const overflow = [replyTo(invocation, outcome)]
+  return { record: addOverflow(record, overflow), outcome, overflow }
 }
 
 export function outcomeFor(result: InvocationResult, { source }: Invocation): Applied['outcome'] {
@@ -175,10 +195,7 @@ function keep(
   const iamVersion = environment.iamVersion(invocation.kind)
   const kept = { ...record, lastEvent, iamVersion, evictMs: undefined }
   if (!isDeleted) return kept
-  // A deletion keeps the sessions, the outbox and the tasks, so that all of those are still applied once.
-  const collections = dropCollections(actorRow(invocation), record)
-  const evictMs = nextEvictMs(environment)
-  return { ...kept, ...collections, state: '', timers: [], failures: [], evictMs }
+  return deleteState(actorRow(invocation), kept, nextEvictMs(environment))
 }
 
 function addFailure(

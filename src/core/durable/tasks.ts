@@ -5,9 +5,10 @@
  */
 
 import type { Bytes, KeyText } from '../../base/bytes.ts'
+import { isFormer } from './deletion.ts'
 import { deadLetterRow, queueRow, taskRow } from './keys.ts'
 import { type ActorRecord, type Task, taskRecord } from './record.ts'
-import type { CallResult, ResultError, RetryOptions } from './types.ts'
+import type { AttemptResult, ResultError, RetryOptions } from './types.ts'
 
 /** The rows of one actor. */
 export interface TaskRows {
@@ -49,13 +50,8 @@ export function addTask(record: ActorRecord, rows: TaskRows, task: Task): ActorR
     const queue = { ...first, name, count: (old?.count ?? 0) + 1, wakeMs }
     queues = [...queues.filter((each) => each !== old), queue]
   }
-  return {
-    ...record,
-    queues,
-    tasks: record.tasks + 1,
-    taskBytes: record.taskBytes + bytesOf(task),
-    lastSequence: Math.max(record.lastSequence, id),
-  }
+  const lastSequence = Math.max(record.lastSequence, id)
+  return { ...record, ...countTask(record, task, 1), queues, lastSequence }
 }
 
 export function removeTask(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
@@ -70,8 +66,13 @@ export function removeTask(record: ActorRecord, rows: TaskRows, task: Task): Act
       .map((each) => (each.firstId === id ? { ...each, firstId: 0 } : each))
       .filter(({ count }) => count > 0)
   }
-  const taskBytes = record.taskBytes - bytesOf(task)
-  return { ...record, queues, tasks: record.tasks - 1, taskBytes }
+  return { ...record, ...countTask(record, task, -1), queues }
+}
+
+/** The tasks of a former life are not counted. */
+function countTask(record: ActorRecord, task: Task, sign: 1 | -1) {
+  if (isFormer(record, task.id)) return {}
+  return { tasks: record.tasks + sign, taskBytes: record.taskBytes + sign * bytesOf(task) }
 }
 
 export const replaceTask = (record: ActorRecord, rows: TaskRows, old: Task, task: Task) =>
@@ -93,7 +94,7 @@ export function addDeadLetter(record: ActorRecord, rows: TaskRows, task: Task): 
 /** Returns undefined if there is no such dead letter. */
 export function takeDeadLetter(record: ActorRecord, rows: TaskRows, id: number) {
   const row = deadLetterRow(rows.actor, id)
-  const value = rows.get(row)
+  const value = isFormer(record, id) ? undefined : rows.get(row)
   if (value === undefined) return undefined
   const task = taskRecord.decode(value)
   rows.set(row, undefined)
@@ -108,8 +109,10 @@ export const awaitsOutcome = (task: Task | undefined): task is Task =>
 export const failedOutcome = (error: ResultError): string => JSON.stringify({ ok: false, error })
 
 /** An effect that threw unexpectedly may have done part of its work. A handler has done none. */
-export function outcomeOf(result: CallResult, of: 'effect' | 'request'): string {
+export function outcomeOf(result: AttemptResult, of: 'effect' | 'request'): string {
   if (result.type === 'returned') return `{"ok":true${member('value', result.reply)}}`
+  if (result.type === 'invalid-output')
+    return failedOutcome({ reason: result.type, message: result.message, isUndetermined: true })
   const { message, code, data } = result
   const isUndetermined = of === 'effect' && code === undefined
   const error = JSON.stringify({ reason: 'threw', message, code, isUndetermined })

@@ -44,7 +44,8 @@ export interface Exception {
 
 /** Why an effect or a request has no value. */
 export interface ResultError {
-  readonly reason: 'threw' | 'timeout' | 'cancelled'
+  /** `invalid-output`: the effect has ended, but what it returned cannot be stored. It is not run again. */
+  readonly reason: 'threw' | 'timeout' | 'cancelled' | 'invalid-output'
   readonly message: string
   /** Only of an `ApplicationError`. */
   readonly code?: string
@@ -59,6 +60,11 @@ export type CallResult =
   | { readonly type: 'returned'; readonly reply: string }
   /** The handler threw, or left a state that does not match its schema. Nothing has changed. */
   | ({ readonly type: 'threw' } & Exception)
+
+/** How an attempt of an effect has ended. */
+export type AttemptResult =
+  | CallResult
+  | { readonly type: 'invalid-output'; readonly message: string }
 
 /** Why a call has no result. It may have been applied only after `undetermined`. */
 export type ActorErrorCode =

@@ -5,11 +5,13 @@ import type { Claim, StartAttempt } from '../../actors/durable/attempt.ts'
 import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
 import { exceptionOf } from '../../actors/durable/exception.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
-import { boundedJson, describeIssues, parseInput } from '../../actors/durable/values.ts'
-import { ApplicationError } from '../../core/durable/application-error.ts'
-import { MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
-import type { ActorId, CallResult, RunUserCode } from '../../core/durable/types.ts'
+import { parseWith } from '../../actors/durable/prototypes.ts'
+import { describeIssues, parseInput } from '../../actors/durable/values.ts'
+import { strictJson } from '../../base/json.ts'
+import { abbreviate, checkSize, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
+import type { ActorId, AttemptResult, RunUserCode } from '../../core/durable/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
+import { Secrets } from './secrets.ts'
 
 export interface EffectThread {
   readonly runUserCode: RunUserCode
@@ -27,7 +29,7 @@ export const attemptStarter =
   (thread: EffectThread & { external(): Pick<ExternalCaller, 'send'> | undefined }): StartAttempt =>
   (claim, host, token) => {
     const to = hostActor.ref(host.node, host.key)
-    const done = (result: CallResult): void =>
+    const done = (result: AttemptResult): void =>
       thread.external()?.send(to, { kind: 'attempt-ended', token, result })
     return runAttempt(claim, done, thread)
   }
@@ -35,7 +37,7 @@ export const attemptStarter =
 /** Returns a function that aborts the attempt's signal. */
 export function runAttempt(
   claim: Claim,
-  done: (result: CallResult) => void,
+  done: (result: AttemptResult) => void,
   thread: EffectThread,
 ): ReturnType<StartAttempt> {
   const controller = new AbortController()
@@ -43,85 +45,77 @@ export function runAttempt(
   // Like the start, the listeners of the signal must not run within an actor's input.
   const later = <T>(code: () => T | Promise<T>): Promise<T> =>
     Promise.resolve().then(() => thread.runUserCode(label, code))
-  const { secrets } = claim.effect
-  const hide = (text: string): string => hideSecrets(text, secrets, thread.environment)
-  void later(() => perform(claim, controller.signal, thread, hide))
-    .then(
-      (reply): CallResult => ({ type: 'returned', reply }),
-      (error: unknown): CallResult => ({ type: 'threw', ...describe(error, hide) }),
-    )
+  const secrets = new Secrets(claim.effect.secrets, thread.environment)
+  void later(() => perform(claim, controller.signal, thread, secrets))
+    .catch((error: unknown) => failureOf(error, secrets))
     .then(done)
   return (reason) => void later(() => controller.abort(REASONS[reason]())).catch(() => {})
 }
 
-/** Returns the output as JSON. */
 async function perform(
   { effect, actor, task }: Claim,
   signal: AbortSignal,
   thread: EffectThread,
-  hide: (text: string) => string,
-): Promise<string> {
+  secrets: Secrets,
+): Promise<AttemptResult> {
   const input = parseInput(effect.name, effect.input, task.input)
   if ('error' in input) throw new TypeError(input.error)
-  const secrets: Record<string, string> = {}
-  for (const name of effect.secrets) {
-    const value = thread.environment[name]
-    if (!value) throw new Error(`${name} is not set; add it to the environment of every node`)
-    secrets[name] = value
+  const context = {
+    idempotencyKey: idempotencyKeyOf(actor, task.id),
+    signal,
+    attempt: task.attempts,
+    actor: { ...actor },
+    secrets: secrets.values(),
   }
-  const idempotencyKey = idempotencyKeyOf(actor, task.id)
-  const context = { idempotencyKey, signal, attempt: task.attempts, actor: { ...actor }, secrets }
-  const returned = await (thread.run?.(effect, input.value, context) ??
+  const output = await (thread.run?.(effect, input.value, context) ??
     effect.run(input.value, context))
-  const output = effect.output.safeParse(returned)
-  if (!output.success) {
-    const issues = describeIssues('output', output.error)
-    throw new TypeError(`the output of ${effect.name} is invalid: ${issues}`)
+  // The work is done, so nothing that fails from here on may cause another attempt.
+  try {
+    return { type: 'returned', reply: encodeOutput(effect, output, secrets) }
+  } catch (error) {
+    const { message } = exceptionOf(error, (text) => secrets.hide(text))
+    return invalidOutput(`${effect.name} has returned, but its output cannot be stored: ${message}`)
   }
-  const text = boundedJson(output.data, 'output', MAX_REPLY_BYTES)
-  return boundedJson(withoutSecrets(text, hide), 'output', MAX_REPLY_BYTES)
 }
 
-function withoutSecrets(json: string, hide: (text: string) => string): unknown {
-  const revive = (_: string, value: unknown): unknown => {
-    if (typeof value === 'string') return hide(value)
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
-    return Object.fromEntries(Object.entries(value).map(([name, each]) => [hide(name), each]))
+function encodeOutput(effect: Effect, output: unknown, secrets: Secrets): string {
+  const parsed = parseWith(effect.output, output, jsonOrEmpty(output))
+  if (!parsed.success) throw new TypeError(describeIssues('output', parsed.error))
+  const text = strictJson(parsed.data, 'output')
+  const tooLarge = checkSize('it', text, MAX_REPLY_BYTES)
+  if (tooLarge) throw new RangeError(`${tooLarge}; store it elsewhere, and return a reference`)
+  const secret = secrets.findIn(text)
+  if (secret) throw new TypeError(`it contains the secret ${secret}; leave that part out`)
+  return text
+}
+
+/** The schema may yet turn a value that is not JSON into one that is. */
+function jsonOrEmpty(value: unknown): string {
+  try {
+    return strictJson(value, 'output')
+  } catch {
+    return ''
   }
-  return json === '' ? undefined : JSON.parse(json, revive)
 }
 
 /** Never throws. Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
-function describe(error: unknown, hide: (text: string) => string) {
+function failureOf(error: unknown, secrets: Secrets): AttemptResult {
   const exception = exceptionOf(error, (message) => {
     // `fetch` says only "fetch failed".
     const { cause } = Object(error)
-    return hide(cause instanceof Error ? `${message}: ${cause.message}` : message)
+    return secrets.hide(cause instanceof Error ? `${message}: ${cause.message}` : message)
   })
-  const { code, message, data = '' } = exception
-  if (code === undefined) return exception
-  return exceptionOf(new ApplicationError(code, message, withoutSecrets(data, hide)))
+  const secret = secrets.findIn(exception.data ?? '')
+  if (secret === undefined) return { type: 'threw', ...exception }
+  return invalidOutput(
+    `the data of the error ${exception.code} contains the secret ${secret}; leave that part out`,
+  )
 }
 
-function hideSecrets(
-  text: string,
-  names: readonly string[],
-  environment: EffectThread['environment'],
-): string {
-  let hidden = text
-  for (const name of names) {
-    const value = environment[name]?.trim()
-    if (!value) continue
-    for (const form of new Set([
-      value,
-      encodeURIComponent(value),
-      JSON.stringify(value).slice(1, -1),
-    ])) {
-      hidden = hidden.replaceAll(form, () => `[${name}]`)
-    }
-  }
-  return hidden
-}
+const invalidOutput = (message: string): AttemptResult => ({
+  type: 'invalid-output',
+  message: abbreviate(message),
+})
 
 /** A UUID of version 8, from a name (RFC 9562, appendix B.2). */
 export function idempotencyKeyOf({ kind, key }: ActorId, task: number): string {

@@ -25,7 +25,6 @@ const box = defineDurableActor({
     addAny: handler(z.unknown(), (state) => add(state, 'any')),
     resize: handler(z.int(), (state, room) => void Object.assign(state, { room })),
     set: handler(z.any(), (_, when, { setTimer }) => setTimer('ring', when, 'rang')),
-    close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
     unset: handler(z.void(), (_, __, { cancelTimer }) => cancelTimer('ring', 'rang')),
   },
 })
@@ -80,17 +79,6 @@ test('a refused message is a dead letter at once, and later ones pass it', async
     ['refused'],
   )
   assert.deepEqual((await world.snapshot('box/b'))?.failures, [])
-})
-
-test('a deletion removes the failures, but not the dead letters', async () => {
-  const { world, itemsAfter } = setUp()
-  await world.call('box/b', 'resize', 0)
-  await world.call('sender/s', 'send', ['a'])
-  await itemsAfter(5000)
-  assert.equal((await world.snapshot('box/b'))?.failures.length, 1)
-  await world.call('box/b', 'close')
-  const { failures, deadLetters } = (await world.snapshot('box/b')) ?? {}
-  assert.deepEqual([failures, deadLetters], [[], 1])
 })
 
 test('at the limit of dead letters, a failing message waits at its sender', async () => {

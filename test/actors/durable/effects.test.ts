@@ -52,7 +52,6 @@ function setUp(options: Partial<EffectOptions<z.ZodString, z.ZodAny, string>> = 
       startOther: handler(z.void(), (_, __, { run }) => run(other, 'other', { onResult: 'also' })),
       misdirect: handler(z.void(), (_, __, { run }) => run(other, '', { onResult: 'done' })),
       cancel: handler(z.number(), (_, id, { cancel }) => cancel(id)),
-      close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
       done: resultHandler(api, z.string(), (state, { id: _, ...result }) => {
         state.results.push(result)
       }),
@@ -170,12 +169,49 @@ test('a cancelled effect is aborted, and gets one result', async () => {
   )
 })
 
-test('a deleted actor still gets its results', async () => {
-  const { world, attempts, start, results } = setUp()
+test('an effect whose output cannot be stored is not run again', async () => {
+  const output = z.union([z.string(), z.date(), z.record(z.string(), z.int())])
+  const { attempts, advance, start, results } = setUp({
+    output: output as never,
+    secrets: ['TOKEN'],
+  })
+  const cases = [
+    ['x'.repeat(100_000), /has 100002 bytes; the limit is 65536/],
+    [5, /output: Invalid input/],
+    [new Date(0), /an instance of Date/],
+    ['Bearer s3cret/key', /contains the secret TOKEN/],
+    [{ 's3cret%2Fkey': 1 }, /contains the secret TOKEN/],
+  ] as const
+  await start('worker/a', ...cases.map((_, i) => `${i}`))
+  for (const [i, [value]] of cases.entries()) attempts[i]?.resolve(value)
+  await advance(60_000)
+  const errors = (await results()).map(({ error }) => error)
+  assert.deepEqual([attempts.length, errors.length], [cases.length, cases.length])
+  for (const [i, [, message]] of cases.entries()) {
+    assert.deepEqual([errors[i].reason, errors[i].isUndetermined], ['invalid-output', true])
+    assert.match(errors[i].message, message)
+  }
+})
+
+test('an effect whose result finds no space for longer than its lease is not run again', async () => {
+  const { world, attempts, advance, start, results } = setUp()
   await start('worker/a', 'x')
-  await world.call('worker/a', 'close')
-  attempts[0]?.resolve(undefined)
-  assert.deepEqual(await results(), [{ ok: true, data: 'x' }])
+  await world.setQuota(1)
+  attempts[0]?.resolve(1)
+  await advance(30_000)
+  await world.setQuota(0)
+  assert.deepEqual([attempts.length, (await results()).length], [1, 1])
+})
+
+test('effects that wait for a place start at once under a new host', async () => {
+  const { world, attempts, advance, start } = setUp({ concurrency: 1, timeoutMs: 600_000 })
+  await start('worker/a', 'running')
+  await start('worker/b', 'waiting')
+  await advance(65_000)
+  await world.splitAt('worker/b')
+  attempts[0]?.resolve(1)
+  await advance(500)
+  assert.equal(attempts[1]?.input, 'waiting')
 })
 
 test('secrets reach the effect, but not what is stored', async () => {
@@ -183,18 +219,21 @@ test('secrets reach the effect, but not what is stored', async () => {
   await start('worker/a', 'x', 'y', 'z')
   const { TOKEN = '' } = attempts[0]?.secrets ?? {}
   assert.equal(TOKEN, 's3cret/key')
-  attempts[0]?.resolve({ echo: `Bearer ${TOKEN}` })
+  attempts[0]?.resolve({ id: `x${TOKEN}` })
   attempts[1]?.reject(new Error(`${'.'.repeat(495)}${encodeURIComponent(TOKEN)}`))
   attempts[2]?.reject(new ApplicationError('denied', TOKEN, [TOKEN]))
-  const stored = JSON.stringify(await results())
-  assert.deepEqual([stored.match(/\[TOK/g)?.length, stored.includes('s3c')], [4, false])
+  const [coincidence, ...errors] = await results()
+  assert.deepEqual(coincidence.value, { id: `x${TOKEN}` })
+  assert.match(errors[0].error.message, /\[TOK/)
+  assert.match(errors[1].error.message, /data of the error denied contains the secret TOKEN/)
+  assert.doesNotMatch(JSON.stringify(errors), /s3c/)
 
   const unset = setUp({ secrets: ['UNSET'], retry: { attempts: 1 } })
   await unset.start('worker/a', 'x')
   assert.match((await unset.results())[0].error.message, /UNSET is not set/)
 })
 
-test('a secret is also removed from names, from JSON text and from a thrown string', async () => {
+test('a secret is also kept out of names, JSON text and a thrown string', async () => {
   const { attempts, start, results } = setUp({ secrets: ['PEM'], retry: { attempts: 1 } })
   await start('worker/a', 'x', 'y', 'z')
   const { PEM = '' } = attempts[0]?.secrets ?? {}
@@ -202,7 +241,7 @@ test('a secret is also removed from names, from JSON text and from a thrown stri
   attempts[1]?.reject(new Error(`cannot send ${JSON.stringify({ key: PEM })}`))
   attempts[2]?.reject(`${'.'.repeat(494)}${PEM}`)
   const stored = JSON.stringify(await results())
-  assert.deepEqual([stored.match(/\[PEM/g)?.length, stored.includes('s3c')], [3, false])
+  assert.deepEqual([stored.match(/\[PEM/g)?.length, stored.includes('s3c')], [2, false])
 })
 
 test('an exception that is invalid or cannot be read ends its attempt, and says why', async () => {
@@ -225,19 +264,17 @@ test('effects that wait for places do not spin while the quota is full', async (
     concurrency: 1,
     retry: { backoffMs: 20_000 },
   })
-  const setQuota = (bytes: number) =>
-    world.value(world.flare().setNamespaceQuota('_actors', { bytes, keys: undefined }))
   await start('worker/a', 'x', 'y', 'z')
   for (let i = 0; i < 3; i++) {
     attempts[i]?.reject(new Error('reset'))
     await advance(100)
   }
-  await setQuota(1)
-  await advance(22_000)
+  await world.setQuota(1)
+  await advance(19_000)
   const rejected = world.cluster.marks.get('durable.commit-rejected') ?? 0
   assert.ok(rejected > 0 && rejected < 200, `${rejected}`)
-  await setQuota(0)
-  await advance(5000)
+  await world.setQuota(0)
+  await advance(2000)
   assert.equal(attempts.length, 4)
 })
 

@@ -2,7 +2,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
-import { type DurableActor, defineDurableActor, handler } from '../../../src/actors/index.ts'
+import {
+  type DurableActor,
+  defineDurableActor,
+  handler,
+  resultHandler,
+} from '../../../src/actors/index.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { ActorOutcome, ActorPage } from '../../../src/core/durable/types.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/flaredb/region/actors-namespace.ts'
@@ -272,6 +277,33 @@ test('actors that also fill their overflow rows set messages aside instead of wa
   assert.equal(codeOf(await world.send(await world.newCall('peer/self', 'start', 'b'))), 'ok')
 })
 
+test('a cycle of requests that fills the overflow rows ends with a result for each', async () => {
+  const asker: DurableActor = defineDurableActor({
+    kind: 'asker',
+    state: z.object({ results: z.array(z.boolean()).default([]) }),
+    handlers: {
+      start: handler(z.string(), (_, to, { request }) => {
+        for (let n = 0; n < 40; n++) request(asker, to, { onResult: 'answered' }).ask?.()
+      }),
+      ask: handler(z.void(), () => 'x'.repeat(30_000)),
+      answered: resultHandler(z.string(), (state, { ok }) => state.results.push(ok)),
+    },
+  })
+  const durable = { overflowBytes: 100_000, retryMs: 100 }
+  const world = new DurableWorld({ nodes: 1, actors: [asker], durable })
+  await world.sendAll([
+    await world.newCall('asker/a', 'start', 'b'),
+    await world.newCall('asker/b', 'start', 'a'),
+    await world.newCall('asker/self', 'start', 'self'),
+  ])
+  await world.cluster.world.advance(30_000)
+  for (const each of ['a', 'b', 'self']) {
+    const { results } = (await world.state(`asker/${each}`)) as { results: boolean[] }
+    assert.equal(results.length, 40, each)
+    if (each === 'self') assert.equal(new Set(results).size, 2)
+  }
+})
+
 test('a deleted actor loses its state and timers, but applies no call or message again', async () => {
   const world = new DurableWorld({ nodes: 1, actors })
   const add = await world.newCall('log/a', 'add', 'x')
@@ -350,11 +382,9 @@ test("FlareDB's API cannot touch the actors' namespace, but its quota applies", 
     const outcome = await world.outcome<unknown>(request)
     assert.match(outcome.ok ? 'ok' : outcome.problem.text, pattern)
   }
-  await world.value(flare.setNamespaceQuota('_actors', { bytes: 1, keys: undefined }))
-  await world.cluster.world.advance(3000)
+  await world.setQuota(1)
   assert.equal(codeOf(await world.send(await world.newCall('log/a', 'add', 'y'))), 'no-space')
-  await world.value(flare.setNamespaceQuota('_actors', { bytes: 0, keys: undefined }))
-  await world.cluster.world.advance(3000)
+  await world.setQuota(0)
   assert.equal(await world.call('log/a', 'add', 'z'), 2)
 })
 

@@ -1,9 +1,12 @@
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import { test } from 'node:test'
+import { Worker } from 'node:worker_threads'
 import fc from 'fast-check'
 import { z } from 'zod'
 import { LiveState } from '../../../src/actors/durable/live-state.ts'
 import { checkValue } from '../../../src/actors/durable/state.ts'
+import { parseInput } from '../../../src/actors/durable/values.ts'
 import { strictJson } from '../../../src/base/json.ts'
 
 const item = z.object({ n: z.number().min(0), tags: z.array(z.string()).max(2).default([]) })
@@ -143,4 +146,48 @@ test('neither a query nor a kept reference can change the state', () => {
   own.n = 3
   assert.throws(() => kept[0], /after its handler has returned/)
   assert.equal(live.takeText(), '{"list":[{"n":1},{"n":2}]}')
+})
+
+const INHERITED = Object.getOwnPropertyNames(Object.prototype)
+
+test('any string is an ordinary key, also in the objects that the handler has just stored', () => {
+  type Teams = Record<string, Record<string, { role?: string }>>
+  const teams = z.record(z.string(), z.record(z.string(), z.object({ role: z.string() })))
+  for (const name of INHERITED) {
+    const live = new LiveState({ teams: {} }, '')
+    const state = live.begin(false) as { teams: Teams }
+    assert.deepEqual([name in state.teams, state.teams[name]], [false, undefined])
+    state.teams[name] ??= {}
+    const team = state.teams[name]
+    team[name] ??= {}
+    team[name].role = 'admin'
+    live.endWrites()
+    live.check(z.object({ teams }), '')
+    live.commit()
+    assert.equal(live.text, `{"teams":{"${name}":{"${name}":{"role":"admin"}}}}`)
+  }
+})
+
+test('a schema checks and keeps members of any name', () => {
+  const counts = z.record(z.string(), z.int())
+  for (const name of [...INHERITED, '\\u005f_proto__']) {
+    const text = `{"${name}":1,"__proto____":2}`
+    assert.deepEqual(parseInput('add', counts, text), { value: JSON.parse(text) })
+    assert.ok('error' in parseInput('add', counts, `{"${name}":"one"}`), name)
+  }
+})
+
+test("a handler's own objects cannot change what all objects inherit", async () => {
+  const module = import.meta.resolve('../../../src/actors/durable/prototypes.ts')
+  const code = `
+    import assert from 'node:assert/strict'
+    import { freezeSharedObjects } from '${module}'
+    freezeSharedObjects()
+    for (const name of ${JSON.stringify(INHERITED)}) {
+      assert.throws(() => { ({})[name].role = 'admin' }, TypeError)
+    }
+    assert.throws(() => { ({}).__proto__.toString = 1 }, TypeError)
+    assert.equal(String(Object.assign({}, { toString: () => 'own' })), 'own')`
+  const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(code)}`))
+  assert.deepEqual(await once(worker, 'exit'), [0])
 })

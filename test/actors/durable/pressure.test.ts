@@ -105,8 +105,7 @@ test('a call whose rows are dropped for those of older calls does not fail', asy
 test('a query that has not run does not share the failure of the calls beside it', async () => {
   const world = createWorld({ durable: { idleMs: 1000 } }, 5)
   await world.call('chain/a', 'fill', 20)
-  await world.value(world.flare().setNamespaceQuota('_actors', { bytes: 1, keys: undefined }))
-  await world.cluster.world.advance(3000)
+  await world.setQuota(1)
   const outcomes = await sendAll(world, [
     ['b', 'work', 0],
     ['a', 'walk', 20],

@@ -27,6 +27,7 @@ const environment: Environment = {
   nowMs: 100,
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
+  hasClusterVersion: () => true,
   iamVersion: () => undefined,
   rows: { actor: 'a/k', hasMissed: false, get: () => undefined, set() {}, scan() {} },
   write() {},
@@ -131,7 +132,7 @@ test('with full overflow rows, a message waits for a minute and is then set asid
   assert.deepEqual([takeInputs(), record.overflowTo, rest], ['13', 1, { cursor: 3 }])
   assert.equal(record.deadLetters, 1)
   assert.match(lastError, /1000 bytes, and a\/k does not accept add/)
-  assert.equal(refill(record, full.overflow ?? [], 0).overflowBytes, 0)
+  assert.equal(refill('a/k', record, full.overflow ?? [], 0).overflowBytes, 0)
 })
 
 test('due timers run earliest first, unless they are cancelled or unknown', () => {

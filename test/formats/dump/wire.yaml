@@ -130,6 +130,7 @@
           message: text 500
           code: { (optional): text 63 }
           data: { (optional): text 16384 }
+        invalid-output: { (tag): 2, message: text 500 }
   (request await-events):
     (body):
       region: count
@@ -3693,6 +3694,7 @@
           000000000000000302000000046b0065790000000576616c7565000000000000000405000000046b
           006579000000000000000000000005
       needsNewTimestamp: bool
+      freesSpace: { (added): bool }
     (reply):
       (union):
         written: { (tag): 0, version: id }

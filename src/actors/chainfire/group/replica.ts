@@ -10,6 +10,7 @@ import { RAFT_DEFAULTS, type RaftMessage } from '../../../core/raft/types.ts'
 import { type ActorRef, type Context, type MessageOf, shardOfKey } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import type { GroupLimits, NodeActorDeps, NodeActorOptions } from '../../options.ts'
+import { MIN_RESERVED_BYTES } from '../../raft-peer/admission.ts'
 import type { RecoveredRaft } from '../../raft-peer/log-store.ts'
 import { type RaftLimits, RaftPeer } from '../../raft-peer/peer.ts'
 import type { Peers, Snapshots, StateMachine } from '../../raft-peer/state-machine.ts'
@@ -45,9 +46,9 @@ export interface ReplicaOptions {
   readonly store: KvStore
 }
 
-export const raftLimits = (limits: GroupLimits): RaftLimits => ({
+export const raftLimits = (group: GroupId, limits: GroupLimits): RaftLimits => ({
   ...limits,
-  reservedBytes: limits.minFreeBytes / 4,
+  reservedBytes: group === SYSTEM ? MIN_RESERVED_BYTES : limits.minFreeBytes / 4,
   // A longer log is costly, because the store rewrites it with each of its flushes.
   compactBytes: 8 * 1024 * 1024,
   tailBytes: RAFT_DEFAULTS.tailBytes,
@@ -90,7 +91,7 @@ export class Replica implements Peers<SnapshotHeader> {
       self: this.self,
       recovered,
       appliedIndex: store.kv.appliedIndex,
-      limits: raftLimits(options.limits),
+      limits: raftLimits(this.group, options.limits),
       workers: options.workers,
       diskStats: () => nodeDeps.disk(),
       logLevel: 'info',

@@ -9,10 +9,11 @@
  * - W-I4: the old leader gets `FORWARD_WAIT_MS` to report the writes that it did not propose.
  */
 
-import type { Bytes } from '../../../base/bytes.ts'
+import { type Bytes, keyText } from '../../../base/bytes.ts'
 import { ChurnMap } from '../../../base/churn-map.ts'
+import type { GroupId } from '../../../base/ids.ts'
 import { canGrow, hasAlarm } from '../../../core/chainfire/kv/alarms.ts'
-import type { Command } from '../../../core/chainfire/kv/types.ts'
+import type { Command, RequestOp } from '../../../core/chainfire/kv/types.ts'
 import type { ActorRef, Caller, ReplyOf, ResultOf } from '../../../runtime/index.ts'
 import { commandOf, decodeCommands, entryData, type Origin } from '../command.ts'
 import { type KvFailure, type RejectionReason, refused } from '../schemas.ts'
@@ -143,10 +144,10 @@ export class Writes {
   }
 
   #admit(command: Bytes, caller: PendingWrite['caller'], reply: Reply): void {
-    const { context, raftPeer, self } = this.#replica
+    const { context, raftPeer, self, group } = this.#replica
     const rejection =
       this.#checkFence(command) ??
-      raftPeer.admission.checkWrite(() => needsSpace(command)) ??
+      raftPeer.admission.checkWrite(() => needsSpace(command) && !isControlWrite(group, command)) ??
       this.#checkLoad()
     if (rejection !== undefined) {
       caller.rejectNow(refused(rejection))
@@ -304,6 +305,18 @@ const COMPACTING_FACTOR = 2
 
 /** Whether the NOSPACE alarm rejects any command of this encoded command or batch. */
 export const needsSpace = (command: Bytes): boolean => decodeCommands(command).some(canGrow)
+
+/** The records of FlareDB's placement driver and oracle, and the roster. */
+const CONTROL_KEY = /^(flare|membership)\//
+
+/** These writes are small, and without them a full node could not read or delete data, or get another node's help. */
+function isControlWrite(group: GroupId, command: Bytes): boolean {
+  const isControl = (op: Command | RequestOp): boolean => {
+    if (op.op === 'txn') return [...op.request.success, ...op.request.failure].every(isControl)
+    return op.op === 'put' ? CONTROL_KEY.test(keyText(op.request.key)) : !canGrow(op)
+  }
+  return group === SYSTEM && decodeCommands(command).every(isControl)
+}
 
 /**
  * Enforces the quota. When a write would exceed it, the leader proposes the NOSPACE alarm first, so

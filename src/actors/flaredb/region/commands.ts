@@ -12,6 +12,7 @@ import { NumberMap } from '../../../base/number-map.ts'
 import type { RegionEntry } from '../../../core/flaredb/region/entry.ts'
 import { keysOf, needsTimestamp } from '../../../core/flaredb/region/evaluate/task.ts'
 import type { Evaluator, EvaluatorEffect } from '../../../core/flaredb/region/evaluator.ts'
+import { containsPut } from '../../../core/flaredb/region/limits.ts'
 import type { AppliedEntry } from '../../../core/flaredb/region/replica-state.ts'
 import type {
   CommandResult,
@@ -34,6 +35,13 @@ import { TimestampLease } from './timestamp-lease.ts'
 
 /** Receives the outcome of a command. */
 export type CommandCaller = Pick<Caller<CommandResult, RegionWriteError>, 'replyNow' | 'rejectNow'>
+
+/** Of a coprocessor's write. */
+export interface WriteOptions {
+  readonly needsNewTimestamp: boolean
+  /** It is admitted like a deletion, although it has puts. */
+  readonly freesSpace: boolean
+}
 
 interface PendingCommand {
   readonly caller: CommandCaller
@@ -117,10 +125,11 @@ export class Commands {
    */
   onLeasedWrite(
     { epoch, command }: Pick<Request, 'epoch' | 'command'>,
-    needsNewTimestamp: boolean,
+    { needsNewTimestamp, freesSpace }: WriteOptions,
     caller: CommandCaller,
   ): void {
-    const submit = this.#admit({ epoch, command, timestamp: undefined, wait: undefined }, caller)
+    const request = { epoch, command, timestamp: undefined, wait: undefined }
+    const submit = this.#admit(request, caller, freesSpace)
     if (submit === undefined) return
     const taskId = this.#addPending(caller)
     const leased = needsNewTimestamp ? undefined : this.#lease.take(this.#leadership.maxTs)
@@ -130,7 +139,7 @@ export class Commands {
   }
 
   /** Returns the request to run, or undefined if it has answered the caller. */
-  #admit(request: Request, caller: CommandCaller): Request | undefined {
+  #admit(request: Request, caller: CommandCaller, freesSpace = false): Request | undefined {
     const { command, epoch } = request
     const replica = this.#replica
     if (replica.isEventual && command.op === 'check-txn' && this.#check(epoch) === undefined) {
@@ -142,7 +151,7 @@ export class Commands {
       replica.checkMode('strong', startsWriting(command) ? 'write' : 'read') ??
       this.#check(epoch) ??
       this.#checkSize(command) ??
-      this.#admission.checkCommand(command, replica.state.size)
+      this.#admission.check(() => !freesSpace && containsPut(command), replica.state.size)
     if (error !== undefined) {
       caller.rejectNow(error)
       return undefined

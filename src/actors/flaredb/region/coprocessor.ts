@@ -18,7 +18,7 @@ import {
   handleAll,
   type Protocol,
 } from '../../../runtime/index.ts'
-import type { CommandCaller } from './commands.ts'
+import type { CommandCaller, WriteOptions } from './commands.ts'
 import type { ReadCaller } from './reads.ts'
 
 export interface Coprocessor {
@@ -54,7 +54,7 @@ export interface CoprocessedRegion {
   /** Takes one quorum round, or two with `needsNewTimestamp`. See `Commands.onLeasedWrite`. */
   write(
     request: { readonly epoch: RegionEpoch; readonly command: RegionCommand },
-    needsNewTimestamp: boolean,
+    options: WriteOptions,
     caller: CommandCaller,
   ): void
   /** Counts as the region's load. See `RegionLoad.addWork`. */

@@ -27,6 +27,7 @@ import type { ActorRef, Context } from '../../../runtime/index.ts'
 import type { GroupKeys } from '../../../storage/keyspace.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import type { NodeActorOptions } from '../../options.ts'
+import { MIN_RESERVED_BYTES } from '../../raft-peer/admission.ts'
 import { RaftPeer, type RaftPeerOptions } from '../../raft-peer/peer.ts'
 import type { Peers } from '../../raft-peer/state-machine.ts'
 import type { FlareOptions } from '../options.ts'
@@ -122,7 +123,7 @@ export class Replica implements Peers<RegionDescriptor> {
       limits: {
         ...limits,
         // Commits, rollbacks and GC must continue on a full disk, or its space is never freed.
-        reservedBytes: 0,
+        reservedBytes: MIN_RESERVED_BYTES,
         quiesceTicks: Math.min(limits.quiesceTicks, region.quiesceTicks),
         compactEntries: region.logEntries,
         compactBytes: region.logBytes,

@@ -121,17 +121,20 @@ export class ClusterView {
 
   /** Returns the stores that are up and live, have free space, and have no peer of the region. */
   candidates(descriptor: RegionDescriptor | undefined): readonly StoreRecord[] {
-    this.#available ??= [...this.cluster.stores.values()].filter((store) =>
-      this.#isAvailable(store),
-    )
+    this.#available ??= this.liveStores().filter((store) => this.#hasSpace(store))
     if (descriptor === undefined) return this.#available
     return this.#available.filter(
       ({ name }) => !descriptor.peers.some((peer) => peer.store === name),
     )
   }
 
-  #isAvailable({ name, state }: StoreRecord): boolean {
-    if (state !== 'up' || this.liveness(name) !== 'live') return false
+  liveStores(): readonly StoreRecord[] {
+    return [...this.cluster.stores.values()].filter(
+      ({ name, state }) => state === 'up' && this.liveness(name) === 'live',
+    )
+  }
+
+  #hasSpace({ name }: StoreRecord): boolean {
     return (this.cluster.lastHeartbeat(name)?.load.freeBytes ?? 0) >= this.limits.minFreeBytes
   }
 
@@ -202,13 +205,17 @@ export function bestStore(
   return best
 }
 
-/** Greedily picks up to `count` stores for a new region. */
+/** Greedily picks up to `count` stores for a new region. It is empty, so a full store is better than none. */
 export function pickStores(view: ClusterView, count: number): readonly StoreRecord[] {
   const picked: StoreRecord[] = []
-  const candidates = view.candidates(undefined)
+  const bestOf = (stores: readonly StoreRecord[]) =>
+    bestStore(
+      view,
+      stores.filter((store) => !picked.includes(store)),
+      picked,
+    )
   while (picked.length < count) {
-    const remaining = candidates.filter((store) => !picked.includes(store))
-    const next = bestStore(view, remaining, picked)
+    const next = bestOf(view.candidates(undefined)) ?? bestOf(view.liveStores())
     if (next === undefined) break
     picked.push(next)
   }

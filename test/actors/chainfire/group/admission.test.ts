@@ -8,6 +8,7 @@ import { needsSpace } from '../../../../src/actors/chainfire/group/writes.ts'
 import { GROUP_LIMITS } from '../../../../src/actors/options.ts'
 import { DiskAdmission } from '../../../../src/actors/raft-peer/admission.ts'
 import type { Bytes } from '../../../../src/base/bytes.ts'
+import { groupId } from '../../../../src/base/ids.ts'
 import type { Command, RequestOp } from '../../../../src/core/chainfire/kv/types.ts'
 import type { StoreStats } from '../../../../src/storage/store.ts'
 import { bytes, put } from '../../../support/requests.ts'
@@ -16,7 +17,11 @@ const MIB = 2 ** 20
 
 function admissionWith(disk: Partial<StoreStats>) {
   const stats = { diskBytes: 0, levelZeroFiles: 0, freeBytes: 1024 * MIB, ...disk }
-  const admission = new DiskAdmission({ nowMs: 1000 }, raftLimits(GROUP_LIMITS), () => stats)
+  const admission = new DiskAdmission(
+    { nowMs: 1000 },
+    raftLimits(groupId('chainfire'), GROUP_LIMITS),
+    () => stats,
+  )
   const checkEncoded = (command: Bytes) => admission.checkWrite(() => needsSpace(command))
   return {
     check: (command: Command) => checkEncoded(encodeCommand(command)),

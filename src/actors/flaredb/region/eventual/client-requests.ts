@@ -131,7 +131,7 @@ export class ClientRequests {
       this.#context.mark('eventual.future-version')
       return { reason: 'future-version' }
     }
-    return this.#admission.checkEventual(ops, this.#rows.size)
+    return this.#admission.check(() => ops.some(({ action }) => action === 'put'), this.#rows.size)
   }
 
   #readThenWrite(request: WriteRequest, caller: WriteCaller): void {

@@ -1,0 +1,36 @@
+/**
+ * The deletion of an actor. Its key can be used again at once, while the effects and messages of its *former life*
+ * still take place. Their numbers tell them from those of the new life, so that they never run a handler.
+ */
+
+import type { KeyText } from '../../base/bytes.ts'
+import { dropCollections } from './collections.ts'
+import { deadLetterRow } from './keys.ts'
+import type { ActorRecord } from './record.ts'
+
+/** Keeps the sessions and the outbox, so that calls and messages are still applied once. */
+export const deleteState = (actor: KeyText, record: ActorRecord, evictMs: number): ActorRecord => ({
+  ...record,
+  ...dropCollections(actor, record),
+  state: '',
+  timers: [],
+  failures: [],
+  evictMs,
+})
+
+/** Leaves all tasks, dead letters, messages and events so far to the former life. A sweep deletes the dead letters. */
+export function endLife(actor: KeyText, record: ActorRecord): ActorRecord {
+  const { lastSequence, overflowTo, lastEvent } = record
+  return {
+    ...record,
+    formerLife: { lastSequence, overflowTo, lastEvent },
+    sweepFrom: record.deadLetters > 0 ? deadLetterRow(actor, 0) : record.sweepFrom,
+    tasks: 0,
+    deadLetters: 0,
+    taskBytes: 0,
+  }
+}
+
+/** Whether the task, dead letter or message with this number is from before the actor's last deletion. */
+export const isFormer = ({ formerLife }: ActorRecord, number: number): boolean =>
+  formerLife !== undefined && number <= formerLife.lastSequence

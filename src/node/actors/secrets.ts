@@ -1,0 +1,58 @@
+/** The secrets of an effect, which must not be stored. A message is edited; a value is never changed. */
+
+/** A shorter secret is often a part of an ID by chance, so it does not count next to a letter or a digit. */
+const MIN_UNIQUE_LENGTH = 12
+const ALPHANUMERIC = /[A-Za-z0-9]/
+
+export class Secrets {
+  readonly #names: readonly string[]
+  readonly #environment: Readonly<Record<string, string | undefined>>
+
+  constructor(names: readonly string[], environment: Readonly<Record<string, string | undefined>>) {
+    this.#names = names
+    this.#environment = environment
+  }
+
+  /** Throws if one is not set. */
+  values(): Record<string, string> {
+    const values: Record<string, string> = {}
+    for (const name of this.#names) {
+      const value = this.#environment[name]
+      if (!value) throw new Error(`${name} is not set; add it to the environment of every node`)
+      values[name] = value
+    }
+    return values
+  }
+
+  /** Replaces each secret with its name. */
+  hide(message: string): string {
+    let hidden = message
+    for (const name of this.#names) {
+      for (const form of this.#formsOf(name)) hidden = hidden.replaceAll(form, () => `[${name}]`)
+    }
+    return hidden
+  }
+
+  /** Returns the name of a secret in a string of this JSON text. */
+  findIn(json: string): string | undefined {
+    if (this.#names.length === 0) return undefined
+    const strings = Array.from(json.match(/"(?:[^"\\]|\\.)*"/g) ?? [], (text) => JSON.parse(text))
+    const text = strings.join('\0')
+    return this.#names.find((name) => this.#formsOf(name).some((form) => contains(text, form)))
+  }
+
+  /** As it is, in a URL and in JSON. */
+  #formsOf(name: string): string[] {
+    const value = this.#environment[name]?.trim()
+    if (!value) return []
+    return [...new Set([value, encodeURIComponent(value), JSON.stringify(value).slice(1, -1)])]
+  }
+}
+
+function contains(text: string, secret: string): boolean {
+  if (secret.length >= MIN_UNIQUE_LENGTH) return text.includes(secret)
+  for (let at = text.indexOf(secret); at >= 0; at = text.indexOf(secret, at + 1)) {
+    if (!ALPHANUMERIC.test(text.charAt(at - 1) + text.charAt(at + secret.length))) return true
+  }
+  return false
+}

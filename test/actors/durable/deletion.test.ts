@@ -1,0 +1,148 @@
+/** Deleting actors and their data: nothing of it comes back, and it works when storage is short. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  ApplicationError,
+  collection,
+  type DurableActor,
+  declareDurableActor,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  query,
+  resultHandler,
+  z,
+} from '../../../src/actors/index.ts'
+import { keyText } from '../../../src/base/bytes.ts'
+import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
+import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
+import { key } from '../../support/scripted-regions.ts'
+
+const absent = declareDurableActor('absent', { ping: z.void() })
+
+function setUp(options: Partial<DurableWorldOptions> = {}) {
+  const attempts: PromiseWithResolvers<void>[] = []
+  const api = defineEffect({
+    name: 'api',
+    input: z.void(),
+    output: z.void(),
+    run: () => attempts[attempts.push(Promise.withResolvers()) - 1]?.promise ?? assert.fail(),
+  })
+  const job: DurableActor = defineDurableActor({
+    kind: 'job',
+    state: z.object({ notes: z.array(z.string()).default([]) }),
+    collections: { files: collection(z.string()) },
+    timers: { expire: (_, __, { deleteSelf }) => deleteSelf() },
+    handlers: {
+      /** Leaves work of every kind. */
+      begin: handler(z.boolean(), (_, isLast, { run, request, send, cancel, self, deleteSelf }) => {
+        run(api, undefined, { onResult: 'ended' })
+        cancel(run(api, undefined, { onResult: 'ended' }))
+        request(job, 'other', { onResult: 'answered' }).note?.('request')
+        request(job, self.key, { onResult: 'answered' }).note?.('own request')
+        request(absent, 'x', { onResult: 'answered', timeoutMs: 2000 }).ping()
+        send(job, self.key).note?.('own message')
+        if (isLast) deleteSelf()
+      }),
+      tell: handler(z.tuple([z.string(), z.string(), z.any()]), (_, [to, name, input], { send }) =>
+        send(job, to)[name]?.(input),
+      ),
+      fail: handler(z.boolean(), (state, isFinal) => {
+        if (isFinal) throw new ApplicationError('refused')
+        if (state.notes.includes('old')) throw new Error('not now')
+      }),
+      note: handler(z.string(), (state, text) => void state.notes.push(text)),
+      put: handler(z.string(), (_, name, { collections }) => collections.files.put(name, name)),
+      replace: handler(z.string(), (_, name, { collections }) => {
+        collections.files.clear()
+        collections.files.put(name, name.repeat(100))
+      }),
+      remove: handler(z.string(), (_, name, { collections }) => collections.files.delete(name)),
+      clear: handler(z.void(), (_, __, { collections }) => collections.files.clear()),
+      forget: handler(z.void(), (state) => state.notes.pop()),
+      expireIn: handler(z.int(), (_, ms, { setTimer }) => setTimer('expire', ms)),
+      close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
+      count: query(z.void(), (_, __, { collections }) => collections.files.count()),
+      ended: resultHandler(api, (state) => state.notes.push('result')),
+      answered: resultHandler(z.void(), (state) => state.notes.push('reply')),
+    },
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [job], ...options })
+  const advance = (ms: number) => world.cluster.world.advance(ms)
+  /** The letters for the types of an actor's stored rows, other than its cursors. */
+  const rowsOf = async (actor: string): Promise<string> => {
+    const [{ descriptor } = assert.fail()] = await world.regions(1)
+    const range = { from: key(`${actor}\0d`), to: key(`${actor}\x01`), limit: 100 }
+    const rest = { reverse: false, keysOnly: true, readTs: undefined, bypassTxns: [] }
+    const page = await world.cluster.read({ op: 'scan', ...range, ...rest }, descriptor.id)
+    const rows = page.op === 'scan' ? unpackRows(page.rows) : assert.fail()
+    return rows.map((row) => keyText(row.key)[actor.length + 1]).join('')
+  }
+  return { world, attempts, advance, rowsOf }
+}
+
+for (const isReused of [false, true]) {
+  test(`no work of a deleted actor ${isReused ? 'reaches a new one' : 'revives it'}`, async () => {
+    const { world, attempts, advance, rowsOf } = setUp()
+    await world.call('job/a', 'note', 'old')
+    for (const isFinal of [true, false])
+      await world.call('job/other', 'tell', ['a', 'fail', isFinal])
+    await advance(100)
+    const [letter = assert.fail()] = await world.tasks('job/a', '$dead-letters')
+    const begin = await world.newCall('job/a', 'begin', true)
+    const note = await world.newCall('job/a', 'note', 'new')
+    await world.sendAll(isReused ? [begin, note] : [begin])
+    assert.equal(await world.call('job/a', '$replay', letter.id), false)
+    assert.deepEqual(await world.tasks('job/a', '$dead-letters'), [])
+    assert.deepEqual(await world.tasks('job/a', '$tasks'), [])
+    await advance(100)
+    attempts[0]?.resolve()
+    await advance(20_000)
+    const { state, tasks, deadLetters, failures } = (await world.snapshot('job/a')) ?? assert.fail()
+    assert.equal(state, isReused ? '{"notes":["new"]}' : '{}')
+    assert.deepEqual([tasks, deadLetters, failures, await rowsOf('job/a')], [0, 0, [], ''])
+    assert.deepEqual([attempts.length, await world.state('job/other')], [1, { notes: ['request'] }])
+  })
+}
+
+test('at the quota, whatever shrinks an actor is committed, and nothing else', async () => {
+  const { world, advance, rowsOf } = setUp()
+  const keys = ['remove', 'clear', 'close', 'forget', 'timer', 'letter']
+  for (const each of keys) {
+    await world.call(`job/${each}`, 'put', 'x')
+    await world.call(`job/${each}`, 'note', 'x')
+  }
+  await world.call('job/timer', 'expireIn', 10_000)
+  await world.call('job/other', 'tell', ['letter', 'fail', true])
+  await world.setQuota(1)
+  const [node = assert.fail()] = world.cluster.names
+  world.cluster.crash(node)
+  await advance(100)
+  world.cluster.start(node)
+  await advance(5000)
+  const [letter = assert.fail()] = await world.tasks('job/letter', '$dead-letters')
+  const cases = [
+    ['no-space', 'remove', 'put', 'y'],
+    ['ok', 'remove', 'remove', 'x'],
+    ['no-space', 'remove', 'remove', 'y'],
+    ['ok', 'clear', 'clear'],
+    ['ok', 'close', 'close'],
+    ['ok', 'forget', 'forget'],
+    ['no-space', 'forget', 'replace', 'y'],
+    ['ok', 'letter', '$discard', letter.id],
+    ['ok', 'letter', 'count'],
+    ['no-space', 'new', 'close'],
+    ['no-space', 'new', '$discard', 1],
+  ] as const
+  const calls = []
+  for (const [, to, name, input] of cases) calls.push(await world.newCall(`job/${to}`, name, input))
+  assert.deepEqual(
+    (await world.sendAll(calls)).map((outcome) => (outcome.ok ? 'ok' : outcome.problem.code)),
+    cases.map(([code]) => code),
+  )
+  await advance(10_000)
+  const rows = []
+  for (const each of keys) rows.push(await rowsOf(`job/${each}`))
+  assert.deepEqual(rows, ['', '', '', 'r', '', 'r'])
+})
