@@ -164,8 +164,8 @@ export const DURABLE = [
     'a request whose handler throws gets a reply',
     edit(
       'core/durable/run.ts',
-      "if (source === 'request') {",
-      "if (source === 'request' && outcome.type === 'returned') {",
+      "if (source === 'request') sends",
+      "if (source === 'request' && outcome.type === 'returned') sends",
     ),
   ),
   mutant(

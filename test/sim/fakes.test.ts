@@ -91,22 +91,26 @@ it('the check waits for the effects of a repeating timer, of setup and of a dele
     ...base,
     async setup({ cluster }) {
       await cluster.actor(pinger, 'deleted').start(true)
-      return { text: 'pong' }
+      return { ended: [] as string[] }
     },
     effects: {
-      ping: (_, { sleep, shared, secrets }) =>
-        sleep(2500).then(() => `${shared.text} ${secrets.PING_KEY}`),
+      async ping(_, { sleep, shared, secrets, actor }) {
+        await sleep(actor.key === 'deleted' ? 10_000 : 2500)
+        shared.ended.push(`${actor.key} ${secrets.PING_KEY}`)
+        return 'pong'
+      },
     },
     workload: ({ cluster, sleep }) =>
       cluster
         .actor(pinger, 'a')
         .repeat()
         .then(() => sleep(2500)),
-    async check({ states, sleep }) {
+    async check({ states, sleep, shared }) {
       const { started = 0, results = [] } = states(pinger).get('a') ?? {}
       assert.ok(started >= 2)
       assert.equal(results.length, started)
-      assert.deepEqual(states(pinger).get('deleted'), { started: 0, results: ['pong [PING_KEY]'] })
+      assert.ok(shared.ended.includes('deleted made-up-secret-PING_KEY'))
+      assert.equal(states(pinger).get('deleted'), undefined)
       await sleep(3000)
       assert.ok(Number(states(pinger).get('a')?.started) > started)
     },

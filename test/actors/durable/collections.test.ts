@@ -38,6 +38,7 @@ const table = defineDurableActor({
   state: z.object({ calls: z.number().default(0) }),
   collections: {
     rows: collection(z.number()),
+    seen: collection(z.record(z.string(), z.boolean())),
     log: collection(z.string(), { key: z.tuple([z.number(), z.number()]) }),
   },
   timers: {
@@ -61,6 +62,10 @@ const table = defineDurableActor({
     }),
     relay: handler(z.array(z.string()), (_, texts, context) => {
       for (const text of texts) context.send(notes, 'a').note?.(text)
+    }),
+    greet: handler(z.string(), (_, name, { collections }) => {
+      collections.seen.put('all', {})
+      return collections.seen.get('all')?.[name] ?? null
     }),
     later: handler(z.string(), (_, key, context) => context.setTimer('tidy', 3000, key)),
     // @ts-expect-error: keys are strings unless a collection declares others
@@ -212,6 +217,12 @@ test('a deleted actor starts with empty collections, and its rows are swept afte
   )
 })
 
+test('a row inherits nothing', async () => {
+  const world = new DurableWorld({ nodes: 1, actors })
+  for (const name of ['__proto__', 'constructor'])
+    assert.equal(await world.call('table/a', 'greet', name), null)
+})
+
 test('a handler that touches too much, or breaks a rule, changes nothing', async () => {
   const world = new DurableWorld({ nodes: 1, actors })
   for (let n = 0; n < 12_000; n += 2000) await world.call('table/a', 'fill', [n, n + 2000])
@@ -275,7 +286,7 @@ test('inspecting tells an empty collection from one that does not exist', async 
   assert.equal(unwrap(await inspect('log'))?.page, '{"rows":[],"more":false}')
   assert.deepEqual(await inspect('row'), {
     ok: false,
-    problem: { code: 'not-found', text: 'table has no such collection; it has: rows, log' },
+    problem: { code: 'not-found', text: 'table has no such collection; it has: rows, seen, log' },
   })
 })
 

@@ -12,7 +12,7 @@ import { InlineCluster } from '../../../support/inline-cluster.ts'
 import { DriverClient, errorOf } from './client.ts'
 
 /** Starts three nodes and registers their stores. */
-async function setUp() {
+async function setUp(freeBytes = 2 ** 40) {
   const cluster = new InlineCluster({ nodes: 3, flare: FLARE_OPTIONS })
   const driver = new DriverClient(cluster)
   for (const node of cluster.names) {
@@ -25,7 +25,7 @@ async function setUp() {
           peers: 0,
           leaders: 0,
           bytes: 0,
-          freeBytes: 2 ** 40,
+          freeBytes,
           writes: 0,
           reads: 0,
           lacksCode: false,
@@ -43,8 +43,8 @@ async function setUp() {
   return { cluster, driver, regionsOf }
 }
 
-test('a new namespace has one region on three stores, and is visible through every node', async () => {
-  const { cluster, driver, regionsOf } = await setUp()
+test('a new namespace has one region on three stores, even full ones, and is visible through every node', async () => {
+  const { cluster, driver, regionsOf } = await setUp(0)
   const create = { kind: 'create-namespace', name: 'cache', mode: 'strong' } as const
   const { namespace } = await driver.call(create, cluster.names[1])
   assert.deepEqual(namespace, { id: 1, name: 'cache', mode: 'strong', modeEpoch: 1, to: undefined })
