@@ -5,14 +5,13 @@
 
 import type { MessagePort } from 'node:worker_threads'
 import type { Bytes } from '../../base/bytes.ts'
-import type { NodeName } from '../../base/ids.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { LinkLane } from '../../net/link.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ExternalCaller } from '../external.ts'
-import type { ShardLayout } from '../placement.ts'
 import type { Platform } from '../platform.ts'
 import type { Shard, ShardProgram } from '../shard.ts'
+import type { ControlHandler, Port, ShardTask, ToMain, ToWorker } from './protocol.ts'
 
 /** See net/frame.ts. Decoding throws on malformed input. */
 export interface FrameCodec {
@@ -32,12 +31,6 @@ export interface StoreHandle {
   readonly store: Store
   close(): Promise<void>
 }
-
-/**
- * Handles a control request from the main thread. It takes and returns plain data, and an exception
- * becomes an error response.
- */
-export type ControlHandler = (data: unknown) => unknown
 
 export interface ShardDeps {
   readonly program: ShardProgram
@@ -68,25 +61,11 @@ export interface ReadyShard {
 }
 
 /** The argument of a worker's single, long-running task. */
-export interface WorkerTask extends ShardLayout {
-  readonly node: NodeName
-  readonly shard: number
-  /** Enables the `crash` and `throw` requests. */
-  readonly faults: boolean
-  /** The memory of the thread's `ActivitySlot`. */
-  readonly activity: SharedArrayBuffer
-  /** The interval of the heartbeats in that slot. */
-  readonly heartbeatMs: number
-  /** The counters of the node's `Backlog`. */
-  readonly backlog: Int32Array
+export interface WorkerTask extends ShardTask {
   /** The control channel to the main thread. */
-  readonly main: MessagePort
-  /** Channels to the shards that are running. Others connect later. */
+  readonly main: Port<ToWorker, ToMain>
+  /** Channels to the system shards that are running. Others connect later. */
   readonly mesh: readonly MeshChannel[]
-  /** The connected peers, each with its layout. */
-  readonly peers: readonly (readonly [NodeName, ShardLayout])[]
-  /** Plain data from which the worker builds its dependencies. */
-  readonly config: unknown
 }
 
 export interface MeshChannel {

@@ -1,6 +1,6 @@
 /**
- * Manages all shards of a node from the main thread: it runs shard 0, supervises the worker shards,
- * connects them to each other, and routes link frames by their header.
+ * Manages all shards of a node from the main thread: it runs shard 0, supervises the worker shards and the
+ * user shards, connects them to each other, and routes link frames by their header.
  *
  * The store is opened here before any worker opens it, and closed after all workers have closed it.
  * If a worker crashed with the store open, it is never closed.
@@ -17,9 +17,12 @@ import type { ExternalCaller } from '../external.ts'
 import { lastShard, type ShardLayout, userShards } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
-import { Backlog } from './backlog.ts'
+import type { ActorProcess } from './actor-process.ts'
 import type { MeshChannel, ShardDeps, StoreHandle } from './deps.ts'
+import type { WorkerModule } from './pool.ts'
 import {
+  type Batch,
+  type ShardTask,
   type ControlResponse,
   ControlServer,
   type LinkFrame,
@@ -27,14 +30,14 @@ import {
   type ToMain,
   TRANSFER_BYTES,
 } from './protocol.ts'
-import { type ActivityWatch, ShardSupervisor, USER_HEAP } from './shard-supervisor.ts'
-import { SpareThread, type WorkerModule } from './spare-thread.ts'
+import { ShardSupervisor } from './shard-supervisor.ts'
+import { UserShard, type UserShardDeps } from './user-shard.ts'
 import { Mesh, ShardRunner } from './thread-platform.ts'
 import type { NewTask } from './worker-handle.ts'
 
 export interface NodeShardsOptions extends ShardLayout {
   readonly node: NodeName
-  /** Required if there is more than one shard. */
+  /** Required if there are workers. */
   readonly module?: WorkerModule
   /** Plain data, passed to each worker as `WorkerTask.config`. */
   readonly config: unknown
@@ -46,10 +49,8 @@ export interface NodeShardsOptions extends ShardLayout {
   readonly restart?: RestartPolicy
   /** A worker that does not respond for this long is logged. */
   readonly watchdogMs?: number
-  /** The user threads start only with `replaceUserThreads`. */
-  readonly defersUserThreads?: boolean
-  /** Required if there are user threads. */
-  readonly activities?: ActivityWatch
+  /** Required by `replaceUserThreads`, which starts them. */
+  readonly users?: UserShardDeps
   onEvent?(shard: number, event: ActorEvent): void
   /** Exits the process with this message. */
   fatal(reason: string): never
@@ -57,8 +58,6 @@ export interface NodeShardsOptions extends ShardLayout {
 
 const RESTART: RestartPolicy = { delayMs: 100, maxDelayMs: 5000, intensity: 5, periodMs: 60_000 }
 const WATCHDOG_MS = 5000
-/** A thread that takes longer than this to stop is terminated. */
-const STOP_MS = { system: 10_000, user: 3000 }
 /** How long `poll` waits for a user thread. */
 const POLL_MS = 250
 
@@ -67,9 +66,9 @@ export class NodeShards implements LinkEvents {
   readonly #control = new ControlServer()
   readonly #peers = new Map<NodeName, ShardLayout>()
   readonly #supervisors = new Map<number, ShardSupervisor>()
+  readonly #users = new Map<number, UserShard>()
   /** The unanswered requests of `poll` to user threads, by name and shard. */
   readonly #polls = new Map<string, Promise<void>>()
-  readonly #backlog: Backlog
   readonly #mesh: Mesh
   readonly #main: ShardRunner
   #links: Links | undefined
@@ -84,14 +83,14 @@ export class NodeShards implements LinkEvents {
 
   constructor(options: NodeShardsOptions, store: StoreHandle) {
     this.#options = options
-    this.#backlog = new Backlog(options)
-    this.#mesh = new Mesh(options.deps.frames, this.#backlog, (tuples) =>
-      this.#main.shard.receive(tuples),
+    this.#mesh = new Mesh(
+      options.deps.frames,
+      (batch) => this.#users.get(batch.shard)?.send(batch),
+      (tuples) => this.#main.shard.receive(tuples),
     )
     this.#main = new ShardRunner(options.deps, this.#platformOptions(), store, this.#mesh)
     serveShard(this.#control, this.#main.shard, options.faults)
-    const last = options.defersUserThreads ? options.workers : lastShard(options)
-    for (let shard = 1; shard <= last; shard++) {
+    for (let shard = 1; shard <= options.workers; shard++) {
       this.#supervisors.set(shard, this.#supervise(shard))
     }
   }
@@ -113,23 +112,27 @@ export class NodeShards implements LinkEvents {
   }
 
   get hasUserThreads(): boolean {
-    return this.#supervisors.size > this.#options.workers
+    return this.#users.size > 0
   }
 
-  /** Starts a thread for `replaceUserThreads`. */
-  spareUserThread(): SpareThread {
-    const module = must(this.#options.module, 'user threads need a module to run')
-    return new SpareThread({ ...module, resourceLimits: USER_HEAP })
+  /** The most processes that one user shard has retired, and that have not finished. */
+  get retiredProcesses(): number {
+    return Math.max(0, ...[...this.#users.values()].map((user) => user.retiredProcesses))
   }
 
-  /** Stops the user threads, if they run, and starts their shards on these threads, or else on new ones. */
-  async replaceUserThreads(spares: readonly SpareThread[]): Promise<void> {
+  /** Moves the user shards to these processes, or else to new ones. See `UserShard.replace`. */
+  async replaceUserThreads(processes: readonly ActorProcess[]): Promise<void> {
     const replace = (shard: number, index: number): Promise<void> => {
-      const supervisor = this.#supervisors.get(shard) ?? this.#supervise(shard)
-      this.#supervisors.set(shard, supervisor)
-      return supervisor.replace(STOP_MS.user, spares[index])
+      const user = this.#users.get(shard) ?? this.#superviseUser(shard)
+      this.#users.set(shard, user)
+      return user.replace(processes[index])
     }
     await Promise.all(userShards(this.#options).map(replace))
+  }
+
+  /** See `UserShard.finish`. */
+  async finishUserThreads(): Promise<void> {
+    await Promise.all([...this.#users.values()].map((user) => user.finish()))
   }
 
   /** Sets the links for outgoing frames. Their events must be delivered to this object. */
@@ -150,7 +153,7 @@ export class NodeShards implements LinkEvents {
     try {
       const shard = frames.peekShard(frame, lastShard(this.#options))
       // Shard 0 rejects the requests for a user thread that has not started.
-      if (this.#supervisors.has(shard)) this.#forward(shard, peer.name, frame)
+      if (this.#threadOf(shard) !== undefined) this.#forward(shard, peer.name, frame)
       else {
         // Decoded values alias the frame, which may be a slice of the link's read buffer.
         const { tuples } = frames.decodeFrame(ownBytes(frame), lastShard(this.#options))
@@ -164,21 +167,21 @@ export class NodeShards implements LinkEvents {
   /** Sends a control request to one shard. See `ShardDeps.controlHandlers`. */
   request(shard: number, name: string, data?: unknown): Promise<ControlResponse> {
     if (shard === 0) return this.#control.handle(name, data)
-    const supervisor = this.#supervisors.get(shard)
-    if (supervisor === undefined) return Promise.resolve({ ok: false, reason: `no shard ${shard}` })
-    return supervisor.request(name, data)
+    const thread = this.#threadOf(shard)
+    if (thread === undefined) return Promise.resolve({ ok: false, reason: `no shard ${shard}` })
+    return thread.request(name, data)
   }
 
   /** Sends a control request to every shard, and returns the responses in shard order. */
   requestAll(name: string, data?: unknown): Promise<ControlResponse[]> {
-    const shards = [0, ...this.#supervisors.keys()]
+    const shards = [0, ...this.#supervisors.keys(), ...this.#users.keys()]
     return Promise.all(shards.map((shard) => this.request(shard, name, data)))
   }
 
   /** Like `requestAll`, without the user threads. */
-  requestSystem(name: string): Promise<ControlResponse[]> {
+  requestSystem(name: string, data?: unknown): Promise<ControlResponse[]> {
     const length = this.#options.workers + 1
-    return Promise.all(Array.from({ length }, (_, shard) => this.request(shard, name)))
+    return Promise.all(Array.from({ length }, (_, shard) => this.request(shard, name, data)))
   }
 
   /**
@@ -189,7 +192,7 @@ export class NodeShards implements LinkEvents {
     name: string,
     onResponse: (response: ControlResponse, shard: number) => void,
   ): Promise<void> {
-    const user = [...this.#supervisors.keys()].slice(this.#options.workers).map((shard) => {
+    const user = [...this.#users.keys()].map((shard) => {
       const id = `${name}/${shard}`
       const poll =
         this.#polls.get(id) ??
@@ -211,13 +214,11 @@ export class NodeShards implements LinkEvents {
     await Promise.all([this.#main.closeServers(), this.requestSystem('close-servers')])
   }
 
-  /** Closes all servers, drains the user threads, the workers and then shard 0, and finally closes the store. */
+  /** Closes all servers, ends the actor processes, drains the workers and then shard 0, and finally closes the store. */
   async stop(): Promise<void> {
     await this.closeServers()
-    const workers = [...this.#supervisors.values()]
-    const userThreads = workers.splice(this.#options.workers)
-    await Promise.all(userThreads.map((supervisor) => supervisor.stop(STOP_MS.user)))
-    await Promise.all(workers.map((supervisor) => supervisor.stop(STOP_MS.system)))
+    await Promise.all([...this.#users.values()].map((user) => user.stop()))
+    await Promise.all([...this.#supervisors.values()].map((supervisor) => supervisor.stop()))
     await this.#main.drain()
     // A crashed thread leaves its handle open, and closing the store then would crash the process.
     if (this.crashes === 0) await this.#main.closeStore()
@@ -229,28 +230,45 @@ export class NodeShards implements LinkEvents {
     await this.#main.openServers(this.#control)
   }
 
+  #threadOf(shard: number): ShardSupervisor | UserShard | undefined {
+    return this.#supervisors.get(shard) ?? this.#users.get(shard)
+  }
+
   #supervise(shard: number): ShardSupervisor {
-    const { module, deps, workers, restart, watchdogMs = WATCHDOG_MS, activities } = this.#options
-    if (module === undefined) throw new Error('worker shards need a module to run')
+    const { module, deps, restart = RESTART, watchdogMs = WATCHDOG_MS } = this.#options
     return new ShardSupervisor({
       shard,
-      module,
-      restart: restart ?? RESTART,
+      module: must(module, 'worker shards need a module to run'),
+      restart,
       watchdogMs,
-      user:
-        shard > workers ? must(activities, 'user threads need a limit for handlers') : undefined,
       log: deps.log,
-      createTask: () => this.#createTask(shard),
+      createTask: () => this.#createWorkerTask(shard),
       onMessage: (message) => this.#onMessage(shard, message),
       onCrash: () => deps.meter.count('plasma_shard_crashes_total'),
       fatal: (reason) => this.#options.fatal(reason),
     })
   }
 
-  /** Creates a worker's task, with new channels to all other shards. */
-  #createTask(shard: number): NewTask {
-    const { node, workers, userThreads, faults, config, watchdogMs = WATCHDOG_MS } = this.#options
-    this.#backlog.clear(shard)
+  #superviseUser(shard: number): UserShard {
+    const { users, deps, restart = RESTART } = this.#options
+    return new UserShard({
+      ...must(users, 'user shards need processes to run in'),
+      shard,
+      restart,
+      log: deps.log,
+      createTask: (config) => this.#createTask(shard, config),
+      onMessage: (message) => this.#onMessage(shard, message),
+    })
+  }
+
+  #createTask(shard: number, config: unknown): ShardTask {
+    const { node, workers, userThreads, faults, watchdogMs = WATCHDOG_MS } = this.#options
+    const heartbeatMs = watchdogMs / 5
+    return { node, shard, workers, userThreads, faults, config, peers: [...this.#peers], heartbeatMs }
+  }
+
+  /** It has new channels to all other system shards. */
+  #createWorkerTask(shard: number): NewTask {
     const main = new MessageChannel()
     this.#mesh.connect(shard, main.port1)
     const mesh: MeshChannel[] = [{ shard: 0, port: main.port2 }]
@@ -261,22 +279,14 @@ export class NodeShards implements LinkEvents {
       supervisor.connect({ type: 'channel', shard, port: port1 })
       mesh.push({ shard: other, port: port2 })
     }
-    const shared = { backlog: this.#backlog.counters, heartbeatMs: watchdogMs / 5 }
-    return {
-      node,
-      shard,
-      workers,
-      userThreads,
-      faults,
-      config,
-      mesh,
-      peers: [...this.#peers],
-      ...shared,
-    }
+    return { ...this.#createTask(shard, this.#options.config), mesh }
   }
 
   #onMessage(shard: number, message: ToMain): void {
     switch (message.type) {
+      case 'batch':
+        this.#relay(message)
+        break
       case 'frames':
         this.#sendFrames(shard, message.frames)
         break
@@ -289,6 +299,11 @@ export class NodeShards implements LinkEvents {
       default:
         break
     }
+  }
+
+  #relay(message: Batch): void {
+    if (message.shard === 0) this.#mesh.receive(message.batch)
+    else this.#threadOf(message.shard)?.send(message, [message.batch.buffer as ArrayBuffer])
   }
 
   #platformOptions() {
@@ -310,16 +325,15 @@ export class NodeShards implements LinkEvents {
     for (const { to, lane, frame } of frames) {
       if (this.#links?.send(to, lane, frame)) continue
       if (shard === 0) setImmediate(() => this.#main.onUnsent(frame))
-      else this.#supervisors.get(shard)?.send({ type: 'unsent', frame })
+      else this.#threadOf(shard)?.send({ type: 'unsent', frame })
     }
   }
 
   #forward(shard: number, from: NodeName, frame: Bytes): void {
-    if (!this.#backlog.admit(shard, frame.length)) return
     // A transfer detaches the entire buffer, which the link may still be reading into.
     const exact = exactBytes(frame)
     const transfer = exact.length > TRANSFER_BYTES ? [exact.buffer as ArrayBuffer] : []
-    this.#supervisors.get(shard)?.send({ type: 'frame', from, frame: exact }, transfer)
+    this.#threadOf(shard)?.send({ type: 'frame', from, frame: exact }, transfer)
   }
 
   #reject(peer: NodeName, reason: string): void {
@@ -330,8 +344,8 @@ export class NodeShards implements LinkEvents {
   #updatePeer(name: NodeName, layout: ShardLayout | undefined): void {
     if (layout === undefined) this.#peers.delete(name)
     else this.#peers.set(name, layout)
-    for (const supervisor of this.#supervisors.values()) {
-      supervisor.send({ type: 'peer', name, layout })
+    for (const thread of [...this.#supervisors.values(), ...this.#users.values()]) {
+      thread.send({ type: 'peer', name, layout })
     }
   }
 }

@@ -1,17 +1,70 @@
 /**
- * The control protocol between the main thread and a worker. Actor messages use the mesh instead.
+ * The control protocol between the main thread and a worker or user thread. Workers send each other actors'
+ * messages through the mesh. Those of a user thread go through the main thread, as `batch`.
  */
 
 import type { MessagePort } from 'node:worker_threads'
 import type { Bytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
+import type { LogLevel } from '../../base/ports.ts'
 import type { LinkLane } from '../../net/link.ts'
 import type { ShardLayout } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
 import type { Shard } from '../shard.ts'
-import type { ControlHandler } from './deps.ts'
+
+/** The plain data with which a thread starts a shard. */
+export interface ShardTask extends ShardLayout {
+  readonly node: NodeName
+  readonly shard: number
+  /** Enables the `crash` and `throw` requests. */
+  readonly faults: boolean
+  readonly heartbeatMs: number
+  /** The connected peers, each with its layout. */
+  readonly peers: readonly (readonly [NodeName, ShardLayout])[]
+  /** What the thread builds its dependencies from. */
+  readonly config: unknown
+}
+
+/**
+ * Handles a control request from the main thread. It takes and returns plain data, and an exception
+ * becomes an error response.
+ */
+export type ControlHandler = (data: unknown) => unknown
+
+/** What the protocol needs of a `MessagePort`. */
+export interface Port<Incoming, Outgoing> {
+  on(event: 'message', listener: (message: Incoming) => void): unknown
+  postMessage(message: Outgoing, transfer?: readonly ArrayBuffer[]): void
+  close(): void
+}
+
+/** The descriptors of an actor process after its standard ones. */
+export const PROCESS_FDS = {
+  messages: 3,
+  /** It closes when the node ends. The process writes to it why it ends itself. */
+  lifeline: 4,
+  activity: 5,
+} as const
+
+/** The encoded messages of one turn for `shard`. */
+export interface Batch {
+  readonly type: 'batch'
+  readonly shard: number
+  readonly batch: Bytes
+}
+
+interface ControlRequest {
+  readonly type: 'request'
+  readonly id: number
+  readonly name: string
+  readonly data: unknown
+}
 
 export type ToWorker =
+  | Batch
+  | ControlRequest
+  /** Only to a user thread. */
+  | { readonly type: 'start'; readonly task: ShardTask }
   /** A channel to a shard that has started or restarted. */
   | { readonly type: 'channel'; readonly shard: number; readonly port: MessagePort }
   /** `layout` is undefined if the peer has disconnected. */
@@ -19,15 +72,13 @@ export type ToWorker =
   | { readonly type: 'frame'; readonly from: NodeName; readonly frame: Bytes }
   /** One of the worker's frames, which its link has refused. */
   | { readonly type: 'unsent'; readonly frame: Bytes }
-  | {
-      readonly type: 'request'
-      readonly id: number
-      readonly name: string
-      readonly data: unknown
-    }
 
 export type ToMain =
+  | Batch
   | { readonly type: 'ready' }
+  | { readonly type: 'heartbeat' }
+  /** Only from a user thread. */
+  | { readonly type: 'log'; readonly level: LogLevel; readonly fields: object; readonly text: string }
   | { readonly type: 'frames'; readonly frames: readonly LinkFrame[] }
   /** A peer sent a frame that cannot be decoded. */
   | { readonly type: 'malformed'; readonly from: NodeName; readonly reason: string }
@@ -69,6 +120,41 @@ export class ControlServer {
     } catch (error) {
       return { ok: false, reason: (error as Error).message }
     }
+  }
+
+  async answer({ id, name, data }: ControlRequest, main: Port<ToWorker, ToMain>): Promise<void> {
+    main.postMessage({ type: 'response', id, response: await this.handle(name, data) })
+  }
+}
+
+/** The main thread's control requests to one thread. */
+export class ControlClient {
+  readonly #send: (request: ControlRequest) => void
+  readonly #pending = new Map<number, (response: ControlResponse) => void>()
+  #lastId = 0
+  #closed: ControlResponse | undefined
+
+  constructor(send: (request: ControlRequest) => void) {
+    this.#send = send
+  }
+
+  async request(name: string, data: unknown): Promise<ControlResponse> {
+    if (this.#closed !== undefined) return this.#closed
+    const id = ++this.#lastId
+    this.#send({ type: 'request', id, name, data })
+    return new Promise((resolve) => this.#pending.set(id, resolve))
+  }
+
+  onResponse({ id, response }: ToMain & { type: 'response' }): void {
+    this.#pending.get(id)?.(response)
+    this.#pending.delete(id)
+  }
+
+  /** Fails the pending requests, and all later ones. */
+  close(reason: string): void {
+    this.#closed = { ok: false, reason }
+    for (const resolve of this.#pending.values()) resolve(this.#closed)
+    this.#pending.clear()
   }
 }
 

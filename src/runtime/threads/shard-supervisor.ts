@@ -1,48 +1,23 @@
 /**
  * Supervises one worker shard. A crashed thread is replaced with exponential backoff, and its actors
- * recover from disk.
- *
- * A system thread that is unresponsive is only logged, and too many crashes stop the node. A user
- * thread is terminated if it is stuck or its heap is nearly full, and is always replaced.
+ * recover from disk. A thread that is unresponsive is only logged, and too many crashes stop the node.
  */
 
 import type { Log } from '../../base/ports.ts'
 import type { RestartPolicy } from '../actor.ts'
 import { RestartWindow } from '../cell.ts'
-import { type Activity, StallDetector } from './activity-slot.ts'
+import type { WorkerModule } from './pool.ts'
 import { type ControlResponse, FATAL_EXIT, type ToMain, type ToWorker } from './protocol.ts'
-import { SpareThread, type WorkerModule } from './spare-thread.ts'
 import { type NewTask, WorkerHandle } from './worker-handle.ts'
 
-/** A user thread has ended during an activity. */
-export interface Abort {
-  readonly shard: number
-  readonly activity: Activity
-  /** Why the thread ended. Undefined if the activity exceeded its time limit. */
-  readonly crash: string | undefined
-}
-
-/** Limits the activities that user threads announce in their `ActivitySlot`. */
-export interface ActivityWatch {
-  readonly limitMs: number
-  /** Runs before the thread is replaced. */
-  onAbort(abort: Abort): void
-}
-
-/** How often an activity must at least be seen before it counts as having exceeded its limit. */
-const CHECKS_PER_LIMIT = 10
-const MAX_USER_CHECK_MS = 100
-const USER_START_MS = 60_000
-/** `--max-old-space-size` and `--max-semi-space-size` override these. */
-export const USER_HEAP = { maxOldGenerationSizeMb: 2048, maxYoungGenerationSizeMb: 48 }
+/** A thread that takes longer than this to stop is terminated. */
+const STOP_MS = 10_000
 
 interface ShardSupervisorOptions {
   readonly shard: number
   readonly module: WorkerModule
   readonly restart: RestartPolicy
   readonly watchdogMs: number
-  /** Present if this is a user thread. */
-  readonly user: ActivityWatch | undefined
   readonly log: Log
   /** Called for each new thread. */
   createTask(): NewTask
@@ -58,21 +33,15 @@ export class ShardSupervisor {
   #worker: WorkerHandle | undefined
   /** The shard is stopping, or has reported a fatal error. */
   #isFinal = false
-  /** The activity for which the current thread was terminated. */
-  #overrun: Activity | undefined
-  /** The current thread was asked to stop. */
-  #ending: Promise<void> | undefined
-  #wasReplaced = false
   #backoff: NodeJS.Timeout | undefined
+  /** Since the last heartbeat. It is counted in checks, because a pause of the whole process also pauses those. */
+  #silentMs = 0
   /** The number of threads that crashed or had to be terminated. */
   crashes = 0
 
   constructor(options: ShardSupervisorOptions) {
-    const { restart, user } = options
     this.#options = options
-    this.#window = new RestartWindow(
-      user ? { ...restart, intensity: Number.POSITIVE_INFINITY } : restart,
-    )
+    this.#window = new RestartWindow(options.restart)
   }
 
   /** Resolves when the first thread is ready. */
@@ -95,73 +64,47 @@ export class ShardSupervisor {
   }
 
   async request(name: string, data: unknown): Promise<ControlResponse> {
-    const worker = this.#worker
-    if (worker === undefined) return { ok: false, reason: 'the shard is down' }
-    return worker.request(name, data)
+    return this.#worker?.request(name, data) ?? { ok: false, reason: 'the shard is down' }
   }
 
-  /** Drains the shard and ends its thread, by force after `timeoutMs`. */
-  stop(timeoutMs: number): Promise<void> {
-    this.#isFinal = true
-    this.#ending ??= this.#end(timeoutMs)
-    return this.#ending
-  }
-
-  /** Stops the thread, if there is one, and starts the shard on another. Rejects if that ends before it is ready. */
-  async replace(timeoutMs: number, spare: SpareThread | undefined): Promise<void> {
-    this.#wasReplaced = true
-    this.#ending ??= this.#end(timeoutMs)
-    await this.#ending
-    if (this.#isFinal) return spare?.discard()
-    const worker = this.#spawn(spare)
-    await worker.ready
-    if (!worker.isReady) throw new Error(`shard ${this.#options.shard} did not start; see the log`)
-  }
-
-  async #end(timeoutMs: number): Promise<void> {
+  /** Drains the shard and ends its thread, by force if that takes too long. */
+  async stop(): Promise<void> {
     const { shard, log } = this.#options
     const worker = this.#worker
+    this.#isFinal = true
     clearTimeout(this.#backoff)
     if (worker === undefined) return
     void worker.request('stop', undefined)
     const timeout = setTimeout(() => {
       log.error({ shard }, 'shard did not stop in time')
       worker.terminate('it did not stop in time')
-    }, timeoutMs)
+    }, STOP_MS)
     await worker.ended
     clearTimeout(timeout)
   }
 
-  #spawn(spare?: SpareThread): WorkerHandle {
-    const { module, user, createTask, onMessage } = this.#options
-    const limited = user ? { ...module, resourceLimits: USER_HEAP } : module
-    let startError: string | undefined
-    if (spare?.isAlive === false) spare.discard()
-    const thread = spare?.isAlive ? spare : new SpareThread(limited)
-    const mayFail = user && (this.crashes > 0 || this.#wasReplaced)
-    const worker = new WorkerHandle(thread, createTask(), (message) => {
-      if (message.type !== 'fatal') onMessage(message)
-      // The actor files may have changed since the node started.
-      else if (mayFail && !worker.isReady) startError = message.reason
-      else this.#fail(message.reason)
+  #spawn(): WorkerHandle {
+    const { module, createTask, onMessage } = this.#options
+    const worker = new WorkerHandle(module, createTask(), (message) => {
+      if (message.type === 'heartbeat') this.#silentMs = 0
+      else if (message.type === 'fatal') this.#fail(message.reason)
+      else onMessage(message)
     })
     this.#worker = worker
-    this.#overrun = undefined
-    this.#ending = undefined
-    const watchdog = user ? this.#watchUser(worker, user) : this.#watchSystem(worker)
+    const watchdog = this.#watch(worker)
     void worker.ended.then((crash) => {
       clearInterval(watchdog)
       this.#worker = undefined
       if (crash === undefined) return
       this.crashes++
-      if (!this.#isFinal && !this.#ending) this.#handleCrash(worker, startError ?? crash)
+      if (!this.#isFinal) this.#handleCrash(crash)
     })
     return worker
   }
 
-  #handleCrash({ slot }: WorkerHandle, reason: string): void {
-    const { shard, log, user, onCrash } = this.#options
-    if (!user && reason.endsWith(`code: ${FATAL_EXIT}`)) {
+  #handleCrash(reason: string): void {
+    const { shard, log, onCrash } = this.#options
+    if (reason.endsWith(`code: ${FATAL_EXIT}`)) {
       this.#fail(`shard ${shard} exited with a fatal error but reported no reason`)
       return
     }
@@ -170,10 +113,7 @@ export class ShardSupervisor {
       this.#fail(`shard ${shard} crashed too often; last error: ${reason}`)
       return
     }
-    const activity = this.#overrun ?? slot.read()
-    if (user && activity)
-      user.onAbort({ shard, activity, crash: this.#overrun ? undefined : reason })
-    else log.error({ shard, reason, delay }, 'shard crashed; restarting it')
+    log.error({ shard, reason, delay }, 'shard crashed; restarting it')
     onCrash()
     this.#backoff = setTimeout(() => this.#spawn(), delay)
   }
@@ -183,40 +123,19 @@ export class ShardSupervisor {
     this.#options.fatal(reason)
   }
 
-  #watchSystem(worker: WorkerHandle): NodeJS.Timeout {
+  #watch(worker: WorkerHandle): NodeJS.Timeout {
     const { shard, log, watchdogMs } = this.#options
     const checkMs = watchdogMs / 5
-    const stalls = new StallDetector(worker.slot)
     let wasHung = false
     return setInterval(() => {
       // Loading the module can be slow.
       if (!worker.isReady) return
-      const silentMs = stalls.check() * checkMs
+      const silentMs = this.#silentMs
       const isHung = silentMs >= watchdogMs
       if (isHung && !wasHung) log.error({ shard, silentMs }, 'shard is unresponsive')
       if (!isHung && wasHung) log.info({ shard }, 'shard is responsive again')
       wasHung = isHung
-    }, checkMs).unref()
-  }
-
-  #watchUser(worker: WorkerHandle, { limitMs }: ActivityWatch): NodeJS.Timeout {
-    const checkMs = Math.min(MAX_USER_CHECK_MS, limitMs / CHECKS_PER_LIMIT)
-    // Outside a handler, the cause may also be a slow disk or a long garbage collection.
-    const outsideMs = limitMs + this.#options.watchdogMs
-    const stalls = new StallDetector(worker.slot)
-    let ageMs = 0
-    return setInterval(() => {
-      ageMs += checkMs
-      const stalledMs = stalls.check() * checkMs
-      if (stalledMs >= limitMs) this.#overrun ??= worker.slot.read()
-      if (this.#overrun || (worker.isReady && stalledMs >= outsideMs)) {
-        worker.terminate(`it was blocked for ${Math.round(stalledMs)} ms`)
-      } else if (!worker.isReady && ageMs >= USER_START_MS) {
-        worker.terminate(`it did not start within ${USER_START_MS} ms`)
-      }
-      void worker.thread.isHeapFull().then((isFull) => {
-        if (isFull) worker.terminate('its heap was nearly full')
-      })
+      this.#silentMs += checkMs
     }, checkMs).unref()
   }
 }

@@ -12,9 +12,8 @@ import type { Store } from '../../storage/store.ts'
 import type { ShardLayout } from '../placement.ts'
 import type { ActorEvent, LinkMessages, Platform } from '../platform.ts'
 import { Shard } from '../shard.ts'
-import type { Backlog } from './backlog.ts'
 import type { CloseServers, FrameCodec, ShardDeps, StoreHandle } from './deps.ts'
-import type { ControlServer, LinkFrame } from './protocol.ts'
+import type { Batch, ControlServer, LinkFrame } from './protocol.ts'
 import { SYSTEM_CLOCK, SYSTEM_RANDOM } from './system.ts'
 
 interface ThreadPlatformOptions extends ShardLayout {
@@ -159,16 +158,17 @@ class ThreadPlatform implements Platform {
 export class Mesh {
   readonly #ports = new Map<number, MessagePort>()
   readonly #frames: FrameCodec
-  readonly #backlog: Backlog
+  readonly #relay: (batch: Batch) => void
   readonly #onMessages: (tuples: readonly unknown[]) => void
 
+  /** `relay` gets the batches for shards to which there is no channel. */
   constructor(
     frames: FrameCodec,
-    backlog: Backlog,
+    relay: (batch: Batch) => void,
     onMessages: (tuples: readonly unknown[]) => void,
   ) {
     this.#frames = frames
-    this.#backlog = backlog
+    this.#relay = relay
     this.#onMessages = onMessages
   }
 
@@ -176,7 +176,7 @@ export class Mesh {
   connect(shard: number, port: MessagePort): void {
     this.#ports.get(shard)?.close()
     this.#ports.set(shard, port)
-    port.on('message', (batch: Bytes) => this.#onMessages(this.#frames.decodeLocalBatch(batch)))
+    port.on('message', (batch: Bytes) => this.receive(batch))
     port.on('close', () => {
       if (this.#ports.get(shard) === port) this.#ports.delete(shard)
     })
@@ -185,10 +185,13 @@ export class Mesh {
   /** The batch is lost if the shard is down, or its backlog is full. */
   post(shard: number, tuples: readonly unknown[]): void {
     const port = this.#ports.get(shard)
-    if (port === undefined) return
     const batch = this.#frames.encodeLocalBatch(tuples)
-    if (this.#backlog.admit(shard, batch.length))
-      port.postMessage(batch, [batch.buffer as ArrayBuffer])
+    if (port === undefined) this.#relay({ type: 'batch', shard, batch })
+    else port.postMessage(batch, [batch.buffer as ArrayBuffer])
+  }
+
+  receive(batch: Bytes): void {
+    this.#onMessages(this.#frames.decodeLocalBatch(batch))
   }
 
   close(): void {

@@ -1,38 +1,35 @@
 /** The main thread's handle on one worker thread, from its start to its exit. */
 
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from 'node:worker_threads'
-import { ActivitySlot } from './activity-slot.ts'
 import type { WorkerTask } from './deps.ts'
-import type { ControlResponse, ToMain, ToWorker } from './protocol.ts'
-import type { SpareThread } from './spare-thread.ts'
+import { startPool, type WorkerModule } from './pool.ts'
+import { ControlClient, type ControlResponse, type ToMain, type ToWorker } from './protocol.ts'
 
-export type NewTask = Omit<WorkerTask, 'main' | 'activity'>
+export type NewTask = Omit<WorkerTask, 'main'>
 
 export class WorkerHandle {
   /** Resolves when the shard serves clients, or when the thread ends. */
   readonly ready: Promise<void>
   /** Resolves when the thread has exited: with the reason of a crash, or undefined after a stop. */
   readonly ended: Promise<string | undefined>
-  readonly slot = new ActivitySlot()
-  readonly thread: SpareThread
+  readonly #thread: ReturnType<typeof startPool>
   readonly #main: MessagePort
-  readonly #pending = new Map<number, (response: ControlResponse) => void>()
+  readonly #control = new ControlClient((message) => this.send(message))
   readonly #onMessage: (message: ToMain) => void
-  #lastRequest = 0
   #isReady = false
   #resolveReady: () => void = () => {}
   #terminatedFor: string | undefined
 
-  constructor(thread: SpareThread, task: NewTask, onMessage: (message: ToMain) => void) {
+  constructor(module: WorkerModule, task: NewTask, onMessage: (message: ToMain) => void) {
     const { port1, port2 } = new MessageChannel()
-    this.thread = thread
+    this.#thread = startPool(module)
     this.#main = port1
     this.#onMessage = onMessage
     this.ready = new Promise((resolve) => {
       this.#resolveReady = resolve
     })
     port1.on('message', (message: ToMain) => this.#dispatch(message))
-    this.ended = this.#run({ ...task, main: port2, activity: this.slot.memory })
+    this.ended = this.#run(task, port2)
   }
 
   get isReady(): boolean {
@@ -46,35 +43,29 @@ export class WorkerHandle {
   terminate(reason: string): void {
     if (this.#terminatedFor !== undefined) return
     this.#terminatedFor = reason
-    void this.thread.worker.terminate()
+    void this.#thread.worker.terminate()
   }
 
   /** Never rejects. If the worker ends first, the result is an error response. */
   request(name: string, data: unknown): Promise<ControlResponse> {
-    const id = ++this.#lastRequest
-    return new Promise((resolve) => {
-      this.#pending.set(id, resolve)
-      this.send({ type: 'request', id, name, data })
-    })
+    return this.#control.request(name, data)
   }
 
-  async #run(task: WorkerTask): Promise<string | undefined> {
-    const { pool, worker } = this.thread
-    const transferList = [task.main, ...task.mesh.map((channel) => channel.port)]
+  async #run(task: NewTask, main: MessagePort): Promise<string | undefined> {
+    const { pool, worker } = this.#thread
+    const transferList = [main, ...task.mesh.map((channel) => channel.port)]
     let crash: string | undefined
     try {
-      await pool.run(task, { transferList })
+      await pool.run({ ...task, main }, { transferList })
     } catch (error) {
-      // Users' code can throw anything.
-      crash = this.#terminatedFor ?? (error instanceof Error ? error.message : String(error))
+      crash = this.#terminatedFor ?? (error as Error).message
       // Another thread may run the shard only after this one has exited.
       await worker.terminate()
     }
     await pool.destroy()
     this.#drainPort()
     this.#main.close()
-    for (const resolve of this.#pending.values()) resolve({ ok: false, reason: 'the shard ended' })
-    this.#pending.clear()
+    this.#control.close('the shard ended')
     this.#resolveReady()
     return crash
   }
@@ -93,11 +84,7 @@ export class WorkerHandle {
       this.#isReady = true
       this.#resolveReady()
     }
-    if (message.type !== 'response') {
-      this.#onMessage(message)
-      return
-    }
-    this.#pending.get(message.id)?.(message.response)
-    this.#pending.delete(message.id)
+    if (message.type === 'response') this.#control.onResponse(message)
+    else this.#onMessage(message)
   }
 }

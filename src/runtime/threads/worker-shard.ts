@@ -5,16 +5,14 @@
  * thread instead.
  */
 
-import type { MessagePort } from 'node:worker_threads'
 import { releaseBuffer } from '../../base/buffer-pool.ts'
 import { type Bytes, exactBytes } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
-import { lastShard, type ShardLayout } from '../placement.ts'
+import { isUserThread, lastShard, type ShardLayout } from '../placement.ts'
 import type { ActorEvent } from '../platform.ts'
-import { ActivitySlot } from './activity-slot.ts'
-import { Backlog } from './backlog.ts'
 import type { ShardDeps, WorkerTask } from './deps.ts'
 import {
+  type Batch,
   ControlServer,
   FATAL_EXIT,
   type LinkFrame,
@@ -40,9 +38,8 @@ export async function runWorkerShard(task: WorkerTask, createDeps: CreateDeps): 
 
 class WorkerShard {
   readonly #task: WorkerTask
-  readonly #main: MessagePort
+  readonly #main: WorkerTask['main']
   readonly #peers: Map<NodeName, ShardLayout>
-  readonly #backlog: Backlog
   readonly #control = new ControlServer()
   #mesh: Mesh | undefined
   #runner: ShardRunner | undefined
@@ -53,7 +50,6 @@ class WorkerShard {
     this.#task = task
     this.#main = task.main
     this.#peers = new Map(task.peers)
-    this.#backlog = new Backlog(task, task.backlog)
   }
 
   async run(deps: ShardDeps): Promise<void> {
@@ -62,10 +58,11 @@ class WorkerShard {
     })
     const store = await deps.openStore()
     this.#frames = deps.frames
-    const mesh = new Mesh(deps.frames, this.#backlog, (tuples) => {
-      this.#backlog.clear(this.#task.shard)
-      this.#runner?.shard.receive(tuples)
-    })
+    const mesh = new Mesh(
+      deps.frames,
+      (batch) => this.#relay(batch),
+      (tuples) => this.#runner?.shard.receive(tuples),
+    )
     this.#mesh = mesh
     const runner = new ShardRunner(deps, this.#platformOptions(), store, mesh)
     this.#runner = runner
@@ -75,7 +72,9 @@ class WorkerShard {
     this.#control.serve('stop', () => this.#stop(runner))
     for (const { shard, port } of this.#task.mesh) mesh.connect(shard, port)
     this.#main.on('message', (message: ToWorker) => this.#onMessage(message))
-    const heartbeat = this.#startHeartbeat()
+    const beat = (): void => this.#send({ type: 'heartbeat' })
+    const heartbeat = setInterval(beat, this.#task.heartbeatMs)
+    beat()
     runner.start()
     await runner.openServers(this.#control)
     this.#send({ type: 'ready' })
@@ -89,16 +88,11 @@ class WorkerShard {
     process.exit(FATAL_EXIT)
   }
 
-  #startHeartbeat(): NodeJS.Timeout {
-    const { activity, heartbeatMs, shard } = this.#task
-    const slot = new ActivitySlot(activity)
-    // The time spent loading is no stall.
-    slot.heartbeat()
-    return setInterval(() => {
-      slot.heartbeat()
-      // What was counted may have been posted to an earlier thread.
-      this.#backlog.clear(shard)
-    }, heartbeatMs)
+  /** Between two system shards, a missing channel means that the other one is down. */
+  #relay(batch: Batch): void {
+    const task = this.#task
+    if (isUserThread(task) || batch.shard > task.workers)
+      this.#main.postMessage(batch, [batch.batch.buffer as ArrayBuffer])
   }
 
   #platformOptions() {
@@ -116,8 +110,10 @@ class WorkerShard {
   }
 
   #onMessage(message: ToWorker): void {
-    this.#backlog.clear(this.#task.shard)
     switch (message.type) {
+      case 'batch':
+        this.#mesh?.receive(message.batch)
+        break
       case 'channel':
         this.#mesh?.connect(message.shard, message.port)
         break
@@ -132,7 +128,9 @@ class WorkerShard {
         this.#runner?.onUnsent(message.frame)
         break
       case 'request':
-        void this.#handleRequest(message.id, message.name, message.data)
+        void this.#control.answer(message, this.#main)
+        break
+      case 'start':
         break
     }
   }
@@ -146,15 +144,10 @@ class WorkerShard {
     }
   }
 
-  async #handleRequest(id: number, name: string, data: unknown): Promise<void> {
-    const response = await this.#control.handle(name, data)
-    this.#send({ type: 'response', id, response })
-    if (name === 'stop' && response.ok) this.#resolveStopped()
-  }
-
   async #stop(runner: ShardRunner): Promise<void> {
     await runner.drain()
     await runner.closeStore()
+    this.#resolveStopped()
   }
 
   #sendFrames(frames: readonly LinkFrame[]): void {

@@ -1,0 +1,60 @@
+/**
+ * A small file in which a user thread names the code that it runs. From it the node can tell what the thread is
+ * stuck in, or what its process has died in, however suddenly. It has no name, and is never synced.
+ */
+
+import { randomUUID } from 'node:crypto'
+import { closeSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const MAX_BYTES = 1024
+const END = '\0\0'
+
+export class ActivityFile {
+  readonly fd: number
+
+  constructor(fd: number) {
+    this.fd = fd
+  }
+
+  /** Prefers memory, where a write never waits for a disk. */
+  static create(fallback: string): ActivityFile {
+    for (const directory of ['/dev/shm', tmpdir()]) {
+      try {
+        return ActivityFile.#createIn(directory)
+      } catch {
+        // It is missing, full or read-only.
+      }
+    }
+    return ActivityFile.#createIn(fallback)
+  }
+
+  static #createIn(directory: string): ActivityFile {
+    const path = join(directory, `plasma-${randomUUID()}`)
+    const file = new ActivityFile(openSync(path, 'wx+', 0o600))
+    unlinkSync(path)
+    try {
+      writeSync(file.fd, Buffer.alloc(MAX_BYTES))
+    } catch (error) {
+      file.close()
+      throw error
+    }
+    return file
+  }
+
+  /** `activity` has under 1000 bytes, and no two NULs in a row. It is empty between activities. */
+  write(activity: string): void {
+    writeSync(this.fd, activity + END, 0)
+  }
+
+  read(): string {
+    const bytes = Buffer.allocUnsafe(MAX_BYTES)
+    const text = bytes.toString('utf8', 0, readSync(this.fd, bytes, 0, MAX_BYTES, 0))
+    return text.slice(0, Math.max(0, text.indexOf(END)))
+  }
+
+  close(): void {
+    closeSync(this.fd)
+  }
+}

@@ -1,0 +1,52 @@
+/**
+ * The main thread of an actor process. It runs no users' code, so it can end the process, with all that this has
+ * started, when the user thread or the node has ended, or when it uses too much memory.
+ */
+
+import { writeFileSync, writeSync } from 'node:fs'
+import { Socket } from 'node:net'
+import { startPool, type WorkerModule } from './pool.ts'
+import { PROCESS_FDS } from './protocol.ts'
+
+const MEMORY_CHECK_MS = 100
+const MIB = 1024 * 1024
+
+function end(reason: string): void {
+  try {
+    writeSync(PROCESS_FDS.lifeline, reason)
+  } catch {
+    // The node has ended.
+  }
+  // An exit would wait for a thread that is in a system call.
+  process.kill(process.platform === 'win32' ? process.pid : -process.pid, 'SIGKILL')
+}
+
+const { module, memoryBytes } = JSON.parse(process.argv[2] ?? '') as {
+  module: WorkerModule
+  memoryBytes: number
+}
+process.title = 'plasma-actors'
+// A service manager signals all processes at once, but the node waits for the effects first.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {})
+for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+new Socket({ fd: PROCESS_FDS.lifeline })
+  .on('error', () => {})
+  .on('close', () => end('the node has ended'))
+  .resume()
+try {
+  writeFileSync('/proc/self/oom_score_adj', '1000')
+} catch {
+  // Only Linux can be told to kill this process before the node.
+}
+setInterval(() => {
+  if (process.memoryUsage.rss() > memoryBytes) end(`it used over ${memoryBytes / MIB} MiB of memory`)
+}, MEMORY_CHECK_MS)
+
+const resourceLimits = { maxOldGenerationSizeMb: memoryBytes / MIB }
+startPool({ ...module, resourceLimits })
+  .pool.run(undefined)
+  .then(
+    () => end('it has stopped'),
+    // Users' code can throw anything.
+    (error) => end(error instanceof Error ? error.message : 'it threw a value that is no Error'),
+  )

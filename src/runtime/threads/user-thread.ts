@@ -1,0 +1,46 @@
+/** The single task of the thread in an actor process. It answers the node's requests, and then runs a shard. */
+
+import { Socket } from 'node:net'
+import type { Log, LogLevel } from '../../base/ports.ts'
+import type { Store } from '../../storage/store.ts'
+import type { ShardDeps } from './deps.ts'
+import { type ControlHandler, ControlServer, PROCESS_FDS, type ShardTask, type ToMain, type ToWorker } from './protocol.ts'
+import { SocketPort } from './socket-port.ts'
+import { runWorkerShard } from './worker-shard.ts'
+
+export interface UserThread {
+  /** The requests that it serves before it has a shard. They may be asynchronous. */
+  readonly calls: Readonly<Record<string, ControlHandler>>
+  createDeps(task: ShardTask): Promise<Omit<ShardDeps, 'openStore'>>
+}
+
+const NO_STORE = new Proxy({} as Store, {
+  get: (_, name) => () => {
+    throw new Error(`a user thread has no store, but ${String(name)} was called`)
+  },
+})
+
+/** `create` gets the node's log. */
+export async function runUserThread(create: (log: Log) => UserThread): Promise<void> {
+  const socket = new Socket({ fd: PROCESS_FDS.messages })
+  const main = new SocketPort<ToWorker, ToMain>(socket)
+  const logAt = (level: LogLevel) => (fields: object, text: string) =>
+    main.postMessage({ type: 'log', level, fields, text })
+  const log = { debug() {}, info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
+  const { calls, createDeps } = create(log)
+  const control = new ControlServer()
+  for (const [name, handler] of Object.entries(calls)) control.serve(name, handler)
+  const task = await new Promise<ShardTask>((resolve) =>
+    main.on('message', (message) => {
+      if (message.type === 'request') void control.answer(message, main)
+      if (message.type !== 'start') return
+      main.on('message', undefined)
+      resolve(message.task)
+    }),
+  )
+  const openStore = async () => ({ store: NO_STORE, async close() {} })
+  await runWorkerShard({ ...task, main, mesh: [] }, async () => ({
+    ...(await createDeps(task)),
+    openStore,
+  }))
+}
