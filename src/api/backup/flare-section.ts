@@ -8,6 +8,7 @@ import type { FlareRecord, RecordOf } from '../../formats/backup/records.ts'
 import { statusOf } from '../flaredb/calls.ts'
 import type { AsyncFlareRouter, Outcome } from '../flaredb/router/async-router.ts'
 import type { BackupLimits, KnownCluster } from '../flaredb/router/backup-reader.ts'
+import { unavailable } from './errors.ts'
 import type { GroupSectionDeps } from './group-section.ts'
 
 /** What the backup's own copy of the system group says about FlareDB. */
@@ -30,20 +31,32 @@ export class SystemRecords implements KnownCluster {
   }
 }
 
-/** Reads one page per record, on demand. `flare` is undefined if FlareDB is disabled. Throws `Status`. */
-export async function* flareRecords(
+/**
+ * Reads one page per record, on demand. `flare` is undefined if FlareDB is disabled. Throws `Status`.
+ *
+ * @param preceding Records that come first in the file, but are read after the timestamp is chosen.
+ */
+export async function* flareRecords<Preceding = never>(
   flare: AsyncFlareRouter | undefined,
   known: KnownCluster,
   limits?: BackupLimits,
-): AsyncGenerator<FlareRecord, void> {
-  if (flare === undefined) return
+  preceding: AsyncIterable<Preceding> | readonly Preceding[] = [],
+): AsyncGenerator<Preceding | FlareRecord, void> {
+  if (flare === undefined) return yield* preceding
   const reader = flare.backup(known, limits)
+  const pin = () => new Promise<void>((resolve) => reader.pin(resolve))
   try {
+    await pin()
+    for await (const record of preceding) {
+      yield record
+      await pin()
+    }
     for (;;) {
       const outcome = await new Promise<Outcome<FlareRecord | undefined>>((resolve) =>
         reader.next(resolve),
       )
-      if (!outcome.ok) throw statusOf(outcome.problem)
+      if (!outcome.ok)
+        throw unavailable(`cannot read FlareDB (${statusOf(outcome.problem).message})`)
       if (outcome.value === undefined) return
       yield outcome.value
     }

@@ -1,15 +1,14 @@
 /**
  * Produces a backup of the whole cluster. The sections are read one after another, each at its own
- * point in time, so that each holds back compaction only while it is read. A part
+ * point in time, so that each holds back compaction only briefly. A part
  * that has no quorum is read from one replica or left out, and the backup gets a defect.
  */
 
 import type { Bytes } from '../../base/bytes.ts'
 import type { Setting } from '../../core/membership/identity.ts'
 import { Contents } from '../../formats/backup/contents.ts'
-import { BACKUP_GROUPS, type BackupRecord, type Defect } from '../../formats/backup/records.ts'
+import type { BackupRecord, Defect } from '../../formats/backup/records.ts'
 import { writeBackup } from '../../formats/backup/writer.ts'
-import { Status } from '../../rpc/grpc/status.ts'
 import type { AsyncFlareRouter } from '../flaredb/router/async-router.ts'
 import { BACKUP_LIMITS } from '../flaredb/router/backup-reader.ts'
 import type { NodeActivity } from './activity.ts'
@@ -96,26 +95,27 @@ async function* records(
 ): AsyncGenerator<BackupRecord> {
   const { clusterName, node, plasmaVersion, settings } = deps
   const createdMs = Date.now()
-  const system = new SystemRecords(deps)
-  for (const name of BACKUP_GROUPS) {
-    const isFirst = name === BACKUP_GROUPS[0]
-    for await (const record of groupRecords(deps, name, progress, needsQuorum && isFirst)) {
-      if (record.type === 'group' && isFirst) {
-        if (!progress.isStale) progress.flareBytes = await estimateFlareBytes(deps.flare)
-        const clusterId = deps.roster()?.clusterId ?? ''
-        yield { type: 'header', clusterId, clusterName, node, createdMs, plasmaVersion, settings }
-      }
-      if (record.type === 'pairs') progress.keys += record.pairs.length
-      if (record.type === 'pairs' && name === 'system') system.add(record.pairs)
-      yield record
+  for await (const record of groupRecords(deps, 'chainfire', progress, needsQuorum)) {
+    if (record.type === 'group') {
+      if (!progress.isStale) progress.flareBytes = await estimateFlareBytes(deps.flare)
+      const clusterId = deps.roster()?.clusterId ?? ''
+      yield { type: 'header', clusterId, clusterName, node, createdMs, plasmaVersion, settings }
     }
+    if (record.type === 'pairs') progress.keys += record.pairs.length
+    yield record
   }
-  progress.isInFlare = true
+  const known = new SystemRecords(deps)
   const timeoutMs = progress.isStale ? SHORT_WAIT_MS : BACKUP_LIMITS.timeoutMs
-  try {
-    yield* flareRecords(deps.flare, system, { ...BACKUP_LIMITS, timeoutMs })
-  } catch (error) {
-    throw error instanceof Status ? unavailable(`cannot read FlareDB (${error.message})`) : error
+  // The system group has the actors' code and projects, so it must not be older than their state.
+  const system = groupRecords(deps, 'system', progress)
+  const limits = { ...BACKUP_LIMITS, timeoutMs }
+  for await (const record of flareRecords(deps.flare, known, limits, system)) {
+    if (record.type === 'pairs') {
+      progress.keys += record.pairs.length
+      known.add(record.pairs)
+    }
+    progress.isInFlare ||= record.type === 'flare'
+    yield record
   }
   progress.flareBytes = 0
 }

@@ -25,14 +25,22 @@ import { bytes, put, text } from '../../support/requests.ts'
 
 const [N1, N2, N3] = [nodeName('n1'), nodeName('n2'), nodeName('n3')]
 
-/** `during` runs before the backup's first namespace is read. */
-async function backUp(world: FlareWorld, node: NodeName, during = () => {}) {
+/** `during` runs before the backup's first namespace is read, and `inSystem` once the system group has its revision. */
+async function backUp(
+  world: FlareWorld,
+  node: NodeName,
+  during = () => {},
+  inSystem?: () => Promise<unknown>,
+) {
   const { cluster } = world
   const membership = membershipOf(cluster, node)
   const flare = createAsyncFlareRouter(membership.external, membership)
   const deps = { ...backupOf(membership), flare }
   async function* pieces() {
-    for await (const piece of takeBackup(deps)) yield piece.bytes
+    for await (const piece of takeBackup(deps)) {
+      yield piece.bytes
+      if (section === 'system') await inSystem?.()
+    }
   }
   const items: string[] = []
   let section = ''
@@ -82,6 +90,15 @@ test('a minority that is down leaves no defect, and a lone survivor gives all th
     (error: Error) => error.message,
   )
   assert.match(String(await cluster.resolve(choosy)), /n3 cannot reach a majority/)
+})
+
+test('FlareDB is not newer than the system group, which has the code of its actors', async () => {
+  const world = await filledWorld()
+  const write = () => world.flare().batch('default', [putOf('later', 'v')], undefined)
+  const backup = await backUp(world, N1, undefined, write)
+  assert.partialDeepStrictEqual(backup, { defects: '' })
+  assert.deepEqual(backup.items, ITEMS)
+  assert.ok((await backUp(world, N1)).items.includes('default/later'))
 })
 
 test('a backup continues if the quorum is lost while it runs', async () => {

@@ -60,6 +60,19 @@ test('a backup that is abandoned releases the safe point', async () => {
   assert.ok((await world.safePoint()) > value.timestamp)
 })
 
+test('the safe point stays held while the preceding records are read', async () => {
+  const world = shortLived()
+  await world.put('a', 'v')
+  const limits = { ...BACKUP_LIMITS, holdMs: MINUTE }
+  const records = flareRecords(world.flare(), world.known, limits, [1, 2, 3, 4])
+  for (const expected of [1, 2, 3, 4]) {
+    assert.equal((await world.cluster.resolve(records.next())).value, expected)
+    await world.cluster.world.advance(50_000)
+  }
+  const { value } = await world.cluster.resolve(records.next())
+  assert.deepEqual(value, { type: 'flare', timestamp: await world.safePoint() })
+})
+
 test('only a backup holds the safe point for more than an hour', () => {
   const ts = composeTs(1000, 0)
   const heldBy = (service: string) =>

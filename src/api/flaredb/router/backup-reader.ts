@@ -50,7 +50,7 @@ export const BACKUP_LIMITS: BackupLimits = { timeoutMs: 10_000, holdMs: 600_000,
 
 type Listing = Pick<NamespaceView, 'namespace' | 'quota'>
 
-/** Takes the place of the placement driver and the oracle if they are unreachable. */
+/** Takes the place of the placement driver and the oracle if they are unreachable. `pin` does not need it. */
 export interface KnownCluster {
   nodes(): readonly NodeName[]
   readonly namespaces: readonly Listing[]
@@ -91,8 +91,8 @@ export class BackupReader {
   #timeoutMs: number
   #timestamp: Timestamp | undefined
   #renewedMs = 0
-  /** The namespaces that have not begun, last first. */
-  #remaining: Listing[] = []
+  /** The namespaces that have not begun, last first. Undefined until they are listed. */
+  #remaining: Listing[] | undefined
   #position: Position | undefined
   /** The records of the last step that have not been returned. */
   readonly #ready: FlareRecord[] = []
@@ -106,15 +106,22 @@ export class BackupReader {
     this.#survey = new ReplicaSurvey(clients.external, known.nodes)
   }
 
-  /** One call at a time, and none after a failure. The first one chooses the timestamp. */
-  next(done: OnRecord): void {
+  /** Chooses the timestamp, or renews its hold if that is due. Not while `next` is in progress. */
+  pin(done: () => void): void {
     const { holdMs } = this.#limits
     const isHeld = this.#clients.external.nowMs() - this.#renewedMs < holdMs / RENEWALS_PER_HOLD
+    if (!this.#hasBegun) this.#begin(done)
+    else if (isHeld) done()
+    else this.#hold(holdMs, done)
+  }
+
+  /** One call at a time, and none after a failure. It includes `pin`. */
+  next(done: OnRecord): void {
     const next = () => this.next(done)
     if (this.#ready.length > 0) done(success(this.#ready.shift()))
     else if (!this.#hasBegun) this.#begin(next)
-    else if (isHeld) this.#read(done)
-    else this.#hold(holdMs, () => this.#read(done))
+    else if (this.#remaining === undefined) this.#listWithoutDriver(next)
+    else this.pin(() => this.#read(done))
   }
 
   /** Releases the safe point, which otherwise expires. Not while `next` is in progress. */
@@ -129,7 +136,10 @@ export class BackupReader {
   #begin(next: () => void): void {
     const { timestamps, driver, external } = this.#clients
     this.#hasBegun = true
-    const fail = () => this.#beginWithoutDriver(next)
+    const fail = (): void => {
+      this.#hasDriver = false
+      next()
+    }
     const list = (timestamp: Timestamp, leaseMs: number): void =>
       driver.read(
         { kind: 'list-namespaces', name: undefined },
@@ -154,9 +164,8 @@ export class BackupReader {
     )
   }
 
-  #beginWithoutDriver(next: () => void): void {
+  #listWithoutDriver(next: () => void): void {
     const { namespaces, windowEndMs } = this.#known
-    this.#hasDriver = false
     this.#isDamaged = true
     const timestamp = this.#timestamp ?? composeTs(windowEndMs, 1)
     const defect = defectOf('flare', 'stale', `${NO_ORACLE}, so namespaces may be missing`)
@@ -201,7 +210,7 @@ export class BackupReader {
     const position = this.#position
     const next = () => this.next(done)
     if (position === undefined) {
-      const view = this.#remaining.pop()
+      const view = this.#remaining?.pop()
       this.#position = view && { namespace: view.namespace, from: EMPTY }
       done(success(view && namespaceRecord(view)))
     } else if (this.#isDamaged && position.span === undefined) {
