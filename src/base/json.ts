@@ -1,10 +1,12 @@
 /**
- * Strict JSON: an encoder that rejects the values which `JSON.stringify` would silently change, and a
- * scanner for what `JSON.parse` discards, the source text of values and duplicate names.
+ * Strict JSON, the rule for users' values in every client and protocol: whatever `JSON.stringify` or
+ * `JSON.parse` would silently change is rejected. Browsers run this file too.
  */
 
 /** Also stops cycles. */
 const MAX_DEPTH = 100
+/** Of a path or a number in an error message. */
+const MAX_QUOTED_LENGTH = 200
 
 /**
  * Encodes `value`, or returns the empty string for `undefined`. A property that is `undefined` is
@@ -37,7 +39,24 @@ function findProblem(value: unknown, depth: number): Problem | undefined {
   }
   if (typeof value !== 'object') return { path: '', found: `a ${typeof value}` }
   if (depth >= MAX_DEPTH) return { path: '', found: undefined }
+  const found = describeUnlessPlain(value)
+  if (found !== undefined) return { path: '', found }
   return Array.isArray(value) ? findInArray(value, depth) : findInObject(value, depth)
+}
+
+function describeUnlessPlain(object: object): string | undefined {
+  const prototype = Object.getPrototypeOf(object)
+  // `Array.prototype` is an array, and the prototype of a subclass is not.
+  const isPlain = Array.isArray(object) ? Array.isArray(prototype) : prototype === Object.prototype
+  if (!isPlain && prototype !== null) {
+    return `an instance of ${prototype.constructor?.name || 'a class'}`
+  }
+  if (typeof (object as { toJSON?: unknown }).toJSON === 'function') return 'an object with toJSON'
+  for (const symbol of Object.getOwnPropertySymbols(object)) {
+    if (Object.prototype.propertyIsEnumerable.call(object, symbol))
+      return 'an object with a symbol key'
+  }
+  return undefined
 }
 
 function findInArray(items: readonly unknown[], depth: number): Problem | undefined {
@@ -45,14 +64,11 @@ function findInArray(items: readonly unknown[], depth: number): Problem | undefi
     const problem = findProblem(items[index], depth + 1)
     if (problem !== undefined) return { ...problem, path: `[${index}]${problem.path}` }
   }
-  return undefined
+  const hasNames = Object.keys(items).length > items.length
+  return hasNames ? { path: '', found: 'an array with named properties' } : undefined
 }
 
 function findInObject(object: object, depth: number): Problem | undefined {
-  const prototype = Object.getPrototypeOf(object)
-  if (prototype !== Object.prototype && prototype !== null) {
-    return { path: '', found: `an instance of ${prototype.constructor?.name || 'a class'}` }
-  }
   for (const key of Object.keys(object)) {
     const member = (object as Record<string, unknown>)[key]
     const problem = member === undefined ? undefined : findProblem(member, depth + 1)
@@ -61,7 +77,57 @@ function findInObject(object: object, depth: number): Problem | undefined {
   return undefined
 }
 
+/**
+ * Accepts all JSON that `strictJson` writes. Throws a `SyntaxError` if `text` is not
+ * JSON, and a `TypeError` that names the first value that parsing would change or drop.
+ */
+export function parseStrictJson(text: string, name: string): unknown {
+  const value: unknown = JSON.parse(text)
+  // Most texts were written by `JSON.stringify`, and need no scan.
+  if (findProblem(value, 0) === undefined && JSON.stringify(value) === text) return value
+  const open: Container[] = []
+  const fail = (reason: string): never => {
+    const steps = open.map(({ names, key }) => (names ? `.${key}` : `[${key}]`))
+    throw new TypeError(`${name}${shortened(steps.join(''))} ${reason}`)
+  }
+  const checkNumber = (source: string): void => {
+    if (!/^[-\d]/.test(source) || isKept(source)) return
+    fail(
+      `is ${shortened(source)}, which would be rounded to ${Number(source)}; send it as a string`,
+    )
+  }
+  checkNumber(text.trim())
+  for (const { source, depth, isDuplicate } of jsonMembers(text, open)) {
+    if (depth > MAX_DEPTH || (depth === MAX_DEPTH && /^[[{]/.test(source))) {
+      throw new TypeError(`${name} is nested more than ${MAX_DEPTH} levels deep`)
+    }
+    if (isDuplicate) fail('appears twice')
+    checkNumber(source)
+  }
+  return value
+}
+
+const shortened = (text: string): string =>
+  text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, MAX_QUOTED_LENGTH)}...` : text
+
+/**
+ * A fraction or an exponent marks a floating-point number, for which the nearest double will do. A large
+ * integer is usually an ID, so it must be written back with the same digits.
+ */
+function isKept(literal: string): boolean {
+  const number = Math.abs(Number(literal))
+  if (number === 0) return digitsOf(literal) === ''
+  if (number <= Number.MAX_SAFE_INTEGER) return true
+  if (number === Number.POSITIVE_INFINITY) return false
+  return /e/i.test(literal) || digitsOf(literal) === digitsOf(String(number))
+}
+
+/** The digits before the exponent, without leading and trailing zeros. */
+const digitsOf = (literal: string): string =>
+  /[1-9](?:\d*[1-9])?/.exec(literal.replace(/\.|e.*/gi, ''))?.[0] ?? ''
+
 interface JsonMember {
+  /** In an array, the index. */
   readonly name: string
   /** The source text of the value. */
   readonly source: string
@@ -74,31 +140,37 @@ interface JsonMember {
 interface Container {
   /** Undefined for an array. */
   readonly names: Set<string> | undefined
-  name: string | undefined
+  /** The name or the index of the current member. */
+  key: string | number | undefined
   valueStart: number
 }
 
-/** The members of all objects in `json`, which must be valid JSON (RFC 8259). */
-export function* jsonMembers(json: string): Generator<JsonMember, void, void> {
-  const open: Container[] = []
+/**
+ * The members of all objects and arrays in `json`, which must be valid JSON (RFC 8259). While a member is
+ * yielded, `open` has the containers that it is in.
+ */
+export function* jsonMembers(
+  json: string,
+  open: Container[] = [],
+): Generator<JsonMember, void, void> {
   for (let offset = 0; offset < json.length; offset++) {
     const char = json[offset]
     const inner = open.at(-1)
     if (char === '"') {
       const start = offset
       for (offset++; json[offset] !== '"'; offset++) if (json[offset] === '\\') offset++
-      if (inner?.names !== undefined) inner.name ??= JSON.parse(json.slice(start, offset + 1))
-    } else if (char === '{' || char === '[') {
-      open.push({ names: char === '{' ? new Set() : undefined, name: undefined, valueStart: 0 })
-    } else if (char === ':' && inner !== undefined) inner.valueStart = offset + 1
-    else if (char === ',' || char === '}' || char === ']') {
-      if (inner?.names !== undefined && inner.name !== undefined) {
-        const { name, names, valueStart } = inner
-        const source = json.slice(valueStart, offset).trim()
-        yield { name, source, depth: open.length, isDuplicate: names.has(name) }
-        names.add(name)
-        inner.name = undefined
-      }
+      if (inner !== undefined) inner.key ??= JSON.parse(json.slice(start, offset + 1))
+    } else if (char === '{') open.push({ names: new Set(), key: undefined, valueStart: offset + 1 })
+    else if (char === '[') open.push({ names: undefined, key: 0, valueStart: offset + 1 })
+    else if (char === ':' && inner !== undefined) inner.valueStart = offset + 1
+    else if (inner !== undefined && (char === ',' || char === '}' || char === ']')) {
+      const { key, names, valueStart } = inner
+      const [name, source] = [`${key}`, json.slice(valueStart, offset).trim()]
+      const isDuplicate = names?.has(name) === true
+      if (source !== '') yield { name, source, depth: open.length, isDuplicate }
+      names?.add(name)
+      inner.key = typeof key === 'number' ? key + 1 : undefined
+      inner.valueStart = offset + 1
       if (char !== ',') open.pop()
     }
   }

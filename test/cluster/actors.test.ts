@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createConnection, createServer } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { connect as connectBrowser } from '../../src/client/browser/index.ts'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { auditRecords } from '../../src/client/iam/client.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
@@ -23,6 +24,21 @@ const ACTORS = ['bank', 'project', 'inbox'].map((name) =>
 )
 const AS_TERMINAL = ['--import', 'data:text/javascript,process.stdout.isTTY=true']
 const OWNERS = ['ada', 'bob', 'cy', 'di']
+
+/** An input as a value, as JSON text or as both, and the reason if it is rejected. */
+const INPUTS: readonly { value?: unknown; text?: string; error?: RegExp }[] = [
+  { value: undefined },
+  { value: null },
+  {
+    value: [1.1, 0.1, 1e21, 1790000000000000000, '\ud800\0é', { '': {} }],
+    text: '[1.10, 0.10000000000000001, 1E21, 1790000000000000000, "\\ud800\\u0000é", {"": {}}]',
+  },
+  { value: { a: [Number.NaN] }, error: /input\.a\[0\] is NaN/ },
+  { value: new Map([[1, 2]]), error: /input is an instance of Map/ },
+  { value: 1790000000000000123n, text: '1790000000000000123', error: /input is .*string/ },
+  { value: [Number.POSITIVE_INFINITY], text: '[1e999]', error: /input\[0\] is .*string/ },
+  { text: '{"a": 1, "a": 2}', error: /input\.a appears twice/ },
+]
 
 /** Forwards connections to a node. After `mute`, requests still arrive, but responses are lost. */
 async function startProxy(endpoint: string) {
@@ -83,7 +99,6 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
       ['inspect account absent', 2, /account\/absent has no stored state/],
       ['list acount', 1, /no kind acount; loaded: account, machine, inbox, greeter/],
       ['call account cli transfer {"to":"x","amount":9}', 3, /threw RangeError: insufficient/],
-      ['call account cli deposit {"amount":9007199254740993}', 1, /would be rounded/],
     ]
     await Promise.all(cases.map(check))
   })
@@ -127,6 +142,40 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
     await check([`discard inbox b 999 ${(await letters('b'))[0]?.id}`, 2, /no dead letter 999\n$/])
     await untilLetters(0, 1)
     await subscriber.waitForLine(/^{"number":1,"name":"received","data":"x"}$/, 30_000)
+  })
+
+  it('every client delivers an input unchanged, or rejects it', async () => {
+    const url = `http://${cluster.endpoints[0]}`
+    const browser = connectBrowser({ endpoints: [url], token: cluster.token, timeoutMs: 60_000 })
+    const overHttp = async (body: string) => {
+      const headers = { authorization: `Bearer ${cluster.token}` }
+      const response = await fetch(`${url}/v1/actors/inbox/a/echo`, {
+        method: 'POST',
+        headers,
+        body,
+      })
+      return response.ok ? response.json() : Promise.reject(new Error(await response.text()))
+    }
+    const byCommand = async (text: string) => {
+      const argv = [PLASMA, 'actor', 'call', 'inbox', 'a', 'echo', text]
+      const { code, stdout, stderr } = await runProgram(process.execPath, argv, commandOptions())
+      return code === 0 ? JSON.parse(stdout) : Promise.reject(new Error(stderr))
+    }
+    const libraries = (key: string) => [
+      client.actor(inbox, key),
+      browser.actor<typeof inbox>('inbox', key),
+    ]
+    for (const input of INPUTS) {
+      const { value, text, error } = input
+      const replies: Promise<unknown>[] = text ? [overHttp(text), byCommand(text)] : []
+      if ('value' in input) replies.push(...libraries('a').map((actor) => actor.echo(value)))
+      if (error) await Promise.all(replies.map((reply) => assert.rejects(reply, error)))
+      else for (const reply of await Promise.all(replies)) assert.deepEqual(reply, value)
+    }
+    for (const actor of [undefined as never, '', '\ud800'].flatMap(libraries)) {
+      await assert.rejects(actor.echo(1), { code: 'invalid' })
+    }
+    await assert.rejects(browser.actor<typeof inbox>('inbox', '..').echo(1), { code: 'invalid' })
   })
 
   it('IAM denies a call without permission', async () => {

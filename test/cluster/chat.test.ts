@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { stripTypeScriptTypes } from 'node:module'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { build } from 'esbuild'
 import { chromium, type Page } from 'playwright-core'
 import type { room as chatRoom } from '../../examples/chat/chat.ts'
 import { connect } from '../../src/client/browser/index.ts'
@@ -22,10 +22,17 @@ const ROOT = join(import.meta.dirname, '../..')
 const WAIT_MS = 90_000
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 
+const { outputFiles } = await build({
+  entryPoints: [join(ROOT, 'src/client/browser/index.ts')],
+  bundle: true,
+  format: 'esm',
+  write: false,
+})
+
 const FILES: Readonly<Record<string, string>> = {
   '/': read('examples/chat/index.html'),
   '/page.js': read('examples/chat/page.js'),
-  '/plasma.js': stripTypeScriptTypes(read('src/client/browser/index.ts')),
+  '/plasma.js': outputFiles[0]?.text ?? '',
 }
 
 /** Runs in a page. Resolves when the page can send the next message. */

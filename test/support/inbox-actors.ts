@@ -6,6 +6,7 @@ import {
   defineDurableActor,
   defineEffect,
   handler,
+  query,
   resultHandler,
   z,
 } from '../../src/actors/index.ts'
@@ -24,6 +25,7 @@ export const inbox = defineDurableActor({
   events: { received: z.string() },
   timers: { sweep() {} },
   handlers: {
+    echo: query(z.unknown(), (_, input) => input),
     open: handler(z.void(), (state, _, context) => {
       state.isOpen = true
       context.setTimer('sweep', { everyMs: 600_000 })

@@ -230,6 +230,7 @@ export class LocalContext implements Context<Protocol> {
 
   #checkMessage(type: 'message' | 'request', to: Address, message: Message): [never, never] {
     const address = checkedCopy(ADDRESS, to, 'the address', false)
+    if (!address.key.isWellFormed()) throw new TypeError("an actor's key must be valid Unicode")
     const { kind } = message
     const protocol = this.#protocols.get(address.kind)
     if (protocol === undefined) {

@@ -1,7 +1,8 @@
 /** The pages of rows that `inspect` shows: of a collection, of the tasks or of the dead letters. */
 
 import { type Bytes, type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
-import { decodeRowKey, encodeRowKey } from '../../core/durable/collection-keys.ts'
+import { parseStrictJson } from '../../base/json.ts'
+import { decodeRowKey, encodeRowKey, type RowKey } from '../../core/durable/collection-keys.ts'
 import { actorOfRow, collectionRange, deadLetterRow, taskRow } from '../../core/durable/keys.ts'
 import { type ActorRecord, rowRecord, taskRecord } from '../../core/durable/record.ts'
 import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
@@ -30,13 +31,14 @@ export function selectRows(
 ): ActorOutcome<Selection> {
   const limit = Math.min(wanted || DEFAULT_ROWS, MAX_ROWS)
   try {
-    const last = after === '' ? undefined : JSON.parse(after)
+    const last = after === '' ? undefined : (parseStrictJson(after, 'after') as RowKey)
     if (collection === TASKS || collection === DEAD_LETTERS) {
-      if (last !== undefined && !(Number.isSafeInteger(last) && last >= 0)) {
+      const id = last === undefined ? 0 : last
+      if (typeof id !== 'number' || !Number.isSafeInteger(id) || id < 0) {
         throw new TypeError('an ID is a positive integer')
       }
       const rowOf = collection === TASKS ? taskRow : deadLetterRow
-      const range = { from: rowOf(actor, (last ?? 0) + 1), to: rowOf(actor, 2 ** 53) }
+      const range = { from: rowOf(actor, id + 1), to: rowOf(actor, 2 ** 53) }
       return { ok: true, value: { ...range, limit, show: ({ value }) => showTask(value) } }
     }
     // No collection has the ID 0.

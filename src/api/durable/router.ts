@@ -5,6 +5,7 @@
 
 import { keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
+import { parseStrictJson } from '../../base/json.ts'
 import {
   checkCallable,
   checkProjectKey,
@@ -384,6 +385,18 @@ export function checkCall(call: ClientCall): string | undefined {
     checkActor(actor) ??
     checkSize('the input', input, MAX_INPUT_BYTES) ??
     checkSize('the idempotency key', idempotencyKey ?? '', MAX_IDEMPOTENCY_KEY_BYTES) ??
-    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES)
+    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES) ??
+    checkInput(call)
   )
+}
+
+/** Only calls need this: the inputs of messages were written by `strictJson`. */
+function checkInput({ actor, handler, input }: ClientCall): string | undefined {
+  try {
+    if (input !== '') parseStrictJson(input, 'input')
+    return undefined
+  } catch (error) {
+    const problem = error instanceof SyntaxError ? 'is not JSON' : 'is invalid'
+    return `the input of ${actor.kind}.${handler} ${problem}: ${(error as Error).message}`
+  }
 }

@@ -5,7 +5,7 @@
 
 import { MalformedMessage, prefixErrorPath, type Schema } from '../../base/schema.ts'
 
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/
+const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2,3}={0,2})?$/
 
 function fail(expected: string): never {
   throw new MalformedMessage('', expected)

@@ -1,6 +1,7 @@
 /** Calls users' node-local actors with JSON. A call is sent once, and is not deduplicated. */
 
 import type { NodeName } from '../../base/ids.ts'
+import { parseStrictJson } from '../../base/json.ts'
 import { MalformedMessage } from '../../base/schema.ts'
 import type { ActorErrorCode, ActorId, ActorOutcome, CallResult } from '../../core/durable/types.ts'
 import type { ActorDefinition, AskResult, ExternalCaller } from '../../runtime/index.ts'
@@ -82,13 +83,9 @@ export class LocalActorRouter {
     }
     let fields: unknown
     try {
-      fields = fromJson(message.body, JSON.parse(input || '{}'))
+      fields = fromJson(message.body, parseStrictJson(input || '{}', 'input'))
     } catch (error) {
-      const reason =
-        error instanceof MalformedMessage
-          ? `${error.path || 'it'} must be ${error.expected}`
-          : 'it is not JSON'
-      return problem('invalid', `invalid input for ${kind}.${handler}: ${reason}`)
+      return problem('invalid', `invalid input for ${kind}.${handler}: ${reasonOf(error)}`)
     }
     const to = definition.ref(node, key)
     const body = { kind: handler, ...(fields as object) } as never
@@ -102,6 +99,11 @@ export class LocalActorRouter {
     this.#external.send(to, body)
     return { ok: true, value: { type: 'returned', reply: '' } }
   }
+}
+
+function reasonOf(error: unknown): string {
+  if (error instanceof MalformedMessage) return `${error.path || 'it'} must be ${error.expected}`
+  return error instanceof SyntaxError ? 'it is not JSON' : (error as Error).message
 }
 
 function outcomeOf(result: AskResult<unknown, unknown>, actor: string): Outcome {

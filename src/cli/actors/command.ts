@@ -1,6 +1,7 @@
 /** `plasma actor`: calls, lists, inspects and follows the actors that the nodes have loaded. */
 
 import { type Command, Option } from 'commander'
+import { parseStrictJson } from '../../base/json.ts'
 import { ActorError, type ActorTask, type InspectedActor } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseCount, withConnectionFlags } from '../flags.ts'
@@ -231,22 +232,16 @@ const indentedJson = (value: unknown): string =>
 const MAX_INPUT_BYTES = 4 * 1024 * 1024
 
 /** `-` is standard input. Returns undefined if there is no argument. */
-async function readInput(argument: string | undefined, what = 'the input'): Promise<unknown> {
+async function readInput(argument: string | undefined, name = 'input'): Promise<unknown> {
   if (argument === undefined) return undefined
   const text = argument === '-' ? await readStandardInput() : argument
   try {
-    return JSON.parse(text, rejectRounding)
+    return parseStrictJson(text, name)
   } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error
+    if (!(error instanceof SyntaxError)) throw new NodeError((error as Error).message)
     const fix = `quote it for the shell, as in '{"amount": 5}' or '"text"'`
-    throw new NodeError(`${what} is not JSON (${error.message}); ${fix}`)
+    throw new NodeError(`${name} is not JSON (${error.message}); ${fix}`)
   }
-}
-
-function rejectRounding(_: string, value: unknown, context?: { source?: string }): unknown {
-  const source = context?.source ?? ''
-  if (!/^-?\d+$/.test(source) || Number.isSafeInteger(value)) return value
-  throw new NodeError(`the number ${source} in the input would be rounded; pass it as a string`)
 }
 
 async function readStandardInput(): Promise<string> {

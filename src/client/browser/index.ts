@@ -1,9 +1,10 @@
 /**
- * `plasma-cluster/browser`: a typed client of durable actors that needs only `fetch`. It imports nothing at run time, so a
- * page can load this one file.
+ * `plasma-cluster/browser`: a typed client of durable actors that needs only `fetch`. It is built into one file, which a
+ * page can load.
  */
 
 import type { Calls, DurableActor, EventOf } from '../../actors/durable/definition.ts'
+import { strictJson } from '../../base/json.ts'
 import type { ActorFailureCode, ActorError as NodeError } from '../actors/error.ts'
 
 export interface BrowserOptions {
@@ -71,8 +72,8 @@ export class BrowserClient {
     key: string,
     { idempotencyKey }: { readonly idempotencyKey?: string | undefined } = {},
   ): Calls<A> {
-    const method = (name: string) => (input: unknown) =>
-      this.#call(pathOf(kind, key, name), input, idempotencyKey ?? randomKey())
+    const method = (name: string) => async (input: unknown) =>
+      this.#call(pathOf(kind, key, name), encodeInput(input), idempotencyKey ?? randomKey())
     // `await` looks for `then`.
     const get = (_: object, name: string | symbol) =>
       typeof name === 'string' && name !== 'then' ? method(name) : undefined
@@ -106,9 +107,8 @@ export class BrowserClient {
     }
   }
 
-  async #call(path: string, input: unknown, key: string): Promise<unknown> {
+  async #call(path: string, body: string, key: string): Promise<unknown> {
     const deadlineMs = performance.now() + (this.#options.timeoutMs ?? 10_000)
-    const body = JSON.stringify(input) ?? ''
     let mayBeApplied = false
     for (let failures = 0; ; await backOff(failures++)) {
       const turn = this.#turn
@@ -209,7 +209,23 @@ function throwUnlessTransient(problem: Problem): void {
   if (!isTransient(problem)) throw new ActorError(problem)
 }
 
-const pathOf = (...parts: string[]): string => parts.map(encodeURIComponent).join('/')
+const invalid = (detail: string): ActorError => new ActorError({ code: 'invalid', detail })
+
+function pathOf(...parts: string[]): string {
+  // URLs drop the segments `.` and `..`, even if they are percent-encoded.
+  if (parts.some((part) => typeof part !== 'string' || /^\.{0,2}$|\p{Surrogate}/u.test(part))) {
+    throw invalid('a kind, key or handler must be valid Unicode text other than "", "." and ".."')
+  }
+  return parts.map(encodeURIComponent).join('/')
+}
+
+function encodeInput(input: unknown): string {
+  try {
+    return strictJson(input, 'input')
+  } catch (error) {
+    throw invalid((error as Error).message)
+  }
+}
 
 const parse = (json: string): unknown => (json === '' ? undefined : JSON.parse(json))
 

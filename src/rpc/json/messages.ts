@@ -47,7 +47,9 @@ export const messageText = (type: DescMessage, bytes: Bytes): string =>
 
 /** Clients send lease IDs as numbers, which a double would round. */
 function parse(text: string): JsonValue {
-  return /[\s:,[-]\d{16}/.test(text) ? JSON.parse(text, keepDigits) : JSON.parse(text)
+  return /[\s:,[-](?:\d{16}|[\d.]+[eE])/.test(text)
+    ? JSON.parse(text, keepDigits)
+    : JSON.parse(text)
 }
 
 function keepDigits(_name: string, value: unknown, context?: { source?: string }): unknown {

@@ -182,6 +182,9 @@ test('JSON input is checked against the protocol, and converted both ways', asyn
     /^invalid: .* value\.tags\.1 must be one of x, y$/,
   )
   assert.match(await echoed({ data: '!' }), /value\.data must be base64/)
+  assert.match(await echoed({ data: 'AAAAA' }), /value\.data must be base64/)
+  assert.match(await echoed({ note: '\ud800' }), /value\.note must be valid Unicode/)
+  assert.match(await call('a', 'drop', '{"a":1,"a":2}'), /^invalid: .* input\.a appears twice$/)
   assert.match(await echoed({ id: 1.5 }), /value\.id must be a 64-bit id/)
   assert.match(await echoed({ shape: { type: 'dot' } }), /value\.shape\.type must be one of line/)
   assert.match(await echoed({ extra: 1 }), /value\.extra must be absent/)

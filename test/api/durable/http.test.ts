@@ -207,10 +207,16 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
         const { state, lastEvent, page } = (await get(`${path}?collection=$tasks`)).json
         assert.deepEqual([state, lastEvent, page], [{ count: 1 }, 1, { rows: [], more: false }])
         assert.equal((await get('actors/diary/absent/state')).outcome, '404 not-found')
-        for (const query of ['limit=-1', 'collection=$tasks&after={']) {
+        for (const query of [
+          'limit=-1',
+          'collection=$tasks&after={',
+          'collection=$tasks&after=1e-999',
+        ]) {
           assert.equal((await get(`${path}?${query}`)).outcome, '400 invalid')
         }
-        assert.equal((await list('withDeadLetters=1')).outcome, '400 invalid')
+        for (const query of ['withDeadLetters=1', 'after=%ff']) {
+          assert.equal((await list(query)).outcome, '400 invalid')
+        }
         for (const each of [path, 'kinds/diary/actors']) {
           assert.equal((await get(each, bearer('ada'), node.endpoint)).outcome, '403 denied')
         }

@@ -70,6 +70,8 @@ test('a 64-bit integer keeps its digits, also as a JSON number', () => {
     const bytes = requestMessage(input, Buffer.from(`{"ID":${id}}`)) as Uint8Array
     assert.equal(messageText(input, bytes), `{"ID":"${id}"}`)
   }
+  const rounded = requestMessage(input, Buffer.from('{"ID":1.790000000000000123e18}'))
+  assert.ok(!(rounded instanceof Uint8Array))
 })
 
 test('a very long integer is rejected before it is converted, but not a value of digits', () => {

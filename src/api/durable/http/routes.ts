@@ -60,7 +60,10 @@ export function actorHttpApi(options: OriginOptions & { readonly catalog: Catalo
       metadata: (headers) =>
         origins.check(headers) ??
         (headers.authorization === undefined ? {} : { authorization: headers.authorization }),
-      request: (body, request) => (body instanceof Status ? TOO_LARGE : encode(request, body)),
+      request: (body, request) =>
+        body instanceof Status
+          ? TOO_LARGE
+          : (checkTarget(request.headers) ?? encode(request, body)),
       error: (status, headers) => fail(problemOf(status), headers),
     }) satisfies Omit<JsonRoute, 'response'>
   const documents = new WeakMap<KnownKinds, string>()
@@ -181,6 +184,15 @@ function listRequest({ id: kind, headers }: RoutedRequest): Bytes | Status {
   return encodeFields(ListActorsRequest, { kind, prefix, after, withDeadLetters: only === 'true' })
 }
 
+/** `URLSearchParams` would replace the bytes that are not UTF-8. */
+function checkTarget({ ':path': target = '' }: HeaderFields): Status | undefined {
+  try {
+    decodeURIComponent(target)
+    if (/^[!-~]+$/.test(target)) return undefined
+  } catch {}
+  return invalid('the path and the query must be percent-encoded UTF-8')
+}
+
 const queryOf = (headers: HeaderFields): URLSearchParams =>
   new URLSearchParams(/\?.*/.exec(headers[':path'] ?? '')?.[0])
 
@@ -188,10 +200,7 @@ const queryOf = (headers: HeaderFields): URLSearchParams =>
 function split(pattern: RegExp, path: string): string[] | Status {
   const parts = pattern.exec(path)?.slice(1)
   if (parts === undefined) return statusOf('not-found', `incomplete path; ${PATHS}`)
-  try {
-    if (/^[!-~]+$/.test(path)) return parts.map(decodeURIComponent)
-  } catch {}
-  return invalid('the path must be percent-encoded UTF-8')
+  return parts.map(decodeURIComponent)
 }
 
 /** The IETF's draft has the key in quotes, and most clients send it without. */

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import type { Bytes } from '../../../base/bytes.ts'
-import { jsonMembers } from '../../../base/json.ts'
+import { parseStrictJson } from '../../../base/json.ts'
 import { InvalidField } from '../../../formats/iam/fields.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
 import { type HttpResponse, json, PRIVATE_HEADERS, urlOf } from '../../../rpc/http.ts'
@@ -107,11 +107,7 @@ function parseBody(body: Buffer | Status, type = ''): JsonFields {
     throw new InvalidField('Content-Type', 'must be application/json')
   }
   if (!isUtf8(body)) throw new InvalidField('body', 'is not valid UTF-8')
-  const text = body.toString('utf8')
-  const value = parseJson(text)
-  for (const { name, isDuplicate } of jsonMembers(text)) {
-    if (isDuplicate) throw new InvalidField(name, 'appears twice')
-  }
+  const value = parseJson(body.toString('utf8'))
   if (typeof value === 'object' && value !== null && !Array.isArray(value))
     return value as JsonFields
   throw new InvalidField('body', 'must be a JSON object')
@@ -119,12 +115,9 @@ function parseBody(body: Buffer | Status, type = ''): JsonFields {
 
 function parseJson(text: string): unknown {
   try {
-    return JSON.parse(text)
+    return parseStrictJson(text, 'body')
   } catch (error) {
-    throw new InvalidField(
-      'body',
-      `is not valid JSON: ${error instanceof Error ? error.message : error}`,
-    )
+    throw new InvalidField('body', `is not valid JSON: ${(error as Error).message}`)
   }
 }
 
