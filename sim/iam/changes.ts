@@ -1,16 +1,27 @@
 /**
  * The administration workload: concurrent changes from all shards while the system group changes
  * leaders. Changes and audit records must correspond one to one, and the chain on each disk must
- * verify against all signed checkpoints.
+ * verify against all signed checkpoints. The chain must come under its size limit, and a change that
+ * was deleted from it must be in a node's audit log.
  */
 
 import { groupActor } from '../../src/actors/chainfire/group/protocol.ts'
 import { LatestValues } from '../../src/actors/chainfire/rows.ts'
 import { currentStateKeys } from '../../src/actors/chainfire/state-keys.ts'
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
-import { COUNTERSIGNATURE_KEY, readCountersignature } from '../../src/actors/iam/audit/rows.ts'
-import { verifyAdminChain, type Witness } from '../../src/actors/iam/audit/verify.ts'
-import { ADMIN_CHAIN, HEAD_KEY } from '../../src/actors/iam/rows.ts'
+import {
+  COUNTERSIGNATURE_KEY,
+  linkRange,
+  readCountersignature,
+  readLinkRow,
+} from '../../src/actors/iam/audit/rows.ts'
+import { decodeAuditRecord } from '../../src/actors/iam/audit/schemas.ts'
+import {
+  ADMIN_PREFIXES,
+  verifyAdminChain,
+  type Witness,
+} from '../../src/actors/iam/audit/verify.ts'
+import { ADMIN_CHAIN } from '../../src/actors/iam/rows.ts'
 import { createSigner } from '../../src/base/crypto.ts'
 import { type Outcome, success } from '../../src/core/iam/outcome.ts'
 import type { Violation } from '../engine/report.ts'
@@ -19,8 +30,14 @@ import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { auditOptions } from '../engine/world/service-options.ts'
 import type { World } from '../engine/world/world.ts'
-import { chainFaults } from './checkers/audit-chain.ts'
-import { checkAuditedChanges } from './checkers/audited-changes.ts'
+import { bodyOfLink, chainFaults } from './checkers/audit-chain.ts'
+import {
+  appendedLinks,
+  type ChangeCopies,
+  checkAuditedChanges,
+  checkRetention,
+  sizeOf,
+} from './checkers/audited-changes.ts'
 import type { Endpoint, Endpoints } from './endpoints.ts'
 
 const CHANGES = 80
@@ -30,6 +47,10 @@ const TRANSFER_INTERVAL_US = 3_000_000
 const CALL_TIMEOUT_US = 8_000_000
 /** Few keys, so that changes conflict. */
 const KEYS = 5
+/** One in this many changes is made by a user that stays within its share of the nodes' logs. */
+const QUIET_EVERY = 8
+const QUIET = 'user/quiet-admin'
+const MAX_CHAIN_BYTES = auditOptions('').keepBytes / 16
 const UNLIMITED = { rows: 1_000_000, bytes: 1e9 }
 
 export class ChangeWorkload {
@@ -60,7 +81,14 @@ export class ChangeWorkload {
   }
 
   unmet(): readonly string[] {
-    return this.#pending > 0 ? [`${this.#pending} administrative changes are still pending`] : []
+    if (this.#pending > 0) return [`${this.#pending} administrative changes are still pending`]
+    const bytes = sizeOf(this.#keptLinks())
+    return bytes > MAX_CHAIN_BYTES ? [`the administrative chain still has ${bytes} bytes`] : []
+  }
+
+  #keptLinks(): readonly Uint8Array[] {
+    const timeline = this.#world.systemObserver.timeline()
+    return timeline.range(ADMIN_CHAIN.from, ADMIN_CHAIN.to, timeline.last).map(({ value }) => value)
   }
 
   check(): readonly Violation[] {
@@ -70,7 +98,7 @@ export class ChangeWorkload {
     const chainViolations = nodes.flatMap((node) => {
       const read = (key: Uint8Array) => node.setup.disk.rows.get(key)
       const keys = currentStateKeys(SYSTEM, read)
-      const rows = new LatestValues(keys, read, [ADMIN_CHAIN.from, HEAD_KEY])
+      const rows = new LatestValues(keys, read, ADMIN_PREFIXES)
       rows.add(node.setup.disk.rows.page(rows.range, UNLIMITED).rows)
       return verifyAdminChain(rows, witnesses).findings.map(
         ({ fault, seq, says: description }) => ({
@@ -80,9 +108,8 @@ export class ChangeWorkload {
       )
     })
     const timeline = systemObserver.timeline()
-    const links = timeline
-      .range(ADMIN_CHAIN.from, ADMIN_CHAIN.to, timeline.last)
-      .map(({ value }) => value)
+    const links = appendedLinks(timeline)
+    const retention = { kept: this.#keptLinks(), maxBytes: MAX_CHAIN_BYTES, quiet: QUIET }
     const checkpoints = witnesses.flatMap(({ publicKey, countersignature }) =>
       countersignature ? [{ ...countersignature.checkpoint, publicKey }] : [],
     )
@@ -92,6 +119,7 @@ export class ChangeWorkload {
         message,
       })),
       ...chainViolations,
+      ...checkRetention(links, nodes.map(copiesOn), retention),
       ...checkAuditedChanges(timeline, this.#results),
     ]
   }
@@ -121,7 +149,8 @@ export class ChangeWorkload {
     const key = `iam/sim/${this.#random.below(KEYS)}`
     const value = this.#random.below(4) === 0 ? undefined : new TextEncoder().encode(reason)
     const atMs = Math.max(0, node.setup.clock.wallMs())
-    const note = { atMs, actor: 'a run', action: 'sim:thing:put', target: key, source: '', reason }
+    const actor = this.#results.size % QUIET_EVERY === 0 ? QUIET : 'a run'
+    const note = { atMs, actor, action: 'sim:thing:put', target: key, source: '', reason }
     const decide = () => success({ rows: [{ key, value }], auditInfo: note, value: undefined })
     void policy.store.change([key], decide).then(end)
   }
@@ -142,6 +171,15 @@ export class ChangeWorkload {
 
   #schedule(delayUs: number, run: () => void): void {
     this.#world.scheduler.after(delayUs, { node: '', kind: 'changes' }, run)
+  }
+}
+
+function copiesOn({ setup }: SimNode): ChangeCopies {
+  const rows = setup.disk.rows.page(linkRange(1, 1e9), UNLIMITED).rows.map(readLinkRow)
+  const records = rows.flatMap(({ link }) => (link ? [decodeAuditRecord(bodyOfLink(link))] : []))
+  return {
+    isTrimmed: (rows[0]?.seq ?? 1) > 1,
+    records: records.filter(({ kind }) => kind === 'admin'),
   }
 }
 

@@ -27,6 +27,15 @@ export const IAM = [
     ),
   ),
   mutant(
+    'changes-trimmed-without-copy',
+    "a change is deleted from the administrative chain only once a node's audit log has it",
+    edit(
+      'actors/iam/audit/change-retention.ts',
+      'seq > this.#lastCopied)\n    const',
+      'seq > this.#lastCopied + 1)\n    const',
+    ),
+  ),
+  mutant(
     'record-after-change',
     'an administrative change and its record are one transaction',
     edit(

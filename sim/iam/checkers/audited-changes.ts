@@ -4,6 +4,7 @@
  */
 
 import type { AdminRecord } from '../../../src/actors/iam/rows.ts'
+import type { AuditRecord } from '../../../src/core/iam/audit/record.ts'
 import { FIRST_REVISION, keyText, type Timeline } from '../../engine/checkers/timeline.ts'
 import type { Violation } from '../../engine/report.ts'
 import { decodeAdminRecord } from '../../engine/world/decoders.ts'
@@ -57,3 +58,47 @@ const unwrittenChanges = (
   rows
     .filter(({ key, deleted }) => !written.has(key) && !(deleted && !timeline.get(key, revision)))
     .map(({ key }) => `audit record ${number} lists a change to ${key} that was not made`)
+
+/** Every link that the chain ever had, in order. */
+export const appendedLinks = (timeline: Timeline): readonly Uint8Array[] =>
+  Array.from({ length: timeline.last }, (_, i) => timeline.eventsAt(i + 1))
+    .flat()
+    .filter(({ type, kv }) => type === 'put' && keyText(kv.key).startsWith('iam-audit/'))
+    .map(({ kv }) => kv.value)
+
+export const sizeOf = (links: readonly Uint8Array[]): number =>
+  links.reduce((sum, link) => sum + link.length, 0)
+
+/** The administrative changes in one node's audit log. */
+export interface ChangeCopies {
+  readonly isTrimmed: boolean
+  readonly records: readonly AuditRecord[]
+}
+
+interface Retention {
+  /** The links that the chain has at the end. */
+  readonly kept: readonly Uint8Array[]
+  readonly maxBytes: number
+  /** An actor whose changes even a trimmed log keeps. */
+  readonly quiet: string
+}
+
+/** Checks that only links beyond the size limit were deleted, and that each has a copy. */
+export function checkRetention(
+  links: readonly Uint8Array[],
+  logs: readonly ChangeCopies[],
+  { kept, maxBytes, quiet }: Retention,
+): Violation[] {
+  const messages: string[] = []
+  const deleted = links.slice(0, links.length - kept.length)
+  if (deleted.length > 0 && sizeOf([...deleted.slice(-1), ...kept]) <= maxBytes)
+    messages.push(`change ${deleted.length} was deleted although the chain had room for it`)
+  const isTrimmed = logs.some((log) => log.isTrimmed)
+  const copies = logs.flatMap(({ records }) => records)
+  for (const { number, actor, reason } of deleted.map(decodeAdminRecord)) {
+    const hasCopy = copies.some((copy) => copy.details.change === number && copy.reason === reason)
+    if (!hasCopy && (!isTrimmed || actor === quiet))
+      messages.push(`change ${number} was deleted, and no node's audit log has it`)
+  }
+  return messages.map((message) => ({ invariant: 'changes', message }))
+}

@@ -8,6 +8,8 @@ import { sha256 } from '../../base/crypto.ts'
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import { bool, bytes, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
 import { bodyOf, type ChainHead, genesisOf, headOf, nextLink } from '../../core/iam/audit/chain.ts'
+import { type AuditRecord, RECORD_DEFAULTS } from '../../core/iam/audit/record.ts'
+import { PRINCIPAL_KINDS, type PrincipalRef } from '../../core/iam/types.ts'
 
 /** `iam/<kind>/<id>`: policy, keys and revocations, which every node caches in memory. */
 export const CACHED_RECORDS = { from: 'iam/', to: 'iam0' } as const
@@ -15,6 +17,8 @@ export const CACHED_RECORDS = { from: 'iam/', to: 'iam0' } as const
 export const UNCACHED_RECORDS = { from: 'iam-kept/', to: 'iam-kept0' } as const
 /** `iam-audit/<number>`: the hash chain of administrative changes. */
 export const ADMIN_CHAIN = { from: 'iam-audit/', to: 'iam-audit0' } as const
+/** The last link that retention has deleted from that chain. Absent until then. */
+export const ADMIN_START_KEY = 'iam-audit-start'
 /** `iam-log/<number>`: recent changes of cached records, which nodes poll. */
 export const CHANGE_LOG = { from: 'iam-log/', to: 'iam-log0' } as const
 /** Every change of a cached record updates this row, which orders the changes totally. */
@@ -68,7 +72,7 @@ const headRecord = recordCodec(
   struct({
     /** The number of the last change log entry. */
     changes: count,
-    /** The length of the administrative chain. */
+    /** The number of the administrative chain's last link. */
     records: count,
     /** The hash of the administrative chain's last link. */
     hash: bytes(32),
@@ -89,9 +93,26 @@ export const decodeHead = (value: Bytes | undefined): IamHead =>
   value === undefined ? INITIAL_HEAD : headRecord.decode(value)
 
 /** Like `decodeHead`, but returns undefined for a corrupt row. */
-export function tryDecodeHead(value: Bytes | undefined): IamHead | undefined {
+export const tryDecodeHead = (value: Bytes | undefined): IamHead | undefined =>
+  tryDecode(() => decodeHead(value))
+
+export const startRecord: RecordCodec<ChainHead> = recordCodec(
+  struct({ seq: count, hash: bytes(32) }),
+)
+
+/** What the first stored link follows. Undefined if the row is corrupt, or leaves no link before `head`. */
+export function tryDecodeStart(
+  value: Bytes | undefined,
+  head: IamHead | undefined,
+): ChainHead | undefined {
+  if (value === undefined) return ADMIN_GENESIS
+  const start = tryDecode(() => startRecord.decode(value))
+  return start !== undefined && start.seq < (head?.records ?? Infinity) ? start : undefined
+}
+
+function tryDecode<T>(decode: () => T): T | undefined {
   try {
-    return decodeHead(value)
+    return decode()
   } catch {
     return undefined
   }
@@ -147,3 +168,44 @@ const truncate = (summary: string): string =>
   summary.length > MAX_SUMMARY_LENGTH ? `${summary.slice(0, MAX_SUMMARY_LENGTH)}…` : summary
 
 export const decodeAdminRecord = (link: Bytes): AdminRecord => adminRecord.decode(bodyOf(link))
+export const tryDecodeAdminRecord = (link: Bytes): AdminRecord | undefined =>
+  tryDecode(() => decodeAdminRecord(link))
+
+export function toAuditRecord({
+  atMs,
+  actor,
+  action,
+  target,
+  source,
+  reason,
+  rows,
+}: AdminRecord): AuditRecord {
+  return {
+    ...RECORD_DEFAULTS,
+    kind: 'admin',
+    atMs,
+    untilMs: atMs,
+    principal: parsePrincipal(actor),
+    action,
+    resource: parseName(target),
+    outcome: 'allowed',
+    reason,
+    source,
+    details: Object.fromEntries(
+      rows.map(({ key, deleted, summary }) => [key, deleted ? 'deleted' : (summary ?? 'written')]),
+    ),
+  }
+}
+
+/** Returns undefined for a change that the system itself made. */
+function parsePrincipal(actor: string): PrincipalRef | undefined {
+  const name = parseName(actor)
+  const kind = PRINCIPAL_KINDS.find((candidate) => candidate === name.kind)
+  return kind && { kind, id: name.id }
+}
+
+/** Splits `kind/id` at the first slash. */
+function parseName(name: string): { readonly kind: string; readonly id: string } {
+  const [kind = '', ...id] = name.split('/')
+  return { kind, id: id.join('/') }
+}

@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { PlasmaClient } from '../../client/connect.ts'
 import { CallFailed } from '../../client/failure.ts'
 import { type AuditQuery, type AuditRecord, auditRecords } from '../../client/iam/client.ts'
-import { isMoved } from '../../core/iam/audit/record.ts'
+import { isLate } from '../../core/iam/audit/record.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseTime, UNIT_SECONDS } from '../flags.ts'
 import { EXIT, printNotice } from '../output.ts'
@@ -49,21 +49,25 @@ export async function* readAuditLog(
   const filter = filterOf(flags)
   const newestFirst = Number.isFinite(newest)
   const nodes = flags.node === undefined ? await nodesOf(client) : [flags.node]
+  // Each member has a copy of each administrative change. Only the first log that has it yields it.
+  const logOfChange = new Map<string, string>()
   for (const node of nodes) {
     const records = readNodeLog(client, { node, filter, newestFirst }, flags)
     for await (const record of newestFirst ? await newestOf(records, newest) : records) {
-      yield { node, record }
+      const change = node === 'admin' ? String(record.number) : record.details.change
+      if (change !== undefined && !logOfChange.has(change)) logOfChange.set(change, node)
+      if (change === undefined || logOfChange.get(change) === node) yield { node, record }
     }
   }
 }
 
-/** Moved records are older than their numbers suggest, so they only fill up the rest. */
+/** Moved and copied records are older than their numbers suggest, so they only fill up the rest. */
 async function newestOf(records: AsyncIterable<AuditRecord>, limit: number) {
   const byAge = (a: AuditRecord, b: AuditRecord): number => Number(b.atMs - a.atMs)
   const found: AuditRecord[] = []
   let moved: AuditRecord[] = []
   for await (const record of records) {
-    if (isMoved(record)) moved.push(record)
+    if (isLate(record)) moved.push(record)
     else if (found.push(record) === limit) break
     if (moved.length > 2 * limit) moved = moved.sort(byAge).slice(0, limit)
   }

@@ -14,8 +14,12 @@ import {
   readCountersignature,
 } from '../../actors/iam/audit/rows.ts'
 import { checkpointCodec, NODE_CHAINS } from '../../actors/iam/audit/schemas.ts'
-import { NodeChainVerifier, verifyAdminChain, type Witness } from '../../actors/iam/audit/verify.ts'
-import { ADMIN_CHAIN, HEAD_KEY } from '../../actors/iam/rows.ts'
+import {
+  ADMIN_PREFIXES,
+  NodeChainVerifier,
+  verifyAdminChain,
+  type Witness,
+} from '../../actors/iam/audit/verify.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Checkpoint } from '../../core/iam/audit/chain.ts'
 import type { ChainReport } from '../../core/iam/audit/verify.ts'
@@ -94,7 +98,7 @@ async function open(data: string): Promise<Disk> {
 async function readSystemRows(store: RowStore): Promise<LatestValues> {
   const read = (key: Bytes) => store.get(key)
   const keys = currentStateKeys(SYSTEM, read)
-  const rows = new LatestValues(keys, read, [NODE_CHAINS.from, ADMIN_CHAIN.from, HEAD_KEY])
+  const rows = new LatestValues(keys, read, [NODE_CHAINS.from, ...ADMIN_PREFIXES])
   for await (const page of pagesIn(store, rows.range)) rows.add(page)
   return rows
 }

@@ -13,12 +13,15 @@ import {
   ADMIN_CHAIN,
   type AdminAuditInfo,
   adminKey,
+  decodeAdminRecord,
   HEAD_KEY,
   metadataRows,
 } from '../../../src/actors/iam/rows.ts'
+import { AuditClient } from '../../../src/api/iam/state/audit-client.ts'
 import { RecordStore } from '../../../src/api/iam/state/record-store.ts'
 import { createSigner } from '../../../src/base/crypto.ts'
 import { nodeName } from '../../../src/base/ids.ts'
+import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import type { RequestOp } from '../../../src/core/chainfire/kv/types.ts'
 import type { Checkpoint } from '../../../src/core/iam/audit/chain.ts'
 import {
@@ -37,6 +40,7 @@ import { bytes, range } from '../../support/requests.ts'
 import { fixedRoster } from '../../support/roster.ts'
 
 const N1 = nodeName('n1')
+const N3 = nodeName('n3')
 const AUDIT = auditActor.ref(N1, N1)
 const AUDIT_OPTIONS = {
   signingSeed: new Uint8Array(32).fill(7),
@@ -83,10 +87,11 @@ class AuditCluster {
   async read(
     filter: Partial<AuditFilter>,
     overrides: Partial<AuditQuery> = {},
+    node = N1,
   ): Promise<AuditPage> {
     const query = { order: 'oldest', from: undefined, limit: 100, ...overrides } as const
     const request = { kind: 'read', filter: { ...ANY_RECORD, ...filter }, ...query } as const
-    const result = await this.cluster.ask(N1, AUDIT, request)
+    const result = await this.cluster.ask(node, auditActor.ref(node, node), request)
     assert.ok(result.ok, inspect(result))
     return result.value
   }
@@ -245,6 +250,154 @@ describe("a node's audit log", () => {
       const request = { key: bytes(from), rangeEnd: bytes(to), prevKv: false }
       await tamper({ op: 'delete-range', request }, deleteOf(HEAD_KEY))
       assert.deepEqual(await failures(), alarm)
+    })
+  })
+
+  describe('the retention of administrative changes', () => {
+    const KEEP_BYTES = 160_000
+    const FLOODER = 'user/evil/eve'
+    let audit: AuditCluster
+    let store: RecordStore
+    const setVersion = (clusterVersion: number): void => {
+      for (const name of audit.cluster.names)
+        audit.cluster.setRoster(name, { ...audit.cluster.roster(name), clusterVersion })
+    }
+    const change = async (actor: string, rowCount = 1): Promise<void> => {
+      const rows = Array.from({ length: rowCount }, (_, i) => ({
+        key: `iam/test/${i}`,
+        value: bytes('x'),
+      }))
+      const atMs = audit.cluster.world.clock.wallMs()
+      const auditInfo = { ...NOTE, atMs, actor, reason: 'r'.repeat(actor === FLOODER ? 1000 : 0) }
+      const changed = store.change([], () => success({ rows, auditInfo, value: undefined }))
+      assert.ok((await audit.cluster.resolve(changed)).ok)
+    }
+    const flood = async (count: number): Promise<void> => {
+      for (let i = 0; i < count; i++) await change(FLOODER)
+      await audit.cluster.world.advance(5_000)
+    }
+    const chain = async () => {
+      const page = await audit.cluster.resolve(store.page({ ...ADMIN_CHAIN, limit: 1000 }))
+      assert.ok(page.ok)
+      const links = page.value.rows.map(({ value }) => value)
+      const size = links.reduce((sum, link) => sum + link.length, 0)
+      return { numbers: links.map((link) => decodeAdminRecord(link).number), size }
+    }
+    const recordsOf = async (filter: Partial<AuditFilter>, node = N1) =>
+      (await audit.read(filter, { limit: 1000 }, node)).records.map(([, record]) => record)
+    beforeEach(async () => {
+      audit = new AuditCluster({ audit: { ...AUDIT_OPTIONS, keepBytes: KEEP_BYTES } })
+      const { cluster } = audit
+      setVersion(FIRST_VERSION)
+      await cluster.leader(20_000, SYSTEM)
+      const options = { node: N1, roster: fixedRoster(cluster.names), timeoutMs: 8_000 }
+      store = new RecordStore(cluster.node(N1).external(1), options)
+    })
+
+    it('bounds a chain of 0.2.0 after the upgrade, and pages through the rest', async () => {
+      await flood(120)
+      assert.equal((await chain()).numbers.length, 120)
+      assert.deepEqual(await recordsOf({ kind: 'admin' }), [])
+      setVersion(VERSION_0_3)
+      await audit.cluster.world.advance(5_000)
+      const { numbers, size } = await chain()
+      assert.ok(size <= KEEP_BYTES / 16 && size > KEEP_BYTES / 20, `${size} bytes`)
+      assert.equal(numbers.at(-1), 120)
+
+      const { cluster } = audit
+      const buffer = { allowsEvery: 1, whenFull: 'deny', capacity: 1 } as const
+      const external = cluster.node(N1).external(1)
+      const client = new AuditClient({
+        node: N1,
+        roster: fixedRoster(cluster.names),
+        external,
+        buffer,
+      })
+      for (const order of ['oldest', 'newest'] as const) {
+        const found: number[] = []
+        let from: number | undefined
+        do {
+          const page = await cluster.resolve(
+            client.readAdmin({ filter: ANY_RECORD, order, from, limit: 3 }),
+          )
+          assert.ok(page.ok)
+          found.push(...page.value.records.map(([seq]) => seq))
+          from = page.value.next
+        } while (from !== undefined)
+        assert.deepEqual(found, order === 'oldest' ? numbers : numbers.toReversed())
+      }
+    })
+
+    it('keeps the changes of others during a flood, in the log of each member', async () => {
+      setVersion(VERSION_0_3)
+      await change('user/acme/ada', 200)
+      await change('system/recovery')
+      await flood(0)
+      audit.cluster.crash(N3)
+      audit.cluster.start(N3)
+      await flood(250)
+      assert.ok((await chain()).size <= KEEP_BYTES / 16)
+      for (const node of audit.cluster.names) {
+        const copies = await recordsOf({ kind: 'admin' }, node)
+        const [ada, recovery] = [1, 2].map((n) =>
+          copies.filter(({ details }) => details.change === n),
+        )
+        const keys = ada?.flatMap(({ details }) => Object.keys(details))
+        assert.equal(keys?.filter((key) => key.startsWith('iam/')).length, 200)
+        assert.equal(recovery?.length, 1)
+        assert.deepEqual(await recordsOf({ outcome: 'failed' }, node), [])
+      }
+    })
+
+    it("keeps a principal's change during a flood of its own requests", async () => {
+      setVersion(VERSION_0_3)
+      const denials = Array.from({ length: 1000 }, () =>
+        denial(audit.cluster.world.clock.wallMs(), 'eve'),
+      )
+      await audit.append(...denials)
+      await change('user/eve')
+      await flood(0)
+      for (let round = 0; round < 2; round++) await audit.append(...denials)
+      await flood(0)
+      assert.equal((await recordsOf({ kind: 'admin' })).length, 1)
+    })
+
+    it('lets a member that was down skip the deleted changes, without an alarm', async () => {
+      setVersion(VERSION_0_3)
+      await flood(1)
+      audit.cluster.crash(N3)
+      await audit.cluster.world.advance(5_000)
+      await flood(20)
+      audit.cluster.start(N3)
+      await audit.cluster.world.advance(10_000)
+      const { numbers } = await chain()
+      const events = await recordsOf({ action: 'audit:changes:*' }, N3)
+      assert.deepEqual(
+        events.map(({ reason }) => reason),
+        [`changes 2 to ${Number(numbers[0]) - 1} were deleted before this node read them`],
+      )
+      const copies = await recordsOf({ kind: 'admin' }, N3)
+      assert.deepEqual(
+        copies.map(({ details }) => details.change),
+        [1, ...numbers],
+      )
+    })
+
+    it('reports a kept change that is missing after a restart', async () => {
+      setVersion(VERSION_0_3)
+      await flood(20)
+      const [first = 0] = (await chain()).numbers
+      const request = { compare: [], success: [deleteOf(adminKey(first))], failure: [] }
+      const router = audit.cluster.router(N1, SYSTEM)
+      assert.ok((await audit.cluster.resolve(router.write({ op: 'txn', request }))).ok)
+      audit.cluster.crash(N3)
+      audit.cluster.start(N3)
+      await audit.cluster.world.advance(10_000)
+      const alarms = await recordsOf({ outcome: 'failed' }, N3)
+      assert.deepEqual(
+        alarms.map(({ reason }) => reason),
+        [`the chain does not match its signed checkpoint from change ${first} on`],
+      )
     })
   })
 

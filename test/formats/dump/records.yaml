@@ -239,6 +239,9 @@
     (sealed): |-
       0x0102030405060708090a0b0c921b41496400cbd8ca4003c3651360f68ed1a7991ab298e13ad486cf
       7d39ba6da4c8ea2f345b9281590c25a07b7b81a4
+"IAM: start of the administrative chain":
+  (sample): { (key): iam-audit-start, (value): "0x019201c402b002" }
+  (schemas): [ { seq: count, hash: bytes 32 } ]
 deployed kinds:
   (sample): { (key): deploy/manifest, (value): "0x019201a27432" }
   (schemas): [ { number: count, json: text 524288 } ]

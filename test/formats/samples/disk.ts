@@ -134,6 +134,9 @@ disk.output('audit row: key of the start', () => audit.checkpointKey('begins'))
 disk.record('audit row: countersignature', audit.countersignatureOp, (op) =>
   audit.readCountersignature(rowOf(op)[1]),
 )
+disk.sample('audit row: last copied change', 7, audit.lastCopiedOp, (op) =>
+  audit.readLastCopied(rowOf(op)[1]),
+)
 
 disk.sample(
   'segment record',

@@ -128,6 +128,7 @@ records.sample(
   (record) => iam.metadataRows(undefined, [{ key: 'iam/key', value, summary: 'summary' }], record),
   (rows) => iam.decodeAdminRecord(rows.at(-1)?.value ?? assert.fail()),
 )
+row('IAM: start of the administrative chain', iam.ADMIN_START_KEY, iam.startRecord)
 const apiKey = () => newApiKey(counting)
 records.sample(
   'IAM: API key and its hash',

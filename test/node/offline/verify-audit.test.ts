@@ -21,10 +21,12 @@ import {
   nodeChainKey,
 } from '../../../src/actors/iam/audit/schemas.ts'
 import {
+  ADMIN_START_KEY,
   type AdminAuditInfo,
   adminKey,
   HEAD_KEY,
   metadataRows,
+  startRecord,
 } from '../../../src/actors/iam/rows.ts'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import { createSigner, sha256 } from '../../../src/base/crypto.ts'
@@ -272,6 +274,21 @@ describe('audit chains in the data directories of stopped nodes', () => {
       await put(first, await truncateTo(4))
       assert.deepEqual(await adminFindings(first), ['missing 5-5'])
       assert.deepEqual(await adminFindings(first, second), ['missing 5-6'])
+    })
+
+    it('verifies a trimmed chain from its stored start', async () => {
+      const startAt = (number: number) => startRecord.encode(headOf(changed[number - 1] as Bytes))
+      const deleted = [1, 2, 3].map((number) => [adminKey(number), undefined] as const)
+      await put(first, new Map(deleted))
+      assert.deepEqual(await adminFindings(first), ['missing 1-3'])
+      await put(first, new Map([[ADMIN_START_KEY, startAt(3)]]))
+      await countersign(second, 2)
+      assert.deepEqual(await adminFindings(first, second), [])
+      await put(first, new Map([[adminKey(4), undefined]]))
+      assert.deepEqual(await adminFindings(first), ['missing 4-4'])
+      await put(first, new Map([[ADMIN_START_KEY, startAt(6)]]))
+      assert.deepEqual(await adminFindings(first), ['forged 0-0', 'missing 1-4'])
+      await put(first, new Map([[ADMIN_START_KEY, undefined]]))
     })
 
     it('reports a completely rewritten chain', async () => {

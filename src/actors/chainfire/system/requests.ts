@@ -36,8 +36,9 @@ export function putOf(key: string, value: Bytes): RequestOp {
   return { op: 'put', request: { key: keyOf(key), value, ...flags } }
 }
 
-export function deleteOf(key: string): RequestOp {
-  return { op: 'delete-range', request: { key: keyOf(key), rangeEnd: EMPTY, prevKv: false } }
+/** Deletes the key `from`, or the range [`from`, `end`). */
+export function deleteOf(from: string, end = ''): RequestOp {
+  return { op: 'delete-range', request: { key: keyOf(from), rangeEnd: keyOf(end), prevKv: false } }
 }
 
 /** True if the key was last modified at `revision`; for 0, if it does not exist. */

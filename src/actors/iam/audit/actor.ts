@@ -1,10 +1,11 @@
 /**
  * The audit actor keeps a node's audit log: access decisions and token events, as a hash chain in the
  * node's own store. Every start of the actor is recorded too. Administrative changes have a separate
- * chain in the system group, which this actor countersigns.
+ * chain in the system group, which this actor countersigns, copies and trims.
  */
 
 import { createSigner } from '../../../base/crypto.ts'
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import { type AuditRecord, RECORD_DEFAULTS } from '../../../core/iam/audit/record.ts'
 import {
   type Actor,
@@ -14,8 +15,14 @@ import {
   type Handlers,
   type SenderOf,
 } from '../../../runtime/index.ts'
-import type { AuditOptions, NodeActorDeps, NodeActorOptions } from '../../options.ts'
+import {
+  type AuditOptions,
+  hasClusterVersion,
+  type NodeActorDeps,
+  type NodeActorOptions,
+} from '../../options.ts'
 import { AuditChain } from './chain.ts'
+import { ChangeRetention } from './change-retention.ts'
 import { Checkpointer } from './checkpointer.ts'
 import { Countersigner } from './countersigner.ts'
 import { type AuditProtocol, auditActor } from './protocol.ts'
@@ -80,9 +87,12 @@ class AuditLog implements Actor<AuditProtocol> {
     this.#checkpointRecords = audit.checkpointRecords
     this.#chain = new AuditChain(context, `${node}/${incarnation}`, signer)
     this.#checkpointer = new Checkpointer(context, signer, options, nodeDeps, retry)
-    this.#countersigner = new Countersigner(context, signer, options, (seq) =>
-      this.#reportTampering(seq),
-    )
+    this.#countersigner = new Countersigner(context, signer, options, {
+      retention: new ChangeRetention(context, this.#chain, audit.keepBytes),
+      mayTrim: () => audit.keepBytes > 0 && hasClusterVersion(nodeDeps, VERSION_0_3),
+      hasSpace: this.#hasSpace,
+      onTampered: (seq) => this.#reportTampering(seq),
+    })
 
     this.#chain.append([this.#ownRecord('audit:chain:begin')])
     // A chain is listed only once it has a published checkpoint, so do not wait for the timer.

@@ -4,10 +4,10 @@
  * `verify.ts` checks disks against it offline.
  */
 
-import { type Bytes, equalBytes } from '../../../base/bytes.ts'
+import { equalBytes } from '../../../base/bytes.ts'
 import { sha256 } from '../../../base/crypto.ts'
 import type { Signer } from '../../../base/ports.ts'
-import { type ChainHead, readLink, signCheckpoint } from '../../../core/iam/audit/chain.ts'
+import { type ChainHead, headOf, readLink, signCheckpoint } from '../../../core/iam/audit/chain.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import {
@@ -17,74 +17,126 @@ import {
   systemClient,
 } from '../../chainfire/system/requests.ts'
 import type { NodeActorOptions } from '../../options.ts'
-import { ADMIN_CHAIN, ADMIN_GENESIS, adminKey, HEAD_KEY, tryDecodeHead } from '../rows.ts'
+import {
+  ADMIN_CHAIN,
+  ADMIN_GENESIS,
+  ADMIN_START_KEY,
+  adminKey,
+  HEAD_KEY,
+  tryDecodeAdminRecord,
+  tryDecodeHead,
+  tryDecodeStart,
+} from '../rows.ts'
+import type { ChangeRetention, VerifiedChange } from './change-retention.ts'
 import { COUNTERSIGNATURE_KEY, countersignatureOp, readCountersignature } from './rows.ts'
 
 /** Small, because one record may list a thousand keys. */
 const PAGE_RECORDS = 100
 
+interface CountersignerDeps {
+  readonly retention: ChangeRetention
+  mayTrim(): boolean
+  hasSpace(): boolean
+  /** Receives the first change that fails verification, at most once per generation. */
+  onTampered(seq: number): void
+}
+
+interface ChainPage {
+  readonly headRow: SystemRow | undefined
+  readonly startRow: SystemRow | undefined
+  readonly links: readonly SystemRow[]
+  readonly hasMore: boolean
+}
+
 export class Countersigner {
   readonly #context: Context
   readonly #signer: Signer
-  readonly #onTampered: (seq: number) => void
+  readonly #deps: CountersignerDeps
   /** Undefined if this node is not a member of the system group. */
   readonly #system: SystemClient | undefined
   #signed: ChainHead
-  #reading = false
+  #verified: ChainHead
+  #retains = false
+  #busy = false
   #tampered = false
 
-  /** `onTampered` receives the first change that fails verification, at most once per generation. */
   constructor(
     context: Context,
     signer: Signer,
     { groups, limits }: NodeActorOptions,
-    onTampered: (seq: number) => void,
+    deps: CountersignerDeps,
   ) {
     this.#context = context
     this.#signer = signer
-    this.#onTampered = onTampered
+    this.#deps = deps
     this.#system = groups.includes(SYSTEM)
       ? systemClient(context, limits.requestTimeoutMs)
       : undefined
     const stored = context.read(COUNTERSIGNATURE_KEY)
     this.#signed = stored === undefined ? ADMIN_GENESIS : readCountersignature(stored).checkpoint
+    this.#verified = this.#signed
   }
 
   get signedSeq(): number {
     return this.#signed.seq
   }
 
-  /** Reads, verifies and signs the changes after the last signed one. */
+  /** Reads, verifies and signs the changes after the last verified one. */
   poll(): void {
-    if (this.#system === undefined || this.#reading) return
-    this.#reading = true
-    const unsigned = rangeOf(adminKey(this.#signed.seq + 1), ADMIN_CHAIN.to, PAGE_RECORDS)
-    this.#system.read([rangeOf(HEAD_KEY), unsigned], (ranges, hasMore) => {
-      this.#reading = false
-      if (ranges === undefined || this.#tampered) return
-      const [[headRow] = [], links = []] = ranges
-      this.#verify(headRow, links, hasMore)
+    const system = this.#system
+    if (system === undefined || this.#busy || this.#tampered || !this.#deps.hasSpace()) return
+    if (!this.#retains && this.#deps.mayTrim()) {
+      // Retention needs the size of the whole chain.
+      this.#retains = true
+      this.#verified = ADMIN_GENESIS
+    }
+    this.#busy = true
+    const links = rangeOf(adminKey(this.#verified.seq + 1), ADMIN_CHAIN.to, PAGE_RECORDS)
+    system.read([rangeOf(HEAD_KEY), rangeOf(ADMIN_START_KEY), links], (ranges, hasMore) => {
+      this.#busy = false
+      if (ranges === undefined) return
+      const [[headRow] = [], [startRow] = [], links = []] = ranges
+      const page = { headRow, startRow, links, hasMore }
+      if (this.#verify(page)) this.#continue(system, page)
     })
   }
 
-  #verify(headRow: SystemRow | undefined, links: readonly SystemRow[], hasMore: boolean): void {
+  /** Returns whether the page is intact. */
+  #verify({ headRow, startRow, links, hasMore }: ChainPage): boolean {
     const head = tryDecodeHead(headRow?.value)
-    const verified = followLinks(
-      this.#signed,
-      links.map(({ value }) => value),
-    )
+    const start = tryDecodeStart(startRow?.value, head)
+    // Another member may have deleted links that this one has not read.
+    const from = start !== undefined && start.seq > this.#verified.seq ? start : this.#verified
+    const changes = followLinks(from, links, this.#signed)
+    const last = changes.at(-1) ?? from
+    const isComplete =
+      last.seq >= this.#signed.seq && last.seq === head?.records && equalBytes(last.hash, head.hash)
     const isIntact =
-      head !== undefined &&
-      (headRow !== undefined || links.length === 0) &&
-      verified.seq === this.#signed.seq + links.length &&
-      (hasMore || (verified.seq === head.records && equalBytes(verified.hash, head.hash)))
-    if (!isIntact) {
+      head !== undefined && changes.length === links.length && (hasMore || isComplete)
+    if (!isIntact || start === undefined || contradicts(from, this.#signed)) {
       this.#tampered = true
-      this.#onTampered(Math.max(1, Math.min(verified.seq + 1, head?.records ?? Infinity)))
+      this.#deps.onTampered(Math.max(1, Math.min(last.seq + 1, head?.records ?? Infinity)))
+      return false
+    }
+    this.#verified = last
+    if (headRow !== undefined && last.seq > this.#signed.seq) this.#sign(last, headRow.modRevision)
+    if (this.#retains) this.#deps.retention.add(start.seq, changes)
+    return true
+  }
+
+  /** Trims before it reads on, so that a long chain shrinks as it is copied. */
+  #continue(system: SystemClient, { startRow, hasMore }: ChainPage): void {
+    const { retention } = this.#deps
+    const start = retention.nextStart()
+    if (start === undefined) {
+      if (hasMore) this.poll()
       return
     }
-    if (headRow !== undefined && links.length > 0) this.#sign(verified, headRow.modRevision)
-    if (hasMore) this.poll()
+    this.#busy = true
+    retention.trim(system, start, startRow?.modRevision ?? 0, (outcome) => {
+      this.#busy = false
+      if (hasMore || outcome === 'written' || outcome === 'fenced') this.poll()
+    })
   }
 
   #sign({ seq, hash }: ChainHead, revision: number): void {
@@ -98,13 +150,23 @@ export class Countersigner {
   }
 }
 
-/** Returns the last link that continues the chain from `start` without a break. */
-function followLinks(start: ChainHead, links: readonly Bytes[]): ChainHead {
-  let head = start
-  for (const stored of links) {
-    const link = readLink(stored, sha256)
+/** Returns the changes that continue the chain from `start` without a break, and agree with `signed`. */
+function followLinks(
+  start: ChainHead,
+  rows: readonly SystemRow[],
+  signed: ChainHead,
+): VerifiedChange[] {
+  const changes: VerifiedChange[] = []
+  for (const { value } of rows) {
+    const head = changes.at(-1) ?? start
+    const link = readLink(value, sha256)
     if (link?.seq !== head.seq + 1 || !equalBytes(link.previous, head.hash)) break
-    head = { seq: link.seq, hash: link.hash.slice() }
+    const record = tryDecodeAdminRecord(value)
+    if (record === undefined || contradicts(link, signed)) break
+    changes.push({ ...headOf(value), bytes: value.length, record })
   }
-  return head
+  return changes
 }
+
+const contradicts = (a: ChainHead, b: ChainHead): boolean =>
+  a.seq === b.seq && !equalBytes(a.hash, b.hash)

@@ -6,6 +6,7 @@
  *     u | r             the latest signed checkpoint
  *     u | b             the signed start of the chain, once old links have been deleted
  *     u | c             this node's countersignature of the chain of administrative changes
+ *     u | p             the number of the last administrative change that was copied to this chain
  */
 
 import { type Bytes, getUint64, putUint64 } from '../../../base/bytes.ts'
@@ -19,6 +20,7 @@ import {
   chainStateCodec,
   checkpointCodec,
   countersignatureCodec,
+  lastCopiedCodec,
 } from './schemas.ts'
 
 const keyOf = (letter: string): Bytes => new TextEncoder().encode(`u${letter}`)
@@ -26,6 +28,7 @@ const LINKS = keyOf('l')
 
 export const AUDIT_STATE_KEY: Bytes = keyOf('s')
 export const COUNTERSIGNATURE_KEY: Bytes = keyOf('c')
+export const LAST_COPIED_KEY: Bytes = keyOf('p')
 const CHECKPOINT_KEYS: Readonly<Record<CheckpointKind, Bytes>> = {
   reached: keyOf('r'),
   begins: keyOf('b'),
@@ -53,6 +56,8 @@ export const checkpointOp = (checkpoint: Checkpoint): StoreOp =>
 
 export const countersignatureOp = (countersignature: Countersignature): StoreOp =>
   put(COUNTERSIGNATURE_KEY, countersignatureCodec.encode(countersignature))
+export const lastCopiedOp = (seq: number): StoreOp =>
+  put(LAST_COPIED_KEY, lastCopiedCodec.encode({ seq }))
 
 export interface StoredLink {
   readonly seq: number
@@ -77,6 +82,8 @@ export const readCheckpoint = (kind: CheckpointKind, value: Bytes): Checkpoint =
   read(checkpointKey(kind), value, checkpointCodec.decode)
 export const readCountersignature = (value: Bytes): Countersignature =>
   read(COUNTERSIGNATURE_KEY, value, countersignatureCodec.decode)
+export const readLastCopied = (value: Bytes): number =>
+  read(LAST_COPIED_KEY, value, lastCopiedCodec.decode).seq
 
 function read<T>(key: Bytes, value: Bytes, decode: (payload: Bytes) => T): T {
   const payload = openRecord(key, value)

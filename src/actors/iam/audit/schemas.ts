@@ -21,7 +21,7 @@ import type { PrincipalRef, ResourceRef, Scalar } from '../../../core/iam/types.
 
 /** `truncateRecord` shortens longer strings. */
 const MAX_AUDIT_TEXT = 1024
-const MAX_MAP_ENTRIES = 64
+export const MAX_MAP_ENTRIES = 64
 
 const auditText = text(MAX_AUDIT_TEXT)
 const hash = bytes(32)
@@ -155,6 +155,7 @@ export const checkpointCodec: RecordCodec<Checkpoint> = recordCodec(checkpoint)
  */
 export interface Countersignature extends Infer<typeof countersignatureCodec> {}
 export const countersignatureCodec = recordCodec(struct({ checkpoint, revision: count }))
+export const lastCopiedCodec = recordCodec(struct({ seq: count }))
 
 /** Converts between a record and a link's body. Decoding throws `MalformedMessage`. */
 export const encodeAuditRecord = (record: AuditRecord): Bytes => auditRecordCodec.encode(record)

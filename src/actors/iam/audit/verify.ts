@@ -21,7 +21,14 @@ import {
 import { CorruptRecord } from '../../../storage/record.ts'
 import type { Row } from '../../../storage/store.ts'
 import type { LatestValues } from '../../chainfire/rows.ts'
-import { ADMIN_CHAIN, ADMIN_GENESIS, HEAD_KEY, tryDecodeHead } from '../rows.ts'
+import {
+  ADMIN_CHAIN,
+  ADMIN_GENESIS,
+  ADMIN_START_KEY,
+  HEAD_KEY,
+  tryDecodeHead,
+  tryDecodeStart,
+} from '../rows.ts'
 import {
   AUDIT_STATE_KEY,
   checkpointKey,
@@ -128,6 +135,9 @@ export interface Witness {
   readonly countersignature: Countersignature | undefined
 }
 
+/** The prefixes of the keys that `verifyAdminChain` needs. */
+export const ADMIN_PREFIXES = [ADMIN_CHAIN.from, ADMIN_START_KEY, HEAD_KEY]
+
 /**
  * Verifies one disk's copy of the chain of administrative changes against its head and all
  * countersignatures. A lagging disk is not a fault. `rows` are the system group's.
@@ -140,6 +150,9 @@ export function verifyAdminChain(rows: LatestValues, witnesses: readonly Witness
   // A change and the head are written in one transaction, so they must agree.
   if (head !== undefined) claims.push({ seq, hash: head.hash, source: 'the stored head' })
   else forged.push({ fault: 'forged', seq: 0, to: 0, says: 'the stored head is damaged' })
+  const start = tryDecodeStart(rows.values.get(ADMIN_START_KEY), head)
+  if (start === undefined)
+    forged.push({ fault: 'forged', seq: 0, to: 0, says: 'the stored start is damaged' })
   for (const { node, publicKey, countersignature } of witnesses) {
     if (countersignature === undefined || !isSignedBy(publicKey, countersignature)) {
       const message = `the countersignature of ${node} is damaged or was not signed by that node`
@@ -151,7 +164,7 @@ export function verifyAdminChain(rows: LatestValues, witnesses: readonly Witness
       claims.push({ ...countersignature.checkpoint, source: `a checkpoint by ${node}` })
     }
   }
-  const verifier = new ChainVerifier(ADMIN_GENESIS, claims, sha256)
+  const verifier = new ChainVerifier(start ?? ADMIN_GENESIS, claims, sha256)
   const links = [...rows.values]
     .filter(([key]) => key.startsWith(ADMIN_CHAIN.from))
     .sort(([a], [b]) => (a < b ? -1 : 1))

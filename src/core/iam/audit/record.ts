@@ -67,6 +67,10 @@ export const movedFrom = (seq: number, record: AuditRecord): AuditRecord => ({
 export const isMoved = ({ details }: Pick<AuditRecord, 'details'>): boolean =>
   details.movedFrom !== undefined
 
+/** Whether a record may have been appended long after its time: it was moved, or is the copy of an administrative change. */
+export const isLate = (record: Pick<AuditRecord, 'details'>): boolean =>
+  isMoved(record) || record.details.change !== undefined
+
 /** Undefined fields match every record. */
 export interface AuditFilter extends Infer<typeof auditFilter> {}
 export const auditFilter = struct({
@@ -150,7 +154,7 @@ export function selectPage(
   // A few wrong timestamps must not hide later records, so only a full page can end the search.
   const isComplete =
     entries.every(({ record }) => record && isPastTimeRange(query, record)) &&
-    entries.filter(({ record }) => record && !isMoved(record)).length > entries.length / 2
+    entries.filter(({ record }) => record && !isLate(record)).length > entries.length / 2
   const last = entries.at(-1)
   return {
     records,

@@ -15,7 +15,7 @@ const KEEP_EARLIEST_MS = 30 * 86_400_000
  */
 export function ownerOf(record: AuditRecord): readonly string[] {
   const { kind, principal, action, resource, source, details } = record
-  if (kind === 'audit') return ['node', action]
+  if (kind === 'audit' || (kind === 'admin' && principal === undefined)) return ['node', action]
   if (principal === undefined) return ['anonymous', bucketOf(networkOf(source))]
   // The caller of `Authorize` chooses the record's principal.
   const caller = typeof details.by === 'string' ? details.by : subjectOf(principal)
@@ -26,6 +26,12 @@ export function ownerOf(record: AuditRecord): readonly string[] {
   const isForOther = caller !== subjectOf(principal)
   return [caller, isForOther ? bucketOf(`${resource?.org}/${resource?.project}`) : '']
 }
+
+/** An owner's changes have their own share, which its other requests cannot displace. */
+const pathOf = (record: AuditRecord): readonly string[] => [
+  ...ownerOf(record),
+  record.kind === 'admin' ? 'changes' : 'requests',
+]
 
 /** FNV-1a. */
 function bucketOf(name: string): string {
@@ -54,7 +60,7 @@ export class Shares {
   add(record: AuditRecord, bytes: number): void {
     let usage = this.#root
     usage.bytes += bytes
-    for (const name of ownerOf(record)) {
+    for (const name of pathOf(record)) {
       usage.parts ??= new Map()
       const { parts } = usage
       usage = parts.get(name) ?? newUsage()
@@ -76,7 +82,7 @@ export class Shares {
    */
   protects(record: AuditRecord, bytes: number, nowMs: number): boolean {
     let usage: Usage | undefined = this.#root
-    for (const name of ownerOf(record)) usage = usage?.parts?.get(name)
+    for (const name of pathOf(record)) usage = usage?.parts?.get(name)
     if (usage === undefined) return false
     if (usage.bytes <= usage.share) return true
     if (nowMs - record.atMs >= KEEP_EARLIEST_MS) return false
