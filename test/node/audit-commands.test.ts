@@ -5,7 +5,9 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command } from 'commander'
 import { addAuditCommands } from '../../src/cli/iam/audit.ts'
+import { readAuditLog } from '../../src/cli/iam/audit-log.ts'
 import { addSimulateCommand } from '../../src/cli/iam/policy-changes.ts'
+import type { PlasmaClient } from '../../src/client/connect.ts'
 import { auditRecords } from '../../src/client/iam/client.ts'
 import { Simulation } from '../../src/client/iam/simulation.ts'
 import { collect } from '../support/collect.ts'
@@ -98,4 +100,30 @@ describe('audit records that a tenant has caused', { timeout: 120_000 }, () => {
       )
     }
   })
+})
+
+it('an administrative change is read from the first log that has it', async () => {
+  const copyOf = (change: number) => ({ number: 9n, details: { change: String(change) } })
+  const logs: Record<string, readonly object[]> = {
+    admin: [{ number: 3n, details: {} }],
+    n1: [copyOf(2), copyOf(2), copyOf(3)],
+    n2: [copyOf(1), copyOf(2), copyOf(3), { number: 3n, details: {} }],
+  }
+  const client = {
+    cluster: { members: async () => [{ name: 'n1' }, { name: 'n2' }] },
+    iam: {
+      listChains: async () => [],
+      listAudit: async ({ node }: { node: string }) => ({
+        node,
+        records: logs[node],
+        damaged: [],
+        next: 0n,
+      }),
+    },
+  } as unknown as PlasmaClient
+  const found = await collect(readAuditLog(client, {} as Parameters<typeof readAuditLog>[1]))
+  assert.deepEqual(
+    found.map(({ node, record }) => `${node} ${record.details.change ?? 'original'}`),
+    ['admin original', 'n1 2', 'n1 2', 'n2 1', 'n2 original'],
+  )
 })

@@ -140,6 +140,17 @@ describe("a node's audit log", () => {
     }
   })
 
+  it('finds records by time behind a page of copies of old changes', async () => {
+    const audit = new AuditCluster()
+    const now = audit.cluster.world.clock.wallMs()
+    const copies = Array.from({ length: 1000 }, (_, change) => ({
+      ...denial(1, 'ada'),
+      details: { change },
+    }))
+    await audit.append(denial(now, 'eve'), ...copies)
+    assert.notEqual((await audit.read({ fromMs: now }, { order: 'newest' })).next, undefined)
+  })
+
   it('stores acknowledged records in order and filters them', async () => {
     const audit = new AuditCluster()
     assert.equal(await audit.append(denial(10, 'eve'), denial(20, 'mallory')), 3)
