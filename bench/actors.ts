@@ -1,18 +1,7 @@
 /** The actors that the nodes of the benchmark load. They use only `plasma-cluster/actors`. */
 
 import { z } from 'zod'
-import {
-  type Caller,
-  collection,
-  declareActor,
-  defineActor,
-  defineDurableActor,
-  field,
-  handler,
-  message,
-  query,
-  request,
-} from '../src/actors/index.ts'
+import { collection, defineDurableActor, handler, query } from '../src/actors/index.ts'
 
 /** A fixed amount of work, because a handler that waited for the clock would need no core. */
 const COMPUTE_STEPS = 5_000_000
@@ -65,46 +54,5 @@ export const board = defineDurableActor({
     top: query(z.void(), (_state, _input, { collections }) =>
       collections.ranking.range({ reverse: true, limit: 10 }).map(({ key }) => key),
     ),
-  },
-})
-
-const PINGER = declareActor('pinger', {
-  /** Replies with the number of messages that both actors received. */
-  exchange: request({ messages: field.int }, { reply: field.int }),
-  pong: message({ count: field.int }),
-})
-
-/** Actors with the same key run on the same thread. */
-export const ponger = defineActor({
-  kind: 'ponger',
-  keys: [''],
-  protocol: { ping: message({ count: field.int }) },
-  create(context) {
-    const peer = PINGER.ref(context.self.node, '')
-    return {
-      handlers: { ping: ({ count }) => context.send(peer, { kind: 'pong', count: count + 1 }) },
-    }
-  },
-})
-
-export const pinger = defineActor({
-  ...PINGER,
-  keys: [''],
-  create(context) {
-    const peer = ponger.ref(context.self.node, '')
-    let pending: { messages: number; caller: Caller<number> } | undefined
-    return {
-      handlers: {
-        exchange({ messages }, caller) {
-          pending = { messages, caller }
-          context.send(peer, { kind: 'ping', count: 1 })
-        },
-        pong({ count }) {
-          if (count < (pending?.messages ?? 0))
-            context.send(peer, { kind: 'ping', count: count + 1 })
-          else pending?.caller.reply(count)
-        },
-      },
-    }
   },
 })

@@ -3,18 +3,16 @@
 import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { Piscina } from 'piscina'
-import { connect } from '../../src/client/connect.ts'
 import { packageFile } from '../../src/node/config/own-files.ts'
 import { FLAREDB } from '../clients/methods.ts'
 import { ACTOR_FILES, connectActors } from './actor-calls.ts'
 import { createNamespace } from './data.ts'
-import { closedLoop, cycle, expectCount, type Outcome, type Row, scaled } from './row.ts'
+import { closedLoop, cycle, expectCount, type Outcome, type Row } from './row.ts'
 
 const CONNECTIONS = 30
 const WORKERS = 300
 /** Each worker has its own keys, so that it knows what every reply must be. */
 const KEYS_PER_WORKER = 30
-const MESSAGES_PER_CALL = 200_000
 const NAMESPACE = 'counters'
 
 const common = {
@@ -45,24 +43,6 @@ async function repeat(seconds: number, operation: () => Promise<unknown>): Promi
 }
 
 export const ACTOR_ROWS: readonly Row[] = [
-  {
-    ...common,
-    name: 'actors-local',
-    title: 'Messages between two node-local actors on one thread',
-    async prepare(cluster, scale) {
-      const { actors } = cluster.closeAfterRow(connect({ endpoints: cluster.endpoints }))
-      const messages = 2 * scaled(MESSAGES_PER_CALL / 2, Math.min(1, scale))
-      const exchange = async () => {
-        const received = await actors.callLocal('n1', 'pinger', '', 'exchange', { messages })
-        expectCount('messages', received as number, messages)
-      }
-      return {
-        run: async (seconds) => ({
-          operations: messages * (await repeat(seconds, exchange)).operations,
-        }),
-      }
-    },
-  },
   {
     ...common,
     name: 'actors-message-port',

@@ -4,7 +4,6 @@
  */
 
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
-import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
@@ -157,11 +156,9 @@ export class DurableSuite extends UserSuite<undefined> {
     const { world } = this.sim
     const isOld = world.scheduler.nowUs < this.#upgradeUs
     if (isOld) this.#oldProcesses.set(options.node, world.node(options.node).process)
-    return super.defineActors(
-      { ...options, durable: this.#limits },
-      deps,
-      userActorDeps([isOld ? ledgerV1 : ledgerV2]),
-    )
+    return super.defineActors({ ...options, durable: this.#limits }, deps, [
+      isOld ? ledgerV1 : ledgerV2,
+    ])
   }
 
   /** Completes the upgrade. Healing starts the nodes again. */

@@ -24,8 +24,6 @@ export interface RecordedCall {
   readonly type: string
   /** As in `account/ada`. */
   readonly actor: string
-  /** The node of a node-local actor. */
-  readonly on?: string
   readonly input?: unknown
   /** Set if the call repeats an undetermined one. */
   readonly retryOf?: string
@@ -51,7 +49,7 @@ export interface ClientSetup extends FaultyServices {
   onCrash(): void
 }
 
-type Request = Pick<RecordedCall, 'type' | 'on' | 'input' | 'retryOf'>
+type Request = Pick<RecordedCall, 'type' | 'input' | 'retryOf'>
 
 /** A subscriber that has neither called nor slept for this long is taken to listen forever. */
 const LISTENING_US = 10_000_000
@@ -137,20 +135,6 @@ export class RecordingClient extends ActorClient {
       request,
       () => super.call(kind, key, handler, input, options),
       (callId) => this.call(kind, key, handler, input, { ...options, callId }),
-    )
-  }
-
-  override callLocal(
-    node: string,
-    kind: string,
-    key: string,
-    handler: string,
-    original?: unknown,
-  ): Promise<unknown> {
-    const input = copy(original)
-    const request = { type: handler, on: node, input }
-    return this.#record({ kind, key }, request, () =>
-      super.callLocal(node, kind, key, handler, input),
     )
   }
 

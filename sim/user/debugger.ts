@@ -34,7 +34,7 @@ export function runForDebugger<Shared>(
   const { actors, effects = {}, upgrade } = options
   return defineSimulation({
     ...options,
-    actors: actors.map((actor) => ('durable' in actor ? withStops(actor) : actor)),
+    actors: actors.map(withStops),
     effects: stopping(effects),
     ...(upgrade && { upgrade: { from: upgrade.from.map(withStops) } }),
   }).run(schedule)

@@ -1,10 +1,10 @@
 /** Runs the user's fakes in place of effects, through the code that starts real attempts. */
 
 import type { Claim, StartAttempt } from '../../src/actors/durable/attempt.ts'
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import { hostActor } from '../../src/actors/durable/protocol.ts'
 import { describeIssues } from '../../src/actors/durable/values.ts'
-import type { UserActor } from '../../src/actors/user/definitions.ts'
 import type { AttemptResult } from '../../src/core/durable/types.ts'
 import { runAttempt } from '../../src/node/actors/effects.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
@@ -34,12 +34,8 @@ const MAX_LOST_RESULTS = 10
 /** A fake throws any other exception on purpose, to fail its attempt. */
 const MISTAKES = ['AssertionError', 'TypeError', 'ReferenceError', 'RangeError', 'SyntaxError']
 
-export const effectNames = (actors: readonly UserActor[]): string[] =>
-  actors.flatMap((actor) =>
-    'durable' in actor
-      ? Object.values(actor.handlers).flatMap((run) => run.effect?.name ?? [])
-      : [],
-  )
+export const effectNames = (actors: readonly DurableActor[]): string[] =>
+  actors.flatMap((actor) => Object.values(actor.handlers).flatMap((run) => run.effect?.name ?? []))
 
 export interface FakesOptions<Shared> extends FaultyServices {
   readonly sim: Simulation

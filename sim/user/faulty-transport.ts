@@ -67,7 +67,6 @@ export class FaultyTransport implements ActorTransport {
 
   readonly openSession: ActorTransport['openSession'] = (...args) =>
     this.#inner.openSession(...args)
-  readonly callLocal: ActorTransport['callLocal'] = (...args) => this.#inner.callLocal(...args)
   readonly inspect: ActorTransport['inspect'] = (...args) => this.#inner.inspect(...args)
   readonly list: ActorTransport['list'] = (...args) => this.#inner.list(...args)
   readonly nowMs = (): number => this.#inner.nowMs()

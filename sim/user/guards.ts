@@ -24,13 +24,6 @@ const ADVICE = {
     microtask: 'do the work in the handler, or use context.setTimer()',
     io: 'do the I/O in a client, and pass the result to a handler',
   },
-  local: {
-    clock: 'use context.nowMs or context.wallMs',
-    random: 'use context.random(bound)',
-    timer: 'use context.createTimer()',
-    microtask: 'use context.createTask()',
-    io: 'do the I/O in a client, and send the result in a message',
-  },
   client: {
     clock: 'use nowMs() from the argument',
     random: 'use random() from the argument',

@@ -57,7 +57,7 @@ export function actorLevel(options: LevelOptions): Level {
     onCommit: ({ id, record }, writes) => committed.add(id, record, writes),
   })
   let sessions = 0
-  const connection = { model, scheduler, tasks, kinds: upgrade.merged.durableActors }
+  const connection = { model, scheduler, tasks, kinds: upgrade.merged }
   return {
     start: async () => {},
     connect: (_, timing) =>

@@ -1,7 +1,7 @@
 /** Checks the options of a simulation, and fills in the defaults. */
 
 import { inspect } from 'node:util'
-import { userActorDeps } from '../../src/actors/user/definitions.ts'
+import { durableActorsOf, isDurableActor } from '../../src/actors/user/definitions.ts'
 import { suggest } from '../engine/faults/fields.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import { ACTOR_FAULTS, type Schedule } from '../engine/faults/schedule.ts'
@@ -105,11 +105,13 @@ export function checkOptions<T extends Options>(given: T): T {
     throw invalidOptions(`unknown fault ${fault}; ${suggest(fault, FAULT_KINDS)}`)
   }
   try {
-    userActorDeps(options.actors)
-    userActorDeps(options.upgrade?.from ?? [])
+    durableActorsOf(options.actors)
+    durableActorsOf(options.upgrade?.from ?? [])
   } catch (error) {
     throw invalidOptions((error as Error).message)
   }
+  const other = options.actors.findIndex((actor) => !isDurableActor(actor))
+  if (other >= 0) throw invalidOptions(`actors[${other}] is not a result of defineDurableActor`)
   const reason = needsNodes(options)
   if (options.level === 'actor' && reason) throw invalidOptions(`${reason} needs level: 'cluster'`)
   const effects = [...new Set(effectNames([...options.actors, ...(options.upgrade?.from ?? [])]))]
@@ -123,12 +125,11 @@ export function checkOptions<T extends Options>(given: T): T {
 const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''
 
 /** Names an option that the model cannot serve. */
-function needsNodes({ nodes, faults = [], actors }: Options): string | undefined {
+function needsNodes({ nodes, faults = [] }: Options): string | undefined {
   const fault = faults.find((each) => !ACTOR_FAULTS.includes(each as never))
-  const local = actors.find((actor) => !('durable' in actor))
   if (fault !== undefined)
     return typeof fault === 'string' ? `the fault ${fault}` : 'a timeline of faults'
-  return nodes === undefined ? local && `the node-local actor ${local.kind}` : 'the option nodes'
+  return nodes === undefined ? undefined : 'the option nodes'
 }
 
 export const hasNodes = (options: Options): boolean =>

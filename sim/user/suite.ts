@@ -116,7 +116,7 @@ export class UserSuite<Shared> implements Suite {
     })
     const runs = new Runs({
       ...{ world, journal, isUpgrading, watch, allowed: options.allow ?? [] },
-      definitionOf: (kind) => upgrade.merged.durableActors.find((actor) => actor.kind === kind),
+      definitionOf: (kind) => upgrade.merged.find((actor) => actor.kind === kind),
       postpone: (invocation, origin) => this.#postpone(invocation, origin),
     })
     const nowMs = (): number => this.#epochMs + Math.floor(world.scheduler.nowUs / 1000)
@@ -169,7 +169,13 @@ export class UserSuite<Shared> implements Suite {
       return run(label, code)
     }
     const { startAttempt } = this.#fakes
-    const all = { ...deps, ...actors, ...(this.#isCustom && hooks), runUserCode, startAttempt }
+    const all = {
+      ...deps,
+      durableActors: actors,
+      ...(this.#isCustom && hooks),
+      runUserCode,
+      startAttempt,
+    }
     return defineActors(options, all).map((each) =>
       this.committed.observe(this.#runs.observe(each)),
     )
@@ -326,7 +332,7 @@ export class UserSuite<Shared> implements Suite {
       (us) => schedule.expect.allSteps && us > this.#returnedUs,
     )
     const ofWorkload = calls.filter(({ client }) => client !== 'setup' && client !== 'check')
-    const { durableActors } = this.#upgrade.merged
+    const durableActors = this.#upgrade.merged
     const queries = durableActors.flatMap(({ kind, handlers }) =>
       Object.entries(handlers).flatMap(([name, run]) =>
         run.role === 'query' ? `${kind}/${name}` : [],
@@ -382,9 +388,8 @@ export class UserSuite<Shared> implements Suite {
 
   readonly #runUserCode: RunUserCode = ({ kind, key, handler }, run) => {
     const report = (message: string): void => this.sim.world.reportViolation('determinism', message)
-    const isDurable = this.#upgrade.merged.durableActors.some((actor) => actor.kind === kind)
     const name = `handler ${handler} of ${kind}/${key}`
-    return runGuarded({ type: isDurable ? 'durable' : 'local', name, report }, run)
+    return runGuarded({ type: 'durable', name, report }, run)
   }
 
   /** Formatting a stack is slow, and that of an `ApplicationError` is rarely needed. */

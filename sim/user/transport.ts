@@ -1,19 +1,12 @@
 /** A client's connection to one node at a time, with latency, lost messages and dead nodes. */
 
-import type { UserActorDeps } from '../../src/actors/user/definitions.ts'
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import type { Subscription } from '../../src/api/durable/subscriptions.ts'
-import { LocalActorRouter } from '../../src/api/local-actors/router.ts'
-import { nodeName } from '../../src/base/ids.ts'
-import type {
-  ActorTransport,
-  LocalCallRequest,
-  TransportOutcome,
-} from '../../src/client/actors/transport.ts'
+import type { ActorTransport, TransportOutcome } from '../../src/client/actors/transport.ts'
 import type {
   ActorCall,
   ActorId,
-  CallResult,
   EventPage,
   ListOptions,
   SubscribeRequest,
@@ -45,12 +38,12 @@ export class SimulatedTransport implements ActorTransport {
   readonly #sim: Simulation
   readonly #tasks: Tasks
   readonly #name: string
-  readonly #actors: UserActorDeps
+  readonly #actors: readonly DurableActor[]
   readonly #random: RandomStream
   readonly #attempts = new Set<Attempt>()
   #target: ShardTarget | undefined
 
-  constructor(sim: Simulation, tasks: Tasks, name: string, actors: UserActorDeps) {
+  constructor(sim: Simulation, tasks: Tasks, name: string, actors: readonly DurableActor[]) {
     this.#actors = actors
     this.#sim = sim
     this.#tasks = tasks
@@ -70,20 +63,6 @@ export class SimulatedTransport implements ActorTransport {
       (target, ms, done) => this.#router(target, ms).call(call, done),
       'undetermined',
     )
-  }
-
-  callLocal(request: LocalCallRequest, timeoutMs: number): Result<'callLocal'> {
-    const { node, kind, key, handler, input } = request
-    const send: Send<CallResult> = (target, ms, done) => {
-      if (!this.#sim.world.members.some(({ name }) => name === node)) {
-        const text = `no member is named "${node}"; the nodes are n1, n2 and so on`
-        return done({ ok: false, problem: { code: 'not-found', text } })
-      }
-      const options = { node: target.node, timeoutMs: ms, actors: this.#actors.localActors }
-      const call = { node: nodeName(node), actor: { kind, key }, handler, input }
-      new LocalActorRouter(target.shard.external, options).call(call, done)
-    }
-    return this.#request(timeoutMs, send, 'undetermined')
   }
 
   inspect(actor: ActorId, timeoutMs: number): Result<'inspect'> {
@@ -148,7 +127,7 @@ export class SimulatedTransport implements ActorTransport {
   }
 
   #router({ node, shard }: ShardTarget, timeoutMs: number): DurableRouter {
-    const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds: this.#actors.durableActors }
+    const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds: this.#actors }
     const router = routers.get(shard) ?? DurableRouter.create(shard.external, options)
     routers.set(shard, router)
     return router.within(timeoutMs)

@@ -2,7 +2,6 @@
 
 import type { DurableActor, StateOf } from '../../src/actors/durable/definition.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
-import type { UserActor } from '../../src/actors/user/definitions.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
 import type { RowKey } from '../../src/core/durable/collection-keys.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
@@ -90,11 +89,11 @@ export interface CheckContext<Shared> extends ClientContext, InvariantContext<Sh
 export interface SimulationOptions<Shared = unknown> {
   /** Shown in reports, and used in file names. Default: the kind of the first actor. */
   readonly name?: string
-  /** The durable and node-local actors that every node loads. */
-  readonly actors: readonly UserActor[]
+  /** The actors that every node loads. */
+  readonly actors: readonly DurableActor[]
   /**
    * `actor` runs the actors on a model of the cluster, and `cluster` on simulated nodes, hundreds of times slower.
-   * Default: `actor`, unless `nodes`, `faults` or a node-local actor needs nodes.
+   * Default: `actor`, unless `nodes` or `faults` needs nodes.
    */
   readonly level?: 'actor' | 'cluster'
   /** The code that runs `setup`. Each run replaces it with `actors` at some time, and may run both side by side. */

@@ -2,7 +2,7 @@
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { withReverseMigrations } from '../../src/actors/durable/state.ts'
-import { type UserActorDeps, userActorDeps } from '../../src/actors/user/definitions.ts'
+import { durableActorsOf } from '../../src/actors/user/definitions.ts'
 import type { ActorRecord } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
 import { userShards } from '../../src/runtime/index.ts'
@@ -22,9 +22,9 @@ const kindsOf = (actors: readonly DurableActor[]): Kinds =>
 
 export class Upgrade {
   /** For routing calls: each kind has the handlers of both versions. */
-  readonly merged: UserActorDeps
+  readonly merged: readonly DurableActor[]
   readonly #sim: Simulation
-  readonly #next: UserActorDeps
+  readonly #next: readonly DurableActor[]
   readonly #kinds: { readonly old: Kinds; readonly next: Kinds }
   readonly #upgradedNodes = new Set<string>()
   #stage: 'setup' | 'pending' | 'mixed' | 'done'
@@ -33,13 +33,13 @@ export class Upgrade {
   constructor(sim: Simulation, { actors, upgrade }: Pick<SimulationOptions, 'actors' | 'upgrade'>) {
     this.#sim = sim
     // A lower version is a rollback, which uses the reverse migrations of the code that it replaces.
-    this.#next = userActorDeps(
+    this.#next = durableActorsOf(
       actors.map((actor) => {
         const replaced = upgrade?.from.find(({ kind }) => kind === actor.kind)
-        return replaced && 'durable' in actor ? withReverseMigrations(actor, replaced) : actor
+        return replaced ? withReverseMigrations(actor, replaced) : actor
       }),
     )
-    const next = kindsOf(this.#next.durableActors)
+    const next = kindsOf(this.#next)
     const old = upgrade ? kindsOf(upgrade.from) : next
     const merged = [...new Map([...old, ...next]).values()].map((actor) =>
       upgrade
@@ -48,7 +48,7 @@ export class Upgrade {
     )
     this.#kinds = { old, next }
     this.#stage = upgrade ? 'setup' : 'done'
-    this.merged = { ...this.#next, durableActors: merged }
+    this.merged = merged
   }
 
   /** Whether the workload has started, and the old code may still run. */
@@ -62,9 +62,9 @@ export class Upgrade {
   }
 
   /** The code that a node loads now. */
-  actorsOn(node: string): UserActorDeps {
+  actorsOn(node: string): readonly DurableActor[] {
     const isNew = this.#stage === 'done' || this.#upgradedNodes.has(node)
-    return isNew ? this.#next : { ...this.#next, durableActors: [...this.#kinds.old.values()] }
+    return isNew ? this.#next : [...this.#kinds.old.values()]
   }
 
   /** The code that runs an actor's next job in the model. */

@@ -6,7 +6,6 @@
  */
 
 export { z } from 'zod'
-export type { Infer, Schema } from '../base/schema.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
 export type {
@@ -16,35 +15,6 @@ export type {
   ResultError,
   RetryOptions,
 } from '../core/durable/types.ts'
-// Not from the runtime's index, which would load a native addon.
-export {
-  type Actor,
-  type ActorDefinition,
-  type ActorOptions,
-  type AskOptions,
-  type Context,
-  defineActor,
-  type OnDemand,
-  type RestartPolicy,
-  type Task,
-  type Timer,
-} from '../runtime/actor.ts'
-export {
-  type ActorKind,
-  type ActorRef,
-  type Address,
-  type AskFailure,
-  type AskResult,
-  type Caller,
-  declareActor,
-  type Handlers,
-  type MessageOf,
-  message,
-  type Protocol,
-  request,
-  type Thrown,
-} from '../runtime/protocol.ts'
-export type { KeyRange, Page, PageLimit, StoreOp } from '../storage/store.ts'
 export {
   type Collection,
   type CollectionDefinition,
@@ -88,4 +58,4 @@ export {
   type ResultSource,
   resultHandler,
 } from './durable/handler.ts'
-export * as field from './fields.ts'
+export { declareActor, defineActor, field, message, request } from './user/removed.ts'

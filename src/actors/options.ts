@@ -8,7 +8,6 @@ import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { NodeVersions } from '../core/membership/upgrade.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
-import type { ActorDefinition } from '../runtime/index.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { StartAttempt } from './durable/attempt.ts'
 import type { DurableActor } from './durable/definition.ts'
@@ -68,8 +67,6 @@ export interface NodeActorDeps {
   readonly authMarker?: { raise(epoch: number): void }
   /** The kinds of durable actors that this node can run. Default: none. */
   readonly durableActors?: readonly DurableActor[]
-  /** Users' node-local actors. Default: none. */
-  readonly localActors?: readonly ActorDefinition[]
   /** Default: the node has user threads, and no deployment. */
   codeStatus?(): CodeStatus
   /** Starts to load a bundle, or without one to follow the current deployment. Sends `done` to the deployer. */

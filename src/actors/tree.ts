@@ -35,7 +35,6 @@ import {
   type NodeActorOptions,
 } from './options.ts'
 import { defineSnapshotLimiter } from './raft-peer/snapshot-limiter/actor.ts'
-import { defineLocalActors } from './user/local-actor.ts'
 
 /** Returns the node's actor kinds in start order. A group's dependents start before it. */
 export function defineActors(
@@ -60,7 +59,6 @@ export function defineActors(
     flare && defineDurableHost(options, nodeDeps),
     options.hasDeployer ? defineDeployer(nodeDeps) : undefined,
     audit && defineAudit(options, nodeDeps, audit),
-    ...defineLocalActors(nodeDeps.localActors ?? [], nodeDeps.runUserCode),
   ].filter((definition) => definition !== undefined)
 }
 

@@ -1,6 +1,6 @@
 /** Wires up and opens the client server of one thread. */
 
-import type { UserActorDeps } from '../actors/user/definitions.ts'
+import type { DurableActor } from '../actors/durable/definition.ts'
 import { dashboardPages } from '../api/admin/dashboard.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
@@ -111,13 +111,18 @@ export async function startClientServer(
   shard: number,
   ready: ReadyShard,
   thread: BackupThread & { readonly memory: MemoryBudget },
-  actors: UserActorDeps,
+  durableActors: readonly DurableActor[],
 ): Promise<NodeClientServer> {
   const { roster } = thread
   const { tree, client } = spec
   const { log, meter, platform } = ready
   const chainfire = chainfireRouter(spec, shard, ready.external)
-  const access = createAccessControl(spec, { ...ready, ...actors, clock: platform.clock, roster })
+  const access = createAccessControl(spec, {
+    ...ready,
+    durableActors,
+    clock: platform.clock,
+    roster,
+  })
   const { policy, tokens, audit, catalog } = access
   ready.serve(DEPLOYED, async () => {
     catalog.isLoaded = await catalog.refresh()
@@ -132,13 +137,12 @@ export async function startClientServer(
     chainfire,
     flare,
     actors: actorServiceDeps(ready.external, {
-      ...actors,
+      durableActors,
       catalog,
       node: tree.node,
       timeoutMs: routerTimeoutMs(tree),
       hasFlare: tree.flare !== undefined,
       secrets: spec.tokens.secrets,
-      roster,
     }),
     deployRefusal: spec.deployed.refusal,
     policy,

@@ -3,7 +3,7 @@
  */
 
 import { RECOVERING_STATUS } from '../actors/chainfire/group/protocol.ts'
-import type { UserActorDeps } from '../actors/user/definitions.ts'
+import type { DurableActor } from '../actors/durable/definition.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../api/chainfire/router/router.ts'
 import { Catalog } from '../api/durable/catalog.ts'
@@ -14,7 +14,6 @@ import {
   createAsyncFlareRouter,
 } from '../api/flaredb/router/async-router.ts'
 import { PolicyCache } from '../api/iam/state/policy-cache.ts'
-import { LocalActorRouter } from '../api/local-actors/router.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
@@ -53,35 +52,27 @@ export function policyCache(
   return new PolicyCache(external, { node: tree.node, roster, timeoutMs, maxStalenessMs })
 }
 
-interface ActorServiceOptions extends UserActorDeps {
+interface ActorServiceOptions {
+  readonly durableActors: readonly DurableActor[]
   readonly node: NodeName
   readonly timeoutMs: number
   readonly hasFlare: boolean
   readonly secrets: readonly string[]
   /** Default: only `durableActors`. */
   readonly catalog?: Catalog
-  roster(): Roster | undefined
 }
 
 export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, durableActors, localActors, secrets, roster } = options
+  const { node, timeoutMs, durableActors, secrets } = options
   const { catalog = new Catalog(durableActors.map(manifestOf)) } = options
   return {
     durable: options.hasFlare
       ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog })
       : undefined,
-    local: new LocalActorRouter(external, { node, timeoutMs, actors: localActors }),
     catalog,
-    localKinds: localActors.map(({ kind, protocol }) => ({
-      kind,
-      durable: false,
-      handlers: Object.keys(protocol),
-    })),
     secrets,
-    isMember: (name) =>
-      name === node || !!roster()?.members.some((each) => name !== '' && each.name === name),
   }
 }

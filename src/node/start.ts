@@ -1,8 +1,8 @@
 /** Starts and stops a node: data directory, ports, links, shards and servers. */
 
 import { join } from 'node:path'
+import type { DurableActor } from '../actors/durable/definition.ts'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
-import type { UserActorDeps } from '../actors/user/definitions.ts'
 import { DeploymentStore } from '../api/deploy/store.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { tryUpdateFile } from '../base/best-effort.ts'
@@ -42,7 +42,7 @@ import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 export interface StartOptions extends JoinOptions {
   readonly version: string
   /** The definitions in the config's actor files. */
-  readonly actors: UserActorDeps
+  readonly actors: readonly DurableActor[]
 }
 
 export interface RunningNode {
@@ -130,7 +130,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
     spec,
     shards,
     store: new DeploymentStore(access.policy.store),
-    configured: [...options.actors.durableActors, ...options.actors.localActors],
+    configured: options.actors,
   })
   started.resolve(follower)
   const invites = new InviteStore(access.policy.store)

@@ -1,10 +1,10 @@
 /** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
 
 import { groupRange } from '../actors/chainfire/state-keys.ts'
+import type { DurableActor } from '../actors/durable/definition.ts'
 import { actorKeyOf } from '../actors/flaredb/peer-bootstrap.ts'
 import type { NodeActorDeps } from '../actors/options.ts'
 import { defineActors, PORTS } from '../actors/tree.ts'
-import type { UserActorDeps } from '../actors/user/definitions.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
 import { AuthMarker } from '../api/chainfire/auth/marker.ts'
 import type { GroupId } from '../base/ids.ts'
@@ -49,7 +49,7 @@ export interface NodeThread extends ShardDeps, RosterAccess {
 }
 
 export interface UserCode {
-  readonly actors: UserActorDeps
+  readonly actors: readonly DurableActor[]
   /** Only on a worker thread. */
   readonly slot?: ActivitySlot
   /** Only on the main thread. */
@@ -89,7 +89,7 @@ export function setUpThread(
     disk,
     authMarker: new AuthMarker(spec.authMarker),
     ...rosterAccess,
-    ...user.actors,
+    durableActors: user.actors,
     ...(user.deploy && { deploy: user.deploy }),
     codeStatus: () => ({
       running: Atomics.load(spec.deployed.status, 0),

@@ -15,13 +15,13 @@ export { describeDeployed, warmUp } from './deploy/load.ts'
 export const runShard = (task: WorkerTask): Promise<void> =>
   runWorkerShard(task, async ({ config, shard, activity }) => {
     const spec = config as NodeSpec
-    const { durableActors, localActors } = await loadActors(spec.actorFiles)
+    const configured = await loadActors(spec.actorFiles)
     const { code } = spec.deployed
     const isUserThread = shard > spec.tree.workers
     const deployed = code && isUserThread ? await loadDeployed(code) : []
     // After the imports, which may install polyfills.
     if (isUserThread) freezeSharedObjects()
-    const actors = { localActors, durableActors: [...durableActors, ...deployed] }
+    const actors = [...configured, ...deployed]
     const user = { actors, slot: new ActivitySlot(activity) }
     return setUpThread(spec, shard, followRoster(spec), user)
   })

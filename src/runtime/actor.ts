@@ -1,5 +1,5 @@
 /**
- * Node-local actors: one instance per address.
+ * The runtime's actors: one instance per address.
  *
  * An actor is a synchronous state machine. It has no clock, randomness or I/O of its own and never
  * awaits. It starts slow work through its `Context`, and the runtime later calls a continuation.
@@ -55,30 +55,16 @@ export interface RestartPolicy {
   readonly periodMs: number
 }
 
-/** Limits for actors that are started by their first message. */
-export interface OnDemand {
-  /** Per shard. A request that would start another instance fails with `overloaded`. */
-  readonly maxInstances: number
-  /** Stops an instance, and so discards its memory, after one to two times this long without an input. */
-  readonly idleMs?: number
-}
-
 export interface ActorOptions<P extends Protocol> {
   /** Unique in the cluster. It is part of the wire format. */
   readonly kind: string
   readonly protocol: P
   /** Default: `key`. */
   readonly placement?: Placement
-  /**
-   * The shards among which `placement` selects. `all` is for `each-shard`. Default: `system`. Only
-   * for built-in actors: users' actors always run on user threads.
-   */
+  /** The shards that run an actor with `each-shard` placement. Default: `system`. */
   readonly threads?: 'system' | 'user' | 'all'
   /** Instances that start with the node. `Context.start` starts others. */
   readonly keys?: readonly string[]
-  /** Starts an instance for any key that gets a message. After a throw, it restarts without delay. */
-  readonly onDemand?: OnDemand
-  /** Does not apply with `onDemand`. */
   readonly restart?: RestartPolicy
   /**
    * Restarts this actor whenever the actor of that kind with the same key restarts, like Erlang's
@@ -107,7 +93,6 @@ const DEFAULT_RESTART: RestartPolicy = {
   periodMs: 60_000,
 }
 
-/** Defines a kind of node-local actor. Export it from a file that the config lists under `actors`. */
 export function defineActor<P extends Protocol>(options: ActorOptions<P>): ActorDefinition<P> {
   return {
     placement: 'key',
@@ -195,7 +180,7 @@ export interface Context<Self extends Protocol = Record<never, never>> {
   write(ops: readonly StoreOp[]): void
   /** Adds operations to some later batch. It forces no sync and delays no message. */
   writeLazily(ops: readonly StoreOp[]): void
-  /** Only for built-in actors. Adds Raft log operations to this turn's batch, after its rows. */
+  /** Adds Raft log operations to this turn's batch, after its rows. */
   writeLog(ops: readonly LogOp[]): void
   /** Calls back once this turn's batch and all earlier ones are durable. */
   whenDurable(callback: () => void): void
@@ -204,7 +189,7 @@ export interface Context<Self extends Protocol = Record<never, never>> {
 
   /** Reads one value and blocks the thread meanwhile. Like all reads, it sees pending writes. */
   read(key: Bytes): Bytes | undefined
-  /** Only for built-in actors. Reads durable Raft log entries, and blocks the thread meanwhile. */
+  /** Reads durable Raft log entries, and blocks the thread meanwhile. */
   readLog(group: GroupId, from: number, maxBytes: number): LogPage
   /** Reads several values in the background. */
   fetch(keys: readonly Bytes[], onValues: (values: readonly (Bytes | undefined)[]) => void): void

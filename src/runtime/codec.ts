@@ -69,7 +69,7 @@ const MAX_THROWN_LENGTH = 1024
 const thrown = optional(struct({ name: text(MAX_THROWN_LENGTH), message: text(MAX_THROWN_LENGTH) }))
 
 /** Describes an error within the limits of a reply. */
-export function describeThrown(error: unknown): Thrown {
+function describeThrown(error: unknown): Thrown {
   const { name, message } = error instanceof Error ? error : { name: 'Error', message: error }
   const shorten = (value: unknown): string => String(value).slice(0, MAX_THROWN_LENGTH)
   return { name: shorten(name), message: shorten(message) }
@@ -77,11 +77,9 @@ export function describeThrown(error: unknown): Thrown {
 
 export class Codec {
   readonly #protocols = new Map<string, ReadonlyMap<string, Definition>>()
-  readonly #builtIn = new Set<string>()
 
   constructor(kinds: readonly ActorKind[]) {
-    for (const { kind, protocol, userDefined } of kinds) {
-      if (!userDefined) this.#builtIn.add(kind)
+    for (const { kind, protocol } of kinds) {
       assert(!this.#protocols.has(kind), `actor kind ${kind} is registered twice`)
       this.#protocols.set(kind, new Map(Object.entries(protocol)))
     }
@@ -108,7 +106,7 @@ export class Codec {
     return tuple
   }
 
-  /** Throws `MalformedMessage` unless it is an envelope, or if a built-in message within a node does not fit. */
+  /** Throws `MalformedMessage` unless it is an envelope, or if a message within a node does not fit. */
   decode(tuple: unknown): Envelope {
     if (!Array.isArray(tuple)) throw new MalformedMessage('', 'a tuple')
     const type = envelopeType.decode(tuple[0])
@@ -129,8 +127,8 @@ export class Codec {
     } catch (cause) {
       const error = prefixErrorPath(kind, cause)
       const { kind: owner } = type === 'reply' ? from : to
-      if (from.node === to.node && this.#builtIn.has(owner)) throw error
-      // Nodes run different code during a deployment or an upgrade, which must not cost them their link.
+      if (from.node === to.node && this.#protocols.has(owner)) throw error
+      // Nodes run different code during an upgrade, which must not cost them their link.
       const mismatch = describeThrown(error)
       if (type !== 'reply') return { type, to, from, id, run, message: { kind }, mismatch }
       const result = { ok: false, reason: 'failed', thrown: mismatch } as const

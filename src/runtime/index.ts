@@ -8,7 +8,6 @@ export {
   type AskOptions,
   type Context,
   defineActor,
-  type OnDemand,
   type Placement,
   type RestartPolicy,
   type Task,
@@ -42,6 +41,5 @@ export {
   type ResultOf,
   request,
   type SenderOf,
-  type Thrown,
 } from './protocol.ts'
 export { ScopedContext } from './scoped-context.ts'

@@ -1,7 +1,7 @@
 /** Maps an address to a shard. The mapping is the same on every node; nothing on disk depends on it. */
 
 import { must } from '../base/assert.ts'
-import type { ActorDefinition, OnDemand } from './actor.ts'
+import type { ActorDefinition } from './actor.ts'
 import type { ActorKind, Address } from './protocol.ts'
 
 /** The address kind of a shard's external caller. */
@@ -64,11 +64,6 @@ export class Registry {
     return must(this.#byKind.get(kind), `actor kind ${kind} is not registered`)
   }
 
-  /** Undefined unless the kind exists and is started on demand. */
-  onDemand(kind: string): OnDemand | undefined {
-    return this.#byKind.get(kind)?.onDemand
-  }
-
   isExternal(address: Address): boolean {
     return this.#externalKinds.has(address.kind)
   }
@@ -96,10 +91,7 @@ function shardFor(
   { workers, userThreads }: ShardLayout,
 ): number | undefined {
   if (placement === 'main') return 0
-  if (placement === 'key') {
-    if (threads !== 'user') return shardOfKey(key, workers)
-    return userThreads === 0 ? 0 : workers + shardOfKey(key, userThreads)
-  }
+  if (placement === 'key') return shardOfKey(key, workers)
   const shard = shardInKey(key)
   if (threads === 'system') return shard <= workers ? shard : undefined
   const isUserShard = userThreads === 0 ? shard === 0 : shard > workers

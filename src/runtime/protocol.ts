@@ -133,7 +133,7 @@ export type AskResult<Reply, Rejection = never> =
   | { readonly ok: false; readonly reason: 'rejected'; readonly error: Rejection }
   | { readonly ok: false; readonly reason: AskFailure; readonly thrown?: Thrown }
 
-/** The error behind a `failed` request to a user's actor. */
+/** Why a `failed` request or its reply does not fit the protocol of another node. */
 export interface Thrown {
   readonly name: string
   readonly message: string
@@ -198,8 +198,6 @@ export interface ActorKind<P extends Protocol = Protocol> {
   /** Unique in the cluster. It is part of the wire format. */
   readonly kind: string
   readonly protocol: P
-  /** Set by the node for users' actors, whose protocols may differ between nodes. */
-  readonly userDefined?: boolean
   ref(node: NodeName, key: string): ActorRef<P>
 }
 

@@ -59,8 +59,6 @@ export interface RouterOptions {
   /** Identifies this run of the shard, so that replies to an earlier run are dropped. */
   readonly run: number
   findCell(address: Address): Cell | undefined
-  /** Starts the receiver if its kind is started on demand. Returns false if there are too many. */
-  startOnDemand(address: Address): boolean
   schedule(cell: Cell): void
   /** Returns false if no such port is open. */
   deliverToPort(envelope: MessageEnvelope): boolean
@@ -234,14 +232,7 @@ export class Router {
       this.drop(envelope, 'malformed', envelope.mismatch)
       return
     }
-    let cell = this.#options.findCell(envelope.to)
-    if (cell === undefined || !cell.acceptsMessages) {
-      if (!this.#options.startOnDemand(envelope.to)) {
-        this.drop(envelope, 'overloaded')
-        return
-      }
-      cell = this.#options.findCell(envelope.to)
-    }
+    const cell = this.#options.findCell(envelope.to)
     if (cell === undefined) {
       const delivered = envelope.type === 'message' && this.#options.deliverToPort(envelope)
       if (!delivered) this.drop(envelope, 'no-actor')

@@ -82,7 +82,6 @@ export class Shard {
       run,
       maxDeadLetters: limits.deadLetters,
       findCell: ({ kind, key }) => this.#supervisor.find(kind, key),
-      startOnDemand: (address) => this.#supervisor.startOnDemand(address),
       schedule,
       deliverToPort: (envelope) => this.#external.deliverToPort(envelope),
     })

@@ -7,13 +7,12 @@
 
 import { assert, must } from '../base/assert.ts'
 import { Cell } from './cell.ts'
-import { describeThrown } from './codec.ts'
 import { ActorContext, type ShardServices } from './context.ts'
 import type { DeadLetterReason } from './dead-letters.ts'
 import type { ShardLimits } from './limits.ts'
 import type { Input } from './mailbox.ts'
 import type { Registry } from './placement.ts'
-import { type Address, formatAddress, type Thrown } from './protocol.ts'
+import { formatAddress } from './protocol.ts'
 import type { TurnMetrics } from './turn.ts'
 
 export interface SupervisorOptions {
@@ -77,23 +76,6 @@ export class Supervisor {
     const cell = new Cell(address, definition, limits.lanes)
     this.#cells.set(kind, (this.#cells.get(kind) ?? new Map<string, Cell>()).set(key, cell))
     this.#beginGeneration(cell)
-  }
-
-  /** Does nothing unless the kind is started on demand. Returns false if it has too many instances. */
-  startOnDemand(address: Address): boolean {
-    const { kind, key } = address
-    const { registry } = this.#options
-    const { platform } = this.#services
-    const onDemand = registry.onDemand(kind)
-    if (onDemand === undefined || registry.shardOf(address, platform) !== platform.shard)
-      return true
-    const cells = this.#cells.get(kind)
-    if (cells !== undefined && cells.size >= onDemand.maxInstances && !cells.has(key)) return false
-    // An actor that is about to stop has not lost its memory yet, so it just continues.
-    const cell = cells?.get(key)
-    if (cell?.state === 'stopping') cell.state = 'running'
-    else this.start(kind, key)
-    return true
   }
 
   /** The actor accepts no more messages, and stops when its mailbox is empty. */
@@ -174,23 +156,13 @@ export class Supervisor {
     platform.meter.count('plasma_actor_throws_total')
     cell.throwNext = false
     cell.failure = reason
-    const thrown = cell.definition.userDefined ? describeThrown(error) : undefined
-    const wasCreated = cell.actor !== undefined
-    this.#dropInputs([input], 'threw', thrown)
+    this.#dropInputs([input], 'threw')
     this.#endGeneration(cell)
     if (cell.state === 'stopping') {
       this.terminate(cell)
       return
     }
     const nowMs = platform.clock.monotonicMs()
-    if (cell.definition.onDemand !== undefined) {
-      // Every restart consumes a message, so it cannot loop.
-      if (!wasCreated) this.#clearMailbox(cell, 'threw', thrown)
-      if (cell.mailbox.size === 0) this.terminate(cell)
-      else this.#scheduleRestart(cell, 0)
-      platform.wake()
-      return
-    }
     const delayMs = cell.restarts.next(nowMs)
     if (delayMs === 'failed') {
       cell.state = 'failed'
@@ -250,8 +222,6 @@ export class Supervisor {
     this.#contexts.set(cell, context)
     cell.mailbox.pushFront(() => {
       cell.actor = cell.definition.create(context)
-      const idleMs = cell.definition.onDemand?.idleMs
-      if (idleMs !== undefined) stopWhenIdle(cell, context, idleMs)
     })
     this.#services.schedule(cell)
     const { address, generation } = cell
@@ -264,16 +234,16 @@ export class Supervisor {
     cell.actor = undefined
   }
 
-  #clearMailbox(cell: Cell, reason: DeadLetterReason, thrown?: Thrown): void {
+  #clearMailbox(cell: Cell, reason: DeadLetterReason): void {
     const inputs = cell.mailbox.remove(() => true)
     // The cell may be started again, and an entry without its notice would suppress later ones.
     cell.overflowed.clear()
-    this.#dropInputs(inputs, reason, thrown)
+    this.#dropInputs(inputs, reason)
   }
 
-  #dropInputs(inputs: readonly Input[], reason: DeadLetterReason, thrown?: Thrown): void {
+  #dropInputs(inputs: readonly Input[], reason: DeadLetterReason): void {
     for (const input of inputs) {
-      if (input.type === 'message') this.#services.router.drop(input.envelope, reason, thrown)
+      if (input.type === 'message') this.#services.router.drop(input.envelope, reason)
     }
   }
 
@@ -284,19 +254,6 @@ export class Supervisor {
       return false
     })
   }
-}
-
-function stopWhenIdle(cell: Cell, context: ActorContext, idleMs: number): void {
-  // The input that is running has not been counted yet.
-  let inputs = cell.stats.inputs + 1
-  const timer = context.createTimer(() => {
-    if (cell.stats.inputs === inputs && cell.mailbox.size === 0) {
-      context.stop(cell.definition, cell.address.key)
-    }
-    inputs = cell.stats.inputs + 1
-    timer.start(idleMs)
-  })
-  timer.start(idleMs)
 }
 
 function invoke(cell: Cell, context: ActorContext, input: Input): void {

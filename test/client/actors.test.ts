@@ -44,7 +44,6 @@ function scripted(...script: (Step | Promise<Step>)[]) {
         ? { ok: false, problem: { code: step, text: step } }
         : ok(step)
     },
-    callLocal: () => assert.fail('not used'),
     inspect: async () =>
       ok({
         state: '{"count":7}',

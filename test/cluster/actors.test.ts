@@ -75,13 +75,12 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
     assert.equal(await client.actor(bankAccount, 'cli').deposit({ amount: 2 }), 2)
     const cases: Case[] = [
       ['call account other deposit {"amount":5}', 0, /^5\n$/],
-      ['call greeter x greet {"name":"ada"} --node n2', 0, /^"n2 greets ada"\n$/],
-      ['list', 0, /^{"kind":"account","durable":true,"handlers":\["deposit",/],
+      ['list', 0, /^{"kind":"account","handlers":\["deposit",/],
       ['list account --limit 1', 0, /^{"kind":"account","key":"cli"}\n/],
       ['list account --prefix x', 0, /^$/],
       ['inspect account cli', 0, /"state":{"balance":2}/],
       ['inspect account absent', 2, /account\/absent has no stored state/],
-      ['list acount', 1, /no kind acount; loaded: account, machine, inbox, greeter/],
+      ['list acount', 1, /no kind acount; loaded: account, machine, inbox/],
       ['call account cli transfer {"to":"x","amount":9}', 3, /threw RangeError: insufficient/],
       ['call account cli deposit {"amount":9007199254740993}', 1, /would be rounded/],
     ]

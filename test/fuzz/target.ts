@@ -93,7 +93,7 @@ export class Target {
       nodes: 3,
       flare: FLARE_OPTIONS,
       log: this.#log,
-      userActors: () => BANK_ACTORS,
+      userActors: () => ({ durableActors: BANK_ACTORS }),
     }
     this.#cluster = new InlineCluster({ ...options, ...(audit && { audit }) })
     const external = this.#cluster.node(N1).external(1)
@@ -102,7 +102,7 @@ export class Target {
       meter: NOOP_METER,
       clock: SYSTEM_CLOCK,
       roster: () => this.#cluster.roster(N1),
-      durableActors: BANK_ACTORS.durableActors,
+      durableActors: BANK_ACTORS,
     })
     this.#flare = flareRouter(spec, external)
     this.#actors = actorServiceOf(this.#cluster, N1)

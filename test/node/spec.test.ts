@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { userActorDeps } from '../../src/actors/user/definitions.ts'
 import { nodeName } from '../../src/base/ids.ts'
 import { initialRoster } from '../../src/core/membership/roster.ts'
 import { setUpThread } from '../../src/node/thread.ts'
@@ -45,7 +44,7 @@ test('large link frames are compressed unless links.compress is false', () => {
       testSpec({ links: { host: '127.0.0.1', port: 0, compress } }),
       0,
       UNUSED_DEPS,
-      { actors: userActorDeps([]) },
+      { actors: [] },
     )
     const [frame] = frames.encodeFrames(0, 'raft', [['v'.repeat(10_000)]])
     assert.equal((frame?.length ?? 0) < 1000, compress)

@@ -21,12 +21,9 @@ import {
 import {
   collection,
   type DurableActor,
-  defineActor,
   defineDurableActor,
-  field,
   handler,
   query,
-  request,
   z,
 } from '../../src/actors/index.ts'
 import { machine } from '../support/project-actors.ts'
@@ -68,22 +65,6 @@ const board = defineDurableActor({
   },
 })
 
-const counter = defineActor({
-  kind: 'counter',
-  protocol: { next: request({}, { reply: field.int }) },
-  create() {
-    let count = 0
-    return {
-      handlers: {
-        next(_, caller) {
-          swallow(inHandler)
-          caller.reply(++count)
-        },
-      },
-    }
-  },
-})
-
 function swallow(run: () => unknown): void {
   try {
     run()
@@ -120,7 +101,7 @@ const deposits = (finish: (call: Promise<unknown>) => Promise<unknown>) =>
 
 /** Returns the first violation of a run on one node without faults. */
 async function violationOf(options: Partial<SimulationOptions>): Promise<string> {
-  const base = { actors: [account, counter], nodes: 1, clients: 1, faults: [] }
+  const base = { actors: [account], nodes: 1, clients: 1, faults: [] }
   const { run, scheduleForSeed } = defineSimulation({ ...base, async workload() {}, ...options })
   const [first] = (await run(scheduleForSeed(1), { record: {} })).violations
   return first ? `${first.invariant}: ${first.message}` : 'none'
@@ -251,17 +232,6 @@ it('names the source of non-determinism in a handler, although the error is caug
   assert.equal(await probe(), 'none')
 })
 
-it('runs and guards node-local actors', async (t) => {
-  t.after(() => (inHandler = () => undefined))
-  const workload: SimulationOptions['workload'] = async ({ cluster }) => {
-    const local = cluster.local(counter, 'n1', 'k')
-    assert.deepEqual([await local.next(), await local.next()], [1, 2])
-  }
-  assert.equal(await violationOf({ workload }), 'none')
-  inHandler = () => Math.random()
-  assert.match(await violationOf({ workload }), /next of counter\/k called Math\.random\(\)/)
-})
-
 it('reports a workload that throws, hangs or leaves the simulation', async () => {
   const cases: [RegExp, SimulationOptions['workload']][] = [
     [/c0 threw ActorError.*\n +at .*simulate\.test/, ({ cluster }) => cluster.call('x', 'y', 'z')],
@@ -336,6 +306,7 @@ it('rejects invalid options', async () => {
     [{ workload: undefined }, /workload must be a function, not undefined/],
     [{ nodes: 0 }, /nodes must be an integer from 1 to 7, not 0/],
     [{ actors: [{}] }, /actors\[0\] is not a result of/],
+    [{ actors: [{ kind: 'a', ref() {}, create() {} }] }, /actor a: node-local actors were removed/],
     [{ seed: 1, seeds: 2 }, /only one of/],
     [{ faults: ['crush'] }, /unknown fault crush; did you mean crash\?/],
     [{ faults: [{ at: '5s', crash: { node: 'n4' } }] }, /faults\[0\]\.crash\.node: .*n4/],

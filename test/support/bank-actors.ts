@@ -4,11 +4,8 @@ import { z } from 'zod'
 import {
   collection,
   type DurableContext,
-  defineActor,
   defineDurableActor,
-  field,
   handler,
-  request,
 } from '../../src/actors/index.ts'
 
 const amount = z.number().int().positive()
@@ -32,11 +29,3 @@ export const bankAccount = defineDurableActor({
 function credit(context: DurableContext<never>, to: string, amount: number): void {
   context.send(bankAccount, to).deposit({ amount })
 }
-
-export const greeter = defineActor({
-  kind: 'greeter',
-  protocol: { greet: request({ name: field.text(64) }, { reply: field.text(256) }) },
-  create: ({ self }) => ({
-    handlers: { greet: ({ name }, caller) => caller.reply(`${self.node} greets ${name}`) },
-  }),
-})

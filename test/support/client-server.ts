@@ -1,7 +1,7 @@
 /** A client server on one inline node, for tests of the API and the client libraries. */
 
 import { hash } from 'node:crypto'
-import { userActorDeps } from '../../src/actors/user/definitions.ts'
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { OPEN_GATE } from '../../src/api/access/gate.ts'
 import { NodeActivity } from '../../src/api/backup/activity.ts'
 import type { SnapshotDeps } from '../../src/api/backup/snapshot-handler.ts'
@@ -28,7 +28,7 @@ import { actorServiceDeps } from '../../src/node/routers.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
 import { SYSTEM_CLOCK, secureRandomBytes } from '../../src/runtime/threads/system.ts'
-import { bankAccount, greeter } from './bank-actors.ts'
+import { bankAccount } from './bank-actors.ts'
 import { type InlineCluster, type RunningInline, runInline } from './inline-cluster.ts'
 import { SeededRandom } from './inline-world.ts'
 import { machine } from './project-actors.ts'
@@ -125,17 +125,16 @@ export const etcdAuthOf = (
     ...overrides,
   })
 
-export const BANK_ACTORS = userActorDeps([bankAccount, machine, greeter])
+export const BANK_ACTORS: readonly DurableActor[] = [bankAccount, machine]
 
 /** The actor service on a node of an inline cluster that runs FlareDB and these actors. */
 export const actorServiceOf = (cluster: InlineCluster, node: NodeName, actors = BANK_ACTORS) =>
   actorServiceDeps(cluster.node(node).external(1), {
-    ...actors,
+    durableActors: actors,
     ...identity,
     node,
     timeoutMs: 30_000,
     hasFlare: true,
-    roster: () => cluster.roster(node),
   })
 
 /** Opens a client server on the given router, with test defaults for everything else. */
@@ -159,7 +158,7 @@ export function openServerOn(
     chainfire,
     flare: createAsyncFlareRouter(UNREACHABLE_CALLER, { node: nodeName('n1'), timeoutMs: 1000 }),
     actors: actorServiceDeps(UNREACHABLE_CALLER, {
-      ...BANK_ACTORS,
+      durableActors: BANK_ACTORS,
       ...identity,
       ...SINGLE_NODE,
       hasFlare: false,

@@ -1,14 +1,7 @@
 /** An actor file whose handlers misbehave in ways that only real threads can show. */
 
 import { getHeapStatistics } from 'node:v8'
-import {
-  defineActor,
-  defineDurableActor,
-  field,
-  handler,
-  request,
-  z,
-} from '../../src/actors/index.ts'
+import { defineDurableActor, handler, z } from '../../src/actors/index.ts'
 
 export const durable = defineDurableActor({
   kind: 'durable',
@@ -22,39 +15,29 @@ export const durable = defineDurableActor({
   },
 })
 
-const empty = request({}, { reply: field.nothing })
-
 const leaked: number[][] = []
 
-export const local = defineActor({
-  kind: 'local',
-  protocol: { loop: empty, exit: empty, leak: empty, pause: empty, stray: empty },
-  create: () => ({
-    handlers: {
-      loop() {
-        for (;;);
-      },
-      // The code with which a system thread reports a fatal error.
-      exit: () => process.exit(70),
-      leak(_, caller) {
-        const heap = getHeapStatistics()
-        if (heap.used_heap_size < 0.77 * heap.heap_size_limit) leaked.push(Array(500_000).fill(1))
-        caller.reply()
-      },
-      pause(_, caller) {
-        process.kill(process.pid, 'SIGSTOP')
-        // Gives the watchdog time for a check after the pause.
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
-        caller.reply()
-      },
-      stray(_, caller) {
-        void Promise.reject(new Error('from a promise'))
-        setTimeout(() => {
-          throw new Error('from a timer')
-        })
-        caller.reply()
-      },
-    },
-  }),
+export const faulty = defineDurableActor({
+  kind: 'faulty',
+  state: z.object({}),
+  handlers: {
+    // The code with which a system thread reports a fatal error.
+    exit: handler(z.void(), (): void => process.exit(70)),
+    leak: handler(z.void(), () => {
+      const heap = getHeapStatistics()
+      if (heap.used_heap_size < 0.77 * heap.heap_size_limit) leaked.push(Array(500_000).fill(1))
+    }),
+    pause: handler(z.void(), () => {
+      process.kill(process.pid, 'SIGSTOP')
+      // Gives the watchdog time for a check after the pause.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
+    }),
+    stray: handler(z.void(), () => {
+      void Promise.reject(new Error('from a promise'))
+      setTimeout(() => {
+        throw new Error('from a timer')
+      })
+    }),
+  },
 })

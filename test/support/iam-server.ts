@@ -4,9 +4,9 @@
  */
 
 import { SYSTEM } from '../../src/actors/chainfire/system/group.ts'
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { AUDIT_DEFAULTS } from '../../src/actors/options.ts'
-import type { UserActorDeps } from '../../src/actors/user/definitions.ts'
 import type { Authenticator } from '../../src/api/access/gate.ts'
 import type { Membership } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
@@ -63,7 +63,7 @@ export const startIamServer = (...records: readonly PolicyRecord[]): Promise<Iam
   run(records, undefined)
 
 export const startActorServer = (
-  actors: UserActorDeps,
+  actors: readonly DurableActor[],
   ...records: readonly PolicyRecord[]
 ): Promise<IamServer> => run(records, undefined, actors)
 
@@ -83,7 +83,7 @@ async function run(
     nodes: 1,
     flare: FLARE_OPTIONS,
     audit: auditOptions,
-    userActors: () => actors,
+    userActors: () => ({ durableActors: actors }),
   })
   const node = await cluster.leader()
   await cluster.leader(20_000, SYSTEM)
@@ -106,7 +106,7 @@ async function run(
     audit,
     meter: NOOP_METER,
     callsPerSecond: 0,
-    kinds: new Map(actors.durableActors.map((each) => [each.kind, each])),
+    kinds: new Map(actors.map((each) => [each.kind, each])),
   })
   const common = {
     clock: clock ?? SYSTEM_CLOCK,

@@ -76,10 +76,6 @@ export class ModelTransport implements ActorTransport {
     })
   }
 
-  async callLocal(): Result<'callLocal'> {
-    return problem('not-found', 'add the node-local actor to the actors of the simulation')
-  }
-
   inspect({ rows, ...id }: InspectRequest): Result<'inspect'> {
     return this.#read(id, ({ active, record }) => {
       const definition = this.#definitionOf(id)

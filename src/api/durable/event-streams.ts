@@ -29,14 +29,13 @@ const encode = encoderOf(ActorsDefinition.methods.subscribe)
 const frames = new WeakMap<EventPage, Frame>()
 
 export function eventStreams(
-  routerOf: (kind: string) => DurableRouter | Status,
+  router: DurableRouter | Status,
   meter: Meter,
 ): StreamingHandler<SubscribeActorRequest, SubscribeActorResponse> {
   return (call) => {
     const stream = new EventStream(call)
     return {
       message(request) {
-        const router = routerOf(request.kind)
         meter.count('plasma_actor_subscriptions_total')
         if (router instanceof Status) call.finish(router)
         else stream.open(router, request)

@@ -83,12 +83,7 @@ export function actorRules(kinds: KindLookup) {
       if (action === undefined || resource === undefined) return []
       return [{ ...inScope(action, withHandler(resource, handler)), unsampled: true }]
     },
-    callLocal: (request) => [
-      {
-        action: 'actor:local:call',
-        resource: withHandler(actorResource(request), request.handler),
-      },
-    ],
+    callLocal: AUTHENTICATED,
     inspect: reading(READ),
     subscribe: reading('actor:durable:subscribe'),
     list({ kind, prefix }) {

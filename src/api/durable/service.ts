@@ -2,7 +2,6 @@
 
 import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
-import { nodeName } from '../../base/ids.ts'
 import type { Meter } from '../../base/ports.ts'
 import {
   actionOf,
@@ -10,6 +9,7 @@ import {
   missingProject,
   parseProjectKey,
 } from '../../core/durable/iam.ts'
+import { NODE_LOCAL_REMOVED } from '../../core/durable/keys.ts'
 import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/types.ts'
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
 import { subjectOf } from '../../core/iam/token/claims.ts'
@@ -17,13 +17,12 @@ import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../.
 import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
-import { type ActorKind, ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
+import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Authorizer } from '../access/gate.ts'
 import { callerOf } from '../access/gate.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
-import type { LocalActorRouter } from '../local-actors/router.ts'
 import type { Catalog } from './catalog.ts'
 import { eventStreams } from './event-streams.ts'
 import type { DurableRouter, KeyFilter } from './router.ts'
@@ -34,12 +33,9 @@ import { statusOf } from './status.ts'
 export interface ActorServiceDeps {
   /** Undefined if FlareDB is disabled. */
   readonly durable: DurableRouter | undefined
-  readonly local: LocalActorRouter
   readonly catalog: Catalog
-  readonly localKinds: readonly ActorKind[]
   /** The cluster secrets, the current one first. */
   readonly secrets: readonly string[]
-  isMember(node: string): boolean
 }
 
 const DISABLED = statusOf(
@@ -85,37 +81,23 @@ export function actorService(
 ): readonly Method[] {
   const signer = new SessionSigner(deps.secrets)
   const shared = new SharedSession()
-  const { catalog, localKinds } = deps
-  const localNames = new Set(localKinds.map(({ kind }) => kind))
+  const { catalog } = deps
   const counters = new Map<string, ReturnType<typeof countersOf>>()
-  const publish = (kind: string, type: string, value: number): void => {
+  const publish = (kind: string, value: number): void => {
     counters.set(kind, countersOf(kind))
-    meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="${type}"}`, value)
+    meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="durable"}`, value)
     // Prometheus's increase() would miss the first one.
-    if (type === 'durable') meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
+    meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
   }
   catalog.onChange = (before) => {
-    for (const kind of before.kinds.keys()) publish(kind, 'durable', 0)
-    for (const kind of catalog.current.kinds.keys()) publish(kind, 'durable', 1)
+    for (const kind of before.kinds.keys()) publish(kind, 0)
+    for (const kind of catalog.current.kinds.keys()) publish(kind, 1)
   }
   catalog.onChange(catalog.current)
-  for (const kind of localNames) publish(kind, 'local', 1)
 
   /** A kind that this node lacks is passed on, because its actors may be stored or run elsewhere. */
-  function routerOf(kind: string): DurableRouter | Status {
-    if (localNames.has(kind)) {
-      return statusOf(
-        'invalid',
-        `${kind} is node-local; it has no stored state, and a call must name its node`,
-      )
-    }
-    return deps.durable ?? DISABLED
-  }
-
-  function routerFor(call: Call, kind: string): DurableRouter | Status {
-    const router = routerOf(kind)
-    return router instanceof Status ? router : router.within(budgetMsOf(call))
-  }
+  const routerFor = (call: Call): DurableRouter | Status =>
+    deps.durable?.within(budgetMsOf(call)) ?? DISABLED
 
   function respondToCall(kind: string, start: Start<CallResult>) {
     const counted: Start<CallResult> = (done) =>
@@ -131,7 +113,7 @@ export function actorService(
 
   return service(ActorsDefinition, {
     async openSession(_, call) {
-      const router = routerFor(call, '')
+      const router = routerFor(call)
       if (router instanceof Status) return router
       return respond(router.openSession.bind(router), (session) => ({
         session: signer.sign(session, principalOf(call)),
@@ -139,7 +121,7 @@ export function actorService(
     },
 
     async call({ kind, key, handler, input, ...request }, call) {
-      const router = routerFor(call, kind)
+      const router = routerFor(call)
       if (router instanceof Status) return router
       const principal = principalOf(call)
       const session = signer.verify(request.session, principal)
@@ -165,17 +147,10 @@ export function actorService(
       })
     },
 
-    async callLocal({ node, kind, key, handler, input }) {
-      if (catalog.get(kind)) {
-        return statusOf('invalid', `${kind} is durable; call it without naming a node`)
-      }
-      if (!deps.isMember(node)) return statusOf('not-found', `no member is named "${node}"`)
-      const localCall = { node: nodeName(node), actor: { kind, key }, handler, input }
-      return respondToCall(kind, (done) => deps.local.call(localCall, done))
-    },
+    callLocal: async () => statusOf('invalid', NODE_LOCAL_REMOVED),
 
     async inspect(id, call) {
-      const router = routerFor(call, id.kind)
+      const router = routerFor(call)
       if (router instanceof Status) return router
       return respond(router.inspect.bind(router, id), (snapshot) => ({
         actor: snapshot && storedActorOf(snapshot),
@@ -183,7 +158,7 @@ export function actorService(
     },
 
     async list({ kind, ...options }, call) {
-      const router = routerFor(call, kind)
+      const router = routerFor(call)
       if (router instanceof Status) return router
       const iam = catalog.get(kind)?.iam
       const { prefix, after, withDeadLetters } = options
@@ -199,15 +174,15 @@ export function actorService(
       return statusOf(code, text)
     },
 
-    subscribe: eventStreams(routerOf, meter),
+    subscribe: eventStreams(deps.durable ?? DISABLED, meter),
 
     listKinds: async () => {
-      const durable = Array.from(catalog.current.kinds.values(), (each) => ({
+      const kinds = Array.from(catalog.current.kinds.values(), (each) => ({
         kind: each.kind,
         durable: true,
         handlers: callableHandlers(each),
       }))
-      return { kinds: [...durable, ...localKinds] }
+      return { kinds }
     },
   })
 }

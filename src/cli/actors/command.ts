@@ -1,6 +1,6 @@
 /** `plasma actor`: calls, lists, inspects and follows the actors that the nodes have loaded. */
 
-import { type Command, Option } from 'commander'
+import type { Command } from 'commander'
 import { ActorError, type ActorTask, type InspectedActor } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseCount, withConnectionFlags } from '../flags.ts'
@@ -33,15 +33,8 @@ export function defineCommand(actor: Command): void {
     .argument('<key>')
     .argument('<handler>')
     .argument('[input]', 'a JSON value, or - to read it from standard input')
-    .addOption(new Option('--node <name>', 'call the node-local actor on this node'))
-    .addOption(
-      new Option('--call-id <id>', 'repeat a call whose outcome was undetermined').conflicts(
-        'node',
-      ),
-    )
-    .addOption(
-      new Option('--idempotency-key <key>', 'apply the calls with this key once').conflicts('node'),
-    )
+    .option('--call-id <id>', 'repeat a call whose outcome was undetermined')
+    .option('--idempotency-key <key>', 'apply the calls with this key once')
     .action(withActors(call))
   actor
     .command('list')
@@ -74,9 +67,7 @@ async function call(session: Session, kind: string, key: string, handler: string
   const { actors, out, options } = session
   const input = await readInput(text)
   const { callId, idempotencyKey } = options
-  const reply = await (options.node === undefined
-    ? actors.call(kind, key, handler, input, { callId, idempotencyKey })
-    : actors.callLocal(options.node, kind, key, handler, input))
+  const reply = await actors.call(kind, key, handler, input, { callId, idempotencyKey })
   if (out.json) console.log(JSON.stringify(reply ?? null))
   else console.log(reply === undefined ? 'ok' : indentedJson(reply))
   return EXIT.ok
@@ -112,12 +103,8 @@ async function listKinds({ actors, out, options }: Session) {
   else if (kinds.length === 0)
     out.print('no actors are loaded; list their files under `actors` in the config')
   else {
-    const rows = kinds.map(({ kind, durable, handlers }) => [
-      kind,
-      durable ? 'durable' : 'node-local',
-      handlers.join(', '),
-    ])
-    printTable(out, ['kind', 'type', 'handlers'], rows)
+    const rows = kinds.map(({ kind, handlers }) => [kind, handlers.join(', ')])
+    printTable(out, ['kind', 'handlers'], rows)
   }
   return EXIT.ok
 }

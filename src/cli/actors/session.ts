@@ -17,7 +17,6 @@ export const TERMINAL_LIMIT = 100
 
 interface Options extends ClusterFlags {
   readonly timeout: string
-  readonly node?: string
   readonly callId?: string
   readonly idempotencyKey?: string
   readonly all?: boolean

@@ -49,9 +49,9 @@ const keysOf = ({ actors }: Session, kind: string, key: string | undefined) =>
 
 async function list(session: Session, only?: string, onlyKey?: string) {
   const { actors, out } = session
-  const kinds = only ? [{ kind: only, durable: true }] : await actors.kinds()
+  const kinds = only ? [{ kind: only }] : await actors.kinds()
   let count = 0
-  for (const { kind } of kinds.filter(({ durable }) => durable)) {
+  for (const { kind } of kinds) {
     for await (const key of keysOf(session, kind, onlyKey)) {
       const letters: ActorTask[] = []
       for await (const letter of actors.deadLetters(kind, key)) {

@@ -11,7 +11,7 @@ import type {
 } from '../../core/durable/types.ts'
 import { timestamp } from '../../core/flaredb/region/types.ts'
 import { resultOf, SESSION_BYTES, snapshotOf } from '../../formats/actors.ts'
-import { ActorsDefinition, type CallLocalActorRequest } from '../../rpc/proto/plasma/v1/actors.ts'
+import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import { type Endpoints, responsesOf, StreamSilent, type UnaryMethod } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'
 import { ActorClient, notApplied, withRetries } from './client.ts'
@@ -20,8 +20,6 @@ import type { ActorTransport, TransportOutcome, TransportProblem } from './trans
 /** A kind of actor that a node has loaded. */
 export interface LoadedKind {
   readonly kind: string
-  /** False for a node-local kind. */
-  readonly durable: boolean
   readonly handlers: readonly string[]
 }
 
@@ -74,10 +72,6 @@ class GrpcActorTransport implements ActorTransport {
     return this.#attempt(methods.call, request, timeoutMs, resultOf)
   }
 
-  callLocal(request: CallLocalActorRequest, timeoutMs: number) {
-    return this.#attempt(methods.callLocal, request, timeoutMs, resultOf)
-  }
-
   inspect({ kind, key, rows }: InspectRequest, timeoutMs: number) {
     const request = { kind, key, rows }
     return this.#attempt(
@@ -123,7 +117,10 @@ class GrpcActorTransport implements ActorTransport {
   }
 
   listKinds(timeoutMs: number) {
-    return this.#attempt(methods.listKinds, {}, timeoutMs, ({ kinds }) => kinds)
+    return this.#attempt(methods.listKinds, {}, timeoutMs, ({ kinds }) =>
+      // A node of version 0.2 also lists its node-local kinds.
+      kinds.filter(({ durable }) => durable).map(({ kind, handlers }) => ({ kind, handlers })),
+    )
   }
 
   nowMs(): number {

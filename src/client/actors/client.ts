@@ -4,7 +4,6 @@
  */
 
 import type { Calls, DurableActor, EventOf, StateOf } from '../../actors/durable/definition.ts'
-import type { LocalActor, LocalCalls } from '../../actors/user/definition.ts'
 import { strictJson } from '../../base/json.ts'
 import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
@@ -138,36 +137,6 @@ export class ActorClient {
     return this.#sequencer.run(`${kind}/${key}`, (number) =>
       this.#send(request, number, deadlineMs, isQuery),
     )
-  }
-
-  /** Returns the messages of the node-local actor on `node` as methods, without a request. */
-  local<A extends LocalActor>(definition: A, node: string, key: string): LocalCalls<A['protocol']> {
-    return methodsFor(definition.protocol, (handler, input) =>
-      this.callLocal(node, definition.kind, key, handler, input),
-    ) as LocalCalls<A['protocol']>
-  }
-
-  /** Calls a node-local actor by name. It is retried only if it certainly was not delivered. */
-  async callLocal(
-    node: string,
-    kind: string,
-    key: string,
-    handler: string,
-    input?: unknown,
-  ): Promise<unknown> {
-    const request = { node, kind, key: checkKey(key), handler, input: encodeInput(input) }
-    const deadlineMs = this.#deadlineMs()
-    const outcome = await withRetries(
-      this.#transport,
-      deadlineMs,
-      // An attempt that times out is the last one, so it gets all the time that is left.
-      () => this.#transport.callLocal(request, deadlineMs - this.#transport.nowMs()),
-      ({ code }) => code === 'unavailable' || code === 'overloaded',
-    )
-    if (outcome.ok) return decodeResult(outcome.value)
-    const { code, text } = outcome.problem
-    if (code !== 'undetermined') throw notApplied(outcome.problem)
-    throw new ActorError(code, `${handler} may or may not have run: ${text}`)
   }
 
   /** Reads an actor without running it. Returns undefined if it has never committed anything. */

@@ -3,7 +3,6 @@
 import type {
   ActorCall,
   ActorErrorCode,
-  ActorId,
   ActorPage,
   ActorSnapshot,
   CallResult,
@@ -24,19 +23,11 @@ export type TransportOutcome<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: TransportProblem }
 
-/** A call of the node-local actor on `node`. `input` is JSON text, or empty for none. */
-export interface LocalCallRequest extends ActorId {
-  readonly node: string
-  readonly handler: string
-  readonly input: string
-}
-
 /** Each request is one attempt at one node, and never rejects. Times are in milliseconds. */
 export interface ActorTransport {
   /** The client does not interpret the session's ID. */
   openSession(timeoutMs: number): Promise<TransportOutcome<Timestamp>>
   call(call: ActorCall, timeoutMs: number): Promise<TransportOutcome<CallResult>>
-  callLocal(call: LocalCallRequest, timeoutMs: number): Promise<TransportOutcome<CallResult>>
   /** The value is undefined if the actor has never committed anything. */
   inspect(
     actor: InspectRequest,

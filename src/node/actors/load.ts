@@ -2,13 +2,8 @@
 
 import { statSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import {
-  InvalidActor,
-  isUserActor,
-  type UserActor,
-  type UserActorDeps,
-  userActorDeps,
-} from '../../actors/user/definitions.ts'
+import type { DurableActor } from '../../actors/durable/definition.ts'
+import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
 import type { ParsedConfig } from '../config/load.ts'
 import { preferSources } from '../config/own-files.ts'
 import { ConfigError } from '../config/problem.ts'
@@ -16,10 +11,10 @@ import { runAs } from './guard.ts'
 import { explainImportError, locateText } from './import-error.ts'
 
 /** For the main thread, before the node touches its data. */
-export async function loadConfiguredActors(parsed: ParsedConfig): Promise<UserActorDeps> {
+export async function loadConfiguredActors(parsed: ParsedConfig): Promise<DurableActor[]> {
   const { config, merged } = parsed
   const actors = await loadActors(config.actors, merged.locate(['actors']))
-  const [durable] = actors.durableActors
+  const [durable] = actors
   if (durable === undefined || config.flare.enabled) return actors
   throw new ConfigError([
     {
@@ -35,14 +30,17 @@ export async function loadConfiguredActors(parsed: ParsedConfig): Promise<UserAc
 export async function loadActors(
   files: readonly string[],
   location = 'config',
-): Promise<UserActorDeps> {
+): Promise<DurableActor[]> {
   if (files.length > 0) preferSources()
-  const origins = new Map<UserActor, string>()
-  for (const file of files) {
-    for (const actor of await importActors(file, location)) origins.set(actor, file)
-  }
+  const origins = new Map<unknown, string>()
   try {
-    return userActorDeps([...origins.keys()])
+    for (const file of files) {
+      const exported = await importFile(file, location)
+      for (const value of exported) origins.set(value, file)
+      if (durableActorsOf(exported).length > 0) continue
+      throw invalid(file, location, 'exports no actor', 'export the result of defineDurableActor')
+    }
+    return durableActorsOf([...origins.keys()])
   } catch (error) {
     if (!(error instanceof InvalidActor)) throw error
     const { actor, message } = error
@@ -51,20 +49,20 @@ export async function loadActors(
   }
 }
 
-async function importActors(file: string, location: string): Promise<UserActor[]> {
-  const invalid = (problem: string, fix: string): ConfigError =>
-    new ConfigError([{ location, path: 'actors', message: `${file} ${problem}`, fix }])
-  if (!isFile(file)) throw invalid('is not a file', 'paths are relative to the config file')
-  if (!/\.m?[jt]s$/.test(file)) throw invalid('is not a module', 'use a .ts or .js file')
-  let exported: Record<string, unknown>
+const invalid = (file: string, location: string, problem: string, fix: string): ConfigError =>
+  new ConfigError([{ location, path: 'actors', message: `${file} ${problem}`, fix }])
+
+/** Returns the exported values. */
+async function importFile(file: string, location: string): Promise<unknown[]> {
+  if (!isFile(file))
+    throw invalid(file, location, 'is not a file', 'paths are relative to the config file')
+  if (!/\.m?[jt]s$/.test(file))
+    throw invalid(file, location, 'is not a module', 'use a .ts or .js file')
   try {
-    exported = await runAs({ file }, () => import(pathToFileURL(file).href))
+    return Object.values(await runAs({ file }, () => import(pathToFileURL(file).href)))
   } catch (error) {
     throw new ConfigError([explainImportError(file, error)])
   }
-  const actors = Object.values(exported).filter(isUserActor)
-  if (actors.length > 0) return actors
-  throw invalid('exports no actor', 'export the result of defineDurableActor or defineActor')
 }
 
 function isFile(path: string): boolean {

@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import { inflateSync } from 'node:zlib'
 import type { DurableActor } from '../../actors/durable/definition.ts'
 import { withReverseMigrations } from '../../actors/durable/state.ts'
-import { isUserActor, userActorDeps } from '../../actors/user/definitions.ts'
+import { durableActorsOf } from '../../actors/user/definitions.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { MAX_SOURCE_BYTES } from '../../core/durable/deployments.ts'
 import { DEPLOYED_ROOT, runAs } from '../actors/guard.ts'
@@ -68,12 +68,8 @@ async function importBundle({ hash, bytes }: Bundle): Promise<readonly DurableAc
   const file = `${DEPLOYED_ROOT}${hash.slice(0, 12)}.mjs`
   bundles.set(`file://${file}`, bytes)
   const exported = await runAs({ file }, () => import(`file://${file}`))
-  const { durableActors, localActors } = userActorDeps(Object.values(exported).filter(isUserActor))
-  if (localActors[0] !== undefined) {
-    const advice = 'list its file under "actors" in the config of each node'
-    throw new Error(`${localActors[0].kind} is node-local, and cannot be deployed; ${advice}`)
-  }
-  if (durableActors.length > 0) return durableActors
+  const actors = durableActorsOf(Object.values(exported))
+  if (actors.length > 0) return actors
   throw new Error('the file exports no actor; export the result of defineDurableActor')
 }
 

@@ -210,7 +210,7 @@ plasma_actor_timers_total{kind="cart",outcome="threw"} 1`)
     }
     const rates = { callRate: 10, messageRate: 0, timerRate: 0 }
     assert.deepEqual(actorKinds(history), [
-      { kind: 'cart', isDurable: true, active: 5, ...rates, threw: 31, failed: 4 },
+      { kind: 'cart', active: 5, ...rates, threw: 31, failed: 4 },
     ])
   })
 

@@ -16,7 +16,6 @@ import {
   query,
   z,
 } from '../../../src/actors/index.ts'
-import { userActorDeps } from '../../../src/actors/user/definitions.ts'
 import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
 import { connect } from '../../../src/client/browser/index.ts'
@@ -77,7 +76,7 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
   before(async () => {
     const actions = ['actor:durable:call', 'actor:durable:subscribe']
     node = await startActorServer(
-      userActorDeps([diary]),
+      [diary],
       ...['root', 'ada', 'eve', 'nobody'].map(account),
       binding('root', user('root'), 'SystemAdmin'),
       role('writer', { actions, resources: ['actor/diary/*'] }),

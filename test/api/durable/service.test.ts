@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { connect } from '../../../src/client/index.ts'
 import { ActorsDefinition } from '../../../src/rpc/proto/plasma/v1/actors.ts'
-import { bankAccount, greeter } from '../../support/bank-actors.ts'
+import { bankAccount } from '../../support/bank-actors.ts'
 import { startServer } from '../../support/client-server.ts'
 import { collect } from '../../support/collect.ts'
 import { GrpcCaller } from '../../support/grpc-caller.ts'
@@ -56,20 +56,6 @@ describe('the actor service', { timeout: 120_000 }, () => {
     assert.deepEqual([stored?.state, stored?.timers[0]?.name], [{ balance: 5 }, 'remind'])
     assert.equal(await actors.inspect(bankAccount, 'absent'), undefined)
     assert.deepEqual(await collect(actors.list(bankAccount)), ['ada'])
-  })
-
-  it('calls a node-local actor only on a named member', async () => {
-    const actors = as('root')
-    assert.equal(await actors.local(greeter, 'n1', 'x').greet({ name: 'ada' }), 'n1 greets ada')
-    await assert.rejects(actors.local(greeter, 'n9', 'x').greet({ name: 'ada' }), /no member/)
-    await assert.rejects(actors.call('greeter', 'x', 'greet'), /greeter is node-local/)
-    await assert.rejects(actors.callLocal('n1', 'account', 'x', 'deposit'), /account is durable/)
-    await assert.rejects(as('nobody').local(greeter, 'n1', 'x').greet({ name: '' }), DENIED)
-    assert.deepEqual((await actors.kinds()).at(-1), {
-      kind: 'greeter',
-      durable: false,
-      handlers: ['greet'],
-    })
   })
 
   it('a project owns the actors that match its patterns', async () => {

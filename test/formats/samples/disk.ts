@@ -16,7 +16,6 @@ import * as audit from '../../../src/actors/iam/audit/rows.ts'
 import { decodeAuditRecord, encodeAuditRecord } from '../../../src/actors/iam/audit/schemas.ts'
 import type { Disk } from '../../../src/actors/raft-peer/io.ts'
 import * as install from '../../../src/actors/raft-peer/snapshot-install.ts'
-import { localRowPrefix } from '../../../src/actors/user/local-context.ts'
 import { nodeName, peerId } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { FIRST_VERSION, VERSIONS } from '../../../src/base/versions.ts'
@@ -112,9 +111,6 @@ disk.record(
   'region row: state of an eventual replica',
   (state: EventualState) => putEventualState(keys, state),
   (op) => readEventualState(keys, rowOf(op)[1]),
-)
-disk.output("prefix of a local actor's rows", () =>
-  localRowPrefix({ node: nodeName('n1'), kind: 'kind', key: 'key' }),
 )
 
 disk.output('node rows: range of the peers of regions', store.peerMarkerRange)

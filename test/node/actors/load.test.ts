@@ -13,11 +13,10 @@ import { layoutOf } from '../../../src/node/config/schema.ts'
 const root = mkdtempSync(join(tmpdir(), 'plasma-actors-'))
 after(() => rmSync(root, { recursive: true, force: true }))
 
-const IMPORT = "import { defineActor, defineDurableActor, z } from 'plasma-cluster/actors'\n"
+const IMPORT = "import { defineActor, defineDurableActor, field, z } from 'plasma-cluster/actors'\n"
 const durable = (kind: string, more = ''): string =>
   `defineDurableActor({ kind: '${kind}', state: z.object({}), handlers: {}, ${more} })\n`
-const local = (kind: string, more = ''): string =>
-  `defineActor({ kind: '${kind}', protocol: {}, create: () => ({ handlers: {} }), ${more} })\n`
+const REMOVED = 'node-local actors were removed in 0.3; use a durable actor'
 
 /** Writes a project whose config lists all files, also those that are undefined and so missing. */
 function project(files: Record<string, string | undefined>, sets: string[] = [], linked = true) {
@@ -40,14 +39,16 @@ links: { host: 127.0.0.1, port: 0 }`
 }
 
 test('all exported definitions of all files are loaded, each once', async () => {
-  const { durableActors, localActors } = await loadConfiguredActors(
+  const actors = await loadConfiguredActors(
     project({
       'a.ts': `${IMPORT}export const n: number = 1\nexport const a = ${durable('a')}`,
-      'b.js': `${IMPORT}export { a } from './a.ts'\nexport default ${local('b')}`,
+      'b.js': `${IMPORT}export { a } from './a.ts'\nexport default ${durable('b')}`,
     }),
   )
-  const kinds = [durableActors, localActors].map((actors) => actors.map(({ kind }) => kind))
-  assert.deepEqual(kinds, [['a'], ['b']])
+  assert.deepEqual(
+    actors.map(({ kind }) => kind),
+    ['a', 'b'],
+  )
 })
 
 test('the layout of a node does not depend on its actor files, because a deployment may follow', () => {
@@ -72,16 +73,21 @@ test('each problem is reported with its file and line', async () => {
       /a\.ts:2: cannot find plasma-cluster; run npm install/,
     ],
     [
-      [{ 'a.ts': exported(durable('a')), 'b.ts': exported(local('a')) }],
+      [{ 'a.ts': exported(durable('a')), 'b.ts': exported(durable('a')) }],
       /b\.ts:2: actor a: this kind is defined twice/,
     ],
-    [[{ 'a.ts': exported(local('raft-group')) }], /a\.ts:2: actor raft-group: .*built in/],
+    [[{ 'a.ts': exported(durable('raft-group')) }], /a\.ts:2: actor raft-group: .*built in/],
     [
       [{ 'a.ts': exported(durable('Bank')) }],
       /a\.ts:2: TypeError: actor Bank: a kind is a lowercase/,
     ],
     [[{ 'a.ts': exported(durable('a', 'handlers: { f() {} }')) }], /f has no input schema/],
-    [[{ 'a.ts': exported(local('a', "placement: 'main'")) }], /only for built-in actors/],
+    [[{ 'a.ts': exported('defineActor({})') }], RegExp(`a.ts:2: .*defineActor .*${REMOVED}`)],
+    [[{ 'a.ts': exported('field.text(9)') }], RegExp(`a.ts:2: .*field .*${REMOVED}`)],
+    [
+      [{ 'a.ts': exported("{ kind: 'a', ref() {}, create() {} }") }],
+      RegExp(`a.ts:2: actor a: ${REMOVED}`),
+    ],
     [
       [{ 'a.ts': exported(durable('a')) }, ['flare.enabled=false']],
       /^--set flare\.enabled: .*durable actor a/,

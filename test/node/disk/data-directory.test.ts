@@ -16,7 +16,6 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, describe, it } from 'node:test'
-import { userActorDeps } from '../../../src/actors/user/definitions.ts'
 import { must } from '../../../src/base/assert.ts'
 import { groupId, nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
@@ -115,7 +114,7 @@ describe('a data directory is rejected', () => {
 describe('a data directory in another format is rejected and left untouched', () => {
   const start = (options: Partial<JoinOptions>) => (data: string) =>
     startNode(configOf(data, { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } }), {
-      actors: userActorDeps([]),
+      actors: [],
       rejoin: false,
       updateSettings: false,
       version: '0',

@@ -80,18 +80,16 @@ export function linkTo(metrics, peer) {
 export function actorKinds(history) {
   const metrics = history.latest?.metrics ?? new Map()
   const kinds = select(metrics, 'plasma_actor_kind_info').map(({ labels }) => {
-    const { kind = '', type } = labels
-    const isDurable = type === 'durable'
+    const { kind = '' } = labels
     const calls = 'plasma_actor_calls_total'
-    const background = isDurable ? ['plasma_actor_messages_total', 'plasma_actor_timers_total'] : []
+    const background = ['plasma_actor_messages_total', 'plasma_actor_timers_total']
     const [messageRate, timerRate] = background.map((name) => history.rate(name, { kind }))
     const threw = [calls, ...background].map((name) =>
       sum(metrics, name, { kind, outcome: 'threw' }),
     )
     return {
       kind,
-      isDurable,
-      active: isDurable ? sum(metrics, 'plasma_actor_active', { kind }) : undefined,
+      active: sum(metrics, 'plasma_actor_active', { kind }),
       callRate: history.rate(calls, { kind }),
       messageRate,
       timerRate,

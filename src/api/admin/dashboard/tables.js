@@ -129,14 +129,13 @@ function renderActors(history) {
     value === undefined ? EMPTY_CELL : { text: formatNumber(value), style: value > 0 ? style : '' }
   const rows = actorKinds(history).map((each) => [
     { text: each.kind },
-    { text: each.isDurable ? 'durable' : 'node-local' },
     ...[each.active, each.callRate, each.messageRate, each.timerRate].map((value) => cell(value)),
     cell(each.threw, 'warning'),
     cell(each.failed, 'warning'),
   ])
   byId('actors-section').hidden = rows.length === 0
   const rates = ['Calls/s', 'Messages/s', 'Timers/s']
-  renderTable('actors', ['Kind', 'Type', 'Active', ...rates, 'Exceptions', 'Failed calls'], rows)
+  renderTable('actors', ['Kind', 'Active', ...rates, 'Exceptions', 'Failed calls'], rows)
 }
 
 /** @param {Report} report */

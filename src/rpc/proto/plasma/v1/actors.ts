@@ -172,7 +172,7 @@ export interface ListActorKindsResponse {
 
 export interface ActorKind {
   readonly kind: string;
-  /** False for a node-local kind. */
+  /** Always true since 0.3. */
   readonly durable: boolean;
   readonly handlers: readonly string[];
 }
@@ -1769,7 +1769,7 @@ export const ActorsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Calls a node-local actor. These calls are not deduplicated. */
+    /** Always fails: node-local actors were removed in 0.3. */
     callLocal: {
       name: "CallLocal",
       requestType: CallLocalActorRequest as typeof CallLocalActorRequest,
