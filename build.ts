@@ -28,6 +28,8 @@ const UNBUNDLED = [
 const PROGRAM = [
   'main.ts',
   'src/node/worker.ts',
+  'src/node/actors/thread.ts',
+  'src/runtime/threads/process-main.ts',
   'sim/commands/worker.ts',
   'bench/runner.ts',
   'bench/actors.ts',

@@ -11,7 +11,7 @@ import { RAFT_DEFAULTS } from '../core/raft/types.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { StartAttempt } from './durable/attempt.ts'
 import type { DurableActor } from './durable/definition.ts'
-import type { Intercept } from './durable/invoke.ts'
+import type { Intercept, UserCode } from './durable/invoke.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 
 export interface NodeActorOptions {
@@ -73,6 +73,8 @@ export interface NodeActorDeps {
   deploy?(hash: string | undefined, token: number): void
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
+  /** Why a handler, timer or effect must not run for now. Default: all may. */
+  readonly suspensionOf?: UserCode['suspensionOf']
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */
   readonly stackOf?: (error: unknown) => string
   readonly intercept?: Intercept | undefined

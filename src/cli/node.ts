@@ -3,7 +3,6 @@
  */
 
 import { flushCompileCache } from 'node:module'
-import { loadConfiguredActors } from '../node/actors/load.ts'
 import { loadParsedConfig } from '../node/config/load.ts'
 import { versionOfPackage } from '../node/config/own-files.ts'
 import { startNode } from '../node/start.ts'
@@ -25,10 +24,9 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
   })
   // The parent was killed, so nothing waits for a graceful shutdown.
   onParentExit(() => process.exit(0))
-  const actors = await loadConfiguredActors(parsed)
   // Node writes the cache only on a clean exit, so a restart after a crash would compile again.
   flushCompileCache()
-  const node = await startNode(parsed.config, { ...options, actors, version: versionOfPackage() })
+  const node = await startNode(parsed, { ...options, version: versionOfPackage() })
   const shutdown = (force: boolean): void => {
     if (force) process.exit(130)
     node.stop().then(

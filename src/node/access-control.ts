@@ -6,7 +6,6 @@
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import type { DurableActor } from '../actors/durable/definition.ts'
 import type { Gate } from '../api/access/gate.ts'
 import type { Check } from '../api/admin/health.ts'
 import type { AccessStats } from '../api/admin/metrics.ts'
@@ -27,7 +26,6 @@ import type { Roster } from '../core/membership/roster.ts'
 import { memberNamed } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
-import { manifestOf } from './actors/manifest.ts'
 import type { NodeMembership } from './cluster/membership.ts'
 import { writeAtomically } from './disk/data-directory.ts'
 import { policyCache } from './routers.ts'
@@ -50,13 +48,11 @@ export interface AccessControlDeps {
   readonly meter: Meter
   readonly clock: Clock
   readonly roster: () => Roster | undefined
-  /** The config's durable kinds, if actors are served behind the gate. */
-  readonly durableActors?: readonly DurableActor[]
 }
 
 export function createAccessControl(
   spec: NodeSpec,
-  { external, meter, clock, roster, durableActors = [] }: AccessControlDeps,
+  { external, meter, clock, roster }: AccessControlDeps,
 ): AccessControl {
   const policy = policyCache(spec, external, roster)
   const common = { clock, meter, randomBytes: secureRandomBytes, fetch: fetchJson }
@@ -66,7 +62,7 @@ export function createAccessControl(
   const { authenticator } = tokens
   const { callsPerSecond } = spec
   const deployments = spec.tree.flare && new DeploymentStore(policy.store)
-  const catalog = new Catalog(durableActors.map(manifestOf), deployments)
+  const catalog = new Catalog(spec.configured, deployments)
   const deps = audit && { audit, meter, callsPerSecond, kinds: catalog }
   const gate =
     deps &&

@@ -1,6 +1,5 @@
 /** Wires up and opens the client server of one thread. */
 
-import type { DurableActor } from '../actors/durable/definition.ts'
 import { dashboardPages } from '../api/admin/dashboard.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
@@ -32,7 +31,6 @@ import {
 import { type BackupThread, backupDeps } from './backup/wiring.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
 import { packageFile } from './config/own-files.ts'
-import { DEPLOYED } from './deploy/follower.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
 import { applyPendingRecovery } from './offline/recovery.ts'
@@ -111,7 +109,6 @@ export async function startClientServer(
   shard: number,
   ready: ReadyShard,
   thread: BackupThread & { readonly memory: MemoryBudget },
-  durableActors: readonly DurableActor[],
 ): Promise<NodeClientServer> {
   const { roster } = thread
   const { tree, client } = spec
@@ -119,14 +116,10 @@ export async function startClientServer(
   const chainfire = chainfireRouter(spec, shard, ready.external)
   const access = createAccessControl(spec, {
     ...ready,
-    durableActors,
     clock: platform.clock,
     roster,
   })
   const { policy, tokens, audit, catalog } = access
-  ready.serve(DEPLOYED, async () => {
-    catalog.isLoaded = await catalog.refresh()
-  })
   const flare = flareRouter(spec, ready.external)
   const health = nodeChecks(spec, () => platform.store.stats(), flare)
   const server = await openClientServer({
@@ -137,7 +130,6 @@ export async function startClientServer(
     chainfire,
     flare,
     actors: actorServiceDeps(ready.external, {
-      durableActors,
       catalog,
       node: tree.node,
       timeoutMs: routerTimeoutMs(tree),

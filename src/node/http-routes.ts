@@ -167,7 +167,7 @@ const loadableGroups = ({ tree }: NodeSpec): readonly GroupId[] =>
 
 function faultInjector({ tree }: NodeSpec, shards: NodeShards, { faults }: SwarmLinks): Faults {
   const onDisk = async (fault: DiskFault): Promise<void> => {
-    for (const response of await shards.requestAll(DISK_FAULT, fault)) checkResponse(response)
+    for (const response of await shards.requestSystem(DISK_FAULT, fault)) checkResponse(response)
   }
   return {
     crashShard: async (shard) => {

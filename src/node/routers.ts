@@ -3,10 +3,9 @@
  */
 
 import { RECOVERING_STATUS } from '../actors/chainfire/group/protocol.ts'
-import type { DurableActor } from '../actors/durable/definition.ts'
 import type { Chainfire } from '../api/chainfire/router/chainfire.ts'
 import { createChainfireRouter } from '../api/chainfire/router/router.ts'
-import { Catalog } from '../api/durable/catalog.ts'
+import type { Catalog } from '../api/durable/catalog.ts'
 import { DurableRouter } from '../api/durable/router.ts'
 import type { ActorServiceDeps } from '../api/durable/service.ts'
 import {
@@ -17,7 +16,6 @@ import { PolicyCache } from '../api/iam/state/policy-cache.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import type { ExternalCaller } from '../runtime/index.ts'
-import { manifestOf } from './actors/manifest.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 
 /** Added to the groups' request timeout, so that their more specific error arrives first. */
@@ -53,21 +51,18 @@ export function policyCache(
 }
 
 interface ActorServiceOptions {
-  readonly durableActors: readonly DurableActor[]
   readonly node: NodeName
   readonly timeoutMs: number
   readonly hasFlare: boolean
   readonly secrets: readonly string[]
-  /** Default: only `durableActors`. */
-  readonly catalog?: Catalog
+  readonly catalog: Catalog
 }
 
 export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, durableActors, secrets } = options
-  const { catalog = new Catalog(durableActors.map(manifestOf)) } = options
+  const { node, timeoutMs, catalog, secrets } = options
   return {
     durable: options.hasFlare
       ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog })

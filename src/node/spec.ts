@@ -8,6 +8,7 @@ import { FLARE_OPTIONS, type FlareOptions } from '../actors/flaredb/options.ts'
 import {
   AUDIT_DEFAULTS,
   type AuditOptions,
+  type CodeStatus,
   GROUP_LIMITS,
   type GroupLimits,
   type NodeActorOptions,
@@ -18,18 +19,16 @@ import { AuthMarker } from '../api/chainfire/auth/marker.ts'
 import { type ClientLimits, ETCD_LIMITS } from '../api/limits.ts'
 import { type GroupId, groupId, nodeName } from '../base/ids.ts'
 import type { LogLevel } from '../base/ports.ts'
+import type { KindManifest } from '../core/durable/deployments.ts'
 import type { AuditBufferOptions } from '../core/iam/audit/buffer.ts'
 import type { Setting } from '../core/membership/identity.ts'
 import { type Roster, replicasOf } from '../core/membership/roster.ts'
 import { confirmedOf } from '../core/membership/roster-cache.ts'
-import { lastShard } from '../runtime/index.ts'
-import type { Incident } from './actors/guard.ts'
 import type { CurrentTls } from './certificates.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
 import { clusterSettings } from './cluster/membership.ts'
 import { advertisedAddress, localAddress } from './config/addresses.ts'
 import { layoutOf, type NodeConfig } from './config/schema.ts'
-import type { DeployedCode } from './deploy/load.ts'
 import type { Identity } from './disk/data-directory.ts'
 import type { InvitingNode } from './join/contacts.ts'
 import type { ConnectionLimits } from './os/file-limit.ts'
@@ -58,19 +57,14 @@ export interface NodeSpec {
   /** Shared by all threads. Use it through `NodeActivity`. */
   readonly activity: Int32Array
   readonly tree: NodeActorOptions
-  /** Absolute paths. Each thread imports them. */
-  readonly actorFiles: readonly string[]
+  /** The kinds in the config's actor files. */
+  readonly configured: readonly KindManifest[]
   readonly deployed: {
-    /** Updated in place, so that a restarted user thread runs the same. */
-    code: DeployedCode | undefined
-    /** Shared by all threads: the two fields of `CodeStatus`. */
-    readonly status: Int32Array
+    /** Updated in place on each thread, so that a restarted worker starts with the newest. */
+    status: CodeStatus
     /** Why this node takes no deployed code. */
     readonly refusal: string | undefined
   }
-  readonly handlerTimeoutMs: number
-  /** Updated in place, so that a restarted worker starts with the newest. */
-  readonly incidents: { current: readonly Incident[] }
   readonly data: string
   readonly storeDirectory: string
   /** False only with `unsafe.noSync`. */
@@ -108,6 +102,8 @@ export const CHAINFIRE = groupId('chainfire')
 
 export interface NodeSpecInput {
   readonly config: NodeConfig
+  /** Default: none. */
+  readonly configured?: readonly KindManifest[]
   readonly identity: Identity
   /** The seed of the node's key pair, in hex. */
   readonly keySeed: string
@@ -130,7 +126,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     roster: { current: identity.cluster?.roster, confirmed, diskVersion: identity.diskVersion },
     version,
     settings: clusterSettings(config),
-    activity: NodeActivity.counters(lastShard(layoutOf(config))),
+    activity: NodeActivity.counters(config.shards),
     tree: {
       node: nodeName(config.node),
       initialMembers: config.cluster.nodes.map(nodeName),
@@ -149,10 +145,8 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
       whenFull: config.audit.whenFull,
       capacity: AUDIT_BUFFER_RECORDS,
     },
-    actorFiles: config.actors,
+    configured: input.configured ?? [],
     deployed: deployedOf(config),
-    handlerTimeoutMs: config.limits.handlerTimeoutMs,
-    incidents: { current: [] },
     data: config.data,
     storeDirectory: `${config.data}/store`,
     sync: !config.unsafe.noSync,
@@ -185,11 +179,10 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
 }
 
 function deployedOf({ actors, deploy, flare }: NodeConfig): NodeSpec['deployed'] {
-  const status = new Int32Array(new SharedArrayBuffer(8))
-  if (actors.length === 0) status[0] = -1
+  const status = { running: actors.length === 0 ? -1 : 0, hasFailed: false }
   const key = !deploy.enabled ? 'deploy' : !flare.enabled && 'flare'
   const refusal = key ? `${key}.enabled is false in the config of this node` : undefined
-  return { code: undefined, status, refusal }
+  return { status, refusal }
 }
 
 /** Audit records buffered per thread, which amounts to a few megabytes. */

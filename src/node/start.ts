@@ -1,7 +1,8 @@
 /** Starts and stops a node: data directory, ports, links, shards and servers. */
 
 import { join } from 'node:path'
-import type { DurableActor } from '../actors/durable/definition.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { deployerActor } from '../actors/deployer/protocol.ts'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
 import { DeploymentStore } from '../api/deploy/store.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
@@ -12,11 +13,13 @@ import type { SwarmLinks } from '../net/swarm/swarm-links.ts'
 import { ConnectionSlots } from '../rpc/connection-slots.ts'
 import { serve } from '../rpc/http.ts'
 import { Listener } from '../rpc/listener.ts'
+import { askAsync } from '../runtime/index.ts'
 import { NodeShards } from '../runtime/threads/node-shards.ts'
 import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { type AccessControl, closeAudit, maintainCredentials } from './access-control.ts'
-import { IncidentLog } from './actors/incidents.ts'
+import { ActorProcesses } from './actors/processes.ts'
+import type { ParsedConfig } from './config/load.ts'
 import { backupDeps, scheduleBackups } from './backup/wiring.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
 import { MEMBERS, pageGuard } from './client-server.ts'
@@ -41,8 +44,6 @@ import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
 export interface StartOptions extends JoinOptions {
   readonly version: string
-  /** The definitions in the config's actor files. */
-  readonly actors: readonly DurableActor[]
 }
 
 export interface RunningNode {
@@ -54,12 +55,15 @@ export interface RunningNode {
   readonly reloadCertificates: (() => void) | undefined
 }
 
-/** Throws `NodeError` for problems that the operator can fix. */
-export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
+/** Throws `NodeError` or `ConfigError` for problems that the operator can fix. */
+export async function startNode(parsed: ParsedConfig, options: StartOptions): Promise<RunningNode> {
+  const file = parsed.config
   createPrivateFiles()
   const maxConnections = connectionLimits(openFileLimit(), layoutOf(file))
   const telemetry = openTelemetry(file.log.level, file.node, 0)
   const { log } = telemetry
+  const processes = new ActorProcesses(parsed, telemetry)
+  const configured = await processes.loadConfigured()
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership
   if (!options.rejoin) checkNotRecovering(config.data)
@@ -75,6 +79,7 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   })
   const spec = buildNodeSpec({
     config,
+    configured,
     identity: directory.identity,
     keySeed: directory.keySeed,
     clientAddress,
@@ -100,19 +105,18 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   // cluster.
   if (membership.admission.isSoleMember) await links.probed
   const rosterAccess = shareRoster(spec, membership)
-  const incidents = new IncidentLog({ spec, ...telemetry })
+  membership.onRoster(() => processes.inform())
   const started = Promise.withResolvers<DeploymentFollower>()
   const deploy = (hash: string | undefined, token: number): void =>
     void started.promise.then((follower) => follower.step(hash, token))
-  const thread = setUpThread(spec, 0, rosterAccess, { actors: options.actors, deploy }, telemetry)
-  const shards = await startShards(spec, thread, incidents)
-  incidents.attach(shards)
+  const thread = setUpThread(spec, 0, rosterAccess, deploy, telemetry)
+  const shards = await startShards(spec, thread, processes)
   shards.attach(links)
   membership.closeServers = () => shards.closeServers()
   nodeLinks.deliverTo({
     up: (peer) => {
       if (members.update(peer.name, peer.clientUrl, log))
-        void shards.requestAll(MEMBERS, members.urls)
+        void shards.requestSystem(MEMBERS, members.urls)
       shards.up(peer)
     },
     down: (peer) => shards.down(peer),
@@ -124,13 +128,14 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
       }
     },
   })
+  await processes.start(spec, shards)
   const access = startHttpAccessControl({ spec, thread, shards })
   const follower = new DeploymentFollower({
     ...telemetry,
     spec,
     shards,
     store: new DeploymentStore(access.policy.store),
-    configured: options.actors,
+    processes,
   })
   started.resolve(follower)
   const invites = new InviteStore(access.policy.store)
@@ -179,7 +184,7 @@ function watchCertificates({
     current: spec.tls,
     log,
     onReload(identity) {
-      void shards.requestAll(CERTIFICATES, identity)
+      void shards.requestSystem(CERTIFICATES, identity)
       http.renew(identity)
     },
   })
@@ -188,7 +193,7 @@ function watchCertificates({
 async function startShards(
   spec: NodeSpec,
   thread: NodeThread,
-  incidents: IncidentLog,
+  users: ActorProcesses,
 ): Promise<NodeShards> {
   restrictDataDirectory(spec.data, thread.log)
   checkLogDamage(spec, thread.log)
@@ -197,12 +202,11 @@ async function startShards(
       node: spec.tree.node,
       workers: spec.tree.workers,
       userThreads: spec.tree.userThreads,
-      defersUserThreads: spec.actorFiles.length === 0,
       module: { filename: packageFile('src/node/worker.ts'), name: 'runShard' },
       config: spec,
       deps: thread,
       faults: spec.faults,
-      activities: { limitMs: spec.handlerTimeoutMs, onAbort: (abort) => incidents.report(abort) },
+      users,
       fatal: (reason) => logAndExit(thread.log, reason, EXIT_FATAL),
     })
   } catch (error) {
@@ -261,7 +265,9 @@ async function stopNode(running: NodeComponents): Promise<void> {
   const { config, spec, shards, links, http, access, certificates, log } = running
   certificates?.close()
   const { node, groups, flare } = spec.tree
+  const effects = finishEffects(running)
   if (flare !== undefined) await transferRegionLeaders(shards.external, spec.tree, shards, links)
+  await effects
   await transferGroupLeaders(shards.external, node, groups, links)
   // Flush the HTTP port's audit records while the shards that store them are still running.
   await http.close(0)
@@ -270,4 +276,23 @@ async function stopNode(running: NodeComponents): Promise<void> {
   await links.close()
   tryUpdateFile(join(config.data, 'lock'), log, () => releaseDataDirectory(config.data))
   log.info({}, 'stopped')
+}
+
+const REPORTS_POLL_MS = 20
+
+/** Starts no more effects, and waits until those that run have committed their results. */
+async function finishEffects({ config, spec, shards, log }: NodeComponents): Promise<void> {
+  const { stopEffectsMs } = config.limits
+  const deployer = deployerActor.ref(spec.tree.node, '')
+  const finish = async (): Promise<true> => {
+    await shards.finishUserThreads()
+    for (;;) {
+      const left = await askAsync(shards.external, deployer, { kind: 'count-reports' }, stopEffectsMs)
+      if (!left.ok || left.value === 0) return true
+      await sleep(REPORTS_POLL_MS)
+    }
+  }
+  if (!shards.hasUserThreads) return
+  const isDone = await Promise.race([finish(), sleep(stopEffectsMs, false, { ref: false })])
+  if (!isDone) log.warn({ stopEffectsMs }, 'effects did not finish in time, and will be repeated')
 }

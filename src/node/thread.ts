@@ -1,9 +1,8 @@
 /** Sets up one thread of a node, main or worker: its actors, store, telemetry and client server. */
 
 import { groupRange } from '../actors/chainfire/state-keys.ts'
-import type { DurableActor } from '../actors/durable/definition.ts'
 import { actorKeyOf } from '../actors/flaredb/peer-bootstrap.ts'
-import type { NodeActorDeps } from '../actors/options.ts'
+import type { CodeStatus, NodeActorDeps } from '../actors/options.ts'
 import { defineActors, PORTS } from '../actors/tree.ts'
 import { NodeActivity } from '../api/backup/activity.ts'
 import { AuthMarker } from '../api/chainfire/auth/marker.ts'
@@ -14,22 +13,19 @@ import { FRAMES, PLAIN_FRAMES } from '../net/frame.ts'
 import { MemoryBudget, threadMemoryBytes } from '../rpc/memory-budget.ts'
 import type { TlsIdentity } from '../rpc/tls.ts'
 import { shardOfKey } from '../runtime/placement.ts'
-import type { ActivitySlot } from '../runtime/threads/activity-slot.ts'
 import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
-import { attemptStarter } from './actors/effects.ts'
-import { type Incident, logStrayErrors, stackOf, UserCodeGuard } from './actors/guard.ts'
-import { INCIDENTS } from './actors/incidents.ts'
 import { countingBatches } from './backup/wiring.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { startClientServer } from './client-server.ts'
 import type { RosterAccess } from './cluster/roster-channel.ts'
 import { FaultyStore } from './debug/faulty-store.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
-import { monitorEventLoopLag } from './telemetry/event-loop-lag.ts'
+import { accessStats } from './access-control.ts'
+import { DEPLOYED } from './actors/messages.ts'
+import { serveTelemetry } from './telemetry/shard-report.ts'
 import { openLogger } from './telemetry/logger.ts'
-import { REPORT, shardReport } from './telemetry/report.ts'
 
 /** The shard request that drains the thread's meter. */
 export const DRAIN_METRICS = 'readings'
@@ -48,14 +44,6 @@ export interface NodeThread extends ShardDeps, RosterAccess {
   disk(): StoreStats
 }
 
-export interface UserCode {
-  readonly actors: readonly DurableActor[]
-  /** Only on a worker thread. */
-  readonly slot?: ActivitySlot
-  /** Only on the main thread. */
-  readonly deploy?: NodeActorDeps['deploy']
-}
-
 /** Call once per thread. */
 export function openTelemetry(
   level: LogLevel,
@@ -70,12 +58,12 @@ export function setUpThread(
   spec: NodeSpec,
   shard: number,
   rosterAccess: RosterAccess,
-  user: UserCode,
+  /** Only on the main thread. */
+  deploy?: NodeActorDeps['deploy'],
   { log, meter } = openTelemetry(spec.logLevel, spec.tree.node, shard),
 ): NodeThread {
   const { tree } = spec
   let store: Store | undefined
-  let external: ReadyShard['external'] | undefined
   let faulty: FaultyStore | undefined
   const disk = (): StoreStats => store?.stats() ?? NO_DISK
   const activity = new NodeActivity(spec.activity, shard)
@@ -84,29 +72,15 @@ export function setUpThread(
     meter,
     log,
   })
-  const guard = new UserCodeGuard(spec.incidents.current, user.slot)
   const actors = defineActors(tree, {
     disk,
     authMarker: new AuthMarker(spec.authMarker),
     ...rosterAccess,
-    durableActors: user.actors,
-    ...(user.deploy && { deploy: user.deploy }),
-    codeStatus: () => ({
-      running: Atomics.load(spec.deployed.status, 0),
-      hasFailed: Atomics.load(spec.deployed.status, 1) > 0,
-    }),
-    runUserCode: guard.run,
-    stackOf,
-    startAttempt: attemptStarter({
-      external: () => external,
-      runUserCode: guard.run,
-      environment: process.env,
-    }),
+    ...(deploy && { deploy }),
+    codeStatus: () => spec.deployed.status,
   })
-  if (spec.actorFiles.length > 0 || shard > tree.workers) logStrayErrors(log, meter)
   return {
     program: { actors, ports: PORTS },
-    controlHandlers: { [INCIDENTS]: (data) => guard.update(data as Incident[]) },
     frames: spec.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,
@@ -124,26 +98,28 @@ export function setUpThread(
       return { store, close: opened.close }
     },
     onReady: async (ready) => {
-      external = ready.external
       if (faulty !== undefined) serveDiskFaults(ready, faulty)
       // Workers serve the clients. The main thread does so only if there are no workers.
-      const servesClients = shard === 0 ? tree.workers === 0 : shard <= tree.workers
+      const servesClients = shard > 0 || tree.workers === 0
       const server = servesClients
         ? await startClientServer(
             spec,
             shard,
             ready,
             { ...rosterAccess, activity, memory },
-            user.actors,
           )
         : undefined
-      ready.serve(REPORT, () => shardReport(ready, server))
-      ready.serve(DRAIN_METRICS, () => meter.drain())
+      ready.serve(DEPLOYED, async (status) => {
+        spec.deployed.status = status as CodeStatus
+        const catalog = server?.access.catalog
+        if (catalog !== undefined) catalog.isLoaded = await catalog.refresh()
+      })
       ready.serve(CERTIFICATES, (identity) => {
         if (spec.tls !== undefined) spec.tls.identity = identity as TlsIdentity
         server?.renew(identity as TlsIdentity)
       })
-      const stopMonitor = monitorEventLoopLag(meter, shard)
+      const describeServer = () => server && { connections: server.connections(), guard: accessStats(server.access) }
+      const stopMonitor = serveTelemetry(ready, meter, describeServer)
       return async () => {
         stopMonitor()
         await server?.close()

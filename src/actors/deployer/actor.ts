@@ -3,6 +3,7 @@
 import { type ActorDefinition, type Caller, defineActor } from '../../runtime/index.ts'
 import type { NodeActorDeps } from '../options.ts'
 import { type DeployerProtocol, deployerActor, type NodeReport } from './protocol.ts'
+import { ReportRelay } from './report-relay.ts'
 
 const MAX_WAITING = 8
 const BUSY = { error: 'too many deployments are in progress; try again', manifest: undefined }
@@ -12,7 +13,8 @@ export function defineDeployer(deps: NodeActorDeps): ActorDefinition<DeployerPro
     ...deployerActor,
     placement: 'main',
     keys: [''],
-    create() {
+    create(context) {
+      const relay = new ReportRelay(context)
       const callers = new Map<number, Caller<NodeReport, never>>()
       let lastToken = 0
       const begin = (hash: string | undefined, caller: Caller<NodeReport, never>): void => {
@@ -27,6 +29,8 @@ export function defineDeployer(deps: NodeActorDeps): ActorDefinition<DeployerPro
         handlers: {
           load: ({ hash }, caller) => begin(hash, caller),
           follow: (_, caller) => begin(undefined, caller),
+          report: ({ report }) => relay.send(report),
+          'count-reports': (_, caller) => caller.replyNow(relay.size),
           done({ token, report }) {
             callers.get(token)?.replyNow(report)
             callers.delete(token)

@@ -3,6 +3,7 @@
 import { count, type Infer, optional, struct, text } from '../../base/schema.ts'
 import { hashSchema, MAX_MANIFEST_BYTES } from '../../core/durable/deployments.ts'
 import { declareActor, message, request } from '../../runtime/index.ts'
+import { report as attemptReport } from '../durable/protocol.ts'
 
 export const MAX_ERROR_LENGTH = 2048
 
@@ -18,6 +19,10 @@ const deployerProtocol = {
   load: request({ hash: hashSchema }, { reply: report }),
   /** Replies once the node runs the current deployment. Threads that have loaded another are discarded. */
   follow: request({}, { reply: report }),
+  /** From a retired user thread, which gets no replies. The deployer takes it to its actor. */
+  report: message({ report: attemptReport }),
+  /** The reply is the number of those that have not arrived yet. */
+  'count-reports': request({}, { reply: count }),
   /** From `NodeActorDeps.deploy`. */
   done: message({ token: count, report }),
 }

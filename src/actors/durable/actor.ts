@@ -20,6 +20,7 @@ import {
   ScopedContext,
   userShards,
 } from '../../runtime/index.ts'
+import { deployerActor } from '../deployer/protocol.ts'
 import { DateVerification } from '../flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../flaredb/region-supervisor/protocol.ts'
 import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../options.ts'
@@ -81,11 +82,14 @@ class HostActor implements Actor<HostProtocol> {
       this.#host(region, caller)?.awaitEvents(after, waitMs, caller),
     'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
     retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
+    'hand-over': (_, caller) => caller.replyNow(this.#handOver()),
     'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
   }
 
   constructor(context: Context, options: NodeActorOptions, deps: NodeActorDeps) {
     const { durableActors = [], runUserCode = (_, run) => run(), stackOf = () => '' } = deps
+    const { intercept, suspensionOf } = deps
+    const startMs = context.nowMs
     const { node, workers, durable: limits = DURABLE_LIMITS } = options
     const { requestTimeoutMs } = options.limits
     const kinds = new Map(durableActors.map((actor) => [actor.kind, actor]))
@@ -93,7 +97,7 @@ class HostActor implements Actor<HostProtocol> {
     this.#timeoutMs = requestTimeoutMs + TIMEOUT_MARGIN_MS
     this.#meter = new WorkMeter(context, userShards(options))
     this.#services = {
-      code: { kinds, run: runUserCode, stackOf, intercept: deps.intercept },
+      code: { kinds, run: runUserCode, stackOf, intercept, suspensionOf },
       effects: new EffectRunner(
         context,
         limits,
@@ -101,6 +105,7 @@ class HostActor implements Actor<HostProtocol> {
         (sending) => new BatchSender(context, sending),
       ),
       limits,
+      codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),
       hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys()),
@@ -115,6 +120,16 @@ class HostActor implements Actor<HostProtocol> {
   inspect(): object {
     const regions = [...this.#regions].map(([id, { host }]) => [id, host?.inspect() ?? {}])
     return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
+  }
+
+  #handOver(): number {
+    const { effects } = this.#services
+    const deployer = deployerActor.ref(this.#context.self.node, '')
+    effects.retire()
+    if (effects.unstarted > 0) return effects.unstarted
+    for (const region of [...this.#regions.keys()]) this.#close(region)
+    effects.reportThrough((report) => this.#context.sendNow(deployer, { kind: 'report', report }))
+    return 0
   }
 
   /** Rejects the request if the region has no host. */

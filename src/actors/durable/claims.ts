@@ -3,11 +3,11 @@
 import type { Task } from '../../core/durable/record.ts'
 import type { ActorId } from '../../core/durable/types.ts'
 import type { Claim } from './attempt.ts'
-import type { DurableActor } from './definition.ts'
+import type { Effect } from './effect.ts'
 import type { EffectRunner } from './effect-runner.ts'
 
-/** An attempt that ends with its thread is repeated even after the last one, but it may be what ends the threads. */
-const MAX_LOST_ATTEMPTS = 10
+/** An attempt that is lost with its process does not count, but it may be what ends the processes. */
+const MAX_LOST_ATTEMPTS = 20
 
 /** Submits a job that handles one queue of an actor. */
 type Submit = (actor: ActorId, queue: string, done: () => void) => unknown
@@ -30,10 +30,7 @@ export class Claims {
   }
 
   /** See `Environment.claim`. */
-  claim(definition: DurableActor | undefined, actor: ActorId, task: Task) {
-    const effect = definition?.handlers[task.handler]?.effect
-    // Another node may have the code.
-    if (effect === undefined) return 'blocked'
+  claim(effect: Effect, actor: ActorId, task: Task) {
     // Its lease has ended because its reports could not be committed. Another attempt would repeat its work.
     if (this.#runner.has(actor, task.id)) return 'running'
     if (task.attempts > effect.retry.attempts + MAX_LOST_ATTEMPTS) return 'exhausted'

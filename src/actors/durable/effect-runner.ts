@@ -6,8 +6,9 @@
 import { keyBytes } from '../../base/bytes.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
+import { isFinal } from '../../core/durable/run.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
-import { failedOutcome, outcomeOf, retryDelayMs } from '../../core/durable/tasks.ts'
+import { failedAttempts, failedOutcome, outcomeOf, retryDelayMs } from '../../core/durable/tasks.ts'
 import type { ActorId, AttemptResult } from '../../core/durable/types.ts'
 import type { Timer } from '../../runtime/index.ts'
 import type { Claim, StartAttempt } from './attempt.ts'
@@ -67,6 +68,7 @@ export class EffectRunner {
   readonly #byTask = new Map<string, Attempt>()
   #lastToken: number
   #isRetired = false
+  #forward: ((report: AttemptReport) => void) | undefined
 
   constructor(
     context: HostContext,
@@ -119,6 +121,21 @@ export class EffectRunner {
   /** Gives no more places. Returns the number of those that are taken. */
   retire(): number {
     this.#isRetired = true
+    return this.#used
+  }
+
+  /** The places whose claims are not committed yet. */
+  get unstarted(): number {
+    return this.#used - this.#attempts.size
+  }
+
+  /** From now on `forward` takes care of the reports, including those that have no reply yet. */
+  reportThrough(forward: (report: AttemptReport) => void): void {
+    this.#forward = forward
+    for (const { latest } of [...this.#attempts.values()]) if (latest) this.#send(latest)
+  }
+
+  get #used(): number {
     return [...this.#pools.values()].reduce((sum, { used }) => sum + used, 0)
   }
 
@@ -159,7 +176,7 @@ export class EffectRunner {
   onEnded(token: number, result: AttemptResult): void {
     const attempt = this.#attempts.get(token)
     if (attempt?.abort === undefined) return
-    const isUnexpected = result.type === 'threw' && result.code === undefined
+    const isUnexpected = result.type === 'threw' && !isFinal(result)
     const error = isUnexpected ? result.message : undefined
     this.#finish(attempt, result.type, outcomeOf(result, 'effect'), error)
   }
@@ -218,8 +235,9 @@ export class EffectRunner {
       context.log.warn(fields, 'attempt of effect failed')
     }
     const random = (bound: number): number => context.random(bound)
-    const afterMs = error === undefined ? error : retryDelayMs(effect.retry, task.attempts, random)
-    this.#report(attempt, afterMs, afterMs === undefined ? outcome : (error ?? ''))
+    const failures = failedAttempts(task) + 1
+    const afterMs = error === undefined ? error : retryDelayMs(effect.retry, failures, random)
+    this.#report(attempt, afterMs, afterMs === undefined ? outcome : error || 'it threw')
   }
 
   #report(of: Attempt, afterMs: number | undefined, text: string): void {
@@ -227,7 +245,17 @@ export class EffectRunner {
     const receiver = keyBytes(actorRow(actor))
     const content = { actor, task: task.id, attempt: task.attempts, afterMs, text }
     of.latest = { content, of, receiver, bytes: receiver.length + 3 * text.length, attempts: 0 }
-    this.#sender.send([of.latest])
+    this.#send(of.latest)
+  }
+
+  #send(report: Report): void {
+    if (this.#forward === undefined) {
+      this.#sender.send([report])
+      return
+    }
+    this.#forward(report.content)
+    report.of.latest = undefined
+    if (report.of.abort === undefined) this.#end(report.of)
   }
 
   #end(attempt: Attempt): void {

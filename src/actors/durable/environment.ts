@@ -36,6 +36,7 @@ interface Shared {
   readonly limits: DurableLimits
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
   readonly hasClusterVersion: Environment['hasClusterVersion']
+  readonly codeAgeMs: Environment['codeAgeMs']
 }
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
@@ -43,6 +44,7 @@ type Running = Pick<QueuedJob, 'actor' | 'replay'>
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
+  readonly codeAgeMs: Environment['codeAgeMs']
   readonly #context: HostContext
   readonly #code: UserCode
   readonly #scheduler: Shared['scheduler']
@@ -56,6 +58,7 @@ export class HostEnvironment implements Environment {
   constructor(context: HostContext, shared: Shared, claims: Claims) {
     const { code, limits, scheduler } = shared
     this.hasClusterVersion = shared.hasClusterVersion
+    this.codeAgeMs = shared.codeAgeMs
     this.#claims = claims
     this.limits = limits
     this.#context = context
@@ -180,7 +183,12 @@ export class HostEnvironment implements Environment {
   }
 
   claim(actor: ActorId, task: Task) {
-    const claim = this.#claims.claim(this.#code.kinds.get(actor.kind), actor, task)
+    const { kind } = actor
+    const effect = this.#code.kinds.get(kind)?.handlers[task.handler]?.effect
+    if (effect === undefined) return { missing: `${kind} has no result handler ${task.handler} for an effect` }
+    const suspension = this.#code.suspensionOf?.({ kind, handler: effect.name })
+    if (suspension !== undefined) return { missing: suspension }
+    const claim = this.#claims.claim(effect, actor, task)
     this.#running.batch.needsSpace ||= claim === 'claimed'
     return claim
   }

@@ -48,6 +48,8 @@ export interface HostServices {
   readonly scheduler: Scheduler
   readonly cache: ActorCache
   readonly effects: EffectRunner
+  /** For how long the thread has had its code. 0 while the node cannot load the current deployment. */
+  codeAgeMs(): number
   hasClusterVersion(version: number): boolean
   /** A call that has not started after this long is withdrawn, because its caller has given up. */
   readonly waitMs: number

@@ -22,6 +22,7 @@ export interface UserCode {
   readonly run: RunUserCode
   /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
   stackOf(error: unknown): string
+  suspensionOf?: ((code: { kind: string; handler: string }) => string | undefined) | undefined
   readonly intercept?: Intercept | undefined
 }
 
@@ -59,6 +60,8 @@ export function invoke(
   if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
     return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
   }
+  const suspension = code.suspensionOf?.(invocation)
+  if (suspension !== undefined) return rejected('unavailable', suspension)
   const isReversible = actor.reverseMigrations[record.stateVersion - 1] !== undefined
   if (record.stateVersion > actor.version && !isReversible) {
     const versions = `version ${record.stateVersion}, but this node's code has version ${actor.version}`

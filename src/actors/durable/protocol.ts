@@ -89,7 +89,7 @@ const delivery = struct<Delivery>({
   messages: list(struct({ sequence: count, ...messageFields }), MAX_MESSAGES_PER_DELIVERY),
 })
 
-const report = struct<AttemptReport>({
+export const report = struct<AttemptReport>({
   actor: actorIdSchema,
   task: count,
   attempt: count,
@@ -165,6 +165,11 @@ const hostProtocol = {
   'attempt-ended': message({ token: count, result: attemptResult }),
   /** Starts no more effects, because the thread will be replaced. The reply is the number that still run. */
   retire: request({}, { reply: count }),
+  /**
+   * Like `retire`, but the reply is the number of effects that are about to start. At 0 it has closed all hosts, and
+   * expects no more messages: its effects report through the deployer.
+   */
+  'hand-over': request({}, { reply: count }),
   /** From the node's other user threads: their milliseconds of work per second. */
   'thread-load': message({ busyMs: count }),
 }

@@ -1,4 +1,4 @@
-/** Shows tasks, and lists, replays and discards dead letters. */
+/** Shows tasks, and repairs actors: lists, replays and discards dead letters, and deletes an actor. */
 
 import type { Command } from 'commander'
 import { ActorError, type ActorTask } from '../../client/index.ts'
@@ -26,6 +26,17 @@ export function defineDeadLetterCommands(actor: Command): void {
       .option('--all', 'select all dead letters of the actor, or of the kind')
       .action(withActors(repairer(name)))
   }
+  actor
+    .command('delete <kind> <key>')
+    .description('Delete an actor without running its code')
+    .action(withActors(deleteActor))
+}
+
+async function deleteActor({ actors, out }: Session, kind: string, key: string) {
+  const name = `${kind}/${key}`
+  if (!(await actors.delete(kind, key))) throw new ActorError('not-found', `there is no actor ${name}`)
+  out.result({ kind, key, deleted: true }, escapeText(`deleted ${name}`))
+  return EXIT.ok
 }
 
 /** `title` heads the IDs. Prints nothing if there are no tasks. */

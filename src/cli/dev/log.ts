@@ -25,6 +25,10 @@ export function printLog(line: string, sources: Sources): void {
     return
   }
   const { level, msg, time, node, shard, actor, source, ...fields } = record
+  if (msg === 'actor output') {
+    console.log(fields.text)
+    return
+  }
   if (level < WARN || /^(access is open|slow )/.test(msg)) return
   const { kind, key, handler, effect, attempt, error, stack = '', ...rest } = fields
   const name = effect ? `effect ${effect}, attempt ${attempt},` : handler
@@ -40,6 +44,7 @@ export function printLog(line: string, sources: Sources): void {
 const PHRASES: Readonly<Record<string, string>> = {
   'actor handler threw': 'threw',
   'actor code threw outside a handler': 'threw after it had returned',
+  'actor code ended its process': 'ended its process',
   'actor handler postponed': 'was postponed',
   'attempt of effect failed': 'failed',
   'actor has a new dead letter': 'is now a dead letter',

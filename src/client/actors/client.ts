@@ -7,7 +7,7 @@ import type { Calls, DurableActor, EventOf, StateOf } from '../../actors/durable
 import { strictJson } from '../../base/json.ts'
 import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
-import { DISCARD, REPLAY } from '../../core/durable/iam.ts'
+import { DELETE, DISCARD, REPLAY } from '../../core/durable/iam.ts'
 import { DEAD_LETTERS, TASKS } from '../../core/durable/tasks.ts'
 import type {
   ActorCall,
@@ -226,6 +226,11 @@ export class ActorClient {
   /** Deletes a dead letter. Returns false if there is no such dead letter. */
   async discard(of: DurableActor | string, key: string, id: number): Promise<boolean> {
     return (await this.call(kindOf(of), key, DISCARD, id)) === true
+  }
+
+  /** Deletes an actor as `deleteSelf` does, even if its code cannot load it. Returns whether it existed. */
+  async delete(of: string | DurableActor, key: string): Promise<boolean> {
+    return (await this.call(kindOf(of), key, DELETE)) === true
   }
 
   async *#tasks(kind: string, key: string, collection: string) {

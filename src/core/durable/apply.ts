@@ -1,15 +1,16 @@
 /** Applies calls, messages and timers to an actor's record. */
 
-import { isFormer } from './deletion.ts'
-import { DISCARD, isRepair, type RoutedCall } from './iam.ts'
+import { deleteState, endLife, isFormer } from './deletion.ts'
+import { DELETE, DISCARD, isRepair, type RoutedCall } from './iam.ts'
 import { keyRow } from './keys.ts'
 import { RETENTION_MS } from './limits.ts'
-import { type Delivery, nextSequence } from './outbox.ts'
-import { type ActorRecord, keyRecord, type PendingTimer } from './record.ts'
+import { type Delivery, nextSequence, sentMsOf } from './outbox.ts'
+import { type ActorRecord, exists, keyRecord, type PendingTimer } from './record.ts'
 import {
   type Applied,
   type Environment,
   type Invocation,
+  isFinal,
   nextEvictMs,
   outcomeFor,
   type Rejected,
@@ -95,15 +96,20 @@ function storeKey({ hash, checksum }: Once, result: CallResult, environment: Env
   environment.keepRows()
 }
 
-/** Replays or discards a dead letter. */
+/** Replays or discards a dead letter, or deletes the actor. None of these needs its code. */
 function repair(before: ActorRecord, call: Invocation, environment: Environment): Applied {
   const { rows, nowMs } = environment
+  if (call.handler === DELETE) {
+    environment.settle('deleted')
+    const record = endLife(deleteState(rows.actor, before, nextEvictMs(environment)), environment)
+    return { record, outcome: { type: 'returned', reply: `${exists(before)}` } }
+  }
   if (!/^\d{1,16}$/.test(call.input)) return { record: before, outcome: NO_ID }
   const taken = takeDeadLetter(before, rows, Number(call.input))
   if (rows.hasMissed) return { record: before, outcome: MISSED }
   const outcome = { type: 'returned', reply: `${taken !== undefined}` } as const
   if (taken === undefined) return { record: before, outcome }
-  const task = { ...taken.task, attempts: 0, dueMs: nowMs }
+  const task = { ...taken.task, attempts: 0, failed: undefined, dueMs: nowMs }
   const record = call.handler === DISCARD ? taken.record : addTask(taken.record, rows, task)
   environment.keepRows()
   return { record, outcome }
@@ -152,7 +158,7 @@ function applyMessage(
   }
   const kind =
     task === 0 ? ({ source: 'message' } as const) : ({ source: 'request', task } as const)
-  const invocation = { ...to, handler, input, caller: { actor: from }, ...kind }
+  const invocation = { ...to, handler, input, caller: { actor: from }, sinceMs: sentMsOf(sequence), ...kind }
   const applied = consume(before, invocation, environment)
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return undefined
@@ -214,7 +220,7 @@ function applyTimer(
   if (outcome.type === 'missed') return 'missed'
   if (outcome.type === 'returned') return record
   const attempts = timer.attempts + 1
-  const delayMs = outcome.code ? undefined : environment.retryDelayMs(actor.kind, attempts)
+  const delayMs = isFinal(outcome) ? undefined : environment.retryDelayMs(actor.kind, attempts)
   if (delayMs !== undefined) {
     const retry = { ...timer, attempts, dueMs: environment.nowMs + delayMs }
     return { ...record, timers: [...others, retry] }

@@ -4,6 +4,7 @@
  */
 
 import type { KeyText } from '../../base/bytes.ts'
+import { VERSION_0_3 } from '../../base/versions.ts'
 import { dropCollections } from './collections.ts'
 import { deadLetterRow } from './keys.ts'
 import type { ActorRecord } from './record.ts'
@@ -13,18 +14,23 @@ export const deleteState = (actor: KeyText, record: ActorRecord, evictMs: number
   ...record,
   ...dropCollections(actor, record),
   state: '',
+  stateVersion: 0,
   timers: [],
   failures: [],
   evictMs,
 })
 
 /** Leaves all tasks, dead letters, messages and events so far to the former life. A sweep deletes the dead letters. */
-export function endLife(actor: KeyText, record: ActorRecord): ActorRecord {
+export function endLife(
+  record: ActorRecord,
+  host: { readonly rows: { readonly actor: KeyText }; hasClusterVersion(version: number): boolean },
+): ActorRecord {
+  if (!host.hasClusterVersion(VERSION_0_3)) return record
   const { lastSequence, overflowTo, lastEvent } = record
   return {
     ...record,
     formerLife: { lastSequence, overflowTo, lastEvent },
-    sweepFrom: record.deadLetters > 0 ? deadLetterRow(actor, 0) : record.sweepFrom,
+    sweepFrom: record.deadLetters > 0 ? deadLetterRow(host.rows.actor, 0) : record.sweepFrom,
     tasks: 0,
     deadLetters: 0,
     taskBytes: 0,

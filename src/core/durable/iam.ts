@@ -65,10 +65,12 @@ export function permissionOf({ kind, iam }: KindAccess, handler: string): string
   return action && `${action} ${iam?.resource ?? kind}`
 }
 
-/** The handlers that every actor has for its dead letters. */
+/** The handlers that every actor has for operators. */
 export const REPLAY = '$replay'
 export const DISCARD = '$discard'
-export const isRepair = (handler: string): boolean => handler === REPLAY || handler === DISCARD
+export const DELETE = '$delete'
+export const isRepair = (handler: string): boolean =>
+  handler === REPLAY || handler === DISCARD || handler === DELETE
 
 export const roleOf = (definition: KindAccess | undefined, handler: string) =>
   definition && Object.hasOwn(definition.handlers, handler)

@@ -118,6 +118,9 @@ export function refill(
 export const nextSequence = ({ lastSequence }: ActorRecord, nowMs: number): number =>
   Math.max(lastSequence, nowMs * SEQUENCES_PER_MS) + 1
 
+/** About when the message with this number entered its outbox. */
+export const sentMsOf = (sequence: number): number => Math.floor(sequence / SEQUENCES_PER_MS)
+
 export function enqueue(record: ActorRecord, sends: readonly Send[], sentMs: number): ActorRecord {
   if (sends.length === 0) return record
   let lastSequence = nextSequence(record, sentMs) - 1

@@ -216,6 +216,8 @@ export const taskRecord = recordCodec(
     createdMs: count,
     /** The next attempt, or the timeout. */
     dueMs: optional(count),
+    /** The attempts of the effect that threw or timed out, and the number of the last. The others were lost. */
+    failed: added(struct({ count, last: count })),
   }),
 )
 

@@ -1,9 +1,11 @@
 /** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
 
+import { VERSION_0_3 } from '../../base/versions.ts'
 import { isFormer } from './deletion.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
+import { abbreviate } from './limits.ts'
 import type { ActorRecord, Task } from './record.ts'
-import { type Applied, type Environment, type Invocation, run, type Threw } from './run.ts'
+import { type Applied, type Environment, hasWaitedForCode, type Invocation, isFinal, run, type Threw } from './run.ts'
 import {
   addDeadLetter,
   addTask,
@@ -61,19 +63,19 @@ export function setAside(
   record: ActorRecord,
   invocation: Invocation,
   task: Task,
-  { code, message }: Threw,
+  threw: Threw,
   environment: Environment,
 ): ActorRecord {
   const { rows, nowMs } = environment
-  const failed = { ...task, attempts: task.attempts + 1, error: message }
-  const delayMs = code ? undefined : environment.retryDelayMs(invocation.kind, failed.attempts)
+  const failed = { ...task, attempts: task.attempts + 1, error: threw.message }
+  const delayMs = isFinal(threw) ? undefined : environment.retryDelayMs(invocation.kind, failed.attempts)
   if (delayMs === undefined) environment.observe(invocation, { type: 'dead' })
   const after =
     delayMs === undefined
       ? addDeadLetter(record, rows, failed)
       : addTask(record, rows, { ...failed, dueMs: nowMs + delayMs })
   environment.keepRows()
-  return { ...after, iamVersion: environment.iamVersion(invocation.kind) }
+  return { ...after, iamVersion: environment.iamVersion(invocation.kind) ?? after.iamVersion }
 }
 
 /** Only the first outcome of a task counts. Returns undefined if rows were missed. */
@@ -105,7 +107,9 @@ export function applyReport(
     return record && { record, isWanted }
   }
   if (!isWanted || task.attempts !== attempt) return { record: before, isWanted }
-  const next = { ...task, dueMs: nowMs + afterMs, error: text || task.error }
+  const isNewFailure = text !== '' && task.failed !== undefined && task.failed.last < attempt
+  const failed = isNewFailure ? { count: task.failed.count + 1, last: attempt } : task.failed
+  const next = { ...task, dueMs: nowMs + afterMs, error: text || task.error, failed }
   const record = replaceTask(before, rows, task, next)
   environment.keepRows()
   return { record, isWanted }
@@ -175,14 +179,37 @@ function applyDue(
   }
   // If the thread is lost, the end of this lease starts the next attempt.
   const dueMs = environment.nowMs + environment.limits.leaseMs
-  const claimed = { ...task, attempts: task.attempts + 1, dueMs }
+  const { attempts } = task
+  const first = environment.hasClusterVersion(VERSION_0_3) ? { count: attempts, last: attempts } : undefined
+  const claimed = { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
   const claim = environment.claim(actor, claimed)
+  if (typeof claim === 'object') return giveUpEffect(record, actor, task, claim.missing, environment)
   if (claim === 'blocked') return claim
   if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
   const next = claim === 'running' ? { ...task, dueMs } : claimed
   const after = replaceTask(record, environment.rows, task, next)
   environment.keepRows()
   return after
+}
+
+/** Makes a dead letter of an effect that the code has long been unable to start. */
+function giveUpEffect(
+  before: ActorRecord,
+  actor: ActorId,
+  task: Task,
+  error: string,
+  environment: Environment,
+): ActorRecord | 'blocked' {
+  const { rows } = environment
+  const { handler, input, dueMs = 0 } = task
+  if (!hasWaitedForCode(dueMs, environment)) return 'blocked'
+  let record = removeTask(before, rows, task)
+  if (!isFormer(before, task.id)) {
+    record = addDeadLetter(record, rows, { ...task, error: abbreviate(error) })
+    environment.observe({ ...actor, handler, input, source: 'result', caller: {} }, { type: 'dead' })
+  }
+  environment.keepRows()
+  return record
 }
 
 /** Runs the handler of a task, with its outcome if it waited for one. Returns undefined if rows were missed. */
@@ -197,7 +224,7 @@ function runTask(
   const task = taskOutcome === undefined ? stored : resultOf(stored, taskOutcome, nowMs)
   const { id, handler, input, peer } = task
   const source = task.type as 'result' | 'message' | 'timer'
-  const invocation = { ...actor, handler, input, source, caller: { actor: peer }, task: id }
+  const invocation = { ...actor, handler, input, source, caller: { actor: peer }, task: id, sinceMs: task.createdMs }
   // Only a handler that has returned starts an effect or a request, so an actor without a state was deleted since.
   if (isFormer(before, id) || (task.type === 'result' && before.stateVersion === 0)) {
     const record = removeTask(before, rows, stored)

@@ -3,7 +3,6 @@
 import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
-import { VERSION_0_3 } from '../../base/versions.ts'
 import { deleteState, endLife } from './deletion.ts'
 import type { CallAccess } from './iam.ts'
 import { actorRow, eventRow } from './keys.ts'
@@ -31,6 +30,8 @@ export interface Invocation extends UserCodeLabel {
   readonly id?: ActorCall['id'] | undefined
   /** Of a timer. */
   readonly dueMs?: number | undefined
+  /** Since when a message, a request or a task has been waiting. */
+  readonly sinceMs?: number | undefined
   /** The ID of the task that runs, or of the requester's task. */
   readonly task?: number | undefined
 }
@@ -65,6 +66,8 @@ export interface Environment {
   readonly limits: DurableLimits
   /** Whether the formats of this cluster version may be written. */
   hasClusterVersion(version: number): boolean
+  /** For how long this thread has had its code. 0 if that is known to be out of date. */
+  codeAgeMs(): number
   /** False once the current input has done its share of work. */
   readonly hasBudget: boolean
   /** The actor's rows. `settle` or `keepRows` must follow their changes. */
@@ -84,9 +87,10 @@ export interface Environment {
   nextDueMs(timer: PendingTimer): number | undefined
   /**
    * Reserves the next attempt of an effect, which starts after the commit. `blocked`: it cannot start now.
-   * `running`: this thread still has the last one. `exhausted`: too many attempts were lost.
+   * `running`: this thread still has the last one. `exhausted`: too many attempts were lost. `missing`: why the
+   * code cannot run it.
    */
-  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'running' | 'exhausted'
+  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'running' | 'exhausted' | { missing: string }
   /** Reports what became of a handler that no client waits for. */
   observe(invocation: Invocation, outcome: Observed): void
   mark(name: Mark): void
@@ -105,6 +109,36 @@ const OUTBOX_FULL: Rejected = {
   text: "the actor's outbox is full; retry later, or inspect the actor to see which receiver is behind",
 }
 
+/** The name of the error for code that is not run again, because it has ended its process. */
+export const HANDLER_STUCK = 'HandlerStuck'
+/** The same for work that the code has long been unable to take. */
+const HANDLER_UNAVAILABLE = 'HandlerUnavailable'
+/** Such work first waits for this many times `retryMs`, in order, because a deployment may be in progress. */
+const CODE_WAIT_RETRIES = 30
+const CODE_PROBLEMS: readonly ActorProblem['code'][] = ['not-found', 'incompatible', 'unavailable']
+
+/** Whether another attempt would end in the same way. */
+export const isFinal = ({ name, code }: Threw): boolean =>
+  code !== undefined || name === HANDLER_STUCK || name === HANDLER_UNAVAILABLE
+
+/** Whether work that cannot run since then should become a dead letter. */
+export const hasWaitedForCode = (sinceMs: number, environment: Environment): boolean =>
+  Math.min(environment.nowMs - sinceMs, environment.codeAgeMs()) >=
+  CODE_WAIT_RETRIES * environment.limits.retryMs
+
+/** Runs the code. Work that has waited for long enough for a handler, or for a state that fits, counts as having thrown. */
+function invoke(record: ActorRecord, invocation: Invocation, environment: Environment): InvocationResult {
+  const result = environment.invoke(invocation, record)
+  const { handler, sinceMs = invocation.dueMs } = invocation
+  if (result.type !== 'rejected' || sinceMs === undefined || !CODE_PROBLEMS.includes(result.code))
+    return result
+  const { text: message, stack = '' } = result
+  // Otherwise each further message would block its sender's outbox again.
+  const isKnown = record.failures.some((each) => each.handler === handler && each.message === message)
+  if (!hasWaitedForCode(isKnown ? 0 : sinceMs, environment)) return result
+  return { type: 'threw', name: HANDLER_UNAVAILABLE, message, stack }
+}
+
 export const nextEvictMs = ({ nowMs, limits }: Environment): number =>
   nowMs + limits.deletedResultsMs
 
@@ -117,7 +151,7 @@ export function run(
   invocation: Invocation,
   environment: Environment,
 ): Applied {
-  const result = environment.invoke(invocation, before)
+  const result = invoke(before, invocation, environment)
   const { source, task } = invocation
   const outcome = outcomeFor(result, invocation)
   if (outcome.type === 'rejected' || outcome.type === 'missed') {
@@ -145,9 +179,7 @@ export function run(
   if (place === 'overflow') environment.mark('durable.outbox-overflow')
   record =
     place === 'outbox' ? enqueue(record, sends, environment.nowMs) : addOverflow(record, sends)
-  const isDeleted = result.type === 'returned' && record.stateVersion === 0
-  if (isDeleted && environment.hasClusterVersion(VERSION_0_3))
-    record = endLife(actorRow(invocation), record)
+  if (result.type === 'returned' && record.stateVersion === 0) record = endLife(record, environment)
   return place === 'outbox' ? { record, outcome } : { record, outcome, overflow: sends }
 }
 
@@ -209,7 +241,7 @@ function addFailure(
   const failure = { handler, input: shown, ...exception, atMs: environment.nowMs }
   const others = record.failures.filter((each) => each.handler !== handler)
   const failures = [...others, failure].slice(-MAX_FAILURES)
-  return { ...record, failures, iamVersion: environment.iamVersion(kind) }
+  return { ...record, failures, iamVersion: environment.iamVersion(kind) ?? record.iamVersion }
 }
 
 function overflowFull({ outbox }: ActorRecord, { overflowBytes }: DurableLimits): Threw {

@@ -26,7 +26,7 @@ const HANDLER_QUEUE = ''
 
 const TASK_BYTES = 256
 
-export const NEW_TASK = { input: '', data: '', peer: undefined, attempts: 0, error: '' } as const
+export const NEW_TASK = { input: '', data: '', peer: undefined, attempts: 0, error: '', failed: undefined } as const
 
 const queueOf = ({ type, handler }: Task): string => (type === 'effect' ? handler : HANDLER_QUEUE)
 
@@ -101,6 +101,9 @@ export function takeDeadLetter(record: ActorRecord, rows: TaskRows, id: number) 
   const taskBytes = record.taskBytes - bytesOf(task)
   return { task, record: { ...record, deadLetters: record.deadLetters - 1, taskBytes } }
 }
+
+/** The attempts before a claimed one that count towards its effect's limit. */
+export const failedAttempts = ({ attempts, failed }: Task): number => failed?.count ?? attempts - 1
 
 export const awaitsOutcome = (task: Task | undefined): task is Task =>
   task?.type === 'effect' || task?.type === 'request'

@@ -1,62 +1,89 @@
-/** Runs users' code on one thread: it names that code to the watchdog, and skips code that got stuck. */
+/** Runs users' code on one thread: it names that code to the node, and skips code that has ended a process. */
 
-import { AsyncLocalStorage } from 'node:async_hooks'
+import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { crc32 } from 'node:zlib'
 import type { Log, Meter } from '../../base/ports.ts'
 import { abbreviate, MAX_STACK_BYTES, utf8Length } from '../../core/durable/limits.ts'
+import { HANDLER_STUCK } from '../../core/durable/run.ts'
 import type { RunUserCode, UserCodeLabel } from '../../core/durable/types.ts'
-import type { Activity, ActivitySlot } from '../../runtime/threads/activity-slot.ts'
+import type { ActivityFile } from '../../runtime/threads/activity-file.ts'
 
-interface Site {
-  readonly actorKind: string
-  readonly key: string
-  readonly handler: string
-  /** The CRC-32 of the input. */
-  readonly checksum: number
+/** The code that must not run. Each reason completes a sentence whose subject is that code. */
+export interface Verdicts {
+  /** By *site*, which is a handler or an effect with one actor and one input. */
+  readonly stuck: ReadonlyMap<string, string>
+  /** By `handlerOf`. */
+  readonly suspended: ReadonlyMap<string, string>
 }
 
-/** A call of users' code that has cost a node a user thread. */
-export interface Incident extends Site {
-  /** Completes a sentence whose subject is the handler. */
-  readonly reason: string
-}
+type Handler = Pick<UserCodeLabel, 'kind' | 'handler'>
 
-/** Reads an activity that `UserCodeGuard` has begun. */
-export function parseSite({ name, checksum }: Activity): Site {
-  const [actorKind = '', handler = '', ...key] = name.slice(0, -1).split('\0')
-  return { actorKind, handler, checksum, key: key.join('\0') }
+export const handlerOf = ({ kind, handler }: Handler): string => `${kind}\0${handler}`
+
+const siteOf = (label: UserCodeLabel): string =>
+  `${handlerOf(label)}\0${label.key}\0${label.input ? crc32(label.input) : 0}`
+
+/** Reads an activity that `UserCodeGuard` has written. */
+export function parseActivity(activity: string) {
+  const [, site = '', kind = '', handler = '', key] =
+    /^\d+\0(([a-z][a-z\d-]*)\0([^\0]+)\0([^\0]+)\0\d+)$/.exec(activity) ?? []
+  return key === undefined ? undefined : { site, kind, handler, key }
 }
 
 export class UserCodeGuard {
-  readonly #slot: ActivitySlot | undefined
-  #incidents: readonly Incident[]
+  readonly #verdicts: () => Verdicts
+  readonly #file: Pick<ActivityFile, 'write'>
+  /** What the file names. To save writes, it stays there until other code runs or the event loop turns. */
+  #site = ''
+  /** Tells two runs of a site from one long run. */
+  #sequence = 0
+  #isClearing = false
 
-  constructor(incidents: readonly Incident[], slot: ActivitySlot | undefined) {
-    this.#incidents = incidents
-    this.#slot = slot
+  constructor(verdicts: () => Verdicts, file: Pick<ActivityFile, 'write'>) {
+    this.#verdicts = verdicts
+    this.#file = file
   }
 
-  update(incidents: readonly Incident[]): void {
-    this.#incidents = incidents
-  }
-
-  /** Throws an error named `HandlerStuck` instead of repeating the call of an incident. */
+  /** Throws an error named `HandlerStuck` instead of running a site that is stuck. */
   readonly run: RunUserCode = <T>(label: UserCodeLabel, code: () => T): T => {
-    const { kind, key, handler, input } = label
-    const checksum = input ? crc32(input) : 0
-    for (const other of this.#incidents) {
-      if (other.checksum !== checksum || other.key !== key) continue
-      if (other.actorKind !== kind || other.handler !== handler) continue
-      const error = new Error(`handler ${handler} of ${kind}/${key} ${other.reason}`)
-      throw Object.assign(error, { name: 'HandlerStuck' })
+    const { kind, key, handler } = label
+    const site = siteOf(label)
+    const reason = this.#verdicts().stuck.get(site)
+    if (reason !== undefined) {
+      const error = new Error(`${handler} of ${kind}/${abbreviate(key, 100)} ${reason}`)
+      throw Object.assign(error, { name: HANDLER_STUCK })
     }
-    // The key is last, because it may contain anything.
-    this.#slot?.begin([kind, handler, key], checksum)
-    try {
-      return runAs(label, code)
-    } finally {
-      this.#slot?.end()
+    this.#name(site)
+    return runAs({ kind, key, handler, site }, code)
+  }
+
+  readonly suspensionOf = (code: Handler): string | undefined => {
+    const { suspended } = this.#verdicts()
+    const reason = suspended.size > 0 ? suspended.get(handlerOf(code)) : undefined
+    return reason && `${code.kind}.${code.handler} is suspended for a while, because it has repeatedly ${reason}`
+  }
+
+  /** Also names the code that runs later, as after an `await`. */
+  followCallbacks(): void {
+    const before = (): void => {
+      const origin = origins.getStore()
+      const site = origin !== undefined && 'site' in origin ? origin.site : ''
+      if (site !== this.#site) this.#name(site)
     }
+    createHook({ before }).enable()
+  }
+
+  #name(site: string): void {
+    this.#site = site
+    this.#file.write(site && `${++this.#sequence}\0${site}`)
+    if (site === '' || this.#isClearing) return
+    this.#isClearing = true
+    origins.run(undefined, setImmediate, this.#clear)
+  }
+
+  readonly #clear = (): void => {
+    this.#isClearing = false
+    if (this.#site !== '') this.#name('')
   }
 }
 
@@ -85,16 +112,16 @@ export function stackOf(error: unknown): string {
   )
 }
 
-type Origin = UserCodeLabel | { readonly file: string }
+type Origin = (UserCodeLabel & { readonly site: string }) | { readonly file: string }
 
-const origins = new AsyncLocalStorage<Origin>()
+const origins = new AsyncLocalStorage<Origin | undefined>()
 
 /** Attributes the asynchronous work that `code` starts to `origin`. */
 export const runAs = <T>(origin: Origin, code: () => T): T => origins.run(origin, code)
 
 /**
  * Keeps the thread alive when a promise or a timer that users' code has left behind throws. Any other
- * uncaught exception is a bug in Plasma, and still ends the thread. Call once per thread.
+ * uncaught exception is a bug in Plasma, and still ends the process. Call once per thread.
  */
 export function logStrayErrors(log: Log, meter: Meter): void {
   process.on('uncaughtException', function onUncaught(error: unknown) {

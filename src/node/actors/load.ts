@@ -1,69 +1,96 @@
-/** Imports the actor files of a config. Every problem is a `ConfigError` with a file and a line. */
+/** Imports users' code: the files of the config, and a deployment. Only user threads may call this. */
 
 import { statSync } from 'node:fs'
+import { setImmediate } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { DurableActor } from '../../actors/durable/definition.ts'
+import { withReverseMigrations } from '../../actors/durable/state.ts'
 import { durableActorsOf, InvalidActor } from '../../actors/user/definitions.ts'
-import type { ParsedConfig } from '../config/load.ts'
 import { preferSources } from '../config/own-files.ts'
-import { ConfigError } from '../config/problem.ts'
+import { ConfigError, type ConfigProblem } from '../config/problem.ts'
+import { addBundle, type Bundle, type DeployedCode, explainBundleError } from '../deploy/bundles.ts'
 import { runAs } from './guard.ts'
 import { explainImportError, locateText } from './import-error.ts'
+import { manifestOf } from './manifest.ts'
 
-/** For the main thread, before the node touches its data. */
-export async function loadConfiguredActors(parsed: ParsedConfig): Promise<DurableActor[]> {
-  const { config, merged } = parsed
-  const actors = await loadActors(config.actors, merged.locate(['actors']))
-  const [durable] = actors
-  if (durable === undefined || config.flare.enabled) return actors
-  throw new ConfigError([
-    {
-      location: merged.locate(['flare', 'enabled']),
-      path: 'flare.enabled',
-      message: `is false, but the durable actor ${durable.kind} keeps its state in FlareDB`,
-      fix: 'enable FlareDB, or remove the actor',
-    },
-  ])
+export interface Code {
+  /** Absolute paths. */
+  readonly files: readonly string[]
+  /** Where the config lists them. */
+  readonly location: string
+  readonly deployed: DeployedCode | undefined
 }
 
-/** `files` are absolute paths, and `location` is where the config lists them. */
-export async function loadActors(
-  files: readonly string[],
-  location = 'config',
-): Promise<DurableActor[]> {
+/** The `KindManifest`s as JSON, or why there are none. */
+export type Description =
+  | { readonly configured: string; readonly deployed: string }
+  | { readonly problems: readonly ConfigProblem[] }
+
+/** Throws a `ConfigError` with a file and a line. */
+export async function loadCode({ files, location, deployed }: Code) {
   if (files.length > 0) preferSources()
-  const origins = new Map<unknown, string>()
+  const configured: DurableActor[] = []
+  for (const file of files) {
+    checkFile(file, location)
+    const actors = await importActors(file, configured, (error) => explainFileError(file, error))
+    configured.push(...actors.filter((actor) => !configured.includes(actor)))
+  }
+  return { configured, deployed: deployed ? await loadDeployed(deployed) : [] }
+}
+
+export async function describeCode(code: Code): Promise<Description> {
   try {
-    for (const file of files) {
-      const exported = await importFile(file, location)
-      for (const value of exported) origins.set(value, file)
-      if (durableActorsOf(exported).length > 0) continue
-      throw invalid(file, location, 'exports no actor', 'export the result of defineDurableActor')
-    }
-    return durableActorsOf([...origins.keys()])
+    const { configured, deployed } = await loadCode(code)
+    // A promise that the top level has left behind may still end the thread.
+    await setImmediate()
+    const describe = (actors: readonly DurableActor[]) => JSON.stringify(actors.map(manifestOf))
+    return { configured: describe(configured), deployed: describe(deployed) }
   } catch (error) {
-    if (!(error instanceof InvalidActor)) throw error
-    const { actor, message } = error
-    const where = locateText(origins.get(actor) as string, actor.kind)
-    throw new ConfigError([{ location: where, path: '', message }])
+    if (error instanceof ConfigError) return { problems: error.problems }
+    throw error
   }
 }
 
-const invalid = (file: string, location: string, problem: string, fix: string): ConfigError =>
-  new ConfigError([{ location, path: 'actors', message: `${file} ${problem}`, fix }])
+export async function loadDeployed({ bundle, newer }: DeployedCode): Promise<DurableActor[]> {
+  const load = async (each: Bundle) => importActors(await addBundle(each), [], explainBundleError)
+  const actors: DurableActor[] = []
+  for (const actor of await load(bundle)) {
+    const other = newer.get(actor.kind)
+    const highest = other && (await load(other)).find(({ kind }) => kind === actor.kind)
+    actors.push(highest ? withReverseMigrations(actor, highest) : actor)
+  }
+  return actors
+}
 
-/** Returns the exported values. */
-async function importFile(file: string, location: string): Promise<unknown[]> {
-  if (!isFile(file))
-    throw invalid(file, location, 'is not a file', 'paths are relative to the config file')
-  if (!/\.m?[jt]s$/.test(file))
-    throw invalid(file, location, 'is not a module', 'use a .ts or .js file')
+/** Returns the kinds that a module exports, which must go with the `earlier` ones. */
+async function importActors(
+  file: string,
+  earlier: readonly DurableActor[],
+  explain: (error: unknown) => ConfigProblem,
+): Promise<DurableActor[]> {
   try {
-    return Object.values(await runAs({ file }, () => import(pathToFileURL(file).href)))
+    const exported = await runAs({ file }, () => import(pathToFileURL(file).href))
+    const actors = durableActorsOf(Object.values(exported))
+    if (actors.length === 0)
+      throw new TypeError('the file exports no actor; export the result of defineDurableActor')
+    durableActorsOf([...earlier, ...actors])
+    return actors
   } catch (error) {
-    throw new ConfigError([explainImportError(file, error)])
+    throw new ConfigError([explain(error)])
   }
 }
+
+function checkFile(file: string, location: string): void {
+  const invalid = (problem: string, fix: string): ConfigError =>
+    new ConfigError([{ location, path: 'actors', message: `${file} ${problem}`, fix }])
+  if (!isFile(file)) throw invalid('is not a file', 'paths are relative to the config file')
+  if (!/\.m?[jt]s$/.test(file)) throw invalid('is not a module', 'use a .ts or .js file')
+}
+
+const explainFileError = (file: string, error: unknown): ConfigProblem =>
+  error instanceof InvalidActor
+    ? { location: locateText(file, error.actor.kind), path: '', message: error.message }
+    : explainImportError(file, error)
 
 function isFile(path: string): boolean {
   try {

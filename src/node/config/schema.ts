@@ -165,6 +165,12 @@ const limits = z
     handlerTimeoutMs: integer(100, 600_000)
       .default(2_000)
       .describe("Milliseconds after which a user's handler that has not returned is stopped"),
+    actorMemoryBytes: integer(256 * MIB, 1024 * 1024 * MIB)
+      .default(2048 * MIB)
+      .describe('Resident memory at which an actor process is replaced'),
+    stopEffectsMs: integer(0, 3_600_000)
+      .default(20_000)
+      .describe('Milliseconds for which a node that is stopping waits for running effects'),
     keepRevisions: integer(0, Number.MAX_SAFE_INTEGER)
       .default(GROUP_LIMITS.keepRevisions)
       .describe(

@@ -1,11 +1,10 @@
 /**
- * Keeps a node's user threads on the current deployment. New threads load a bundle while the old ones still
- * serve, and then take over their shards. It runs on the main thread, one step at a time.
+ * Keeps a node's user threads on the current deployment. New processes load a bundle while the old ones
+ * still serve, and then take over their shards. It runs on the main thread, one step at a time.
  */
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { deployerActor, MAX_ERROR_LENGTH } from '../../actors/deployer/protocol.ts'
-import { hostActor } from '../../actors/durable/protocol.ts'
 import type { DeploymentStore } from '../../api/deploy/store.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import {
@@ -16,35 +15,30 @@ import {
   newerBundles,
 } from '../../core/durable/deployments.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
-import { askAsync, userShards } from '../../runtime/index.ts'
+import { userShards } from '../../runtime/index.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
-import type { SpareThread } from '../../runtime/threads/spare-thread.ts'
+import type { ActorProcess } from '../../runtime/threads/actor-process.ts'
+import type { ActorProcesses } from '../actors/processes.ts'
 import type { NodeSpec } from '../spec.ts'
-import type { Bundle, DeployedCode } from './load.ts'
-
-/** The shard request that announces a new deployment. */
-export const DEPLOYED = 'deployed'
+import type { Bundle, DeployedCode } from './bundles.ts'
 
 /** For a node that the coordinator of a deployment has not reached. */
 const CHECK_MS = 1000
 /** Uploads count as abandoned once the record has not changed for this long. */
 const GARBAGE_MS = 600_000
 const RETRY_MS = 30_000
-const LOAD_MS = 20_000
-/** How long loaded threads wait for the switch. */
+/** How long loaded processes wait for the switch. */
 const STAGED_MS = 60_000
-/** Deployments come in series, and starting a thread takes most of their time. So one leaves idle threads for the next. */
+/** Deployments come in series, and starting a process takes most of their time. So one leaves idle ones for the next. */
 const WARM_MS = 1_800_000
-/** How long a switch waits for the effects that are running. */
-const EFFECTS_MS = 2000
-const EFFECTS_CHECK_MS = 20
+/** Of one user shard. Each still runs effects of an earlier deployment. */
+const MAX_RETIRED_PROCESSES = 16
 
 export interface FollowerDeps {
   readonly spec: NodeSpec
   readonly shards: NodeShards
   readonly store: DeploymentStore
-  /** The kinds of the config's actor files. */
-  readonly configured: readonly { readonly kind: string }[]
+  readonly processes: ActorProcesses
   readonly log: Log
   readonly meter: Meter
 }
@@ -52,7 +46,7 @@ export interface FollowerDeps {
 interface Loaded {
   readonly code: DeployedCode
   readonly manifest: string
-  readonly threads: readonly SpareThread[]
+  readonly threads: readonly ActorProcess[]
 }
 
 class Unavailable extends Error {}
@@ -67,7 +61,7 @@ export class DeploymentFollower {
   #steps: Promise<unknown> = Promise.resolve()
   /** It is valid as the deployment `number`, because the reverse migrations depend on the earlier ones. */
   #staged: (Loaded & { readonly number: number; readonly untilMs: number }) | undefined
-  #warm: SpareThread[] = []
+  #warm: ActorProcess[] = []
   #warmUntilMs = 0
   #running = 0
   #failed = { number: 0, untilMs: 0 }
@@ -103,12 +97,18 @@ export class DeploymentFollower {
   }
 
   #warmUp(): void {
-    const { spec, shards } = this.#deps
+    const { spec, shards, processes } = this.#deps
     this.#warmUntilMs = performance.now() + WARM_MS
     if (this.#warm.length > 0 || this.#isClosed || !shards.hasUserThreads) return
-    this.#warm = userShards(spec.tree).map(() => shards.spareUserThread())
-    // `#load` meets the same error.
-    for (const thread of this.#warm) thread.call('warmUp', undefined, LOAD_MS).catch(() => {})
+    try {
+      for (const _ of userShards(spec.tree)) {
+        const process = processes.createProcess()
+        this.#warm.push(process)
+        void process.request('warmUp')
+      }
+    } catch {
+      // `#load` meets the same error.
+    }
   }
 
   async #watch(): Promise<void> {
@@ -132,6 +132,8 @@ export class DeploymentFollower {
 
   async #stage(hash: string): Promise<string> {
     this.#discardStaged()
+    if (this.#deps.shards.retiredProcesses >= MAX_RETIRED_PROCESSES)
+      throw new Error(`effects of ${MAX_RETIRED_PROCESSES} earlier deployments still run; try again later`)
     const record = unwrap(await this.#deps.store.read())
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1
@@ -140,7 +142,7 @@ export class DeploymentFollower {
   }
 
   async #follow(): Promise<undefined> {
-    const { store, spec, shards, log, meter } = this.#deps
+    const { store, spec, processes, log, meter } = this.#deps
     const record = unwrap(await store.read())
     const { number = 0, hash = '' } = record.history.at(-1) ?? {}
     const isStaged = this.#staged?.number === number && this.#staged.code.bundle.hash === hash
@@ -149,7 +151,8 @@ export class DeploymentFollower {
     const staged = this.#staged
     this.#staged = undefined
     try {
-      await this.#switchTo(staged ?? (await this.#load(record, hash)))
+      const loaded = staged ?? (await this.#load(record, hash))
+      await processes.switchTo(loaded.code, loaded.threads)
       this.#running = number
       this.#failed = { number: 0, untilMs: 0 }
       log.info({ deployment: number, hash }, 'running deployed code')
@@ -158,38 +161,40 @@ export class DeploymentFollower {
       this.#failed = { number, untilMs: performance.now() + RETRY_MS }
       log.error({ deployment: number, error: messageOf(error) }, 'cannot run the deployed code')
       // The old code would go on running timers and messages.
-      if (spec.deployed.code !== undefined) await this.#switchTo(undefined)
+      if (processes.hasDeployedCode) await processes.switchTo(undefined, [])
       throw error
     } finally {
-      Atomics.store(spec.deployed.status, 0, this.#running || Atomics.load(spec.deployed.status, 0))
-      Atomics.store(spec.deployed.status, 1, this.#failed.number)
       meter.gauge('plasma_deployment_number', this.#running)
       meter.gauge('plasma_deployment_failed', this.#failed.number > 0 ? 1 : 0)
-      await shards.requestSystem(DEPLOYED)
+      const running = this.#running || spec.deployed.status.running
+      await processes.announce({ running, hasFailed: this.#failed.number > 0 })
     }
   }
 
   async #load(record: Deployments, hash: string): Promise<Loaded> {
-    const { spec, shards, store, configured } = this.#deps
+    const { spec, processes, store } = this.#deps
     if (spec.deployed.refusal !== undefined) throw new Error(spec.deployed.refusal)
-    const threads = userShards(spec.tree).map(() => this.#warm.pop() ?? shards.spareUserThread())
+    const threads: ActorProcess[] = []
     const read = async (hash: string): Promise<Bundle> => ({
       hash,
       bytes: unwrap(await store.bundle(record, hash)),
     })
     const load = async (code: DeployedCode): Promise<string> => {
-      const task = { ...code, files: spec.actorFiles }
-      const all = threads.map((thread) => thread.call('describeDeployed', task, LOAD_MS))
-      return (await Promise.all(all))[0] as string
+      const all = await Promise.all(threads.map((process) => processes.load(process, code)))
+      return all[0]?.deployed ?? '[]'
     }
     try {
+      for (const _ of userShards(spec.tree)) {
+        const warm = this.#warm.pop()
+        threads.push(warm?.isAlive ? warm : processes.createProcess())
+      }
       const code = { bundle: await read(hash), newer: new Map<string, Bundle>() }
       const manifest = await load(code)
       if (Buffer.byteLength(manifest) > MAX_MANIFEST_BYTES) {
         throw new Error(`the JSON schemas of the handlers exceed ${MAX_MANIFEST_BYTES} bytes`)
       }
       const kinds: KindManifest[] = JSON.parse(manifest)
-      const both = configured.find(({ kind }) => kinds.some((each) => each.kind === kind))
+      const both = spec.configured.find(({ kind }) => kinds.some((each) => each.kind === kind))
       if (both)
         throw new Error(`${both.kind} is also in a file under "actors" in the config; remove one`)
       for (const [newer, group] of Map.groupBy(newerBundles(record, kinds), ({ hash }) => hash)) {
@@ -205,32 +210,14 @@ export class DeploymentFollower {
     }
   }
 
-  async #switchTo(loaded: Loaded | undefined): Promise<void> {
-    const { spec, shards } = this.#deps
-    const untilMs = performance.now() + EFFECTS_MS
-    const finishEffects = async (shard: number): Promise<void> => {
-      const host = hostActor.ref(spec.tree.node, `${shard}`)
-      for (let leftMs = EFFECTS_MS; leftMs > 0; leftMs = untilMs - performance.now()) {
-        const running = await askAsync(shards.external, host, { kind: 'retire' }, leftMs)
-        if (!running.ok || running.value === 0) return
-        await pause(EFFECTS_CHECK_MS)
-      }
-    }
-    if (shards.hasUserThreads) await Promise.all(userShards(spec.tree).map(finishEffects))
-    spec.deployed.code = loaded?.code
-    // The new code may be the fix of a handler that got stuck.
-    spec.incidents.current = []
-    await shards.replaceUserThreads(loaded?.threads ?? [])
-  }
-
   #discardStaged(): void {
     discard(this.#staged?.threads ?? [])
     this.#staged = undefined
   }
 }
 
-function discard(threads: readonly SpareThread[]): void {
-  for (const thread of threads) thread.discard()
+function discard(threads: readonly ActorProcess[]): void {
+  for (const thread of threads) thread.kill()
 }
 
 const messageOf = (error: unknown): string =>

@@ -1,65 +1,12 @@
 /** Builds the `/status` report from the main thread's state and a report from each shard. */
 
-import { groupActor } from '../../actors/chainfire/group/protocol.ts'
-import { regionActor } from '../../actors/flaredb/region/protocol.ts'
-import type { RegionInspection } from '../../actors/flaredb/region/status.ts'
-import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import type { SwarmLinks } from '../../net/swarm/swarm-links.ts'
-import type { ActorInfo, ShardInfo } from '../../runtime/inspect.ts'
 import { isUserThread, lastShard } from '../../runtime/placement.ts'
-import type { ReadyShard } from '../../runtime/threads/deps.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
-import { accessStats } from '../access-control.ts'
-import type { NodeClientServer } from '../client-server.ts'
 import type { NodeSpec } from '../spec.ts'
-import type { GroupReport, ShardReport, StatusReport } from './status-report.ts'
-
-/** The shard request that returns a `ShardReport`. */
-export const REPORT = 'report'
-
-/**
- * Summarizes a shard. The result stays small regardless of how much its actors expose to
- * inspection.
- */
-export function shardReport(
-  { shard, platform }: ReadyShard,
-  server: NodeClientServer | undefined,
-): ShardReport {
-  const info = shard.inspect()
-  return {
-    shard: info.shard,
-    isUserThread: isUserThread(platform),
-    turns: info.turns,
-    inputs: info.inputs,
-    deepestMailbox: Math.max(0, ...info.actors.map(({ depth }) => depth)),
-    batches: info.batch,
-    actors: info.actors.length,
-    fallen: failedActors(info),
-    connections: server?.connections() ?? 0,
-    groups: info.actors.filter(({ kind }) => kind === groupActor.kind).flatMap(groupReport),
-    regions: countRegions(info),
-    guard: server && accessStats(server.access),
-  }
-}
-
-function failedActors({ actors }: ShardInfo): string[] {
-  return actors
-    .filter(({ state }) => state !== 'running')
-    .map(({ kind, key, state, failure }) => `${kind}/${key} is ${state} (${failure})`)
-}
-
-function countRegions({ actors }: ShardInfo): ShardReport['regions'] {
-  const regions = actors.filter(({ kind }) => kind === regionActor.kind)
-  const leaders = regions.filter(({ detail }) => (detail as Partial<RegionInspection>).leads)
-  return { peers: regions.length, leaders: leaders.length }
-}
-
-function groupReport({ key, detail }: ActorInfo): GroupReport[] {
-  const { status } = detail as { status?: GroupStatus }
-  if (status === undefined) return []
-  return [{ group: key, ...status }]
-}
+import { REPORT } from './shard-report.ts'
+import type { ShardReport, StatusReport } from './status-report.ts'
 
 export interface ReportDeps {
   readonly spec: NodeSpec

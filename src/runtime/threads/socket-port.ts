@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import { deserialize, serialize } from 'node:v8'
-import { ownBytes } from '../../base/bytes.ts'
+import { exactBytes } from '../../base/bytes.ts'
 import type { Batch, Port } from './protocol.ts'
 
 /** A magic number, the shard of a batch, and the length of the body. */
@@ -89,6 +89,6 @@ export class SocketPort<Incoming, Outgoing extends { readonly type: string }>
 function decode(message: Buffer): unknown {
   const shard = message.readUInt16BE(2)
   // Decoded values alias the body, and a batch may be transferred to a worker.
-  const body = ownBytes(message.subarray(HEADER_BYTES))
+  const body = exactBytes(message.subarray(HEADER_BYTES))
   return shard === NOT_A_BATCH ? deserialize(body) : { type: 'batch', shard, batch: body }
 }

@@ -27,6 +27,7 @@ const environment: Environment = {
   nowMs: 100,
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
+  codeAgeMs: () => 0,
   hasClusterVersion: () => true,
   iamVersion: () => undefined,
   rows: { actor: 'a/k', hasMissed: false, get: () => undefined, set() {}, scan() {} },

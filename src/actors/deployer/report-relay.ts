@@ -1,0 +1,60 @@
+/** Takes the reports on effects that still run on an earlier deployment's code to their actors. */
+
+import { keyBytes } from '../../base/bytes.ts'
+import { actorRow } from '../../core/durable/keys.ts'
+import type { AttemptReport } from '../../core/durable/run-tasks.ts'
+import type { Context } from '../../runtime/index.ts'
+import { type BatchItem, BatchSender } from '../durable/batch-sender.ts'
+
+/** Beyond this, reports are dropped, and their effects are repeated. */
+const MAX_BYTES = 64 * 1024 * 1024
+const REPORT_BYTES = 256
+
+interface Item extends BatchItem {
+  readonly id: string
+  readonly report: AttemptReport
+}
+
+export class ReportRelay {
+  readonly #sender: BatchSender<Item, 'report-attempts'>
+  /** The latest report of each task, until it has arrived. */
+  readonly #latest = new Map<string, Item>()
+  #bytes = 0
+
+  constructor(context: Context) {
+    this.#sender = new BatchSender<Item, 'report-attempts'>(context, {
+      request: (epoch, items) => {
+        const reports = items.map(({ report }) => report)
+        return { kind: 'report-attempts', epoch, reports }
+      },
+      onReply: (item, isWanted) => {
+        if (isWanted !== undefined) this.#forget(item)
+        return isWanted !== undefined
+      },
+      shouldRetry: (item) => this.#latest.get(item.id) === item,
+    })
+  }
+
+  get size(): number {
+    return this.#latest.size
+  }
+
+  send(report: AttemptReport): void {
+    const row = actorRow(report.actor)
+    const id = `${row}\0${report.task}`
+    const bytes = REPORT_BYTES + 2 * row.length + 3 * report.text.length
+    const item = { id, report, receiver: keyBytes(row), bytes, attempts: 0 }
+    const earlier = this.#latest.get(id)
+    if (earlier !== undefined) this.#forget(earlier)
+    if (this.#bytes >= MAX_BYTES) return
+    this.#latest.set(id, item)
+    this.#bytes += bytes
+    this.#sender.send([item])
+  }
+
+  #forget(item: Item): void {
+    if (this.#latest.get(item.id) !== item) return
+    this.#latest.delete(item.id)
+    this.#bytes -= item.bytes
+  }
+}

@@ -1,0 +1,24 @@
+/** What the main thread tells the other threads about users' code. */
+
+import type { CodeStatus, NodeActorOptions } from '../../actors/options.ts'
+import type { NodeSpec } from '../spec.ts'
+import type { Verdicts } from './guard.ts'
+import type { Code } from './load.ts'
+
+/** The request to the system shards that announces a `CodeStatus`. */
+export const DEPLOYED = 'deployed'
+/** The request to the user shards that delivers `News`. */
+export const NEWS = 'news'
+
+export interface News {
+  readonly roster: NodeSpec['roster']
+  readonly status: CodeStatus
+  readonly verdicts: Verdicts
+}
+
+export interface UserThreadConfig {
+  readonly tree: Omit<NodeActorOptions, 'audit'>
+  readonly compressLinks: boolean
+  readonly code: Code
+  readonly news: News
+}

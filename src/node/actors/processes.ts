@@ -1,0 +1,141 @@
+/** Starts a node's actor processes, and keeps them informed. They get only what is built here. */
+
+import type { CodeStatus } from '../../actors/options.ts'
+import { must } from '../../base/assert.ts'
+import type { Log, Meter } from '../../base/ports.ts'
+import type { KindManifest } from '../../core/durable/deployments.ts'
+import { userShards } from '../../runtime/index.ts'
+import { ActorProcess, type Death } from '../../runtime/threads/actor-process.ts'
+import type { NodeShards } from '../../runtime/threads/node-shards.ts'
+import type { UserShardDeps } from '../../runtime/threads/user-shard.ts'
+import type { ParsedConfig } from '../config/load.ts'
+import { packageFile } from '../config/own-files.ts'
+import { ConfigError } from '../config/problem.ts'
+import type { DeployedCode } from '../deploy/bundles.ts'
+import type { NodeSpec } from '../spec.ts'
+import { IncidentLog } from './incidents.ts'
+import type { Code, Description } from './load.ts'
+import { DEPLOYED, NEWS, type News, type UserThreadConfig } from './messages.ts'
+
+const LOAD_MS = 20_000
+
+export class ActorProcesses implements UserShardDeps {
+  /** What the next process runs besides the config's files. */
+  #deployed: DeployedCode | undefined
+  readonly #parsed: ParsedConfig
+  readonly #log: Log
+  readonly #meter: Meter
+  readonly #incidents: IncidentLog
+  /** It has loaded the config's files. */
+  #first: ActorProcess | undefined
+  #node: { readonly spec: NodeSpec; readonly shards: NodeShards } | undefined
+
+  constructor(parsed: ParsedConfig, { log, meter }: { readonly log: Log; readonly meter: Meter }) {
+    this.#parsed = parsed
+    this.#log = log
+    this.#meter = meter
+    const onChange = (): void => this.inform()
+    this.#incidents = new IncidentLog({ node: parsed.config.node, log, meter, onChange })
+  }
+
+  get hasDeployedCode(): boolean {
+    return this.#deployed !== undefined
+  }
+
+  /** Returns the kinds in the config's files. Call it before the node touches its data. Throws `ConfigError`. */
+  async loadConfigured(): Promise<readonly KindManifest[]> {
+    const { config, merged } = this.#parsed
+    if (config.actors.length === 0) return []
+    const process = this.createProcess()
+    try {
+      const kinds: KindManifest[] = JSON.parse((await this.load(process, undefined)).configured)
+      this.#first = process
+      if (config.flare.enabled) return kinds
+      const message = `is false, but the durable actor ${kinds[0]?.kind} keeps its state in FlareDB`
+      const fix = 'enable FlareDB, or remove the actor'
+      const location = merged.locate(['flare', 'enabled'])
+      throw new ConfigError([{ location, path: 'flare.enabled', message, fix }])
+    } catch (error) {
+      process.kill()
+      if (error instanceof ConfigError) throw error
+      const { message } = error as Error
+      throw new ConfigError([{ location: merged.locate(['actors']), path: 'actors', message }])
+    }
+  }
+
+  /** Starts the user shards, if the config has files. */
+  async start(spec: NodeSpec, shards: NodeShards): Promise<void> {
+    this.#node = { spec, shards }
+    if (this.#first !== undefined) await shards.replaceUserThreads([this.#first])
+  }
+
+  /** Has a process import all code. After a rejection, it must be killed. */
+  async load(process: ActorProcess, deployed: DeployedCode | undefined) {
+    const description = (await process.call('describe', this.#code(deployed), LOAD_MS)) as Description
+    if ('problems' in description) throw new ConfigError(description.problems)
+    return description
+  }
+
+  /** Moves the user shards to processes that have loaded this code, or else to new ones. */
+  async switchTo(deployed: DeployedCode | undefined, loaded: readonly ActorProcess[]): Promise<void> {
+    this.#deployed = deployed
+    this.#incidents.clear()
+    await this.#node?.shards.replaceUserThreads(loaded)
+  }
+
+  async announce(status: CodeStatus): Promise<void> {
+    if (this.#node === undefined) return
+    this.#node.spec.deployed.status = status
+    this.inform()
+    await this.#node.shards.requestSystem(DEPLOYED, status)
+  }
+
+  /** Call it when the roster has changed. */
+  inform(): void {
+    if (this.#node === undefined) return
+    const { spec, shards } = this.#node
+    for (const shard of userShards(spec.tree)) void shards.request(shard, NEWS, this.#news(spec))
+  }
+
+  createProcess(): ActorProcess {
+    const { config } = this.#parsed
+    return new ActorProcess({
+      main: packageFile('src/runtime/threads/process-main.ts'),
+      module: { filename: packageFile('src/node/actors/thread.ts'), name: 'runThread' },
+      environment: environmentWithout([config.cluster.secret].flat()),
+      memoryBytes: config.limits.actorMemoryBytes,
+      activityMs: config.limits.handlerTimeoutMs,
+      directory: config.data,
+      log: this.#log,
+    })
+  }
+
+  config(): UserThreadConfig {
+    const { spec } = must(this.#node, 'user shards start after the node')
+    // The audit log's options have the node's key.
+    const { audit: _, ...tree } = spec.tree
+    const { compressLinks } = spec
+    return { tree, compressLinks, code: this.#code(this.#deployed), news: this.#news(spec) }
+  }
+
+  onDeath(death: Death, shard: number): boolean {
+    this.#meter.count('plasma_shard_crashes_total')
+    return this.#incidents.report(death, shard)
+  }
+
+  #code(deployed: DeployedCode | undefined): Code {
+    const { config, merged } = this.#parsed
+    return { files: config.actors, location: merged.locate(['actors']), deployed }
+  }
+
+  #news({ roster, deployed }: NodeSpec): News {
+    return { roster, status: deployed.status, verdicts: this.#incidents.verdicts }
+  }
+}
+
+/** Effects get their secrets from the environment, but must not find the cluster's there. */
+function environmentWithout(secrets: readonly string[]): NodeJS.ProcessEnv {
+  const isKept = ([name, value = '']: [string, string | undefined]): boolean =>
+    name !== 'PLASMA_PARENT_FD' && !secrets.some((secret) => value.includes(secret))
+  return Object.fromEntries(Object.entries(process.env).filter(isKept))
+}

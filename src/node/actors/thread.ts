@@ -1,0 +1,89 @@
+/** The entry point of a user thread, the only place where a node evaluates users' code. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { freezeSharedObjects } from '../../actors/durable/prototypes.ts'
+import { hostActor } from '../../actors/durable/protocol.ts'
+import type { NodeActorDeps } from '../../actors/options.ts'
+import { defineActors, PORTS } from '../../actors/tree.ts'
+import { MetricsRegistry } from '../../base/metrics-registry.ts'
+import type { Log } from '../../base/ports.ts'
+import { FRAMES, PLAIN_FRAMES } from '../../net/frame.ts'
+import { askAsync } from '../../runtime/index.ts'
+import { ActivityFile } from '../../runtime/threads/activity-file.ts'
+import type { ReadyShard, ShardDeps } from '../../runtime/threads/deps.ts'
+import { PROCESS_FDS } from '../../runtime/threads/protocol.ts'
+import { FINISH, HAND_OVER } from '../../runtime/threads/user-shard.ts'
+import { runUserThread } from '../../runtime/threads/user-thread.ts'
+import { warmUp } from '../deploy/bundles.ts'
+import { serveTelemetry } from '../telemetry/shard-report.ts'
+import { attemptStarter } from './effects.ts'
+import { logStrayErrors, stackOf, UserCodeGuard } from './guard.ts'
+import { type Code, describeCode, loadCode } from './load.ts'
+import { NEWS, type News, type UserThreadConfig } from './messages.ts'
+
+const MAX_POLL_MS = 100
+const ASK_MS = 60_000
+
+export const runThread = (): Promise<void> =>
+  runUserThread((log) => ({
+    calls: { warmUp, describe: (code) => describeCode(code as Code) },
+    createDeps: ({ config }) => createDeps(config as UserThreadConfig, log),
+  }))
+
+const unavailable = (): never => {
+  throw new Error('only system threads may do this')
+}
+
+async function createDeps(config: UserThreadConfig, log: Log): Promise<Omit<ShardDeps, 'openStore'>> {
+  const { configured, deployed } = await loadCode(config.code)
+  // After the imports, which may install polyfills.
+  freezeSharedObjects()
+  const meter = new MetricsRegistry()
+  let { news } = config
+  let external: ReadyShard['external'] | undefined
+  const guard = new UserCodeGuard(() => news.verdicts, new ActivityFile(PROCESS_FDS.activity))
+  guard.followCallbacks()
+  logStrayErrors(log, meter)
+  const deps: NodeActorDeps = {
+    roster: () => news.roster.current,
+    confirmedRoster: () => news.roster.confirmed,
+    codeStatus: () => news.status,
+    durableActors: [...configured, ...deployed],
+    runUserCode: guard.run,
+    suspensionOf: guard.suspensionOf,
+    stackOf,
+    startAttempt: attemptStarter({
+      external: () => external,
+      runUserCode: guard.run,
+      environment: process.env,
+    }),
+    disk: unavailable,
+    saveRoster: unavailable,
+    versions: unavailable,
+    raiseDiskVersion: unavailable,
+  }
+  return {
+    program: { actors: defineActors(config.tree, deps), ports: PORTS },
+    frames: config.compressLinks ? FRAMES : PLAIN_FRAMES,
+    log,
+    meter,
+    controlHandlers: { [NEWS]: (data) => void (news = data as News) },
+    async onReady(ready) {
+      external = ready.external
+      ready.serve(HAND_OVER, () => waitForHost(ready, 'hand-over'))
+      ready.serve(FINISH, () => waitForHost(ready, 'retire'))
+      const stop = serveTelemetry(ready, meter)
+      return async () => stop()
+    },
+  }
+}
+
+/** Repeats the request until the host has nothing left. */
+async function waitForHost({ external, platform }: ReadyShard, kind: 'hand-over' | 'retire') {
+  const host = hostActor.ref(platform.node, `${platform.shard}`)
+  for (let delayMs = 1; ; delayMs = Math.min(2 * delayMs, MAX_POLL_MS)) {
+    const left = await askAsync(external, host, { kind }, ASK_MS)
+    if (!left.ok || left.value === 0) return
+    await sleep(delayMs)
+  }
+}

@@ -1,0 +1,72 @@
+/** What each shard tells the main thread about itself. */
+
+import { groupActor } from '../../actors/chainfire/group/protocol.ts'
+import { regionActor } from '../../actors/flaredb/region/protocol.ts'
+import type { RegionInspection } from '../../actors/flaredb/region/status.ts'
+import type { GroupStatus } from '../../api/chainfire/router/chainfire.ts'
+import type { MetricsRegistry } from '../../base/metrics-registry.ts'
+import type { ActorInfo, ShardInfo } from '../../runtime/inspect.ts'
+import { isUserThread } from '../../runtime/placement.ts'
+import type { ReadyShard } from '../../runtime/threads/deps.ts'
+import { monitorEventLoopLag } from './event-loop-lag.ts'
+import { DRAIN_METRICS } from './metrics-channel.ts'
+import type { GroupReport, ShardReport } from './status-report.ts'
+
+/** The shard request that returns a `ShardReport`. */
+export const REPORT = 'report'
+
+type ServerReport = Pick<ShardReport, 'connections' | 'guard'>
+
+/** Serves a shard's report and metrics to the main thread. Returns a function that stops measuring. */
+export function serveTelemetry(
+  ready: ReadyShard,
+  meter: MetricsRegistry,
+  describeServer?: () => ServerReport | undefined,
+): () => void {
+  ready.serve(REPORT, () => shardReport(ready, describeServer?.()))
+  ready.serve(DRAIN_METRICS, () => meter.drain())
+  return monitorEventLoopLag(meter, ready.platform.shard)
+}
+
+/**
+ * Summarizes a shard. The result stays small regardless of how much its actors expose to
+ * inspection.
+ */
+function shardReport(
+  { shard, platform }: ReadyShard,
+  server: ServerReport | undefined,
+): ShardReport {
+  const info = shard.inspect()
+  return {
+    shard: info.shard,
+    isUserThread: isUserThread(platform),
+    turns: info.turns,
+    inputs: info.inputs,
+    deepestMailbox: Math.max(0, ...info.actors.map(({ depth }) => depth)),
+    batches: info.batch,
+    actors: info.actors.length,
+    fallen: failedActors(info),
+    connections: server?.connections ?? 0,
+    groups: info.actors.filter(({ kind }) => kind === groupActor.kind).flatMap(groupReport),
+    regions: countRegions(info),
+    guard: server?.guard,
+  }
+}
+
+function failedActors({ actors }: ShardInfo): string[] {
+  return actors
+    .filter(({ state }) => state !== 'running')
+    .map(({ kind, key, state, failure }) => `${kind}/${key} is ${state} (${failure})`)
+}
+
+function countRegions({ actors }: ShardInfo): ShardReport['regions'] {
+  const regions = actors.filter(({ kind }) => kind === regionActor.kind)
+  const leaders = regions.filter(({ detail }) => (detail as Partial<RegionInspection>).leads)
+  return { peers: regions.length, leaders: leaders.length }
+}
+
+function groupReport({ key, detail }: ActorInfo): GroupReport[] {
+  const { status } = detail as { status?: GroupStatus }
+  if (status === undefined) return []
+  return [{ group: key, ...status }]
+}
