@@ -7,6 +7,7 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
+import { ServerStream } from '../../src/rpc/grpc/calls.ts'
 import { parseTimeout } from '../../src/rpc/grpc/deadlines.ts'
 import { percentEncode } from '../../src/rpc/grpc/status.ts'
 import {
@@ -225,6 +226,22 @@ describe('the gRPC server', { timeout: 60_000 }, () => {
     both.end()
     for await (const { status: length } of both) lengths.push(length)
     assert.deepEqual(lengths, [1, 2, 3])
+  })
+
+  it('delivers the messages of a stream in the order of their admission', async () => {
+    // Several DATA frames, so that some wait in the transport during an admission.
+    const lengths = Array.from({ length: 100 }, (_, i) => 500 + i)
+    const pieces = lengths.map((length) => frame(echoRequest('a'.repeat(length))))
+    const { body } = await raw.call('/test.Echo/Both', pieces, { 'x-gate': 'later' })
+    const expected = lengths.map((status) => frame(HealthCheckResponse.encode({ status }).finish()))
+    assert.deepEqual(body, Buffer.concat(expected))
+  })
+
+  it('delivers no message to a stream that has ended during its admission', async (t) => {
+    const sends = t.mock.method(ServerStream.prototype, 'send').mock
+    t.mock.method(echo.interceptor, 'admit', async (call: ServerStream) => call.finish())
+    await raw.call('/test.Echo/Both', [frame(echoRequest('a'))])
+    assert.equal(sends.callCount(), 0)
   })
 
   it('sends the headers of a stream before its first message', async () => {

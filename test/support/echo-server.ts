@@ -65,6 +65,9 @@ function admit(
 export class EchoServer {
   readonly meter = new MetricsRegistry()
   readonly abortedCalls: string[] = []
+  readonly interceptor: Gate = {
+    admit: ({ fields }, request) => admit(fields, request as HealthCheckRequest),
+  }
   readonly server: GrpcServer
   readonly transport: Http2Transport
   readonly #tcp = createServer((socket) => this.transport.accept(socket))
@@ -74,9 +77,7 @@ export class EchoServer {
       maxMessageBytes: MAX_MESSAGE_BYTES,
       callInterceptor: (fields) =>
         fields['x-guard'] === 'no' ? new Status(Code.UNAVAILABLE, 'guarded') : undefined,
-      messageInterceptor: {
-        admit: ({ fields }, request) => admit(fields, request as HealthCheckRequest),
-      },
+      messageInterceptor: this.interceptor,
       onCompleted() {},
       meter: this.meter,
       log: NOOP_LOG,

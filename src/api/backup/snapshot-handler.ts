@@ -25,7 +25,6 @@ const MAX_BLOB_BYTES = 256 * 1024
 /** A backup holds back compaction, so a client may not keep it waiting for longer. */
 const STALL_MS = 60_000
 
-const NO_REQUEST = new Status(Code.INVALID_ARGUMENT, 'backup: invalid: the call has no request')
 const STALLED = new Status(
   Code.DEADLINE_EXCEEDED,
   `backup: stalled: the client has not read for ${STALL_MS / 1000} s`,
@@ -34,18 +33,11 @@ const STALLED = new Status(
 export const snapshotHandler =
   (deps: SnapshotDeps): StreamingHandler<unknown, SnapshotResponse> =>
   (call) => {
-    let stream: SnapshotStream | undefined
+    const stream = new SnapshotStream(deps, call)
     return {
-      message() {
-        if (stream !== undefined) return
-        stream = new SnapshotStream(deps, call)
-        void stream.run()
-      },
-      halfClosed() {
-        if (stream === undefined) call.finish(NO_REQUEST)
-      },
-      drained: () => stream?.onDrained(),
-      aborted: () => stream?.abort(),
+      message: () => void stream.run(),
+      drained: () => stream.onDrained(),
+      aborted: () => stream.abort(),
     }
   }
 
@@ -93,6 +85,7 @@ class SnapshotStream {
   async #send(): Promise<number> {
     const call = this.#call
     await this.#audit()
+    if (this.#isAborted) return 0
     const needsQuorum = call.fields[BACKUP_FIELD] === 'quorum'
     let sent = 0
     for await (const { bytes, remainingBytes, defects } of takeBackup(this.#deps, needsQuorum)) {

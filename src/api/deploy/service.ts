@@ -55,23 +55,17 @@ export function deployService(deps: DeployDeps): readonly Method[] {
       return stored.ok ? { isStored: stored.value } : statusOf(stored.problem)
     },
 
-    deploy: (call) => {
-      let isStarted = false
-      return {
-        message(request) {
-          if (refused) call.finish(refused)
-          if (refused || isStarted) return
-          isStarted = true
-          deploy(deps, request, call).then(
-            (outcome) => call.finish(outcome.ok ? undefined : statusOf(outcome.problem)),
-            (error) => call.fail(error),
-          )
-        },
-        halfClosed() {},
-        drained() {},
-        aborted() {},
-      }
-    },
+    deploy: (call) => ({
+      message(request) {
+        if (refused) return call.finish(refused)
+        deploy(deps, request, call).then(
+          (outcome) => call.finish(outcome.ok ? undefined : statusOf(outcome.problem)),
+          (error) => call.fail(error),
+        )
+      },
+      drained() {},
+      aborted() {},
+    }),
 
     async history() {
       const record = await store.read()
@@ -88,6 +82,7 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
   if (!roster.ok) return failure('unavailable', roster.error.message)
   const target = targetOf(before.value, request)
   if (!target.ok) return target
+  if (call.isClosed) return failure('unavailable', 'nothing was changed')
   const joined = roster.value.members.filter(({ state }) => state !== 'added')
   const nodes = joined.map(({ name }) => nodeName(name))
   const isUnchanged = target.value.hash === before.value.history.at(-1)?.hash

@@ -41,7 +41,6 @@ export function eventStreams(
         if (router instanceof Status) call.finish(router)
         else stream.open(router, request)
       },
-      halfClosed() {},
       drained: () => stream.read(),
       aborted: () => stream.close(),
     }
@@ -50,7 +49,7 @@ export function eventStreams(
 
 class EventStream {
   readonly #call: StreamingCall<SubscribeActorResponse>
-  #status: 'new' | 'opening' | 'reading' | 'blocked' | 'closed' = 'new'
+  #status: 'opening' | 'reading' | 'blocked' | 'closed' = 'opening'
   #subscription: Subscription | undefined
   #heartbeat: NodeJS.Timeout | undefined
   #last = 0
@@ -62,8 +61,6 @@ class EventStream {
   }
 
   open(router: DurableRouter, request: SubscribeActorRequest): void {
-    if (this.#status !== 'new') return
-    this.#status = 'opening'
     router.subscribe(request, (opened) => {
       if (!opened.ok) return this.#onPage(opened)
       this.#subscription = opened.value

@@ -36,7 +36,6 @@ export const watchHandler =
         if (request instanceof Status) call.finish(request)
         else stream.attach(flare.watch(message.namespace, request, stream))
       },
-      halfClosed() {},
       drained: () => stream.drained(),
       aborted: () => stream.aborted(),
     }

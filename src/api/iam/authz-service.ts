@@ -72,7 +72,6 @@ function watchPolicy(
       calls.set(call, { sent: -1n, slow: false })
       void policy.newest().then(notify)
     },
-    halfClosed() {},
     drained() {
       const stream = calls.get(call)
       if (stream === undefined) return

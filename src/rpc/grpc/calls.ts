@@ -128,11 +128,11 @@ function sendData(stream: TransportStream, frame: Frame): boolean {
   return writable
 }
 
-export const NO_MESSAGE = new Status(
+const NO_MESSAGE = new Status(
   Code.INTERNAL,
   'cardinality violation: received no request message from non-server-streaming RPC',
 )
-export const TWO_MESSAGES = new Status(
+const TWO_MESSAGES = new Status(
   Code.INTERNAL,
   'cardinality violation: received multiple request messages for non-client-streaming RPC',
 )
@@ -397,6 +397,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   #deadline: number | undefined
   #slot: Slot | undefined
   #halfClosed = false
+  #hasMessage = false
   #halfCloseDelivered = false
   #headersSent = false
   #slowReader = false
@@ -486,8 +487,9 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     )
       return
     this.#halfCloseDelivered = true
-    if (this.#deframer.partial) this.finish(UNEXPECTED_EOF)
-    else this.#notify((listener) => listener.halfClosed())
+    if (this.#deframer.partial) this.abort(UNEXPECTED_EOF)
+    else if (!this.#hasMessage && !this.method.requestStream) this.abort(NO_MESSAGE)
+    else this.#notify((listener) => listener.halfClosed?.())
   }
 
   drained(): void {
@@ -587,8 +589,9 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   #readMessages(): void {
-    while (this.#listener && !this.#done && !this.#held) {
-      const next = this.#deframer.next()
+    while (this.#listener && !this.#done && !this.#held && this.#deframer.partial) {
+      const isSurplus = this.#hasMessage && !this.method.requestStream
+      const next = isSurplus ? TWO_MESSAGES : this.#deframer.next()
       if (next === undefined) return
       if (next instanceof Status) this.abort(next)
       else this.#onMessage(next)
@@ -596,6 +599,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   #onMessage(bytes: Bytes): void {
+    this.#hasMessage = true
     let request: unknown
     try {
       request = this.method.decode(bytes)
@@ -611,14 +615,15 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   #deliver(request: unknown, rejection: Rejection): void {
-    if (rejection === undefined && !this.#done) {
+    if (this.#done) return
+    if (rejection === undefined) {
       this.isAdmitted = true
       this.#slot ??= this.#context.slots?.acquire(this.peer.connection)
     }
     this.#notify((listener) => {
       if (rejection === undefined) listener.message(request)
       else if (!listener.rejected?.(request, rejection)) this.abort(rejection)
-      if (listener.rejected) this.granted = NOTHING
+      if (this.method.requestStream) this.granted = NOTHING
     })
   }
 
@@ -626,8 +631,9 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     this.#holdForInterceptor(true)
     result.then(
       (status) => {
-        this.#holdForInterceptor(false)
+        // In this order, because resuming the stream admits the next message.
         this.#deliver(request, status)
+        this.#holdForInterceptor(false)
         this.#deliverBuffered()
       },
       (error: unknown) => this.abort(unexpectedErrorStatus(this.#context, this.method, error)),

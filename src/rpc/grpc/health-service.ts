@@ -42,7 +42,6 @@ export function healthService(
       const watcher = new Watcher(call, statusOf)
       return {
         message: ({ service: name }) => watcher.watch(name),
-        halfClosed() {},
         drained() {},
         aborted: () => watcher.stop(),
       }
@@ -77,7 +76,6 @@ class Watcher {
     if (status !== this.#lastSent) this.#call.send({ status })
     this.#lastSent = status
     if (status === Serving.SERVICE_UNKNOWN) return
-    clearTimeout(this.#timer)
     this.#timer = setTimeout(() => void this.#poll(name), WATCH_INTERVAL_MS)
   }
 }

@@ -1,6 +1,5 @@
 /** Runs an async function as the handler of a stream that has exactly one request. */
 
-import { NO_MESSAGE, TWO_MESSAGES } from './calls.ts'
 import type { StreamingCall, StreamingHandler } from './service.ts'
 import { Status } from './status.ts'
 
@@ -19,7 +18,6 @@ export function longCall<Request, Response>(
   return (stream) => {
     const controller = new AbortController()
     const { signal } = controller
-    let hasRequest = false
     let onDrained: (() => void) | undefined
     const drained = () =>
       new Promise<void>((resolve) => {
@@ -36,18 +34,9 @@ export function longCall<Request, Response>(
     }
     return {
       message(request) {
-        if (hasRequest) {
-          stream.finish(TWO_MESSAGES)
-          abort()
-          return
-        }
-        hasRequest = true
         run(request, { stream, signal, drained })
           .then(respond)
           .catch((error: unknown) => stream.fail(error))
-      },
-      halfClosed() {
-        if (!hasRequest) stream.finish(NO_MESSAGE)
       },
       drained: () => onDrained?.(),
       aborted: abort,

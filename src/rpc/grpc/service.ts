@@ -112,7 +112,8 @@ export interface StreamingCall<Response> {
   hold(on: boolean): void
   /**
    * Keeps reauthorizing the current message's permissions until the returned function is called. If
-   * the caller loses them, `onDenied` is called once, and the stream stays open.
+   * the caller loses them, `onDenied` is called once, and the stream stays open. Lasting work of a
+   * request stream needs this. Any other call ends when it loses the permissions of its only message.
    */
   retain(onDenied: (status: Status) => void): () => void
   /** Ends the call, by default with OK. Later calls do nothing. */
@@ -131,15 +132,15 @@ export interface StreamingCall<Response> {
  * `finish`.
  */
 export interface StreamingListener<Request> {
+  /** Called at most once, unless the method has a request stream. */
   message(request: Request): void
   /**
    * The interceptor rejected this message. Returns true if the listener responds to it and the
-   * stream stays open. Without this method, the stream also ends when the caller later loses the
-   * permissions of its latest message.
+   * stream stays open.
    */
   rejected?(request: Request, status: Status): boolean
   /** The client sends no more messages. */
-  halfClosed(): void
+  halfClosed?(): void
   drained(): void
   aborted(): void
 }
@@ -174,6 +175,8 @@ export interface Method extends MethodName {
   readonly labels: string
   /** The name of the counter of started calls. */
   readonly startedMetric: string
+  /** If false, a call takes exactly one request message. */
+  readonly requestStream: boolean
   decode(bytes: Bytes): unknown
   /** Encodes a response as a length-prefixed message. */
   encode(message: unknown): Frame
@@ -194,6 +197,7 @@ export function service<D extends ServiceDefinition>(
       name: method.name,
       labels,
       startedMetric: `grpc_server_started_total{${labels}}`,
+      requestStream: method.requestStream,
       decode: (bytes) => decodeMessage(method.requestType, bytes),
       encode: encoderOf(method),
       run: bindHandler(method, handlers[key as keyof D['methods']]),

@@ -197,7 +197,6 @@ function callSnapshot(deps: Parameters<typeof snapshotHandler>[0], isReading: bo
   const call = { peer: { address: '10.0.0.1' }, fields: {}, send, finish }
   const listener = snapshotHandler(deps)(call as unknown as StreamingCall<SnapshotResponse>)
   listener.message({})
-  listener.halfClosed()
   return { responses, status, listener }
 }
 
