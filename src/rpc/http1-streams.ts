@@ -8,6 +8,7 @@ import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Bytes } from '../base/bytes.ts'
 import { MAX_BODY_BYTES } from './http.ts'
+import { runPaced } from './input-pacer.ts'
 import type { Holder, MemoryAccount } from './memory-budget.ts'
 import {
   connectionBytes,
@@ -104,13 +105,19 @@ class Http1Connection implements Holder {
     response.on('prefinish', () => this.account())
     response.on('finish', () => {
       queue.shift()
-      if (!this.#socket.destroyed) queue[0]?.exchange.start()
+      this.#startNext()
       this.account()
     })
     let fieldBytes = request.url?.length ?? 0
     for (const text of request.rawHeaders) fieldBytes += text.length + 16
-    if (queue.push({ exchange, request, fieldBytes }) === 1) exchange.start()
+    if (queue.push({ exchange, request, fieldBytes }) === 1) this.#startNext()
     this.account()
+  }
+
+  readonly #startNext = (): void => {
+    const next = this.#queue[0]
+    if (next === undefined || this.#socket.destroyed) return
+    runPaced(this.peer, () => next.exchange.start(), this.#startNext)
   }
 
   /** Reports the connection's memory to the budget. */

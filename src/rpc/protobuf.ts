@@ -25,11 +25,27 @@ function decodeUtf8(bytes: Uint8Array): string {
   }
 }
 
+/** Bounds the time that one message takes. The largest batches have less than half as many. */
+export const MAX_FIELDS = 150_000
+
+/** A field takes up to two `uint32`: its tag, and its length or value. */
+function limitFields(reader: BinaryReader): void {
+  const { uint32 } = reader
+  let left = 2 * MAX_FIELDS
+  reader.uint32 = () => {
+    if (--left < 0)
+      throw new InvalidMessage(`a message must not have more than ${MAX_FIELDS} fields`)
+    return uint32.call(reader)
+  }
+}
+
 /** Throws `InvalidMessage`, or another error for bytes that are not protobuf at all. */
 export function decodeMessage<T>(type: { decode(bytes: Uint8Array): T }, bytes: Bytes): T {
+  const reader = new BinaryReader(bytes, decodeUtf8)
+  if (bytes.length > 2 * MAX_FIELDS) limitFields(reader)
   try {
     // Generated decoders take a reader in place of bytes.
-    return type.decode(new BinaryReader(bytes, decodeUtf8) as never)
+    return type.decode(reader as never)
   } catch (error) {
     if (!(error instanceof Error && error.message.includes('recursion limit'))) throw error
     throw new InvalidMessage('messages are nested more than 100 deep')

@@ -24,6 +24,14 @@ const NOT_AN_OBJECT = invalid('a request must be a JSON object')
 const TOO_DEEP = invalid(`a request must not be nested more than ${MAX_DEPTH} deep`)
 const TOO_MANY_VALUES = invalid(`a request must not have more than ${MAX_VALUES} JSON values`)
 
+/** Applies the bounds on depth and values to a body that was read whole. */
+export function checkJsonBounds(json: Bytes): Status | undefined {
+  const body = new RequestBody(json.length)
+  body.add(json)
+  const result = body.next()
+  return result === TOO_MANY_VALUES || result === TOO_DEEP ? result : undefined
+}
+
 export class RequestBody {
   readonly #maxBytes: number
   #buffer: Buffer = EMPTY

@@ -1,5 +1,8 @@
 /** Limits how much of one kind of work a thread does before the event loop runs other work. */
 
+/** Later turns pay for an overdraft, but only this many, because it may be a pause of the process. */
+const MAX_DEBT_TURNS = 64
+
 export class TurnBudget {
   readonly #perTurn: number
   readonly #overhead: number
@@ -43,7 +46,7 @@ export class TurnBudget {
 
   #nextTurn(): void {
     this.#scheduled = false
-    this.#free = this.#perTurn
+    this.#free = this.#perTurn + Math.max(this.#free, -MAX_DEBT_TURNS * this.#perTurn)
     for (const resume of this.#waiting) {
       if (this.#free <= 0) break
       this.#waiting.delete(resume)

@@ -233,7 +233,9 @@ describe('the gRPC server', { timeout: 60_000 }, () => {
     const lengths = Array.from({ length: 100 }, (_, i) => 500 + i)
     const pieces = lengths.map((length) => frame(echoRequest('a'.repeat(length))))
     const { body } = await raw.call('/test.Echo/Both', pieces, { 'x-gate': 'later' })
-    const expected = lengths.map((status) => frame(HealthCheckResponse.encode({ status }).finish()))
+    const expected = lengths.map((status) =>
+      frame(HealthCheckResponse.encode({ status } as HealthCheckResponse).finish()),
+    )
     assert.deepEqual(body, Buffer.concat(expected))
   })
 

@@ -4,6 +4,7 @@ import { MIN_POOLED_BYTES, releaseBuffer } from '../../base/buffer-pool.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { ConnectionSlots, Slot } from '../connection-slots.ts'
+import { runPaced } from '../input-pacer.ts'
 import { InvalidMessage } from '../protobuf.ts'
 import type {
   AbortReason,
@@ -252,10 +253,19 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     else if (rejection instanceof Status) this.#fail(rejection)
     else {
       rejection.then(
-        (status) => (status ? this.#fail(status) : this.#admit()),
+        (status) => (status ? this.#fail(status) : this.#admitPaced()),
         (error: unknown) => this.#fail(unexpectedErrorStatus(this.#context, this.method, error)),
       )
     }
+  }
+
+  /** The transport paces only what a frame causes at once. */
+  #admitPaced(): void {
+    runPaced(
+      this.peer,
+      () => this.#admit(),
+      () => this.#admitPaced(),
+    )
   }
 
   #admit(): void {
@@ -404,6 +414,8 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   #heldByHandler = false
   /** A message is waiting for the interceptor, and later ones wait behind it. */
   #heldByInterceptor = false
+  /** The next message waits for a later turn. */
+  #heldByPacer = false
   #done = false
 
   constructor(
@@ -543,7 +555,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   get #held(): boolean {
-    return this.#heldByHandler || this.#heldByInterceptor
+    return this.#heldByHandler || this.#heldByInterceptor || this.#heldByPacer
   }
 
   #updateFlowControl(): void {
@@ -590,12 +602,25 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
 
   #readMessages(): void {
     while (this.#listener && !this.#done && !this.#held && this.#deframer.partial) {
-      const isSurplus = this.#hasMessage && !this.method.requestStream
-      const next = isSurplus ? TWO_MESSAGES : this.#deframer.next()
-      if (next === undefined) return
-      if (next instanceof Status) this.abort(next)
-      else this.#onMessage(next)
+      if (this.#hasMessage && !this.method.requestStream) this.abort(TWO_MESSAGES)
+      else if (!this.#deframer.hasNext) return
+      else if (!runPaced(this.peer, this.#readMessage, this.#resumeReading)) {
+        this.#heldByPacer = true
+        this.#updateFlowControl()
+      }
     }
+  }
+
+  readonly #resumeReading = (): void => {
+    this.#heldByPacer = false
+    this.#deliverBuffered()
+    this.#updateFlowControl()
+  }
+
+  readonly #readMessage = (): void => {
+    const next = this.#deframer.next()
+    if (next instanceof Status) this.abort(next)
+    else if (next !== undefined) this.#onMessage(next)
   }
 
   #onMessage(bytes: Bytes): void {

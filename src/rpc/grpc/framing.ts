@@ -45,19 +45,26 @@ export class MessageDeframer {
    * call.
    */
   next(): Bytes | Status | undefined {
+    if (!this.hasNext) return undefined
     const begin = this.#from + PREFIX_BYTES
-    if (begin > this.#to) return undefined
     const flag = this.#buffer[this.#from] as number
     if (flag > 1) {
       return new Status(Code.INTERNAL, `grpc: received unexpected payload format ${flag}`)
     }
     const length = this.#buffer.readUInt32BE(this.#from + 1)
     if (length > this.#maxBytes) return this.#tooLarge(length)
-    if (begin + length > this.#to) return undefined
     this.#from = begin + length
     const body = this.#buffer.subarray(begin, this.#from)
     if (!this.partial) this.#moveTo(EMPTY)
     return flag === 0 ? body : this.#decompress(body)
+  }
+
+  /** Whether `next` has a result: the message is complete, or its prefix is invalid. */
+  get hasNext(): boolean {
+    const bodyBytes = this.#to - this.#from - PREFIX_BYTES
+    if (bodyBytes < 0) return false
+    const length = this.#buffer.readUInt32BE(this.#from + 1)
+    return length <= bodyBytes || length > this.#maxBytes || Number(this.#buffer[this.#from]) > 1
   }
 
   /** The allocated memory. */

@@ -6,6 +6,7 @@
 import type { Socket } from 'node:net'
 import type { Bytes } from '../../base/bytes.ts'
 import { NumberMap } from '../../base/number-map.ts'
+import { runPaced } from '../input-pacer.ts'
 import type { Holder, MemoryAccount } from '../memory-budget.ts'
 import {
   type AbortReason,
@@ -119,6 +120,8 @@ export class Connection implements StreamConnection, Holder {
   readonly #keepalive: Keepalive
   readonly #floods = new FloodGuard()
   readonly #closedStreams = new ClosedStreams()
+  /** The rest of the last chunk. The socket is paused while it waits for a later turn. */
+  #unread: Buffer = EMPTY
   #lingerTimer: NodeJS.Timeout | undefined
   #lastStream = 0
   #sendWindow = DEFAULT_WINDOW
@@ -154,7 +157,10 @@ export class Connection implements StreamConnection, Holder {
     socket.on('end', () => socket.end())
     socket.on('error', () => {})
     socket.on('close', () => this.#onSocketClosed())
-    socket.on('data', (chunk: Buffer) => this.#read(chunk))
+    socket.on('data', (chunk: Buffer) => {
+      this.#unread = this.#unread.length === 0 ? chunk : Buffer.concat([this.#unread, chunk])
+      this.#read()
+    })
     socket.resume()
     this.#sendPreface()
     account?.attach(this)
@@ -162,7 +168,8 @@ export class Connection implements StreamConnection, Holder {
 
   measure(): number {
     const socket = this.#socket
-    const held = this.#reader.heldBytes + socket.writableLength
+    const unread = this.#unread.buffer.byteLength + socket.readableLength
+    const held = this.#reader.heldBytes + unread + socket.writableLength
     return connectionBytes(socket, this.peer.account) + held
   }
 
@@ -272,12 +279,22 @@ export class Connection implements StreamConnection, Holder {
     this.#out.put(windowUpdateFrame(0, CONNECTION_WINDOW - DEFAULT_WINDOW))
   }
 
-  #read(chunk: Buffer): void {
+  readonly #read = (): void => {
+    while (this.#unread.length > 0) {
+      if (!runPaced(this.peer, this.#readFrame, this.#read)) break
+    }
+    if (this.#unread.length > 0) this.#socket.pause()
+    else this.#socket.resume()
+    this.peer.account?.update(this)
+  }
+
+  readonly #readFrame = (): void => {
     try {
-      this.#reader.read(chunk)
-      this.peer.account?.update(this)
+      const rest = this.#reader.read(this.#unread)
+      this.#unread = this.#destroyed ? EMPTY : rest
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
+      this.#unread = EMPTY
       this.#fail(error.code, error.message)
     }
   }
@@ -400,9 +417,11 @@ export class Connection implements StreamConnection, Holder {
   }
 
   #onSettings(payload: Buffer): void {
-    for (const [name, value] of parseSettings(payload)) {
-      if (name === Setting.initialWindow) this.#setInitialWindow(value)
-    }
+    // A frame can repeat the setting thousands of times, and each change visits every stream.
+    const windows = parseSettings(payload).filter(([name]) => name === Setting.initialWindow)
+    if (windows.some(([, value]) => value > MAX_WINDOW)) throw windowOverflow()
+    const [, window] = windows.at(-1) ?? []
+    if (window !== undefined) this.#setInitialWindow(window)
     this.#out.put(frame(FrameType.settings, Flag.ack, 0, EMPTY))
   }
 
@@ -411,9 +430,8 @@ export class Connection implements StreamConnection, Holder {
     const change = value - this.#streamWindow
     this.#streamWindow = value
     for (const stream of this.#streams.values()) {
-      if (value > MAX_WINDOW || !stream.updateWindow(change)) throw windowOverflow()
+      if (!stream.updateWindow(change)) throw windowOverflow()
     }
-    if (value > MAX_WINDOW) throw windowOverflow()
     this.#flushAll()
   }
 
@@ -492,6 +510,7 @@ export class Connection implements StreamConnection, Holder {
   #onSocketClosed(): void {
     if (this.#destroyed) return
     this.#destroyed = true
+    this.#unread = EMPTY
     this.peer.account?.close()
     this.#keepalive.stop()
     clearTimeout(this.#lingerTimer)

@@ -203,19 +203,15 @@ export class FrameReader {
     return !this.#settingsReceived || this.#rest.length > 0 || this.#partialBlock !== undefined
   }
 
-  /** Keeps no view of the chunk. */
-  read(chunk: Buffer): void {
-    if (this.#failed) return
+  /** Reads up to the end of one frame, and returns the rest of the chunk. Keeps no view of it. */
+  read(chunk: Buffer): Buffer {
+    if (this.#failed) return EMPTY
     const partial = this.#rest
-    if (partial.length === 0) this.#readAll(chunk)
-    else {
-      // Copy only the rest of the incomplete frame.
-      const missing = this.#prefaceReceived
-        ? frameSize(partial, chunk) - partial.length
-        : chunk.length
-      this.#readAll(Buffer.concat([partial, chunk.subarray(0, missing)]))
-      if (missing < chunk.length) this.#readAll(chunk.subarray(missing))
-    }
+    const size = this.#prefaceReceived ? frameSize(partial, chunk) : PREFACE.length
+    const missing = size - partial.length
+    const head = missing < chunk.length ? chunk.subarray(0, missing) : chunk
+    this.#readAll(partial.length === 0 ? head : Buffer.concat([partial, head]))
+    return head === chunk ? EMPTY : chunk.subarray(missing)
   }
 
   #readAll(bytes: Buffer): void {

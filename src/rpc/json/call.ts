@@ -8,6 +8,7 @@ import type { Log } from '../../base/ports.ts'
 import type { ConnectionSlots, Slot } from '../connection-slots.ts'
 import { PREFIX_BYTES } from '../grpc/framing.ts'
 import { Code, type CodeNumber, OK_TRAILERS, Status } from '../grpc/status.ts'
+import { runPaced } from '../input-pacer.ts'
 import { RequestBody } from '../request-body.ts'
 import type {
   AbortReason,
@@ -36,6 +37,7 @@ export interface JsonCallContext {
   readonly identify?: (call: TransportStream) => void
   /** The size limit of the JSON text of a request message. */
   readonly maxJsonBytes: number
+  /** For responses. */
   readonly budget: TurnBudget
   /** A response of several pages protects its connection from eviction, also between its calls. */
   readonly slots?: ConnectionSlots
@@ -277,13 +279,15 @@ export class JsonCall implements StreamReceiver, TransportStream {
 
   /** Returns false if it stopped before the end of what was received. */
   #readMessages(): boolean {
-    const { budget } = this.#context
-    while (this.#request === undefined) {
-      if (this.#done || this.#paused) return false
-      if (!budget.allows(this.#read)) return false
+    let needsInput = false
+    const readMessage = (): void => {
       const json = this.#nextJson()
-      if (json === undefined) break
-      this.#onMessage(json)
+      if (json === undefined) needsInput = true
+      else this.#onMessage(json)
+    }
+    while (this.#request === undefined && !needsInput) {
+      if (this.#done || this.#paused) return false
+      if (!runPaced(this.peer, readMessage, this.#read)) return false
     }
     return true
   }
@@ -294,7 +298,6 @@ export class JsonCall implements StreamReceiver, TransportStream {
   }
 
   #onMessage(json: Buffer | Status): void {
-    if (!(json instanceof Status)) this.#context.budget.spend(json.length)
     const message = this.#guarded(() => this.#route.request(json, this.#routed))
     if (message instanceof Status) this.#reject(message)
     else if (this.#route.body !== 'each-object') {

@@ -23,7 +23,7 @@ const TURN_BYTES = 256 * 1024
 /** The cost of a conversion apart from its bytes. */
 const OVERHEAD_BYTES = 64
 
-/** Limits how much JSON the calls of a gateway convert in one turn. */
+/** Limits how much of their responses the calls of a gateway convert in one turn. */
 export const conversionBudget = (): TurnBudget => new TurnBudget(TURN_BYTES, OVERHEAD_BYTES)
 
 export class JsonGateway {

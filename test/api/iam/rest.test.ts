@@ -208,6 +208,7 @@ describe('IAM over HTTP', { timeout: 120_000 }, () => {
       [400, 'org.id', 'PUT orgs/x', { org: { id: 'y' } }],
       [400, 'id', 'POST orgs', { org: { id: 'No Name' } }],
       [400, 'body', 'POST orgs', '{'],
+      [400, 'body', 'POST orgs', `{"org":${'['.repeat(300)}${']'.repeat(300)}}`],
       [400, 'body', 'POST orgs', 'x'.repeat(20_000)],
       [400, 'page_size', 'GET orgs?pageSize=5000'],
       [400, 'id', 'PUT issuers/x', { id: 'y' }],

@@ -25,7 +25,7 @@ test('frames do not depend on chunk boundaries, even if each chunk is overwritte
     )
     for (const piece of pieces) {
       const chunk = Buffer.from(piece)
-      reader.read(chunk)
+      for (let rest: Buffer = chunk; rest.length > 0; ) rest = reader.read(rest)
       chunk.fill(0xff)
     }
     return found

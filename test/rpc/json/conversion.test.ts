@@ -5,10 +5,7 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import { fromJson, type JsonObject, toBinary } from '@bufbuild/protobuf'
 import fc from 'fast-check'
-import { ETCD_JSON_API } from '../../../src/api/chainfire/json-routes.ts'
-import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { Status } from '../../../src/rpc/grpc/status.ts'
-import { JsonCall } from '../../../src/rpc/json/call.ts'
 import { conversionBudget } from '../../../src/rpc/json/gateway.ts'
 import { describeMethod, messageText, requestMessage } from '../../../src/rpc/json/messages.ts'
 import { END_OF_MESSAGE, ResponseText } from '../../../src/rpc/json/response-text.ts'
@@ -147,24 +144,5 @@ test('the large responses of a thread take turns, and convert a bounded amount i
   for (; ended < 3; await setImmediate()) {
     assert.ok(turnBytes < 512 * 1024, `${turnBytes} bytes in one turn`)
     turnBytes = 0
-  }
-})
-
-test('the unary requests of a thread take turns too', async () => {
-  const body = Buffer.from(JSON.stringify({ value: 'a'.repeat(100_000) }))
-  const http = { fields: {}, pause() {}, resume() {} } as unknown as TransportStream
-  let ended = 0
-  const open = () => ({ data() {}, end: () => void ended++, drained() {}, aborted() {} })
-  const context = { open, maxJsonBytes: 1e6, budget: conversionBudget(), log: NOOP_LOG }
-  const put = ETCD_JSON_API.routes.find(({ path }) => path === 'kv/put')
-  assert.ok(put)
-  for (let i = 0; i < 10; i++) {
-    const call = new JsonCall(context, put, { id: '', headers: {} }, {}, http)
-    call.data(body)
-    call.end()
-  }
-  for (const expected of [3, 6, 9, 10]) {
-    assert.equal(ended, expected)
-    await setImmediate()
   }
 })

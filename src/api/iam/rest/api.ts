@@ -8,6 +8,7 @@ import { Code, Status } from '../../../rpc/grpc/status.ts'
 import { type HttpResponse, json, PRIVATE_HEADERS, urlOf } from '../../../rpc/http.ts'
 import { type JsonFields, requestFromJson, responseToJson } from '../../../rpc/json/messages.ts'
 import type { JsonApi, JsonResponse, JsonRoute, RoutedRequest } from '../../../rpc/json/route.ts'
+import { checkJsonBounds } from '../../../rpc/request-body.ts'
 import { invalid } from '../handler-support.ts'
 import { errorResponse } from './errors.ts'
 import { type RestRequest, ROUTES, type Route } from './routes.ts'
@@ -107,6 +108,8 @@ function parseBody(body: Buffer | Status, type = ''): JsonFields {
     throw new InvalidField('Content-Type', 'must be application/json')
   }
   if (!isUtf8(body)) throw new InvalidField('body', 'is not valid UTF-8')
+  const excess = checkJsonBounds(body)
+  if (excess !== undefined) throw new InvalidField('body', excess.message)
   const text = body.toString('utf8')
   const value = parseJson(text)
   for (const { name, isDuplicate } of jsonMembers(text)) {
