@@ -10,6 +10,7 @@ import {
   type NodeProgress,
 } from '../rpc/proto/plasma/v1/deploy.ts'
 import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
+import { CallFailed } from './failure.ts'
 
 export { MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES } from '../core/durable/deployments.ts'
 export type { Deployment, NodeProgress }
@@ -28,6 +29,8 @@ export interface DeployResult {
   /** Each node is `running`, `down` or `failed`. The last two keep trying by themselves. */
   readonly nodes: readonly NodeProgress[]
 }
+
+type Target = Omit<DeployRequest, 'removeKinds'>
 
 const { fullName, methods } = DeploymentsDefinition
 /** Longer than the server waits for a node. */
@@ -70,7 +73,18 @@ export class Deployments {
     return (await this.#endpoints.read(fullName, methods.history, {})).deployments
   }
 
-  async #switch(target: Omit<DeployRequest, 'removeKinds'>, options: DeployOptions) {
+  async #switch(target: Target, options: DeployOptions): Promise<DeployResult> {
+    const isAnswered = this.#endpoints.challengeCheck()
+    for (;;) {
+      try {
+        return await this.#trySwitch(target, options)
+      } catch (error) {
+        if (!(error instanceof CallFailed && isAnswered(error))) throw error
+      }
+    }
+  }
+
+  async #trySwitch(target: Target, options: DeployOptions): Promise<DeployResult> {
     const request = { ...target, removeKinds: options.removeKinds ?? false }
     const { stream, failure } = this.#endpoints.stream(fullName, methods.deploy, request)
     const nodes = new Map<string, NodeProgress>()

@@ -12,11 +12,13 @@ import {
   type ServiceError,
   status,
 } from '@grpc/grpc-js'
+import { PROOF_FIELD } from '../formats/local-proof.ts'
 import { AuthDefinition } from '../rpc/proto/etcdserverpb/auth.ts'
 import { type Encoder, encodeMessage } from '../rpc/protobuf.ts'
 import { Connection } from './connection.ts'
 import { CallFailed, failureOf } from './failure.ts'
 import type { ClientTls } from './handshake.ts'
+import { answerChallenge } from './local-proof.ts'
 import { PasswordLogin, type UserCredentials } from './password-login.ts'
 
 export type { ClientTls }
@@ -147,6 +149,8 @@ const BACKOFF_MS = 25
 const MIN_RETRY_BUDGET_MS = 250
 /** On a slow link, sending a larger request looks like silence. */
 const MAX_ABANDONED_BYTES = 64 * 1024
+/** Each node and each of its threads has its own, so a call that fails over gets another. */
+const MAX_CHALLENGES = 4
 
 export class Endpoints {
   readonly #options: EndpointsOptions
@@ -155,6 +159,8 @@ export class Endpoints {
   /** Adds the credential, if there is one. */
   readonly #interceptors: readonly Interceptor[]
   readonly #closeListeners = new Set<() => void>()
+  /** The answer to each endpoint's last challenge. No other endpoint may see it. */
+  readonly #proofs = new Map<string, string>()
   #current = 0
   #isClosed = false
 
@@ -206,6 +212,17 @@ export class Endpoints {
     }
   }
 
+  /** Call it before a request. Its result is true if a failure was a challenge that is now answered. */
+  challengeCheck(): (failure: CallFailed) => boolean {
+    let challenges = 0
+    return (failure) => {
+      const proof = answerChallenge(failure)
+      if (proof === undefined || ++challenges > MAX_CHALLENGES) return false
+      this.#proofs.set(failure.endpoint, proof)
+      return true
+    }
+  }
+
   /** Opens a server stream on the current endpoint. */
   stream<Request, Response>(
     service: string,
@@ -220,7 +237,7 @@ export class Endpoints {
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => method.responseType.decode(bytes),
       encodeRequest(connection, method, request),
-      metadata,
+      this.#withProof(connection, metadata),
       { interceptors },
     )
     const failOver = (): void => {
@@ -321,6 +338,7 @@ export class Endpoints {
     let readyConnection =
       endpoint === undefined ? this.#readyConnection(route?.preferred) : undefined
     const needsNewLogin = this.loginCheck()
+    const isAnswered = this.challengeCheck()
     // Only once, so that a server which is merely slow gets the rest of the time.
     let mayAbandon = repeatable && options.retry !== false
     for (let maybeApplied = false; ; readyConnection = undefined) {
@@ -333,7 +351,7 @@ export class Endpoints {
         return { response, maybeApplied, failure: undefined }
       } catch (error) {
         if (!(error instanceof CallFailed)) throw error
-        if (needsNewLogin(error)) continue
+        if (needsNewLogin(error) || isAnswered(error)) continue
         if (readyConnection !== undefined && RETRYABLE_CODES.has(error.code)) route?.onUnreachable()
         const retries = options.retry !== false && this.#shouldRetry(error, repeatable, deadline)
         const movesOn = retries || (repeatable && RETRYABLE_CODES.has(error.code))
@@ -367,7 +385,7 @@ export class Endpoints {
         (bytes: Buffer) => bytes,
         (bytes: Buffer) => method.responseType.decode(bytes),
         encoded,
-        metadata,
+        this.#withProof(connection, metadata),
         { deadline, interceptors },
         (error: ServiceError | null, response?: Response) => {
           if (error) reject(failureOf(connection.endpoint, error))
@@ -376,6 +394,14 @@ export class Endpoints {
       )
       if (route !== undefined) call.on('metadata', (fields: Metadata) => route.onMetadata(fields))
     })
+  }
+
+  #withProof({ endpoint }: Connection, metadata: Metadata): Metadata {
+    const proof = this.#proofs.get(endpoint)
+    if (proof === undefined) return metadata
+    const copy = metadata.clone()
+    copy.set(PROOF_FIELD, proof)
+    return copy
   }
 
   #prepare(connection: Connection, repeatable: boolean) {

@@ -2,16 +2,18 @@
 
 import { X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { OPEN_GATE } from '../api/access/gate.ts'
 import { PasswordHasher } from '../api/chainfire/auth/hasher.ts'
 import { AuthMarker } from '../api/chainfire/auth/marker.ts'
 import { createEtcdAuth, type EtcdAuth, NODE_CERTIFICATE_GATE } from '../api/gate/etcd-auth.ts'
+import { withLocalProof } from '../api/gate/local-proof-gate.ts'
 import type { Log } from '../base/ports.ts'
 import { ROOT } from '../core/chainfire/auth/state.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Code, Status } from '../rpc/grpc/status.ts'
+import type { Peer } from '../rpc/transport.ts'
 import type { ReadyShard } from '../runtime/threads/deps.ts'
 import { secureRandomBytes } from '../runtime/threads/system.ts'
 import { isLoopback } from './config/addresses.ts'
@@ -33,6 +35,15 @@ export function startEtcdAuth(
 ): EtcdAuth {
   const { tls } = spec.inviter
   const hasNodeAuthority = tls?.issuerCert !== undefined && clientAuthOf(tls) === 'required'
+  const isRemote = isLoopback(spec.clientAddress)
+    ? () => false
+    : ({ address }: Peer) => !LOOPBACK.test(address)
+  const baseGate = withLocalProof(hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE, {
+    directory: resolve(spec.data),
+    keySeed: spec.keySeed,
+    nonce: Buffer.from(secureRandomBytes(16)).toString('hex'),
+    isRemote,
+  })
   const auth = createEtcdAuth(external, {
     node: spec.tree.node,
     roster,
@@ -40,11 +51,9 @@ export function startEtcdAuth(
     secrets: spec.tokens.secrets,
     marker: new AuthMarker(spec.authMarker),
     hasher: new PasswordHasher(spec.hashLock),
-    baseGate: hasNodeAuthority ? NODE_CERTIFICATE_GATE : OPEN_GATE,
+    baseGate,
     namesUser: certificateFilter(spec, log),
-    isRemote: isLoopback(spec.clientAddress)
-      ? () => false
-      : ({ address }) => !LOOPBACK.test(address),
+    isRemote,
     clock: platform.clock,
     randomBytes: secureRandomBytes,
     meter,

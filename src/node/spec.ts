@@ -72,6 +72,8 @@ export interface NodeSpec {
   /** Updated in place, so that a restarted worker starts with the newest. */
   readonly incidents: { current: readonly Incident[] }
   readonly data: string
+  /** The content of the data directory's `key`. */
+  readonly keySeed: string
   readonly storeDirectory: string
   /** False only with `unsafe.noSync`. */
   readonly sync: boolean
@@ -154,6 +156,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     handlerTimeoutMs: config.limits.handlerTimeoutMs,
     incidents: { current: [] },
     data: config.data,
+    keySeed: input.keySeed,
     storeDirectory: `${config.data}/store`,
     sync: !config.unsafe.noSync,
     client: { host: config.client.host, port: clientPort },

@@ -105,6 +105,8 @@ export interface Peer {
   readonly certificate: X509Certificate | undefined
   /** The `connectionId`; absent for a caller without a socket. */
   readonly connection?: string
+  /** This end of the connection, as `host:port`. */
+  readonly localEndpoint?: string
   /** Absent if the connection's memory is not limited. */
   readonly account?: MemoryAccount | undefined
 }
@@ -142,6 +144,12 @@ export class SocketPeer implements Peer {
     this.address = socket.remoteAddress ?? ''
     this.connection = connectionId(socket)
     this.#socket = socket
+  }
+
+  get localEndpoint(): string {
+    const { localAddress = '', localPort } = this.#socket
+    const host = localAddress.replace(/^::ffff:/, '')
+    return host.includes(':') ? `[${host}]:${localPort}` : `${host}:${localPort}`
   }
 
   get certificate(): X509Certificate | undefined {

@@ -1,0 +1,45 @@
+/** With `access: open`, keeps the callers of a proxy on the node's machine from running code on the nodes. */
+
+import { timingSafeEqual } from 'node:crypto'
+import { type Challenge, challengeText, PROOF_FIELD, proofOf } from '../../formats/local-proof.ts'
+import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
+import { Code, Status } from '../../rpc/grpc/status.ts'
+import { DeploymentsDefinition } from '../../rpc/proto/plasma/v1/deploy.ts'
+import { MembershipDefinition } from '../../rpc/proto/plasma/v1/membership.ts'
+import type { Peer } from '../../rpc/transport.ts'
+import type { Gate } from '../access/gate.ts'
+
+export interface LocalProofOptions extends Challenge {
+  readonly keySeed: string
+  /** `EtcdAuthGate` restricts these callers. */
+  readonly isRemote: (peer: Peer) => boolean
+}
+
+/** A ticket makes its holder a member, which can write a deployment. */
+function leadsToCode({ service, name }: InterceptedCall['method']): boolean {
+  if (service === DeploymentsDefinition.fullName)
+    return name !== DeploymentsDefinition.methods.history.name
+  return (
+    service === MembershipDefinition.fullName &&
+    name === MembershipDefinition.methods.createInvite.name
+  )
+}
+
+export const withLocalProof = (gate: Gate, options: LocalProofOptions): Gate => ({
+  admit(call, request) {
+    const needsProof = leadsToCode(call.method) && !options.isRemote(call.peer)
+    return (needsProof ? checkProof(call, options) : undefined) ?? gate.admit(call, request)
+  },
+})
+
+function checkProof({ fields, peer }: InterceptedCall, options: LocalProofOptions): Rejection {
+  const { localEndpoint = '' } = peer
+  const given = Buffer.from(fields[PROOF_FIELD] ?? '')
+  const isProvenFor = (endpoint: string): boolean => {
+    const expected = Buffer.from(proofOf(options.keySeed, options.nonce, endpoint))
+    return given.length === expected.length && timingSafeEqual(given, expected)
+  }
+  const byName = localEndpoint.replace(/^(127\.0\.0\.1|\[::1\]):/, 'localhost:')
+  if (isProvenFor(localEndpoint) || isProvenFor(byName)) return undefined
+  return new Status(Code.PERMISSION_DENIED, challengeText(options, localEndpoint))
+}
