@@ -38,7 +38,7 @@ import { ticketContacts } from './join/contacts.ts'
 import { applyPendingRecovery } from './offline/recovery.ts'
 import { actorServiceDeps, chainfireRouter, flareRouter, routerTimeoutMs } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
-import { requestMetrics } from './telemetry/metrics-channel.ts'
+import { metricsRequester } from './telemetry/metrics-channel.ts'
 
 /** The health checks that depend on the node's disk and role. */
 interface NodeChecks {
@@ -166,7 +166,7 @@ export async function startClientServer(
         versions: VERSIONS,
         meter,
         log,
-        metrics: () => requestMetrics(spec),
+        metrics: metricsRequester(spec),
         ...health,
         checks: accessChecks(access, platform.clock),
         protect: access.protect,

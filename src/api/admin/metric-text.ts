@@ -15,7 +15,7 @@ type MetricType = 'counter' | 'gauge' | 'histogram'
 const LAG_STATISTICS = ['min', 'max', 'mean', 'stddev', 'p50', 'p90', 'p99']
 const NEVER_MS = 2 ** 31 - 1
 
-/** Called once for each scrape. */
+/** Called once for each text. */
 export type ReadMeters = () => Promise<MetricsSnapshot>
 
 export class MetricText {
@@ -23,6 +23,7 @@ export class MetricText {
   readonly #process = new Registry()
   readonly #read: ReadMeters
   readonly #help: Readonly<Record<string, string>>
+  #rendering: Promise<string> | undefined
 
   constructor(read: ReadMeters, help: Readonly<Record<string, string>>) {
     this.#read = read
@@ -32,7 +33,13 @@ export class MetricText {
       this.#process.removeSingleMetric(`nodejs_eventloop_lag_${statistic}_seconds`)
   }
 
-  async render(): Promise<string> {
+  /** Concurrent scrapes share one text, so that their number does not multiply the work. */
+  render(): Promise<string> {
+    this.#rendering ??= this.#render().finally(() => (this.#rendering = undefined))
+    return this.#rendering
+  }
+
+  async #render(): Promise<string> {
     const families = this.#families(await this.#read()).map((lines) => `${lines.join('\n')}\n\n`)
     return families.join('') + (await this.#process.metrics())
   }

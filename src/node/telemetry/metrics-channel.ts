@@ -29,10 +29,13 @@ export function serveMetrics(spec: NodeSpec, render: () => Promise<string>): voi
   }
 }
 
-/**
- * Resolves with the Prometheus text. Responses are broadcast, so concurrent requests may share one.
- */
-export function requestMetrics(spec: NodeSpec): Promise<string> {
+/** Returns a function that resolves with the Prometheus text. Concurrent calls share one request. */
+export function metricsRequester(spec: NodeSpec): () => Promise<string> {
+  let pending: Promise<string> | undefined
+  return () => (pending ??= requestMetrics(spec).finally(() => (pending = undefined)))
+}
+
+function requestMetrics(spec: NodeSpec): Promise<string> {
   const channel = open(spec)
   return new Promise<string>((resolve, reject) => {
     const timer = setTimeout(
