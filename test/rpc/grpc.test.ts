@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError, status } from '@grpc/grpc-js'
 import { ServerStream } from '../../src/rpc/grpc/calls.ts'
@@ -228,11 +229,12 @@ describe('the gRPC server', { timeout: 60_000 }, () => {
     assert.deepEqual(lengths, [1, 2, 3])
   })
 
-  it('delivers the messages of a stream in the order of their admission', async () => {
-    // Several DATA frames, so that some wait in the transport during an admission.
+  it('delivers the messages of a stream in the order of their admission', async (t) => {
+    // Only the first one waits, as for a token's signature. Later DATA frames queue up meanwhile.
+    t.mock.method(echo.interceptor, 'admit').mock.mockImplementationOnce(() => sleep(50))
     const lengths = Array.from({ length: 100 }, (_, i) => 500 + i)
     const pieces = lengths.map((length) => frame(echoRequest('a'.repeat(length))))
-    const { body } = await raw.call('/test.Echo/Both', pieces, { 'x-gate': 'later' })
+    const { body } = await raw.call('/test.Echo/Both', pieces)
     const expected = lengths.map((status) =>
       frame(HealthCheckResponse.encode({ status } as HealthCheckResponse).finish()),
     )

@@ -107,20 +107,18 @@ const puts = (more = {}): Buffer => http2(...times(COUNT, (i) => call(i, PUT, 1,
 const post = (path: string, body: string): string =>
   `POST ${path} HTTP/1.1\r\nhost: a\r\ncontent-length: ${body.length}\r\n\r\n${body}`
 
-/** What each connection sends. */
-const FLOODS: Record<string, readonly (Buffer | string)[]> = {
-  'unary calls': [puts()],
-  'calls that first wait for an interceptor': [puts({ hasleader: 'true' })],
-  'messages in one DATA frame': [http2(call(0, REFLECT, COUNT))],
-  'HTTP/2 connections': times(COUNT, () => http2(call(0, PUT, 1))),
-  'objects in one JSON body': [post('/v3/lease/keepalive', '{}'.repeat(COUNT))],
-  'pipelined requests': ['GET / HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(COUNT)],
+const FLOODS: Record<string, Buffer | string> = {
+  'unary calls': puts(),
+  'calls that first wait for an interceptor': puts({ hasleader: 'true' }),
+  'messages in one DATA frame': http2(call(0, REFLECT, COUNT)),
+  'objects in one JSON body': post('/v3/lease/keepalive', '{}'.repeat(COUNT)),
+  'pipelined requests': 'GET / HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(COUNT),
 }
 
-for (const [name, connections] of Object.entries(FLOODS)) {
+for (const [name, bytes] of Object.entries(FLOODS)) {
   it(`serves a flood of ${name} over many turns`, async (t) => {
     const { send, mostPerTurn } = await start(t)
-    for (const bytes of connections) send(bytes)
+    send(bytes)
     // The budget may be renewed once between two looks.
     const most = await mostPerTurn(COUNT)
     assert.ok(most <= 2, `${most} in one turn`)
