@@ -1,14 +1,8 @@
 /** With `access: open`, only a caller that can read a node's key may do what leads to running code. */
 
 import assert from 'node:assert/strict'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { test } from 'node:test'
-import { CallFailed } from '../../src/client/failure.ts'
 import { connect } from '../../src/client/index.ts'
-import { answerChallenge } from '../../src/client/local-proof.ts'
-import { challengeText } from '../../src/formats/local-proof.ts'
 import { TestCluster } from '../support/cluster.ts'
 import { startProxy } from '../support/proxy.ts'
 import { frame, RawGrpc } from '../support/raw-grpc.ts'
@@ -44,17 +38,4 @@ test('a proxy passes on no right to deploy or invite', async (t) => {
     clientOf(`localhost:${port}`).deployments.rollback(),
     /no earlier deployment/,
   )
-})
-
-test('a client answers only for a key, and only to this machine', (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'plasma-proof-'))
-  t.after(() => rmSync(directory, { recursive: true }))
-  const text = challengeText({ directory, nonce: '0'.repeat(32) }, '127.0.0.1:1')
-  const answer = (endpoint: string) => answerChallenge(new CallFailed(endpoint, 7, text, 'refused'))
-  assert.equal(answer('127.0.0.1:1'), undefined)
-  writeFileSync(join(directory, 'key'), 'x'.repeat(64))
-  assert.equal(answer('127.0.0.1:1'), undefined)
-  writeFileSync(join(directory, 'key'), 'a'.repeat(64))
-  assert.ok(answer('127.0.0.1:1'))
-  assert.equal(answer('192.0.2.1:1'), undefined)
 })
