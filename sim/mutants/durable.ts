@@ -205,7 +205,7 @@ export const DURABLE = [
     'actor-event-deleted-early',
     'a subscriber falls behind only beyond the retention',
     edit(
-      'core/durable/run.ts',
+      'core/durable/events.ts',
       '++lastEvent - environment.limits.keptEvents',
       '++lastEvent - environment.limits.keptEvents + 1',
     ),

@@ -148,6 +148,15 @@ describe('the chat', { timeout: 300_000 }, () => {
       )
     }
 
+    // A standard EventSource reads the error, and then stops.
+    const told = await users[0]?.page.evaluate(`new Promise((resolve) => {
+      const source = new EventSource('${urls[0]}/v1/actors/room/a/b/events?after=${total + 1}')
+      const codes = []
+      source.addEventListener('$error', ({ data }) => codes.push(JSON.parse(data).code))
+      source.onerror = () => source.readyState === EventSource.CLOSED && resolve(codes.at(-1))
+    })`)
+    assert.equal(told, 'fell-behind')
+
     // From another site, not even a request that needs no preflight reaches the room.
     const room = `${urls[0]}/v1/actors/room/a/b`
     const request = { method: 'POST', mode: 'no-cors', body: '{"name":"x","text":"x"}' }

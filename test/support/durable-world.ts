@@ -65,10 +65,15 @@ export class DurableWorld extends FlareWorld {
   }
 
   /** The first call of a new session. `actor` is `kind/key`. */
-  async newCall(actor: string, handler: string, input?: unknown): Promise<ActorCall> {
+  async newCall(
+    actor: string,
+    handler: string,
+    input?: unknown,
+    node?: NodeName,
+  ): Promise<ActorCall> {
     const [kind = '', key = ''] = actor.split('/')
     const session = unwrap<ActorCall['id']['session']>(
-      await this.request((router, done) => router.openSession(done)),
+      await this.request((router, done) => router.openSession(done), node),
     )
     const id = { session, sequence: 1, ackedBelow: 0 }
     return { actor: { kind, key }, handler, input: JSON.stringify(input) ?? '', id }
@@ -94,8 +99,8 @@ export class DurableWorld extends FlareWorld {
   }
 
   /** Returns the reply of a call that must succeed. */
-  async call(actor: string, handler: string, input?: unknown): Promise<unknown> {
-    const result = unwrap(await this.send(await this.newCall(actor, handler, input)))
+  async call(actor: string, handler: string, input?: unknown, node?: NodeName): Promise<unknown> {
+    const result = unwrap(await this.send(await this.newCall(actor, handler, input, node), node))
     assert.ok(result.type === 'returned', inspect(result))
     return result.reply === '' ? undefined : JSON.parse(result.reply)
   }

@@ -7,6 +7,7 @@ import { selectRows } from '../../../src/api/durable/pages.ts'
 import { checkCall } from '../../../src/api/durable/router.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
 import type { ActorTransport, TransportOutcome } from '../../../src/client/actors/transport.ts'
+import { firstPosition } from '../../../src/core/durable/events.ts'
 import {
   checkCallable,
   checkProjectKey,
@@ -113,9 +114,13 @@ export class ModelTransport implements ActorTransport {
     })
   }
 
-  async *subscribe({ after, ...id }: SubscribeRequest, signal: AbortSignal | undefined) {
-    for (let last = after; !signal?.aborted; ) {
-      const page = await this.#read(id, (actor) => this.#pageOf(actor, last))
+  async *subscribe({ after, isResumed, ...id }: SubscribeRequest, signal: AbortSignal | undefined) {
+    for (let last: number | undefined; !signal?.aborted; ) {
+      const page = await this.#read(id, (actor) => {
+        if (last !== undefined) return this.#pageOf(actor, last)
+        const first = firstPosition(actor.record, { after, isResumed })
+        return first.ok ? this.#pageOf(actor, first.value) : first
+      })
       if (signal?.aborted) return
       yield page
       if (!page.ok) return
@@ -136,7 +141,7 @@ export class ModelTransport implements ActorTransport {
     return this.#connection.kinds.find((each) => each.kind === kind)
   }
 
-  #pageOf(actor: ModelActor, after = actor.record.lastEvent): TransportOutcome<EventPage> {
+  #pageOf(actor: ModelActor, after: number): TransportOutcome<EventPage> {
     const { kind } = actor.id
     const { lastEvent } = actor.record
     if (!this.#definitionOf(actor.id)) return problem('not-found', `there is no actor kind ${kind}`)

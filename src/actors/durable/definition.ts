@@ -156,7 +156,7 @@ export type Calls<A extends DurableActor> = {
   ) => Promise<ReplyOf<A['handlers'][Name]>>
 }
 
-/** An actor's events, as its subscribers get them. They are numbered from 1, without gaps. */
+/** An actor's events, as its subscribers get them. They are numbered from 1. A restore or a forced recovery skips numbers. */
 export type EventOf<A extends DurableActor> = {
   [Name in keyof A['events']]: { number: number; name: Name; data: z.output<A['events'][Name]> }
 }[keyof A['events']]

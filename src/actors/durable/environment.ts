@@ -35,6 +35,7 @@ interface Shared {
   readonly code: UserCode
   readonly limits: DurableLimits
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
+  readonly region?: { readonly descriptor: Pick<Environment, 'recoveredMs'> }
 }
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
@@ -42,6 +43,7 @@ type Observed = CallOutcome | { readonly type: 'dead' }
 
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
+  readonly recoveredMs: number | undefined
   readonly #context: HostContext
   readonly #code: UserCode
   readonly #scheduler: Shared['scheduler']
@@ -52,9 +54,10 @@ export class HostEnvironment implements Environment {
   readonly #logged = new Set<string>()
   #loggedUntilMs = 0
 
-  constructor(context: HostContext, { code, limits, scheduler }: Shared, claims: Claims) {
+  constructor(context: HostContext, { code, limits, scheduler, region }: Shared, claims: Claims) {
     this.#claims = claims
     this.limits = limits
+    this.recoveredMs = region?.descriptor.recoveredMs
     this.#context = context
     this.#code = code
     this.#scheduler = scheduler
@@ -110,7 +113,8 @@ export class HostEnvironment implements Environment {
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const { actor } = queued
-    const run = () => invoke(this.#code, invocation, record, actor, { nowMs, random })
+    const services = { nowMs, random, recoveredMs: this.recoveredMs }
+    const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
     const seconds = (context.stopwatchUs() - startUs) / 1e6
     context.meter.observe(

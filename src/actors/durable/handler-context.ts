@@ -2,6 +2,7 @@
 
 import type { z } from 'zod'
 import type { Bytes } from '../../base/bytes.ts'
+import { lastEventAfter } from '../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../core/durable/iam.ts'
 import { checkActorKey, eventRow } from '../../core/durable/keys.ts'
 import {
@@ -59,6 +60,7 @@ const REPLY_BYTES = MAX_REPLY_BYTES + 1024
 export interface HandlerServices {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
+  readonly recoveredMs?: number | undefined
   /** Returns an integer in [0, bound). */
   random(bound: number): number
 }
@@ -112,7 +114,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   }
 
   get lastEvent(): number {
-    return this.#record.lastEvent + this.#events.length
+    return lastEventAfter(this.#record, this.#events.length, this.#services.recoveredMs)
   }
 
   /** Returns what the handler has done. From now on, the other methods throw. */

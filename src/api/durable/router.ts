@@ -257,7 +257,7 @@ export class DurableRouter {
   }
 
   /** The caller must close the subscription. */
-  subscribe({ after, ...actor }: SubscribeRequest, done: Done<Subscription>): void {
+  subscribe({ after, isResumed, ...actor }: SubscribeRequest, done: Done<Subscription>): void {
     const isValid = after === undefined || (Number.isSafeInteger(after) && after >= 0)
     const error = isValid ? this.#checkRead(actor) : '"after" must be the number of an event, or 0'
     if (error === undefined && !this.#kinds.has(actor.kind)) {
@@ -270,7 +270,7 @@ export class DurableRouter {
     }
     const admitted = permission()
     this.#begin(error, done, () => {
-      const { read, close } = this.#shared.subscriptions.open(actor, after)
+      const { read, close } = this.#shared.subscriptions.open(actor, { after, isResumed })
       const checked: Subscription['read'] = (onPage) =>
         read((page) => onPage(permission() === admitted ? page : NEW_PERMISSION))
       done({ ok: true, value: { read: checked, close } })

@@ -9,6 +9,7 @@ import {
   type NoticeReply,
 } from '../../actors/durable/protocol.ts'
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
+import { fellBehind, firstPosition, jumpOf } from '../../core/durable/events.ts'
 import { actorRow, eventRow } from '../../core/durable/keys.ts'
 import {
   type ActorRecord,
@@ -16,7 +17,13 @@ import {
   eventRecord,
   NEW_RECORD,
 } from '../../core/durable/record.ts'
-import type { ActorId, ActorProblem, EventPage } from '../../core/durable/types.ts'
+import type {
+  ActorId,
+  ActorOutcome,
+  ActorProblem,
+  EventPage,
+  SubscribeRequest,
+} from '../../core/durable/types.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
 import type { RegionDescriptor } from '../../core/flaredb/region/types.ts'
 import { Backoff } from '../backoff.ts'
@@ -25,7 +32,7 @@ import { andThen, type Failure } from '../flaredb/router/outcome.ts'
 import { Reader } from '../flaredb/router/reader.ts'
 import { handleResponse } from '../flaredb/router/region-sender.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
-import { type Done, failWith, problem } from './outcome.ts'
+import { type Done, failWith } from './outcome.ts'
 
 /** A page ends with the event that reaches either limit. */
 const PAGE_EVENTS = 64
@@ -45,7 +52,11 @@ export interface Subscription {
   close(): void
 }
 
+type Start = Pick<SubscribeRequest, 'after' | 'isResumed'>
+
 interface Subscriber {
+  readonly start: Start
+  /** Undefined until the actor's record was first read for it. */
   after: number | undefined
   /** `new`: its position must be checked by a read that has not begun. Only its latest fetch counts. */
   status: 'new' | 'checked' | Fetch
@@ -104,11 +115,17 @@ export class Subscriptions {
     this.#check = check
   }
 
-  open(actor: ActorId, after: number | undefined): Subscription {
+  open(actor: ActorId, start: Start): Subscription {
     const row = actorRow(actor)
     const empty = { kind: actor.kind, row, lastEvent: 0, pageEvents: PAGE_EVENTS, watch: undefined }
     const feed = this.#feeds.get(row) ?? { ...empty, subscribers: new Set() }
-    const subscriber: Subscriber = { after, status: 'new', hasPage: false, done: undefined }
+    const subscriber: Subscriber = {
+      start,
+      after: undefined,
+      status: 'new',
+      hasPage: false,
+      done: undefined,
+    }
     this.#feeds.set(row, feed)
     feed.subscribers.add(subscriber)
     return {
@@ -239,25 +256,37 @@ export class Subscriptions {
     const value = values.get(feed.row)
     const record = value === undefined ? NEW_RECORD : actorRecord.decode(value)
     const rejection = this.#check(feed.kind, record)
-    feed.lastEvent = Math.max(feed.lastEvent, record.lastEvent)
     for (const subscriber of subscribers) {
       if (subscriber.status !== fetch) continue
-      const { after = record.lastEvent } = subscriber
-      Object.assign(subscriber, { after, status: 'checked' })
-      if (rejection !== undefined) answer(subscriber, { ok: false, problem: rejection })
-      else if (after > record.lastEvent) {
-        const text = `the actor's last event is ${record.lastEvent}, not ${after}; it may have been restored, so ${START_AGAIN}`
-        answer(subscriber, problem('fell-behind', text))
-      } else if (!subscriber.hasPage && after === feed.lastEvent) {
-        answer(subscriber, { ok: true, value: { events: [], last: after } })
+      subscriber.status = 'checked'
+      feed.lastEvent = Math.max(feed.lastEvent, record.lastEvent)
+      const position = rejection
+        ? ({ ok: false, problem: rejection } as const)
+        : positionIn(record, subscriber)
+      if (!position.ok) {
+        answer(subscriber, position)
+        continue
       }
+      const last = position.value
+      subscriber.after = last
+      // A client that has named no position needs this one to resume, even if the next read fails.
+      const isNeeded = last === feed.lastEvent || subscriber.start.after === undefined
+      if (isNeeded && !subscriber.hasPage)
+        answer(subscriber, { ok: true, value: { events: [], last } })
     }
   }
 }
 
 type Values = ReadonlyMap<KeyText, Uint8Array>
 
-const START_AGAIN = 'query its state again, and subscribe after the lastEvent of that'
+/** A subscription that has begun continues through a deletion, but not if its events were lost. */
+function positionIn(record: ActorRecord, { start, after }: Subscriber): ActorOutcome<number> {
+  const position =
+    after === undefined ? firstPosition(record, start) : ({ ok: true, value: after } as const)
+  if (!position.ok || position.value <= record.lastEvent) return position
+  const last = `the actor's last event is ${record.lastEvent}, not ${position.value}`
+  return fellBehind(`${last}, as after a restore or a forced recovery`)
+}
 
 const idOf = ({ id, epoch }: RegionDescriptor): string => `${id} ${epoch.version}`
 
@@ -306,10 +335,14 @@ function onEvents(fetch: Fetch, after: number, values: Values): void {
   const { feed, subscribers, rows } = fetch
   const events: EventPage['events'][number][] = []
   let bytes = 0
+  let jump: number | undefined
   for (const row of rows) {
     const value = values.get(row)
     if (value === undefined || bytes >= PAGE_BYTES) break
-    events.push({ number: after + 1 + events.length, ...eventRecord.decode(value) })
+    const event = eventRecord.decode(value)
+    jump = jumpOf(event)
+    if (jump !== undefined) break
+    events.push({ number: after + 1 + events.length, ...event })
     bytes += value.length
   }
   if (bytes > 0)
@@ -318,11 +351,14 @@ function onEvents(fetch: Fetch, after: number, values: Values): void {
   const outcome =
     events.length > 0
       ? ({ ok: true, value: { events, last } } as const)
-      : problem('fell-behind', `event ${after + 1} is no longer kept; ${START_AGAIN}`)
+      : fellBehind(
+          `the event after ${after} is no longer kept, or was lost in a restore or a recovery`,
+        )
   for (const subscriber of subscribers) {
     if (subscriber.status !== fetch) continue
-    Object.assign(subscriber, { after: last, status: 'checked' })
-    answer(subscriber, outcome)
+    Object.assign(subscriber, { after: jump ?? last, status: 'checked' })
+    // With only a jump to show, its read continues behind that.
+    if (outcome.ok || jump === undefined) answer(subscriber, outcome)
   }
 }
 

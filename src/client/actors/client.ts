@@ -223,8 +223,9 @@ export class ActorClient {
     { after, signal }: SubscribeOptions = {},
   ) {
     const actor = { kind: kindOf(of), key: checkKey(key) }
+    let isResumed = false
     for (let backoffMs = FIRST_BACKOFF_MS; !signal?.aborted; ) {
-      for await (const page of this.#transport.subscribe({ ...actor, after }, signal)) {
+      for await (const page of this.#transport.subscribe({ ...actor, after, isResumed }, signal)) {
         if (!page.ok && !isTransient(page.problem)) throw notApplied(page.problem)
         if (!page.ok) break
         for (const event of page.value.events) {
@@ -232,6 +233,7 @@ export class ActorClient {
           yield { ...event, data: decodeJson(event.data) }
         }
         after = page.value.last
+        isResumed = true
         backoffMs = FIRST_BACKOFF_MS
       }
       if (!signal?.aborted) await this.#transport.sleep(backoffMs)

@@ -88,18 +88,19 @@ export class BrowserClient {
     key: string,
     { after, signal }: { readonly after?: number | undefined; readonly signal?: AbortSignal } = {},
   ): AsyncGenerator<EventOf<A>, void, void> {
+    const path = pathOf(kind, key, 'events') + (after === undefined ? '' : `?after=${after}`)
+    const position: Record<string, string> = {}
     for (let failures = 0; !signal?.aborted; await backOff(failures++)) {
       const turn = this.#turn
-      const path = pathOf(kind, key, 'events') + (after === undefined ? '' : `?after=${after}`)
-      const request = { headers: await this.#credentials() }
+      const request = { headers: { ...(await this.#credentials()), ...position } }
       for await (const { id, event, data } of messagesOf(this.#url(path), request, signal)) {
         if (event === '$error') {
           throwUnlessTransient(JSON.parse(data))
           break
         }
         failures = 0
-        after = Number(id)
-        if (event) yield { number: after, name: event, data: parse(data) } as EventOf<A>
+        position['last-event-id'] = `${id}`
+        if (event) yield { number: Number(id), name: event, data: parse(data) } as EventOf<A>
       }
       if (signal?.aborted) return
       this.#failOver(turn)

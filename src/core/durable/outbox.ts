@@ -25,7 +25,7 @@ export interface Delivery {
 
 const MESSAGE_OVERHEAD_BYTES = 56
 /** More than one actor can send for long. The numbers stay below 2^53 for two thousand years. */
-const SEQUENCES_PER_MS = 128
+export const SEQUENCES_PER_MS = 128
 /** An outbox counts as stalled when its oldest message has waited for this many times `retryMs`. */
 const STALLED_RETRIES = 3
 /** After this many, an actor whose overflow rows are full too no longer lets messages wait. */

@@ -4,8 +4,9 @@ import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
 import { dropCollections } from './collections.ts'
+import { writeEvents } from './events.ts'
 import type { CallAccess } from './iam.ts'
-import { actorRow, eventRow } from './keys.ts'
+import { actorRow } from './keys.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
 import { addOverflow, enqueue, newSend, placeSends } from './outbox.ts'
 import type { ActorRecord, PendingTimer, Send, Task } from './record.ts'
@@ -59,6 +60,8 @@ export interface Environment {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
   readonly limits: DurableLimits
+  /** As in the region's descriptor. */
+  readonly recoveredMs?: number | undefined
   /** False once the current input has done its share of work. */
   readonly hasBudget: boolean
   /** The actor's rows. `settle` or `keepRows` must follow their changes. */
@@ -165,13 +168,7 @@ function keep(
 ): ActorRecord {
   const isDeleted = record.stateVersion === 0
   environment.settle(isDeleted ? 'deleted' : 'kept')
-  let { lastEvent } = record
-  for (const event of events) {
-    const { actor } = environment.rows
-    const oldest = ++lastEvent - environment.limits.keptEvents
-    environment.write(eventRow(actor, lastEvent), event)
-    if (oldest > 0) environment.write(eventRow(actor, oldest), undefined)
-  }
+  const lastEvent = writeEvents(record, events, environment)
   const iamVersion = environment.iamVersion(invocation.kind)
   const kept = { ...record, lastEvent, iamVersion, evictMs: undefined }
   if (!isDeleted) return kept

@@ -133,6 +133,8 @@ export interface InspectRequest extends ActorId {
 export interface SubscribeRequest extends ActorId {
   /** Default: the actor's last event. */
   readonly after?: number | undefined
+  /** `after` is from an earlier stream, so 0 does not stand for the start of the actor's present life. */
+  readonly isResumed?: boolean | undefined
 }
 
 /** Consecutive events of one actor. */

@@ -104,18 +104,22 @@ export class FlareRestore {
     // Just below the first new timestamp, so that every snapshot of the old cluster is too old.
     const safePoint = previousTs(composeTs(endMs, 0))
 
+    // Not `endMs`, which is ahead of cluster time: a later recovery must have a later time.
+    const recoveredMs = Math.max(options.nowMs, timeMs)
+
     const ops: StoreOp[] = []
     const changes: StateChange[] = []
     for (const { namespace, quota, regions } of this.#namespaces) {
       const value = { namespace, quota, change: undefined }
       changes.push({ type: 'namespace', id: namespace.name, value })
       for (const [i, contents] of regions.entries()) {
-        const descriptor = this.#describe(namespace, contents.from, regions[i + 1]?.from ?? EMPTY)
+        const range = { from: contents.from, to: regions[i + 1]?.from ?? EMPTY }
+        const descriptor = this.#describe(namespace, { ...range, recoveredMs })
         changes.push({ type: 'region', id: descriptor.id, value: descriptor })
         ops.push(...this.#peerOps(namespace, descriptor, contents, safePoint, options.nowMs))
       }
     }
-    changes.push(...this.#clusterRecords(safePoint))
+    changes.push(...this.#clusterRecords(safePoint, recoveredMs))
     return {
       ops,
       rows: [...changes.map(encodeChange), { key: WINDOW_KEY, value: window }],
@@ -140,11 +144,14 @@ export class FlareRestore {
     this.#namespaces.push(new NamespaceRegions(namespace, quota, size))
   }
 
-  #describe({ id: namespace }: Namespace, from: Bytes, to: Bytes): RegionDescriptor {
+  #describe(
+    { id: namespace }: Namespace,
+    fields: Pick<RegionDescriptor, 'from' | 'to' | 'recoveredMs'>,
+  ): RegionDescriptor {
     const { node: store, incarnation } = this.#target
     const id = regionId(this.#nextId++)
     const peer = { peer: peerId(this.#nextId++), store, incarnation, role: 'voter' } as const
-    return { id, namespace, from, to, epoch: { version: 1, confVer: 1 }, peers: [peer] }
+    return { id, namespace, ...fields, epoch: { version: 1, confVer: 1 }, peers: [peer] }
   }
 
   #peerOps(
@@ -171,11 +178,11 @@ export class FlareRestore {
     return [...ops, putEventualState(regionKeys(descriptor.id), eventual)]
   }
 
-  #clusterRecords(safePoint: Timestamp): StateChange[] {
+  #clusterRecords(safePoint: Timestamp, recoveredMs: number): StateChange[] {
     const { node: name, incarnation, flare } = this.#target
     const lastNamespace = this.#namespaces.reduce((id, each) => Math.max(id, each.namespace.id), 0)
     const records: StateChange[] = [
-      { type: 'ids', value: { next: this.#nextId, nextNamespace: lastNamespace + 1 } },
+      { type: 'ids', value: { next: this.#nextId, nextNamespace: lastNamespace + 1, recoveredMs } },
       { type: 'safe-point', value: { safePoint, services: [] } },
     ]
     if (flare === undefined) return records

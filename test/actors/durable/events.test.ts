@@ -2,6 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Intercept } from '../../../src/actors/durable/invoke.ts'
+import { FLARE_OPTIONS } from '../../../src/actors/flaredb/options.ts'
 import { defineDurableActor, handler, query, z } from '../../../src/actors/index.ts'
 import { DurableRouter } from '../../../src/api/durable/router.ts'
 import { Reader } from '../../../src/api/flaredb/router/reader.ts'
@@ -20,6 +22,14 @@ const room = defineDurableActor({
       }
       if (count < 0) throw new Error('after the events')
     }),
+    count: handler(z.void(), (_, __, context) => {
+      context.emit('shouted', 'counted')
+      return context.lastEvent
+    }),
+    leave: handler(z.void(), (_, __, context) => {
+      context.emit('said', { n: context.lastEvent + 1 })
+      context.deleteSelf()
+    }),
     shout: handler(z.void(), (_, __, { emit }) => {
       for (let i = 0; i < 4; i++) emit('shouted', '!'.repeat(40_000))
     }),
@@ -27,6 +37,8 @@ const room = defineDurableActor({
     join: query(z.void(), (_, __, { lastEvent }) => lastEvent),
   },
 })
+
+type Start = { after: number; isResumed: boolean }
 
 const range = (from: number, to: number) =>
   Array.from({ length: to - from + 1 }, (_, i) => from + i)
@@ -40,16 +52,17 @@ function setUp(options: Partial<DurableWorldOptions> = {}) {
       kinds: [room],
     })
   /** It stops reading after `pages`, until `read` is called. */
-  function subscribe(router: DurableRouter, key: string, after?: number, pages = Infinity) {
+  function subscribe(router: DurableRouter, key: string, from?: number | Start, pages = Infinity) {
     const seen = { numbers: [] as number[], problem: '', read() {}, close() {} }
-    router.subscribe({ kind: 'room', key, after }, (opened) => {
+    const start = typeof from === 'object' ? from : { after: from }
+    router.subscribe({ kind: 'room', key, ...start }, (opened) => {
       assert.ok(opened.ok)
       seen.close = opened.value.close
       seen.read = () =>
         opened.value.read((page) => {
           if (!page.ok) seen.problem = page.problem.code
           for (const { number, data } of page.ok ? page.value.events : []) {
-            seen.numbers.push(data === `{"n":${number}}` ? number : -1)
+            seen.numbers.push([`{"n":${number}}`, '"counted"'].includes(data) ? number : -1)
           }
           if (page.ok && --pages !== 0) seen.read()
         })
@@ -98,6 +111,80 @@ test('a subscription continues through a split and a failover', async () => {
   await sayInBoth()
   await advance(1000)
   for (const { numbers, problem } of subscribers) assert.deepEqual(problem || numbers, range(1, 6))
+})
+
+test('only subscriptions that have begun before a deletion get the events up to it', async () => {
+  const intercept: Intercept = ({ record }, invoke) => {
+    const result = invoke()
+    if (result.type !== 'returned' || result.record.stateVersion > 0) return result
+    const lastEvent = record.lastEvent + result.events.length
+    const formerLife = { lastSequence: 0, overflowTo: 0, lastEvent }
+    return { ...result, record: { ...result.record, formerLife } }
+  }
+  const { world, routerOf, subscribe, advance } = setUp({
+    userActors: () => ({ durableActors: [room], intercept }),
+  })
+  await world.call('room/a', 'say', 1)
+  const router = routerOf()
+  const [live, slow] = [subscribe(router, 'a', 0), subscribe(router, 'a', 0, 1)]
+  await advance(100)
+  await world.call('room/a', 'say', 1)
+  await world.call('room/a', 'leave')
+  // The subscribers' positions are checked again.
+  await world.splitAt('room/m')
+  const starts = [0, 2, 3, undefined, { after: 0, isResumed: true }]
+  const late = starts.map((start) => subscribe(router, 'a', start))
+  await advance(1000)
+  await world.call('room/a', 'say', 1)
+  slow.read()
+  await advance(1000)
+  assert.deepEqual(
+    [live, slow, ...late].map(({ numbers, problem }) => problem || numbers),
+    [range(1, 4), range(1, 4), [4], 'fell-behind', [4], [4], 'fell-behind'],
+  )
+})
+
+test('no number is used again after a forced recovery', async () => {
+  const placement = { ...FLARE_OPTIONS.placement, silentMs: 3000, warmUpMs: 3_600_000 }
+  const { world, routerOf, subscribe, advance } = setUp({
+    nodes: 5,
+    flare: { ...FLARE_OPTIONS, placement },
+  })
+  const { cluster } = world
+  await advance(3000)
+  await world.call('room/a', 'say', 2)
+  const [{ descriptor } = assert.fail()] = await world.regions(1)
+  const holders = descriptor.peers.map(({ store }) => store)
+  const lost = holders.slice(1)
+  const [survivor = assert.fail()] = holders
+  const other = cluster.names.find((name) => !holders.includes(name)) as NodeName
+  const call = (actor: string, name: string, input?: number) =>
+    world.call(actor, name, input, other)
+  await advance(1000)
+  cluster.crash(survivor)
+  await call('room/a', 'say', 2)
+  await call('room/b', 'say', 1)
+  const router = routerOf(other)
+  const connected = subscribe(router, 'a', 0, 1)
+  await advance(1000)
+
+  for (const name of lost) cluster.crash(name)
+  cluster.start(survivor)
+  await advance(8000)
+  await world.value(world.flare(other).recover(lost, 'force'))
+  await advance(5000)
+  const counted: number[] = []
+  for (const key of 'aaabb') counted.push((await call(`room/${key}`, 'count')) as number)
+  const starts = [0, 2, 3, 4].map((after) => subscribe(router, 'a', after))
+  const absent = [0, 1].map((after) => subscribe(router, 'b', after))
+  connected.read()
+  await advance(1000)
+  const [a, b] = [counted.slice(0, 3), counted.slice(3)]
+  assert.deepEqual(connected.numbers, range(1, 4))
+  assert.deepEqual(
+    [connected, ...starts, ...absent].map(({ numbers, problem }) => problem || numbers),
+    ['fell-behind', [1, 2, ...a], a, 'fell-behind', 'fell-behind', b, 'fell-behind'],
+  )
 })
 
 test('a subscriber that does not read delays nobody, and is told that it fell behind', async () => {

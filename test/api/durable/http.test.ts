@@ -20,6 +20,7 @@ import { userActorDeps } from '../../../src/actors/user/definitions.ts'
 import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
 import { connect } from '../../../src/client/browser/index.ts'
+import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../../src/rpc/proto/plasma/v1/actors.ts'
 import { TestCertificates } from '../../support/certificates.ts'
 import { runProgram } from '../../support/child.ts'
@@ -188,7 +189,6 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
         for (const after of ['-1', '1.5', '', 'NaN', '9'.repeat(20)]) {
           assert.equal((await get(`actors/diary/a/events?after=${after}`)).outcome, '400 invalid')
         }
-        assert.equal((await get('actors/diary/a/events?after=999')).outcome, '410 fell-behind')
         assert.equal((await get('actors/absent/a/events')).outcome, '404 not-found')
         assert.equal((await get('other')).outcome, '404 not-found')
         const { outcome, headers } = await get('actors/diary/a/who')
@@ -329,6 +329,24 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
           assert.equal(await next(), 'id: 3|event: closed|data: ')
         }
       })
+
+      it('tells an EventSource that it fell behind, and then stops it', async () => {
+        const stream = await listen(open, `a/events?after=${Number.MAX_SAFE_INTEGER}`, { version })
+        const [, id] = /^id: (.+?)\|.*\$error.*"fell-behind"/.exec(`${await stream.next()}`) ?? []
+        assert.equal(await stream.next(), undefined)
+        const again = await get('actors/diary/a/events?after=0', { 'last-event-id': id })
+        assert.equal(again.outcome, '410 fell-behind')
+      })
+
+      it('lets an EventSource retry a failure that may pass, from its position', async () => {
+        for (const code of [Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED, Code.INTERNAL]) {
+          const gate = { ...OPEN_GATE, admit: () => new Status(code, 'not now') }
+          const headers = { 'last-event-id': '7' }
+          const stream = await listen(await node.listen({ gate }), 'a/events', { version, headers })
+          assert.match(`${await stream.next()}`, /^id: 7\|retry: \d+\|event: \$error\|.*not now/)
+          assert.equal(await stream.next(), undefined)
+        }
+      })
     })
   }
 
@@ -369,7 +387,7 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
     await Promise.all(ended)
     assert.equal(await stream.next(), 'id: 0')
     assert.match(`${await stream.next()}`, /"seen"/)
-    assert.match(`${await stream.next()}`, /^event: \$error\|data: {.*"code":"denied"/)
+    assert.match(`${await stream.next()}`, /^retry: \d+\|event: \$error\|data: {.*"code":"denied"/)
     assert.equal(await stream.next(), undefined)
   })
 
@@ -440,6 +458,28 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
       'children',
     ])
     assert.deepEqual(schemas['diary.events.noted'], { type: 'string' })
+  })
+
+  it('plasma-cluster/browser keeps its position through failures, and shows a gap', async () => {
+    const failure = (code: string) => `retry: 1\nevent: $error\ndata: {"code":"${code}"}\n\n`
+    const bodies = [
+      failure('unavailable'),
+      'id: 0\n\n',
+      `id: 0\n${failure('overloaded')}`,
+      'id: 0\n\nid: 1\nevent: closed\ndata: \n\nid: 2\nevent: clo',
+      `id: fell-behind\n${failure('fell-behind')}`,
+    ]
+    const positions: unknown[] = []
+    const server = createServer(({ headers }, response) => {
+      response.end(bodies[positions.push(headers['last-event-id']) - 1])
+    }).listen(0, '127.0.0.1')
+    closers.push(() => server.close())
+    await once(server, 'listening')
+    const endpoints = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`]
+    const events = connect({ endpoints }).subscribe('diary', 'a')
+    assert.partialDeepStrictEqual((await events.next()).value, { number: 1 })
+    await assert.rejects(events.next(), { code: 'fell-behind' })
+    assert.deepEqual(positions, [undefined, undefined, '0', '0', '1'])
   })
 
   it('plasma-cluster/browser applies a call once although its response is lost', async () => {

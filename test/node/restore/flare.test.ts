@@ -31,9 +31,14 @@ const withRows = (splitRows: number): FlareOptions => ({
 const log = defineDurableActor({
   kind: 'log',
   state: z.object({ items: z.array(z.string()).default([]) }),
+  events: { noted: z.void() },
   timers: { ring: (state, id) => void state.items.push(id) },
   handlers: {
     add: handler(z.string(), (state, item) => state.items.push(item)),
+    note: handler(z.void(), (_, __, context) => {
+      context.emit('noted', undefined)
+      return context.lastEvent
+    }),
     later: handler(z.number(), (_, ms, context) => context.setTimer('ring', ms, 'rang')),
   },
 })
@@ -206,6 +211,22 @@ test('restored actors keep their timers, outboxes and results, in regions of who
   assert.deepEqual(await world.send(call), reply)
   assert.deepEqual(await world.state('log/a'), { items: ['called', 'delivered', 'pending'] })
   assert.deepEqual((await world.snapshot('relay/r'))?.outbox, [])
+})
+
+test('events get new numbers after each restore, also if the backup has no actors', async () => {
+  const old = new DurableWorld({ nodes: 1, actors: [log] })
+  await old.put('a', 'v')
+  const withoutActors = await backUp(old)
+  assert.equal(await old.call('log/a', 'note'), 1)
+  const records = await backUp(old)
+  let last = (await old.call('log/a', 'note')) as number
+  for (const [i, backup] of [records, records, withoutActors].entries()) {
+    const { world } = await restore(backup, 20_000 * (i + 1))
+    const number = (await world.call('log/a', 'note')) as number
+    assert.ok(number > last, `${number} after ${last}`)
+    last = number + 1
+    assert.equal(await world.call('log/a', 'note'), last)
+  }
 })
 
 test('without FlareDB there are no records, and a namespace cannot be restored', async () => {

@@ -169,7 +169,8 @@ class PlacementDriver implements Actor<DriverProtocol> {
       }
       const limits = this.#flare.placement
       const onWriteFailed = () => this.#onWriteFailed()
-      const state = new LeaderState(context, { term, cluster, limits, timeoutMs, onWriteFailed })
+      const options = { term, cluster, limits, deps: this.#deps, timeoutMs, onWriteFailed }
+      const state = new LeaderState(context, options)
       context.mark('driver.became-leader')
       this.#leader = new Leader(state, timeoutMs, () => this.#expectedStores())
     })

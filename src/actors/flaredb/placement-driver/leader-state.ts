@@ -27,6 +27,7 @@ import {
 } from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { systemClient } from '../../chainfire/system/requests.ts'
+import type { NodeActorDeps } from '../../options.ts'
 import { type RegionStatus, regionActor } from '../region/protocol.ts'
 import { oracleActor } from '../timestamp-oracle/protocol.ts'
 import { StateWriter } from './persistence.ts'
@@ -64,6 +65,7 @@ export interface LeaderStateOptions {
   readonly term: number
   readonly cluster: ClusterState
   readonly limits: PlacementLimits
+  readonly deps: Pick<NodeActorDeps, 'confirmedRoster'>
   /** For writes to the system group. */
   readonly timeoutMs: number
   onWriteFailed(): void
@@ -80,6 +82,7 @@ export class LeaderState {
   readonly cluster: ClusterState
   readonly ids: IdAllocator
   readonly limits: PlacementLimits
+  readonly deps: LeaderStateOptions['deps']
   readonly #writer: StateWriter
   readonly #sinceMs: number
   #stopped = false
@@ -90,6 +93,7 @@ export class LeaderState {
     this.cluster = options.cluster
     this.ids = new IdAllocator(options.cluster)
     this.limits = options.limits
+    this.deps = options.deps
     this.#sinceMs = context.nowMs
     const client = systemClient(this.context, options.timeoutMs)
     this.#writer = new StateWriter(client, options.term, options.onWriteFailed)

@@ -5,6 +5,7 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import {
   beginForcing,
   type ForceOrder,
@@ -19,6 +20,7 @@ import {
 } from '../../../core/flaredb/placement/recovery.ts'
 import type { NamespaceId, RegionPeer, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { formatKey } from '../../../storage/record.ts'
+import { hasClusterVersion } from '../../options.ts'
 import { regionActor } from '../region/protocol.ts'
 import {
   type DriverCaller,
@@ -78,7 +80,7 @@ export class Recovery {
       if (typeof plan === 'string') done(plan)
       else if (cluster.recovery !== record) done()
       else {
-        const orders = beginForcing(cluster, plan)
+        const orders = beginForcing(cluster, plan, this.#recoveredMs())
         if (orders.length > 0) this.#state.whenDurable(() => this.#force(orders, done))
         else done(this.#finish(plan.lost, record.recreate))
       }
@@ -132,6 +134,11 @@ export class Recovery {
     context.log.warn({ lost, recreate }, 'region recovery started')
   }
 
+  #recoveredMs(): number | undefined {
+    const { deps, context } = this.#state
+    return hasClusterVersion(deps, VERSION_0_3) ? Math.floor(context.wallMs) : undefined
+  }
+
   #force(orders: readonly ForceOrder[], done: (problem?: string) => void): void {
     this.#state.getTimestamp((now) => {
       if (now === undefined) done('the timestamp oracle is unavailable')
@@ -156,7 +163,7 @@ export class Recovery {
       const { namespace, from, to } = range
       const keys = { namespace: this.#nameOf(namespace), from: formatKey(from), to: formatKey(to) }
       if (recreate) {
-        const region = recreateRange(cluster, ids, range, stores).id
+        const region = recreateRange(cluster, ids, range, stores, this.#recoveredMs()).id
         context.log.warn({ ...keys, region }, 'lost key range replaced by an empty region')
       } else context.log.error(keys, 'key range has no replica; see docs/guides/recovery.md')
     }

@@ -56,7 +56,7 @@ export async function* events(path, after, signal) {
     rest = messages.pop() ?? ''
     for (const message of messages) {
       const [, id, name, data = ''] =
-        /^(?:id: (\d+)\n)?event: (\S+)\ndata: (.*)/s.exec(message) ?? []
+        /^(?:id: (\S+)\n)?(?:retry: \d+\n)?event: (\S+)\ndata: (.*)/s.exec(message) ?? []
       if (name === '$error') throw new Problem(JSON.parse(data))
       if (name !== undefined) yield { number: Number(id), name, data }
     }

@@ -161,7 +161,9 @@ async function follow(actor, last) {
   } catch (error) {
     if (!signal.aborted) setText(byId('events-status'), messageOf(error))
     if (codeOf(error) === 'denied') return
-    if (codeOf(error) === 'fell-behind') actor.after = last
+    // The first position was a guess. The actor may have fewer events since a deletion or a restore.
+    const wasGuess = actor.after > 0 && list.children.length === 0
+    if (codeOf(error) === 'fell-behind') actor.after = wasGuess ? 0 : last
   }
   actor.stream = undefined
 }

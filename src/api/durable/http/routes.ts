@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { fellBehind } from '../../../core/durable/events.ts'
 import { snapshotOf } from '../../../formats/actors.ts'
 import { encodeFields } from '../../../rpc/grpc/service.ts'
 import { Status } from '../../../rpc/grpc/status.ts'
@@ -23,7 +24,7 @@ import { decodeMessage } from '../../../rpc/protobuf.ts'
 import type { HeaderFields } from '../../../rpc/transport.ts'
 import type { Catalog, KnownKinds } from '../catalog.ts'
 import { statusOf } from '../status.ts'
-import { EventWriter } from './event-writer.ts'
+import { EventWriter, FELL_BEHIND_ID, failureResponse } from './event-writer.ts'
 import { openApiDocument } from './openapi.ts'
 import { type OriginOptions, Origins, PREFLIGHT_HEADERS } from './origins.ts'
 import {
@@ -38,6 +39,11 @@ import {
 const EMPTY = Buffer.alloc(0)
 const NO_SESSION = { session: EMPTY, sequence: 0n, ackedBelow: 0n }
 const PATHS = 'use POST /v1/actors/KIND/KEY/HANDLER or another path in /v1/openapi.json'
+
+const HAS_FALLEN_BEHIND = statusOf(
+  'fell-behind',
+  fellBehind('the last stream fell behind').problem.text,
+)
 
 const invalid = (text: string): Status => statusOf('invalid', text)
 
@@ -76,6 +82,8 @@ export function actorHttpApi(options: OriginOptions & { readonly catalog: Catalo
       {
         ...route('GET', 'actors/*/events', 'Subscribe', subscribeRequest),
         response: () => must<never>(undefined, 'a stream has no unary response'),
+        error: (status, headers) =>
+          failureResponse(problemOf(status), headers, origins.responseHeaders(headers)),
         writer: (http, _budget, onDrained) =>
           new EventWriter(http, origins.responseHeaders(http.fields), onDrained),
       },
@@ -150,14 +158,17 @@ function subscribeRequest({ id, headers }: RoutedRequest): Bytes | Status {
   const parts = split(/^([^/]+)\/(.+)$/, id)
   if (parts instanceof Status) return parts
   const [kind = '', key = ''] = parts
-  const after = headers['last-event-id'] || queryOf(headers).get('after')
-  if (after !== null && !/^\d{1,15}$/.test(after)) {
+  const resumed = headers['last-event-id']
+  if (resumed === FELL_BEHIND_ID) return HAS_FALLEN_BEHIND
+  const after = resumed || queryOf(headers).get('after')
+  if (after !== null && !/^\d{1,16}$/.test(after)) {
     return invalid('Last-Event-ID and "after" must be the number of an event, or 0')
   }
   return encodeFields(SubscribeActorRequest, {
     kind,
     key,
     after: after ? Number(after) : undefined,
+    isResumed: !!resumed,
   })
 }
 

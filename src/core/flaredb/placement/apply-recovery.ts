@@ -3,7 +3,7 @@
 import { must } from '../../../base/assert.ts'
 import { peerId } from '../../../base/ids.ts'
 import { modeOf, type RegionMode } from '../eventual/types.ts'
-import { peerOf } from '../region/descriptor.ts'
+import { laterRecovery, peerOf } from '../region/descriptor.ts'
 import {
   type NamespaceId,
   type NamespaceMode,
@@ -29,9 +29,13 @@ export interface ForceOrder {
 
 /**
  * Deletes the records of the regions in the plan, whose heartbeats then create new ones. The orders
- * may be sent once that is durable.
+ * may be sent once that is durable. `recoveredMs` is the present time, if descriptors may have that field.
  */
-export function beginForcing(cluster: ClusterState, plan: RecoveryPlan): ForceOrder[] {
+export function beginForcing(
+  cluster: ClusterState,
+  plan: RecoveryPlan,
+  recoveredMs?: number,
+): ForceOrder[] {
   const orders: ForceOrder[] = []
   const namespaceOf = ({ survivor }: ForcedRegion) => survivor.descriptor.namespace
   for (const [namespace, regions] of Map.groupBy(plan.forced, namespaceOf)) {
@@ -48,6 +52,7 @@ export function beginForcing(cluster: ClusterState, plan: RecoveryPlan): ForceOr
         ...range,
         epoch,
         peers: [{ ...self, role: 'voter' as const }],
+        recoveredMs: laterRecovery(before.recoveredMs, recoveredMs),
       }
       forgetRegions(cluster, descriptor)
       orders.push({ survivor, descriptor, mode: modeTowards(mode, target) })
@@ -68,6 +73,7 @@ export function recreateRange(
   ids: IdAllocator,
   range: NamespaceRange,
   stores: readonly StoreRecord[],
+  recoveredMs?: number,
 ): RegionDescriptor {
   const { namespace } = range
   alignModes(cluster, namespace, [modeOf(recordOf(cluster, namespace).namespace)])
@@ -78,7 +84,8 @@ export function recreateRange(
     incarnation,
     role: 'voter' as const,
   }))
-  const descriptor = { ...range, id, epoch: epochAbove(cluster, namespace, []), peers }
+  const epoch = epochAbove(cluster, namespace, [])
+  const descriptor = { ...range, id, epoch, peers, recoveredMs }
   forgetRegions(cluster, descriptor)
   cluster.put(
     { type: 'region', id, value: descriptor },

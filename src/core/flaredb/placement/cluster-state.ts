@@ -34,7 +34,7 @@ interface Transfer {
   readonly untilMs: number
 }
 
-const FIRST_IDS: IdsRecord = { next: 1, nextNamespace: 1 }
+const FIRST_IDS: IdsRecord = { next: 1, nextNamespace: 1, recoveredMs: undefined }
 const NO_SAFE_POINT: SafePointRecord = { safePoint: NO_TS, services: [] }
 
 export class ClusterState {

@@ -85,6 +85,7 @@ export function createNamespace(
       incarnation,
       role: 'voter' as const,
     })),
+    recoveredMs: cluster.ids.recoveredMs,
   }
   cluster.put(
     {

@@ -47,6 +47,7 @@ export function restartOnStore(
     ...peers.map(({ peer }) => peer),
   ])
   const ids = {
+    ...cluster.ids,
     next: highest([next, ...usedIds]) + ID_JUMP,
     nextNamespace: highest([nextNamespace, ...byNamespace.keys()]) + NAMESPACE_ID_JUMP,
   }

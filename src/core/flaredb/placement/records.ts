@@ -2,7 +2,16 @@
 
 import { type NodeName, nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
 import { recordCodec } from '../../../base/record-codec.ts'
-import { bool, count, type Infer, list, oneOf, optional, struct } from '../../../base/schema.ts'
+import {
+  added,
+  bool,
+  count,
+  type Infer,
+  list,
+  oneOf,
+  optional,
+  struct,
+} from '../../../base/schema.ts'
 import {
   descriptor,
   mode,
@@ -55,6 +64,8 @@ export const idsRecord = recordCodec(
     /** Shared by regions and peers. */
     next: count,
     nextNamespace: count,
+    /** Of a cluster that succeeds another, for the regions of new namespaces. The other may have had those too. */
+    recoveredMs: added(count),
   }),
 )
 

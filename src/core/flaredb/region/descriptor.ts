@@ -194,3 +194,6 @@ export function pickByRegion(region: RegionId, count: number): number {
   mixed ^= mixed >>> 15
   return count === 0 ? 0 : (mixed >>> 0) % count
 }
+
+/** The later of two values of `recoveredMs`. */
+export const laterRecovery = (a = 0, b = 0): number | undefined => Math.max(a, b) || undefined

@@ -5,7 +5,7 @@
  */
 
 import { equalBytes } from '../../../base/bytes.ts'
-import { epochAfterMerge } from './descriptor.ts'
+import { epochAfterMerge, laterRecovery } from './descriptor.ts'
 import type { ReplicaMeta } from './replica-state.ts'
 import { laterTs } from './timestamps.ts'
 import type { RegionDescriptor, RegionPeer } from './types.ts'
@@ -44,9 +44,10 @@ export const areAdjacent = (a: RegionDescriptor, b: RegionDescriptor): boolean =
 
 function mergedDescriptor(target: RegionDescriptor, source: RegionDescriptor): RegionDescriptor {
   const epoch = epochAfterMerge(target.epoch, source.epoch)
+  const recoveredMs = laterRecovery(target.recoveredMs, source.recoveredMs)
   return endsAt(source, target)
-    ? { ...target, epoch, from: source.from }
-    : { ...target, epoch, to: source.to }
+    ? { ...target, epoch, recoveredMs, from: source.from }
+    : { ...target, epoch, recoveredMs, to: source.to }
 }
 
 /** Combines the state of both regions. Sessions are merged separately. */

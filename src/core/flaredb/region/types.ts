@@ -7,6 +7,7 @@ import type { Bytes } from '../../../base/bytes.ts'
 import { nodeNameSchema as node, peerIdSchema as peer } from '../../../base/ids.ts'
 import { packedList } from '../../../base/packed-list.ts'
 import {
+  added,
   bool,
   branded,
   bytes,
@@ -82,14 +83,24 @@ export const regionPeer = struct({
 })
 
 /** Covers the namespace's keys in [from, to). An empty bound is unbounded. */
-export interface RegionDescriptor extends Infer<typeof descriptor> {}
-export const descriptor = struct({
+export interface RegionDescriptor {
+  readonly id: RegionId
+  readonly namespace: NamespaceId
+  readonly from: Bytes
+  readonly to: Bytes
+  readonly epoch: RegionEpoch
+  readonly peers: readonly RegionPeer[]
+  /** The cluster time of the latest restore or forced recovery, which may have lost writes to these keys. */
+  readonly recoveredMs?: number | undefined
+}
+export const descriptor = struct<RegionDescriptor>({
   id: region,
   namespace,
   from: key,
   to: key,
   epoch,
   peers: list(regionPeer, MAX_PEERS),
+  recoveredMs: added(count),
 })
 
 export interface RoutedRegion extends Infer<typeof routedRegion> {}

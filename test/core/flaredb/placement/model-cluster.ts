@@ -88,7 +88,7 @@ export class ModelCluster {
       id: 'default',
       value: { namespace, quota: { bytes: 0, keys: 0 }, change: undefined },
     })
-    this.state.put({ type: 'ids', value: { next: 1000, nextNamespace: 2 } })
+    this.state.put({ type: 'ids', value: { next: 1000, nextNamespace: 2, recoveredMs: undefined } })
     this.ids = new IdAllocator(this.state)
   }
 

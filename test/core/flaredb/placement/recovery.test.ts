@@ -80,7 +80,7 @@ function stateWith(regions: RegionDescriptor[], { mode, epoch }: RegionMode = ST
   const namespace = { id: NAMESPACE, name: 'shop', mode, modeEpoch: epoch, to: undefined }
   const value = { namespace, quota: { bytes: 0, keys: 0 }, change: undefined }
   cluster.put({ type: 'namespace', id: 'shop', value })
-  cluster.put({ type: 'ids', value: { next: 100, nextNamespace: 3 } })
+  cluster.put({ type: 'ids', value: { next: 100, nextNamespace: 3, recoveredMs: undefined } })
   for (const name of 'axy') cluster.put({ type: 'store', id: nodeName(name), value: store(name) })
   for (const value of regions) cluster.put({ type: 'region', id: value.id, value })
   return cluster

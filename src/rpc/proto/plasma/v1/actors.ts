@@ -57,8 +57,15 @@ export interface ActorException {
 export interface SubscribeActorRequest {
   readonly kind: string;
   readonly key: string;
-  /** The number of the last event that the subscriber has. Default: the actor's last event. */
-  readonly after?: number | undefined;
+  /**
+   * The number of the last event that the subscriber has. Default: the actor's last event.
+   * 0 starts with the first event since the actor's last deletion, unless `is_resumed` is set.
+   */
+  readonly after?:
+    | number
+    | undefined;
+  /** `after` is the `last` of an earlier stream. */
+  readonly isResumed?: boolean | undefined;
 }
 
 export interface SubscribeActorResponse {
@@ -68,7 +75,7 @@ export interface SubscribeActorResponse {
 }
 
 export interface ActorEvent {
-  /** An actor's events are numbered from 1, without gaps. */
+  /** An actor's events are numbered from 1. A restore or a forced recovery skips numbers. */
   readonly number: number;
   readonly name: string;
   readonly data: string;
@@ -623,7 +630,7 @@ export const ActorException: MessageFns<ActorException> = {
 };
 
 function createBaseSubscribeActorRequest(): SubscribeActorRequest {
-  return { kind: "", key: "", after: undefined };
+  return { kind: "", key: "", after: undefined, isResumed: undefined };
 }
 
 export const SubscribeActorRequest: MessageFns<SubscribeActorRequest> = {
@@ -636,6 +643,9 @@ export const SubscribeActorRequest: MessageFns<SubscribeActorRequest> = {
     }
     if (message.after !== undefined) {
       writer.uint32(25).double(message.after);
+    }
+    if (message.isResumed !== undefined) {
+      writer.uint32(32).bool(message.isResumed);
     }
     return writer;
   },
@@ -675,6 +685,14 @@ export const SubscribeActorRequest: MessageFns<SubscribeActorRequest> = {
             }
 
             message.after = reader.double();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.isResumed = reader.bool();
             continue;
           }
         }
