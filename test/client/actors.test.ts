@@ -194,3 +194,19 @@ describe('the actor client', () => {
     )
   })
 })
+
+it('a subscription says when it resumes, so that a deletion cannot hide events', async () => {
+  const { client, transport } = scripted()
+  const starts: unknown[] = []
+  transport.subscribe = async function* ({ after, isResumed }) {
+    starts.push([after, isResumed])
+    yield isResumed
+      ? { ok: false, problem: { code: 'fell-behind', text: '' } }
+      : ok({ events: [], last: 0 })
+  }
+  await assert.rejects(client.subscribe('counter', 'ada').next(), { code: 'fell-behind' })
+  assert.deepEqual(starts, [
+    [undefined, false],
+    [0, true],
+  ])
+})

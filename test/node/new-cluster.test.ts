@@ -137,6 +137,13 @@ test('a learner recovers FlareDB, and the cluster grows again under the old name
   const plan = await world.value(flare.recover([], 'recreate'))
   assert.partialDeepStrictEqual(plan, { forcedCount: 0, lostCount: 1 })
   await world.put(lost, 'new', learner)
+  // The old cluster may also have had a namespace that the learner has not heard of.
+  await world.value(flare.createNamespace('later', 'strong'))
+  const { regions } = await world.value(flare.regions(undefined, 0 as never, 10))
+  assert.deepEqual(
+    regions.map(({ descriptor }) => descriptor.recoveredMs !== undefined),
+    [true, true, true],
+  )
 
   await cluster.join(N1, 'voter')
   await cluster.until(() => votersOf(cluster.roster(learner)).length === 2, 'n1 is a voter')

@@ -80,6 +80,7 @@ export class RegionCluster extends InlineCluster {
         incarnation: `${store}-first`,
         role: 'voter',
       })),
+      recoveredMs: undefined,
     }
     for (const name of stores) {
       replyOf(

@@ -238,6 +238,7 @@ name of a file of large values: { (sample): store/values-0000000000000003.seg }
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
 "node row: peer of a region":
   (sample):
     (type): put

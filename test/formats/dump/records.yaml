@@ -26,6 +26,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           pending:
             (list 64):
               peer: count
@@ -76,10 +77,11 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       pending: { (list 64): text 64 }
 "FlareDB: next IDs":
   (sample): { (key): flare/ids, (value): "0x01920102" }
-  (schemas): [ { next: count, nextNamespace: count } ]
+  (schemas): [ { next: count, nextNamespace: count, recoveredMs: { (added): count } } ]
 "FlareDB: recovery":
   (sample): { (key): flare/recovery, (value): "0x0191c2" }
   (schemas): [ { recreate: bool } ]
@@ -99,6 +101,7 @@
           store: text 64
           incarnation: text 64
           role: { (one of): { voter: 0, learner: 1 } }
+      recoveredMs: { (added): count }
 "FlareDB: safe point":
   (sample):
     (key): flare/safe-point

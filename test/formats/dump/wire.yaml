@@ -160,6 +160,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -233,6 +234,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -281,6 +283,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -310,6 +313,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       token: count
     (reply): bool
     (error): never
@@ -346,6 +350,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -764,6 +769,7 @@
               store: text 64
               incarnation: text 64
               role: { (one of): { voter: 0, learner: 1 } }
+          recoveredMs: { (added): count }
         leader: { (optional): text 64 }
         term: count
         bytes: count
@@ -833,6 +839,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           leader: { (optional): text 64 }
           term: count
           bytes: count
@@ -970,6 +977,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           leader: { (optional): text 64 }
     (error):
       reason:
@@ -1085,6 +1093,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           term: count
           bytes: count
           keys: count
@@ -1107,6 +1116,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           peer: count
     (reply):
       driverEpoch: count
@@ -3438,6 +3448,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -3490,6 +3501,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3563,6 +3575,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -3669,6 +3682,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3746,6 +3760,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -3795,6 +3810,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3832,6 +3848,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3869,6 +3886,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3916,6 +3934,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -4031,6 +4050,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4078,6 +4098,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4117,6 +4138,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4148,6 +4170,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
       now: id
     (reply): nothing
@@ -4170,6 +4193,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4211,6 +4235,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4250,6 +4275,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4387,6 +4413,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4432,6 +4459,7 @@
                   store: text 64
                   incarnation: text 64
                   role: { (one of): { voter: 0, learner: 1 } }
+              recoveredMs: { (added): count }
           commit-merge:
             (tag): 6
             source:
@@ -4446,6 +4474,7 @@
                   store: text 64
                   incarnation: text 64
                   role: { (one of): { voter: 0, learner: 1 } }
+              recoveredMs: { (added): count }
           refuse-merge: { (tag): 7 }
           rollback-merge: { (tag): 8 }
           mode:
@@ -4480,6 +4509,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4680,6 +4710,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4708,6 +4739,7 @@
           store: text 64
           incarnation: text 64
           role: { (one of): { voter: 0, learner: 1 } }
+      recoveredMs: { (added): count }
   (message report): {}
   (request report-attempts):
     (body):
@@ -4742,6 +4774,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -4787,6 +4820,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4836,6 +4870,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
     (reply): count
     (error): { (one of): { unwanted: 0 } }
   (request status):
@@ -4853,6 +4888,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       self: count
       role:
         (one of): { follower: 0, pre-candidate: 1, candidate: 2, leader: 3, learner: 4 }
@@ -4882,6 +4918,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
         sealedEverywhere: bool
         mergedSource:
           (optional):
@@ -4896,6 +4933,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
       mode:
         mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
         converting: bool
@@ -4931,6 +4969,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4961,6 +5000,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       peer: count
       voters: { (list 64): count }
       outgoing: { (list 64): count }
@@ -4987,6 +5027,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -5097,6 +5138,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -5142,6 +5184,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
     (reply): nothing
     (error): text 200
@@ -5159,6 +5202,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       peer: count
     (reply): nothing
     (error): text 200
@@ -5176,6 +5220,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       target: count
     (reply): nothing
     (error): text 200
@@ -5208,6 +5253,7 @@
           store: text 64
           incarnation: text 64
           role: { (one of): { voter: 0, learner: 1 } }
+      recoveredMs: { (added): count }
     leads: bool
     term: count
     bytes: count
@@ -5233,6 +5279,7 @@
               store: text 64
               incarnation: text 64
               role: { (one of): { voter: 0, learner: 1 } }
+          recoveredMs: { (added): count }
       campaign: bool
     (reply): nothing
     (error): text 200
@@ -5253,6 +5300,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           leads: bool
       next: { (optional): count }
     (error): text 200

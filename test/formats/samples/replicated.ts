@@ -200,6 +200,7 @@ const descriptor = (id: number) => ({
   to: value,
   epoch: { version: 4, confVer: 5 },
   peers: [],
+  recoveredMs: undefined,
 })
 const meta: ReplicaMeta = {
   descriptor: descriptor(1),

@@ -9,7 +9,7 @@ import fc from 'fast-check'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { nodeName, peerId } from '../../../../src/base/ids.ts'
 import type { RegionEntry } from '../../../../src/core/flaredb/region/entry.ts'
-import { validateMerge } from '../../../../src/core/flaredb/region/merge.ts'
+import { mergedMeta, validateMerge } from '../../../../src/core/flaredb/region/merge.ts'
 import { RegionReplica } from '../../../../src/core/flaredb/region/replica.ts'
 import type { MergeSourceState } from '../../../../src/core/flaredb/region/replica-state.ts'
 import { SessionTable } from '../../../../src/core/flaredb/region/sessions.ts'
@@ -163,6 +163,14 @@ describe('A merge target', () => {
       assert.match(`${validateMerge({ ...LEFT, ...change }, RIGHT)}`, expected)
     }
     assert.equal(validateMerge(LEFT, RIGHT), undefined)
+  })
+
+  it('keeps the time of the latest recovery of either region', () => {
+    const metaAt = (region: RegionDescriptor, recoveredMs?: number) =>
+      metaOf({ ...region, recoveredMs })
+    const merged = (target?: number, source?: number) =>
+      mergedMeta(metaAt(RIGHT, target), metaAt(LEFT, source)).descriptor.recoveredMs
+    assert.deepEqual([merged(), merged(undefined, 1), merged(2, 1)], [undefined, 1, 2])
   })
 })
 

@@ -66,6 +66,7 @@ export function descriptorOf(change: Partial<RegionDescriptor> = {}): RegionDesc
     to: EMPTY,
     epoch: { version: 1, confVer: 1 },
     peers: [peer],
+    recoveredMs: undefined,
     ...change,
   }
 }
