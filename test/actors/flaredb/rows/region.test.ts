@@ -176,6 +176,7 @@ describe("A region's rows on disk", () => {
       to: EMPTY,
       epoch: { version: 5, confVer: 1 },
       peers: [],
+      recoveredMs: undefined,
     }
     const meta: ReplicaMeta = {
       descriptor: {
@@ -185,6 +186,7 @@ describe("A region's rows on disk", () => {
         to: Uint8Array.of(7),
         epoch: { version: 3, confVer: 2 },
         peers: [{ peer: peerId(4), store: nodeName('n1'), incarnation: 'ab', role: 'voter' }],
+        recoveredMs: undefined,
       },
       mode: { mode: 'eventual', epoch: 4, sealed: true },
       conversionTs: timestamp(77n),
