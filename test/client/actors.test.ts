@@ -200,7 +200,7 @@ it('a subscription says when it resumes, so that a deletion cannot hide events',
   const starts: unknown[] = []
   transport.subscribe = async function* ({ after, isResumed }) {
     starts.push([after, isResumed])
-    yield isResumed
+    yield starts.length > 1
       ? { ok: false, problem: { code: 'fell-behind', text: '' } }
       : ok({ events: [], last: 0 })
   }
