@@ -3,11 +3,11 @@
  * The lost events had numbers too, and a subscriber that has one of those must not continue in another history.
  */
 
-import type { Bytes } from '../../base/bytes.ts'
+import type { Bytes, KeyText } from '../../base/bytes.ts'
 import { eventRow } from './keys.ts'
+import type { DurableLimits } from './limits.ts'
 import { SEQUENCES_PER_MS } from './outbox.ts'
 import { type ActorRecord, eventRecord } from './record.ts'
-import type { Environment } from './run.ts'
 import type { ActorOutcome, ActorProblem, SubscribeRequest } from './types.ts'
 
 /** No event has this name. Its row follows the last event before a jump, and has the position after the jump. */
@@ -23,11 +23,18 @@ export const lastEventAfter = (
   recoveredMs: number | undefined,
 ): number => (count === 0 ? lastEvent : Math.max(lastEvent, floorOf(recoveredMs)) + count)
 
+interface EventEnvironment {
+  readonly limits: DurableLimits
+  readonly recoveredMs?: number | undefined
+  readonly rows: { readonly actor: KeyText }
+  write(row: KeyText, value: Bytes | undefined): void
+}
+
 /** Writes a handler's events, and deletes those that are no longer kept. Returns the number of the last one. */
 export function writeEvents(
   record: ActorRecord,
   events: readonly Bytes[],
-  environment: Environment,
+  environment: EventEnvironment,
 ): number {
   if (events.length === 0) return record.lastEvent
   const { actor } = environment.rows
