@@ -36,6 +36,7 @@ interface Shared {
   readonly limits: DurableLimits
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
   readonly hasClusterVersion: Environment['hasClusterVersion']
+  readonly region?: { readonly descriptor: Pick<Environment, 'recoveredMs'> }
 }
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
@@ -43,6 +44,7 @@ type Running = Pick<QueuedJob, 'actor' | 'replay'>
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
+  readonly recoveredMs: number | undefined
   readonly #context: HostContext
   readonly #code: UserCode
   readonly #scheduler: Shared['scheduler']
@@ -54,10 +56,11 @@ export class HostEnvironment implements Environment {
   #loggedUntilMs = 0
 
   constructor(context: HostContext, shared: Shared, claims: Claims) {
-    const { code, limits, scheduler } = shared
+    const { code, limits, scheduler, region } = shared
     this.hasClusterVersion = shared.hasClusterVersion
     this.#claims = claims
     this.limits = limits
+    this.recoveredMs = region?.descriptor.recoveredMs
     this.#context = context
     this.#code = code
     this.#scheduler = scheduler
@@ -113,7 +116,8 @@ export class HostEnvironment implements Environment {
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const { actor } = queued
-    const run = () => invoke(this.#code, invocation, record, actor, { nowMs, random })
+    const services = { nowMs, random, recoveredMs: this.recoveredMs }
+    const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
     const seconds = (context.stopwatchUs() - startUs) / 1e6
     context.meter.observe(
