@@ -66,6 +66,8 @@ export interface NodeSpec {
     readonly refusal: string | undefined
   }
   readonly data: string
+  /** The content of the data directory's `key`. */
+  readonly keySeed: string
   readonly storeDirectory: string
   /** False only with `unsafe.noSync`. */
   readonly sync: boolean
@@ -148,6 +150,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     configured: input.configured ?? [],
     deployed: deployedOf(config),
     data: config.data,
+    keySeed: input.keySeed,
     storeDirectory: `${config.data}/store`,
     sync: !config.unsafe.noSync,
     client: { host: config.client.host, port: clientPort },

@@ -37,6 +37,7 @@ interface Shared {
   readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
+  readonly region?: { readonly descriptor: Pick<Environment, 'recoveredMs'> }
 }
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
@@ -45,6 +46,7 @@ export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
+  readonly recoveredMs: number | undefined
   readonly #context: HostContext
   readonly #code: UserCode
   readonly #scheduler: Shared['scheduler']
@@ -56,11 +58,12 @@ export class HostEnvironment implements Environment {
   #loggedUntilMs = 0
 
   constructor(context: HostContext, shared: Shared, claims: Claims) {
-    const { code, limits, scheduler } = shared
+    const { code, limits, scheduler, region } = shared
     this.hasClusterVersion = shared.hasClusterVersion
     this.codeAgeMs = shared.codeAgeMs
     this.#claims = claims
     this.limits = limits
+    this.recoveredMs = region?.descriptor.recoveredMs
     this.#context = context
     this.#code = code
     this.#scheduler = scheduler
@@ -116,7 +119,8 @@ export class HostEnvironment implements Environment {
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const { actor } = queued
-    const run = () => invoke(this.#code, invocation, record, actor, { nowMs, random })
+    const services = { nowMs, random, recoveredMs: this.recoveredMs }
+    const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
     const seconds = (context.stopwatchUs() - startUs) / 1e6
     context.meter.observe(

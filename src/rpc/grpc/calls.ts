@@ -4,6 +4,7 @@ import { MIN_POOLED_BYTES, releaseBuffer } from '../../base/buffer-pool.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { ConnectionSlots, Slot } from '../connection-slots.ts'
+import { runPaced } from '../input-pacer.ts'
 import { InvalidMessage } from '../protobuf.ts'
 import type {
   AbortReason,
@@ -128,11 +129,11 @@ function sendData(stream: TransportStream, frame: Frame): boolean {
   return writable
 }
 
-export const NO_MESSAGE = new Status(
+const NO_MESSAGE = new Status(
   Code.INTERNAL,
   'cardinality violation: received no request message from non-server-streaming RPC',
 )
-export const TWO_MESSAGES = new Status(
+const TWO_MESSAGES = new Status(
   Code.INTERNAL,
   'cardinality violation: received multiple request messages for non-client-streaming RPC',
 )
@@ -252,10 +253,19 @@ export class UnaryCall implements StreamReceiver, Call, InterceptedCall {
     else if (rejection instanceof Status) this.#fail(rejection)
     else {
       rejection.then(
-        (status) => (status ? this.#fail(status) : this.#admit()),
+        (status) => (status ? this.#fail(status) : this.#admitPaced()),
         (error: unknown) => this.#fail(unexpectedErrorStatus(this.#context, this.method, error)),
       )
     }
+  }
+
+  /** The transport paces only what a frame causes at once. */
+  #admitPaced(): void {
+    runPaced(
+      this.peer,
+      () => this.#admit(),
+      () => this.#admitPaced(),
+    )
   }
 
   #admit(): void {
@@ -397,12 +407,15 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   #deadline: number | undefined
   #slot: Slot | undefined
   #halfClosed = false
+  #hasMessage = false
   #halfCloseDelivered = false
   #headersSent = false
   #slowReader = false
   #heldByHandler = false
   /** A message is waiting for the interceptor, and later ones wait behind it. */
   #heldByInterceptor = false
+  /** The next message waits for a later turn. */
+  #heldByPacer = false
   #done = false
 
   constructor(
@@ -486,8 +499,9 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     )
       return
     this.#halfCloseDelivered = true
-    if (this.#deframer.partial) this.finish(UNEXPECTED_EOF)
-    else this.#notify((listener) => listener.halfClosed())
+    if (this.#deframer.partial) this.abort(UNEXPECTED_EOF)
+    else if (!this.#hasMessage && !this.method.requestStream) this.abort(NO_MESSAGE)
+    else this.#notify((listener) => listener.halfClosed?.())
   }
 
   drained(): void {
@@ -541,7 +555,7 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   get #held(): boolean {
-    return this.#heldByHandler || this.#heldByInterceptor
+    return this.#heldByHandler || this.#heldByInterceptor || this.#heldByPacer
   }
 
   #updateFlowControl(): void {
@@ -587,15 +601,30 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   #readMessages(): void {
-    while (this.#listener && !this.#done && !this.#held) {
-      const next = this.#deframer.next()
-      if (next === undefined) return
-      if (next instanceof Status) this.abort(next)
-      else this.#onMessage(next)
+    while (this.#listener && !this.#done && !this.#held && this.#deframer.partial) {
+      if (this.#hasMessage && !this.method.requestStream) this.abort(TWO_MESSAGES)
+      else if (!this.#deframer.hasNext) return
+      else if (!runPaced(this.peer, this.#readMessage, this.#resumeReading)) {
+        this.#heldByPacer = true
+        this.#updateFlowControl()
+      }
     }
   }
 
+  readonly #resumeReading = (): void => {
+    this.#heldByPacer = false
+    this.#deliverBuffered()
+    this.#updateFlowControl()
+  }
+
+  readonly #readMessage = (): void => {
+    const next = this.#deframer.next()
+    if (next instanceof Status) this.abort(next)
+    else if (next !== undefined) this.#onMessage(next)
+  }
+
   #onMessage(bytes: Bytes): void {
+    this.#hasMessage = true
     let request: unknown
     try {
       request = this.method.decode(bytes)
@@ -611,14 +640,15 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
   }
 
   #deliver(request: unknown, rejection: Rejection): void {
-    if (rejection === undefined && !this.#done) {
+    if (this.#done) return
+    if (rejection === undefined) {
       this.isAdmitted = true
       this.#slot ??= this.#context.slots?.acquire(this.peer.connection)
     }
     this.#notify((listener) => {
       if (rejection === undefined) listener.message(request)
       else if (!listener.rejected?.(request, rejection)) this.abort(rejection)
-      if (listener.rejected) this.granted = NOTHING
+      if (this.method.requestStream) this.granted = NOTHING
     })
   }
 
@@ -626,8 +656,9 @@ export class ServerStream implements StreamReceiver, StreamingCall<unknown>, Int
     this.#holdForInterceptor(true)
     result.then(
       (status) => {
-        this.#holdForInterceptor(false)
+        // In this order, because resuming the stream admits the next message.
         this.#deliver(request, status)
+        this.#holdForInterceptor(false)
         this.#deliverBuffered()
       },
       (error: unknown) => this.abort(unexpectedErrorStatus(this.#context, this.method, error)),
