@@ -95,7 +95,6 @@ const RULES: readonly Rule[] = [
     subject: 'rate, to shards=0',
     baseline: ({ system }) => (system === 'shards=0' ? undefined : { system: 'shards=0' }),
   },
-  { rows: ['actors-local'], target: 1, subject: 'rate, to 1,000,000/s', reference: 1_000_000 },
   {
     rows: ['actors-call'],
     target: 0.7,

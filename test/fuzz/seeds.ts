@@ -316,12 +316,7 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     async (target) => ({ ...(await deposit(target)), handler: '$replay', input: '1' }),
   ),
   'plasma.v1.Actors/Subscribe': reads({ ...ACCOUNT, after: 0 }),
-  'plasma.v1.Actors/CallLocal': reads({
-    node: 'n2',
-    kind: 'greeter',
-    handler: 'greet',
-    input: '{"name":"ada"}',
-  }),
+  'plasma.v1.Actors/CallLocal': [{ rejected: 'node-local actors were removed' }],
   'plasma.v1.Actors/Inspect': reads(
     ACCOUNT,
     { kind: 'machine', key: 'acme/shop/web' },

@@ -253,7 +253,6 @@ test('actors run on the threads that they name, in the layout of their own node'
     scripted('system', script, { placement: 'each-shard' }),
     scripted('user', script, { placement: 'each-shard', threads: 'user' }),
     scripted('all', script, { placement: 'each-shard', threads: 'all' }),
-    scripted('keyed', script, { threads: 'user', keys: ['a', 'b'] }),
   ])
   const world = new InlineWorld()
   const n1 = world.add(N1, 1, new MemoryStore(), program)
@@ -265,17 +264,14 @@ test('actors run on the threads that they name, in the layout of their own node'
       .inspect()
       .actors.map(({ kind, key }) => `${kind}/${key}`)
       .join(' ')
-  assert.deepEqual(
-    [names(n1, 0), names(n1, 1)],
-    ['system/0 user/0 all/0 keyed/a keyed/b', 'system/1 all/1'],
-  )
+  assert.deepEqual([names(n1, 0), names(n1, 1)], ['system/0 user/0 all/0', 'system/1 all/1'])
   assert.deepEqual(
     [0, 1, 2, 3].map((shard) => names(n2, shard)),
-    ['system/0 all/0', 'system/1 all/1', 'user/2 all/2 keyed/a', 'user/3 all/3 keyed/b'],
+    ['system/0 all/0', 'system/1 all/1', 'user/2 all/2', 'user/3 all/3'],
   )
   const results = Promise.all([
-    askAsync(n1.external(1), refOf('keyed', 'b', N2), query('?'), 1000),
-    askAsync(n2.external(3), refOf('keyed', 'b', N1), query('?'), 1000),
+    askAsync(n1.external(1), refOf('user', '3', N2), query('?'), 1000),
+    askAsync(n2.external(3), refOf('user', '0', N1), query('?'), 1000),
     askAsync(n1.external(1), refOf('system', '2', N2), query('?'), 1000),
   ])
   await world.settled()

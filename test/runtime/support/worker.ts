@@ -15,9 +15,10 @@ export interface TestShardConfig {
   readonly counters: readonly string[]
 }
 
-/** No instance runs, so its messages become dead letters on a user thread. */
+/** Only the instance `1` runs, so messages to `1a` become dead letters on that user thread. */
 export const absent = defineActor({
   kind: 'absent',
+  placement: 'each-shard',
   threads: 'user',
   protocol: { data: message({ data: bytes(1024 * 1024) }) },
   create: () => ({ handlers: { data() {} } }),

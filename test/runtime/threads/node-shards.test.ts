@@ -328,7 +328,7 @@ test('a blocked user thread has a bounded backlog, and holds up neither a poll n
 
   const send = async (mebibytes: number): Promise<void> => {
     for (let i = 0; i < mebibytes; i++) {
-      node.external.send(absent.ref(N1, 'a'), { kind: 'data', data: new Uint8Array(2 ** 20) })
+      node.external.send(absent.ref(N1, '1a'), { kind: 'data', data: new Uint8Array(2 ** 20) })
       await sleep(1)
     }
   }
