@@ -93,6 +93,9 @@ audit record:
   (sample): { (type): put, (key): "0x7573", (value): "0x010ca3f8f50194a2743102c402b00304" }
   (schemas): [ { chain: text 1024, seq: count, hash: bytes 32, bytes: count } ]
 "audit row: key of the start": { (sample): "0x7562" }
+"audit row: last copied change":
+  (sample): { (type): put, (key): "0x7570", (value): "0x016bd37cf1019107" }
+  (schemas): [ { seq: count } ]
 "audit row: link":
   (sample):
     (type): put
@@ -238,6 +241,7 @@ name of a file of large values: { (sample): store/values-0000000000000003.seg }
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
 "node row: peer of a region":
   (sample):
     (type): put

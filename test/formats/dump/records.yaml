@@ -26,6 +26,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           pending:
             (list 64):
               peer: count
@@ -76,10 +77,11 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       pending: { (list 64): text 64 }
 "FlareDB: next IDs":
   (sample): { (key): flare/ids, (value): "0x01920102" }
-  (schemas): [ { next: count, nextNamespace: count } ]
+  (schemas): [ { next: count, nextNamespace: count, recoveredMs: { (added): count } } ]
 "FlareDB: recovery":
   (sample): { (key): flare/recovery, (value): "0x0191c2" }
   (schemas): [ { recreate: bool } ]
@@ -99,6 +101,7 @@
           store: text 64
           incarnation: text 64
           role: { (one of): { voter: 0, learner: 1 } }
+      recoveredMs: { (added): count }
 "FlareDB: safe point":
   (sample):
     (key): flare/safe-point
@@ -239,6 +242,9 @@
     (sealed): |-
       0x0102030405060708090a0b0c921b41496400cbd8ca4003c3651360f68ed1a7991ab298e13ad486cf
       7d39ba6da4c8ea2f345b9281590c25a07b7b81a4
+"IAM: start of the administrative chain":
+  (sample): { (key): iam-audit-start, (value): "0x019201c402b002" }
+  (schemas): [ { seq: count, hash: bytes 32 } ]
 deployed kinds:
   (sample): { (key): deploy/manifest, (value): "0x019201a27432" }
   (schemas): [ { number: count, json: text 524288 } ]

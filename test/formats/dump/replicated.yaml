@@ -388,6 +388,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
         commit-merge:
           (tag): 5
           epoch: { version: count, confVer: count }
@@ -404,6 +405,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
         refuse-merge: { (tag): 6, epoch: { version: count, confVer: count }, driverEpoch: count }
         rollback-merge: { (tag): 7, epoch: { version: count, confVer: count }, driverEpoch: count }
         mode:
@@ -495,6 +497,7 @@ region group: { (sample): region-1 }
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       announced:
         (list 64):
           peer: count
@@ -514,6 +517,7 @@ region group: { (sample): region-1 }
               store: text 64
               incarnation: text 64
               role: { (one of): { voter: 0, learner: 1 } }
+          recoveredMs: { (added): count }
       mergedSource:
         (optional):
           id: count
@@ -527,6 +531,7 @@ region group: { (sample): region-1 }
               store: text 64
               incarnation: text 64
               role: { (one of): { voter: 0, learner: 1 } }
+          recoveredMs: { (added): count }
       mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
       conversionTs: { (optional): id }
     - session: id

@@ -130,6 +130,7 @@
           message: text 500
           code: { (optional): text 63 }
           data: { (optional): text 16384 }
+        invalid-output: { (tag): 2, message: text 500 }
   (request await-events):
     (body):
       region: count
@@ -160,6 +161,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -233,6 +235,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -281,6 +284,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -310,6 +314,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       token: count
     (reply): bool
     (error): never
@@ -346,6 +351,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -764,6 +770,7 @@
               store: text 64
               incarnation: text 64
               role: { (one of): { voter: 0, learner: 1 } }
+          recoveredMs: { (added): count }
         leader: { (optional): text 64 }
         term: count
         bytes: count
@@ -833,6 +840,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           leader: { (optional): text 64 }
           term: count
           bytes: count
@@ -970,6 +978,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           leader: { (optional): text 64 }
     (error):
       reason:
@@ -1085,6 +1094,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           term: count
           bytes: count
           keys: count
@@ -1107,6 +1117,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           peer: count
     (reply):
       driverEpoch: count
@@ -3438,6 +3449,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -3490,6 +3502,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3563,6 +3576,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -3669,6 +3683,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3693,6 +3708,7 @@
           000000000000000302000000046b0065790000000576616c7565000000000000000405000000046b
           006579000000000000000000000005
       needsNewTimestamp: bool
+      freesSpace: { (added): bool }
     (reply):
       (union):
         written: { (tag): 0, version: id }
@@ -3746,6 +3762,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -3795,6 +3812,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3832,6 +3850,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3869,6 +3888,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -3916,6 +3936,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -4031,6 +4052,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4078,6 +4100,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4117,6 +4140,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4148,6 +4172,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
       now: id
     (reply): nothing
@@ -4170,6 +4195,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4211,6 +4237,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4250,6 +4277,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4387,6 +4415,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4432,6 +4461,7 @@
                   store: text 64
                   incarnation: text 64
                   role: { (one of): { voter: 0, learner: 1 } }
+              recoveredMs: { (added): count }
           commit-merge:
             (tag): 6
             source:
@@ -4446,6 +4476,7 @@
                   store: text 64
                   incarnation: text 64
                   role: { (one of): { voter: 0, learner: 1 } }
+              recoveredMs: { (added): count }
           refuse-merge: { (tag): 7 }
           rollback-merge: { (tag): 8 }
           mode:
@@ -4480,6 +4511,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4680,6 +4712,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4708,6 +4741,7 @@
           store: text 64
           incarnation: text 64
           role: { (one of): { voter: 0, learner: 1 } }
+      recoveredMs: { (added): count }
   (message report): {}
   (request report-attempts):
     (body):
@@ -4742,6 +4776,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -4787,6 +4822,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4836,6 +4872,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
     (reply): count
     (error): { (one of): { unwanted: 0 } }
   (request status):
@@ -4853,6 +4890,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       self: count
       role:
         (one of): { follower: 0, pre-candidate: 1, candidate: 2, leader: 3, learner: 4 }
@@ -4882,6 +4920,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
         sealedEverywhere: bool
         mergedSource:
           (optional):
@@ -4896,6 +4935,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
       mode:
         mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
         converting: bool
@@ -4931,6 +4971,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -4961,6 +5002,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       peer: count
       voters: { (list 64): count }
       outgoing: { (list 64): count }
@@ -4987,6 +5029,7 @@
                     store: text 64
                     incarnation: text 64
                     role: { (one of): { voter: 0, learner: 1 } }
+                recoveredMs: { (added): count }
               leader: { (optional): text 64 }
         not-here: { (tag): 2 }
         busy: { (tag): 3, retryMs: count }
@@ -5097,6 +5140,7 @@
                           store: text 64
                           incarnation: text 64
                           role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
                     leader: { (optional): text 64 }
               not-here: { (tag): 2 }
               busy: { (tag): 3, retryMs: count }
@@ -5142,6 +5186,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       mode: { mode: { (one of): { strong: 0, eventual: 1 } }, epoch: count, sealed: bool }
     (reply): nothing
     (error): text 200
@@ -5159,6 +5204,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       peer: count
     (reply): nothing
     (error): text 200
@@ -5176,6 +5222,7 @@
             store: text 64
             incarnation: text 64
             role: { (one of): { voter: 0, learner: 1 } }
+        recoveredMs: { (added): count }
       target: count
     (reply): nothing
     (error): text 200
@@ -5208,6 +5255,7 @@
           store: text 64
           incarnation: text 64
           role: { (one of): { voter: 0, learner: 1 } }
+      recoveredMs: { (added): count }
     leads: bool
     term: count
     bytes: count
@@ -5233,6 +5281,7 @@
               store: text 64
               incarnation: text 64
               role: { (one of): { voter: 0, learner: 1 } }
+          recoveredMs: { (added): count }
       campaign: bool
     (reply): nothing
     (error): text 200
@@ -5253,6 +5302,7 @@
                 store: text 64
                 incarnation: text 64
                 role: { (one of): { voter: 0, learner: 1 } }
+            recoveredMs: { (added): count }
           leads: bool
       next: { (optional): count }
     (error): text 200
@@ -5628,6 +5678,7 @@ link proofs:
     - |-
       0x40cf599e9a56cd21076f584effbe6a0e13c952b2d065791796163302f632fd32030b0fd48b36e075
       e0208af47a31f1647001f10b71f2f39bbc2802ed288b6f01
+local proof: { (sample): c5d3d21db13546de2bb1fc57a41dfea171c3c4dc8c9a43083d9183f2336eebfc }
 monitoring token: { (sample): plasmag_61000_lCsb3au141_0ixLDMe8MTEkR5TPJRpqZyiZQfCBBJVo }
 page of a scan:
   (sample): { (count): "1", (parts): [ "0x0a130a046b006579120576616c756518ac02209003" ] }

@@ -21,6 +21,7 @@ import { RowHash } from '../../../src/core/flaredb/region/digest.ts'
 import { packRows, unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { regionId, timestamp } from '../../../src/core/flaredb/region/types.ts'
 import type { AccessClaims } from '../../../src/core/iam/token/claims.ts'
+import { proofOf } from '../../../src/formats/local-proof.ts'
 import { decodeFrame, encodeFrames } from '../../../src/net/frame.ts'
 import { joinReply, joinRequest, memberHello } from '../../../src/net/join-messages.ts'
 import { decodeGreeting, encodeGreeting } from '../../../src/net/node-profile.ts'
@@ -191,6 +192,7 @@ const claims: Required<AccessClaims> = {
   cuts: [4, 5],
 }
 wire.output('claims of an access token', () => claims)
+wire.output('local proof', () => proofOf(secret, 'ab'.repeat(16), '127.0.0.1:2379'))
 wire.output('monitoring token', () => createMonitoringToken(secret, 1000))
 const signer = new SessionSigner([secret])
 wire.sample(
