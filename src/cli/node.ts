@@ -26,7 +26,11 @@ export async function runNodeCommand(options: NodeCommandOptions): Promise<void>
   onParentExit(() => process.exit(0))
   // Node writes the cache only on a clean exit, so a restart after a crash would compile again.
   flushCompileCache()
-  const node = await startNode(parsed, { ...options, version: versionOfPackage() })
+  const node = await startNode(parsed.config, {
+    ...options,
+    locate: (path) => parsed.merged.locate(path),
+    version: versionOfPackage(),
+  })
   const shutdown = (force: boolean): void => {
     if (force) process.exit(130)
     node.stop().then(

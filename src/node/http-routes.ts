@@ -35,7 +35,8 @@ import { chainfireRouter, flareRouter } from './routers.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
 import { serveMetrics } from './telemetry/metrics-channel.ts'
 import { type ReportDeps, shardReporter, statusReport } from './telemetry/report.ts'
-import { DISK_FAULT, type DiskFault, DRAIN_METRICS, type NodeThread } from './thread.ts'
+import { DRAIN_METRICS } from './telemetry/shard-report.ts'
+import { DISK_FAULT, type DiskFault, type NodeThread } from './thread.ts'
 
 const TRANSFER_TIMEOUT_MS = 2000
 

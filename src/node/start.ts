@@ -19,7 +19,6 @@ import { StoreOpenError } from '../storage/level/level-store.ts'
 import { findLogDamage } from '../storage/level/log-check.ts'
 import { type AccessControl, closeAudit, maintainCredentials } from './access-control.ts'
 import { ActorProcesses } from './actors/processes.ts'
-import type { ParsedConfig } from './config/load.ts'
 import { backupDeps, scheduleBackups } from './backup/wiring.ts'
 import { CERTIFICATES, CertificateWatcher, readTlsIdentity } from './certificates.ts'
 import { MEMBERS, pageGuard } from './client-server.ts'
@@ -44,6 +43,8 @@ import { type NodeThread, openTelemetry, setUpThread } from './thread.ts'
 
 export interface StartOptions extends JoinOptions {
   readonly version: string
+  /** Where the config has a key, for errors. */
+  locate(path: readonly string[]): string
 }
 
 export interface RunningNode {
@@ -56,13 +57,12 @@ export interface RunningNode {
 }
 
 /** Throws `NodeError` or `ConfigError` for problems that the operator can fix. */
-export async function startNode(parsed: ParsedConfig, options: StartOptions): Promise<RunningNode> {
-  const file = parsed.config
+export async function startNode(file: NodeConfig, options: StartOptions): Promise<RunningNode> {
   createPrivateFiles()
   const maxConnections = connectionLimits(openFileLimit(), layoutOf(file))
   const telemetry = openTelemetry(file.log.level, file.node, 0)
   const { log } = telemetry
-  const processes = new ActorProcesses(parsed, telemetry)
+  const processes = new ActorProcesses({ ...telemetry, config: file, locate: options.locate })
   const configured = await processes.loadConfigured()
   const membership = new NodeMembership(file, options, log)
   const { config, directory } = membership
@@ -287,7 +287,12 @@ async function finishEffects({ config, spec, shards, log }: NodeComponents): Pro
   const finish = async (): Promise<true> => {
     await shards.finishUserThreads()
     for (;;) {
-      const left = await askAsync(shards.external, deployer, { kind: 'count-reports' }, stopEffectsMs)
+      const left = await askAsync(
+        shards.external,
+        deployer,
+        { kind: 'count-reports' },
+        stopEffectsMs,
+      )
       if (!left.ok || left.value === 0) return true
       await sleep(REPORTS_POLL_MS)
     }

@@ -16,19 +16,17 @@ import { shardOfKey } from '../runtime/placement.ts'
 import type { ReadyShard, ShardDeps } from '../runtime/threads/deps.ts'
 import { openShardStore } from '../storage/level/open.ts'
 import type { Store, StoreStats } from '../storage/store.ts'
+import { accessStats } from './access-control.ts'
+import { DEPLOYED } from './actors/messages.ts'
 import { countingBatches } from './backup/wiring.ts'
 import { CERTIFICATES } from './certificates.ts'
 import { startClientServer } from './client-server.ts'
 import type { RosterAccess } from './cluster/roster-channel.ts'
 import { FaultyStore } from './debug/faulty-store.ts'
 import { CHAINFIRE, type NodeSpec } from './spec.ts'
-import { accessStats } from './access-control.ts'
-import { DEPLOYED } from './actors/messages.ts'
-import { serveTelemetry } from './telemetry/shard-report.ts'
 import { openLogger } from './telemetry/logger.ts'
+import { serveTelemetry } from './telemetry/shard-report.ts'
 
-/** The shard request that drains the thread's meter. */
-export const DRAIN_METRICS = 'readings'
 /** The shard request that injects a `DiskFault`. */
 export const DISK_FAULT = 'disk-fault'
 
@@ -102,12 +100,7 @@ export function setUpThread(
       // Workers serve the clients. The main thread does so only if there are no workers.
       const servesClients = shard > 0 || tree.workers === 0
       const server = servesClients
-        ? await startClientServer(
-            spec,
-            shard,
-            ready,
-            { ...rosterAccess, activity, memory },
-          )
+        ? await startClientServer(spec, shard, ready, { ...rosterAccess, activity, memory })
         : undefined
       ready.serve(DEPLOYED, async (status) => {
         spec.deployed.status = status as CodeStatus
@@ -118,7 +111,8 @@ export function setUpThread(
         if (spec.tls !== undefined) spec.tls.identity = identity as TlsIdentity
         server?.renew(identity as TlsIdentity)
       })
-      const describeServer = () => server && { connections: server.connections(), guard: accessStats(server.access) }
+      const describeServer = () =>
+        server && { connections: server.connections(), guard: accessStats(server.access) }
       const stopMonitor = serveTelemetry(ready, meter, describeServer)
       return async () => {
         stopMonitor()

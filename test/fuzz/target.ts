@@ -25,6 +25,7 @@ import type { ActorOutcome, ActorPage, ActorSnapshot } from '../../src/core/dura
 import { ACTORS_NAMESPACE } from '../../src/core/flaredb/region/actors-namespace.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import { type AccessControl, createAccessControl } from '../../src/node/access-control.ts'
+import { manifestOf } from '../../src/node/actors/manifest.ts'
 import { flareRouter } from '../../src/node/routers.ts'
 import type { Listener } from '../../src/rpc/listener.ts'
 import { SYSTEM_CLOCK } from '../../src/runtime/threads/system.ts'
@@ -97,13 +98,15 @@ export class Target {
     }
     this.#cluster = new InlineCluster({ ...options, ...(audit && { audit }) })
     const external = this.#cluster.node(N1).external(1)
-    this.#accessControl = createAccessControl(spec, {
-      external,
-      meter: NOOP_METER,
-      clock: SYSTEM_CLOCK,
-      roster: () => this.#cluster.roster(N1),
-      durableActors: BANK_ACTORS,
-    })
+    this.#accessControl = createAccessControl(
+      { ...spec, configured: BANK_ACTORS.map(manifestOf) },
+      {
+        external,
+        meter: NOOP_METER,
+        clock: SYSTEM_CLOCK,
+        roster: () => this.#cluster.roster(N1),
+      },
+    )
     this.#flare = flareRouter(spec, external)
     this.#actors = actorServiceOf(this.#cluster, N1)
   }

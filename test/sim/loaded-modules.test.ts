@@ -22,7 +22,7 @@ const REPLACED = [
   'src/core/iam/disclosure.ts',
   'src/core/iam/policy/credentials.ts',
 ]
-const NODE_ENTRIES = ['src/node/start.ts', 'src/node/worker.ts']
+const NODE_ENTRIES = ['src/node/start.ts', 'src/node/worker.ts', 'src/node/actors/thread.ts']
 
 /** Prints the files of this repository that a seed loads. */
 const LOAD_HOOK_SOURCE = `

@@ -7,6 +7,7 @@ import { NodeActivity } from '../../src/api/backup/activity.ts'
 import type { SnapshotDeps } from '../../src/api/backup/snapshot-handler.ts'
 import { type Membership, memberIdOf } from '../../src/api/chainfire/membership.ts'
 import type { Chainfire } from '../../src/api/chainfire/router/chainfire.ts'
+import { Catalog } from '../../src/api/durable/catalog.ts'
 import { createAsyncFlareRouter } from '../../src/api/flaredb/router/async-router.ts'
 import { createEtcdAuth, type EtcdAuthOptions } from '../../src/api/gate/etcd-auth.ts'
 import { PolicyCache } from '../../src/api/iam/state/policy-cache.ts'
@@ -24,6 +25,7 @@ import {
 import { type NodeName, nodeName } from '../../src/base/ids.ts'
 import { NOOP_LOG, NOOP_METER } from '../../src/base/ports.ts'
 import { VERSIONS } from '../../src/base/versions.ts'
+import { manifestOf } from '../../src/node/actors/manifest.ts'
 import { actorServiceDeps } from '../../src/node/routers.ts'
 import { Http2Transport } from '../../src/rpc/h2/transport.ts'
 import type { ExternalCaller } from '../../src/runtime/index.ts'
@@ -130,7 +132,7 @@ export const BANK_ACTORS: readonly DurableActor[] = [bankAccount, machine]
 /** The actor service on a node of an inline cluster that runs FlareDB and these actors. */
 export const actorServiceOf = (cluster: InlineCluster, node: NodeName, actors = BANK_ACTORS) =>
   actorServiceDeps(cluster.node(node).external(1), {
-    durableActors: actors,
+    catalog: new Catalog(actors.map(manifestOf)),
     ...identity,
     node,
     timeoutMs: 30_000,
@@ -158,7 +160,7 @@ export function openServerOn(
     chainfire,
     flare: createAsyncFlareRouter(UNREACHABLE_CALLER, { node: nodeName('n1'), timeoutMs: 1000 }),
     actors: actorServiceDeps(UNREACHABLE_CALLER, {
-      durableActors: BANK_ACTORS,
+      catalog: new Catalog(BANK_ACTORS.map(manifestOf)),
       ...identity,
       ...SINGLE_NODE,
       hasFlare: false,

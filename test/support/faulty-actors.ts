@@ -1,37 +1,67 @@
-/** An actor file whose handlers misbehave in ways that only real threads can show. */
+/** An actor file with mistakes that only real processes can show. */
 
-import { getHeapStatistics } from 'node:v8'
-import { defineDurableActor, handler, z } from '../../src/actors/index.ts'
+import { execSync } from 'node:child_process'
+import { writeSync } from 'node:fs'
+import {
+  defineDurableActor,
+  defineEffect,
+  handler,
+  query,
+  resultHandler,
+  z,
+} from '../../src/actors/index.ts'
 
-export const durable = defineDurableActor({
-  kind: 'durable',
-  state: z.object({ count: z.number().default(0) }),
-  handlers: {
-    add: handler(z.number(), (state, by) => {
-      state.count += by
-      while (by < 0);
-      return state.count
-    }),
+const leaked: Buffer[] = []
+
+function loop(): void {
+  for (;;);
+}
+
+/** Each ends or blocks its process. */
+export const MISTAKES = {
+  loop,
+  // The code with which a system thread reports a fatal error.
+  exit: (): void => process.exit(70),
+  kill: () => void process.kill(process.pid, 'SIGKILL'),
+  allocate: () => void '.'.repeat(15_000 ** 2).split(''),
+  leak() {
+    for (;;) leaked.push(Buffer.alloc(2 ** 24, 1))
+  },
+  shell: () => void execSync('sleep 600'),
+  garble() {
+    writeSync(3, 'this is not a message')
+    loop()
+  },
+}
+
+const work = defineEffect({
+  name: 'work',
+  input: z.string(),
+  output: z.string(),
+  async run(url) {
+    const text = await (await fetch(url)).text()
+    if (text === 'loop') loop()
+    return text
   },
 })
 
-const leaked: number[][] = []
+const names = Object.keys(MISTAKES) as (keyof typeof MISTAKES)[]
 
 export const faulty = defineDurableActor({
   kind: 'faulty',
-  state: z.object({}),
+  state: z.object({ results: z.array(z.string()).default([]) }),
+  timers: { ring: MISTAKES.kill },
   handlers: {
-    // The code with which a system thread reports a fatal error.
-    exit: handler(z.void(), (): void => process.exit(70)),
-    leak: handler(z.void(), () => {
-      const heap = getHeapStatistics()
-      if (heap.used_heap_size < 0.77 * heap.heap_size_limit) leaked.push(Array(500_000).fill(1))
-    }),
-    pause: handler(z.void(), () => {
-      process.kill(process.pid, 'SIGSTOP')
-      // Gives the watchdog time for a check after the pause.
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)
+    ...Object.fromEntries(names.map((name) => [name, handler(z.void(), MISTAKES[name])])),
+    later: handler(z.void(), (_, __, { setTimer }) => setTimer('ring', 0)),
+    fetch: handler(z.string(), (_, url, { run }) => void run(work, url, { onResult: 'fetched' })),
+    fetched: resultHandler(work, (state, result) =>
+      state.results.push(result.ok ? result.value : result.error.message),
+    ),
+    results: query(z.void(), (state) => state.results),
+    describe: query(z.void(), () => ({ pid: process.pid, environment: { ...process.env } })),
+    print: query(z.int(), (_, lines) => {
+      for (let i = 0; i < lines; i++) console.log('printed by a handler')
     }),
     stray: handler(z.void(), () => {
       void Promise.reject(new Error('from a promise'))

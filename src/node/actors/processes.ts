@@ -8,9 +8,9 @@ import { userShards } from '../../runtime/index.ts'
 import { ActorProcess, type Death } from '../../runtime/threads/actor-process.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
 import type { UserShardDeps } from '../../runtime/threads/user-shard.ts'
-import type { ParsedConfig } from '../config/load.ts'
 import { packageFile } from '../config/own-files.ts'
 import { ConfigError } from '../config/problem.ts'
+import type { NodeConfig } from '../config/schema.ts'
 import type { DeployedCode } from '../deploy/bundles.ts'
 import type { NodeSpec } from '../spec.ts'
 import { IncidentLog } from './incidents.ts'
@@ -19,23 +19,29 @@ import { DEPLOYED, NEWS, type News, type UserThreadConfig } from './messages.ts'
 
 const LOAD_MS = 20_000
 
+export interface ActorProcessesDeps {
+  readonly config: NodeConfig
+  readonly log: Log
+  readonly meter: Meter
+  locate(path: readonly string[]): string
+}
+
 export class ActorProcesses implements UserShardDeps {
   /** What the next process runs besides the config's files. */
   #deployed: DeployedCode | undefined
-  readonly #parsed: ParsedConfig
-  readonly #log: Log
-  readonly #meter: Meter
+  readonly #deps: ActorProcessesDeps
   readonly #incidents: IncidentLog
   /** It has loaded the config's files. */
   #first: ActorProcess | undefined
   #node: { readonly spec: NodeSpec; readonly shards: NodeShards } | undefined
 
-  constructor(parsed: ParsedConfig, { log, meter }: { readonly log: Log; readonly meter: Meter }) {
-    this.#parsed = parsed
-    this.#log = log
-    this.#meter = meter
-    const onChange = (): void => this.inform()
-    this.#incidents = new IncidentLog({ node: parsed.config.node, log, meter, onChange })
+  constructor(deps: ActorProcessesDeps) {
+    this.#deps = deps
+    this.#incidents = new IncidentLog({
+      ...deps,
+      node: deps.config.node,
+      onChange: () => this.inform(),
+    })
   }
 
   get hasDeployedCode(): boolean {
@@ -44,7 +50,7 @@ export class ActorProcesses implements UserShardDeps {
 
   /** Returns the kinds in the config's files. Call it before the node touches its data. Throws `ConfigError`. */
   async loadConfigured(): Promise<readonly KindManifest[]> {
-    const { config, merged } = this.#parsed
+    const { config, locate } = this.#deps
     if (config.actors.length === 0) return []
     const process = this.createProcess()
     try {
@@ -53,13 +59,13 @@ export class ActorProcesses implements UserShardDeps {
       if (config.flare.enabled) return kinds
       const message = `is false, but the durable actor ${kinds[0]?.kind} keeps its state in FlareDB`
       const fix = 'enable FlareDB, or remove the actor'
-      const location = merged.locate(['flare', 'enabled'])
+      const location = locate(['flare', 'enabled'])
       throw new ConfigError([{ location, path: 'flare.enabled', message, fix }])
     } catch (error) {
       process.kill()
       if (error instanceof ConfigError) throw error
       const { message } = error as Error
-      throw new ConfigError([{ location: merged.locate(['actors']), path: 'actors', message }])
+      throw new ConfigError([{ location: locate(['actors']), path: 'actors', message }])
     }
   }
 
@@ -71,13 +77,20 @@ export class ActorProcesses implements UserShardDeps {
 
   /** Has a process import all code. After a rejection, it must be killed. */
   async load(process: ActorProcess, deployed: DeployedCode | undefined) {
-    const description = (await process.call('describe', this.#code(deployed), LOAD_MS)) as Description
+    const description = (await process.call(
+      'describe',
+      this.#code(deployed),
+      LOAD_MS,
+    )) as Description
     if ('problems' in description) throw new ConfigError(description.problems)
     return description
   }
 
   /** Moves the user shards to processes that have loaded this code, or else to new ones. */
-  async switchTo(deployed: DeployedCode | undefined, loaded: readonly ActorProcess[]): Promise<void> {
+  async switchTo(
+    deployed: DeployedCode | undefined,
+    loaded: readonly ActorProcess[],
+  ): Promise<void> {
     this.#deployed = deployed
     this.#incidents.clear()
     await this.#node?.shards.replaceUserThreads(loaded)
@@ -98,7 +111,7 @@ export class ActorProcesses implements UserShardDeps {
   }
 
   createProcess(): ActorProcess {
-    const { config } = this.#parsed
+    const { config, log } = this.#deps
     return new ActorProcess({
       main: packageFile('src/runtime/threads/process-main.ts'),
       module: { filename: packageFile('src/node/actors/thread.ts'), name: 'runThread' },
@@ -106,7 +119,7 @@ export class ActorProcesses implements UserShardDeps {
       memoryBytes: config.limits.actorMemoryBytes,
       activityMs: config.limits.handlerTimeoutMs,
       directory: config.data,
-      log: this.#log,
+      log,
     })
   }
 
@@ -119,13 +132,13 @@ export class ActorProcesses implements UserShardDeps {
   }
 
   onDeath(death: Death, shard: number): boolean {
-    this.#meter.count('plasma_shard_crashes_total')
+    this.#deps.meter.count('plasma_shard_crashes_total')
     return this.#incidents.report(death, shard)
   }
 
   #code(deployed: DeployedCode | undefined): Code {
-    const { config, merged } = this.#parsed
-    return { files: config.actors, location: merged.locate(['actors']), deployed }
+    const { config, locate } = this.#deps
+    return { files: config.actors, location: locate(['actors']), deployed }
   }
 
   #news({ roster, deployed }: NodeSpec): News {

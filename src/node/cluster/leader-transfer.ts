@@ -11,7 +11,7 @@ import type { GroupId, NodeName } from '../../base/ids.ts'
 import type { Links } from '../../net/link.ts'
 import { askAsync, type ExternalCaller } from '../../runtime/index.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
-import { REPORT } from '../telemetry/report.ts'
+import { REPORT } from '../telemetry/shard-report.ts'
 import type { ShardReport } from '../telemetry/status-report.ts'
 
 const ASK_TIMEOUT_MS = 500

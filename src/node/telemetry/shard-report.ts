@@ -9,11 +9,12 @@ import type { ActorInfo, ShardInfo } from '../../runtime/inspect.ts'
 import { isUserThread } from '../../runtime/placement.ts'
 import type { ReadyShard } from '../../runtime/threads/deps.ts'
 import { monitorEventLoopLag } from './event-loop-lag.ts'
-import { DRAIN_METRICS } from './metrics-channel.ts'
 import type { GroupReport, ShardReport } from './status-report.ts'
 
 /** The shard request that returns a `ShardReport`. */
 export const REPORT = 'report'
+/** The shard request that drains the thread's meter. */
+export const DRAIN_METRICS = 'readings'
 
 type ServerReport = Pick<ShardReport, 'connections' | 'guard'>
 

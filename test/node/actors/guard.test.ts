@@ -1,40 +1,63 @@
-/** How a thread names users' code to the watchdog, and which code it then refuses to run. */
+/** How a thread names users' code to its node, and which code it then refuses to run. */
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { tmpdir } from 'node:os'
+import { after, test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
 import type { UserCodeLabel } from '../../../src/core/durable/types.ts'
-import { type Incident, parseSite, UserCodeGuard } from '../../../src/node/actors/guard.ts'
-import { ActivitySlot, StallDetector } from '../../../src/runtime/threads/activity-slot.ts'
+import { parseActivity, UserCodeGuard } from '../../../src/node/actors/guard.ts'
+import { IncidentLog } from '../../../src/node/actors/incidents.ts'
+import { ActivityFile } from '../../../src/runtime/threads/activity-file.ts'
 
-const CALL = { kind: 'account', key: 'a\0é', handler: 'pay', input: '{"n":1}' }
+const CALL = { kind: 'account', key: 'a/é', handler: 'pay', input: '{"n":1}' }
+const file = ActivityFile.create(tmpdir())
+after(() => setImmediate().then(() => file.close()))
 
-function incidentOf(label: UserCodeLabel): Incident {
-  const slot = new ActivitySlot()
-  const activity = new UserCodeGuard([], slot).run(label, () => slot.read())
-  assert.equal(slot.read(), undefined)
-  assert.ok(activity)
-  return { ...parseSite(activity), reason: 'was stopped' }
+function setUp() {
+  const incidents = new IncidentLog({ node: 'n1', log: NOOP_LOG, meter: NOOP_METER, onChange() {} })
+  const guard = new UserCodeGuard(() => incidents.verdicts, file)
+  const dieIn = (label: UserCodeLabel) =>
+    incidents.report({ activity: guard.run(label, () => file.read()), reason: 'it hung' }, 1)
+  return { guard, dieIn, incidents }
 }
 
-test('only the call that got stuck is refused', () => {
-  const { run } = new UserCodeGuard([incidentOf(CALL)], undefined)
-  assert.throws(() => run(CALL, assert.fail), {
+test('only code that has ended its process twice is refused', () => {
+  const { guard, dieIn, incidents } = setUp()
+  assert.equal(incidents.report({ activity: '', reason: 'it was killed' }, 1), false)
+  dieIn(CALL)
+  dieIn(CALL)
+  assert.throws(() => guard.run(CALL, assert.fail), {
     name: 'HandlerStuck',
-    message: 'handler pay of account/a\0é was stopped',
+    message: 'pay of account/a/é ended the actor process of n1: it hung',
   })
-  for (const part of Object.keys(CALL)) assert.ok(run({ ...CALL, [part]: 'other' }, () => true))
+  for (const part of Object.keys(CALL))
+    assert.ok(guard.run({ ...CALL, [part]: 'other' }, () => true))
+  assert.equal(guard.suspensionOf(CALL), undefined)
 })
 
-test('a stall is one activity or a missing heartbeat, not a busy or an idle thread', () => {
-  const slot = new ActivitySlot()
-  const detector = new StallDetector(slot)
-  const checks = (count: number) => Array.from({ length: count }, () => detector.check())
-  assert.deepEqual(checks(2), [1, 2])
-  slot.heartbeat()
-  assert.deepEqual([checks(2), slot.read()], [[0, 1], undefined])
-  for (let i = 0; i < 2; i++) {
-    slot.begin(['same'], 0)
-    assert.deepEqual(checks(3), [0, 1, 2])
-    slot.end()
+test('a handler that ends the process for many actors is suspended, for longer each time', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const { guard, dieIn } = setUp()
+  for (const key of ['a', 'b']) dieIn({ ...CALL, key })
+  for (const forMs of [15_000, 30_000]) {
+    dieIn({ ...CALL, key: `${forMs}` })
+    t.mock.timers.tick(forMs - 1)
+    assert.match(guard.suspensionOf(CALL) ?? '', /account.pay is suspended/)
+    assert.equal(guard.suspensionOf({ ...CALL, handler: 'other' }), undefined)
+    t.mock.timers.tick(1)
+    assert.equal(guard.suspensionOf(CALL), undefined)
   }
+})
+
+test('each run is a new activity, also after an await, and an idle thread has none', async () => {
+  const { guard } = setUp()
+  guard.followCallbacks()
+  const [first, second] = [1, 2].map(() => guard.run(CALL, () => file.read()))
+  assert.notEqual(first, second)
+  const later = guard.run(CALL, () => setImmediate().then(() => file.read()))
+  guard.run({ ...CALL, key: 'other' }, () => {})
+  assert.equal(parseActivity(await later)?.key, CALL.key)
+  await setImmediate()
+  assert.equal(file.read(), '')
 })

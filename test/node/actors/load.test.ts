@@ -5,8 +5,10 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, test } from 'node:test'
-import { loadConfiguredActors } from '../../../src/node/actors/load.ts'
-import { loadParsedConfig } from '../../../src/node/config/load.ts'
+import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'
+import { loadCode } from '../../../src/node/actors/load.ts'
+import { ActorProcesses } from '../../../src/node/actors/processes.ts'
+import { loadParsedConfig, type ParsedConfig } from '../../../src/node/config/load.ts'
 import { PACKAGE_ROOT } from '../../../src/node/config/own-files.ts'
 import { layoutOf } from '../../../src/node/config/schema.ts'
 
@@ -38,6 +40,16 @@ links: { host: 127.0.0.1, port: 0 }`
   return loadParsedConfig({ file: join(directory, 'n1.yaml'), environment: {}, sets })
 }
 
+/** In this process, which is faster than starting one. */
+const loadConfiguredActors = async ({ config, merged }: ParsedConfig) =>
+  (
+    await loadCode({
+      files: config.actors,
+      location: merged.locate(['actors']),
+      deployed: undefined,
+    })
+  ).configured
+
 test('all exported definitions of all files are loaded, each once', async () => {
   const actors = await loadConfiguredActors(
     project({
@@ -61,7 +73,7 @@ test('each problem is reported with its file and line', async () => {
   const exported = (definition: string): string => `${IMPORT}export default ${definition}`
   const cases: [Parameters<typeof project>, RegExp][] = [
     [[{ 'a.ts': undefined }], /n1\.yaml:2: actors: .*a\.ts is not a file/],
-    [[{ 'a.ts': 'export const a = 1' }], /n1\.yaml:2: actors: .*a\.ts exports no actor/],
+    [[{ 'a.ts': 'export const a = 1' }], /a\.ts: TypeError: the file exports no actor/],
     [[{ 'a.ts': '\nconst a: = 1' }], /a\.ts:2: SyntaxError/],
     [[{ 'a.js': '\n\nconst a = = 1' }], /a\.js:3: SyntaxError/],
     [[{ 'a.ts': '\nenum A { b }' }], /a\.ts:2: .*erasableSyntaxOnly/],
@@ -88,12 +100,25 @@ test('each problem is reported with its file and line', async () => {
       [{ 'a.ts': exported("{ kind: 'a', ref() {}, create() {} }") }],
       RegExp(`a.ts:2: actor a: ${REMOVED}`),
     ],
+  ]
+  for (const [args, message] of cases) {
+    await assert.rejects(loadConfiguredActors(project(...args)), { name: 'ConfigError', message })
+  }
+})
+
+test('the node learns of problems from the actor process, also if a file ends that', async () => {
+  const cases: [Parameters<typeof project>, RegExp][] = [
+    [[{ 'a.js': "\nthrow new RangeError('early')" }], /a\.js:2: RangeError: early$/],
+    [[{ 'a.js': 'process.exit(3)' }], /n1\.yaml:2: actors: the actor process has ended: .*code: 3/],
     [
-      [{ 'a.ts': exported(durable('a')) }, ['flare.enabled=false']],
+      [{ 'a.js': `${IMPORT}export default ${durable('a')}` }, ['flare.enabled=false']],
       /^--set flare\.enabled: .*durable actor a/,
     ],
   ]
   for (const [args, message] of cases) {
-    await assert.rejects(loadConfiguredActors(project(...args)), { name: 'ConfigError', message })
+    const { config, merged } = project(...args)
+    const locate = (path: readonly string[]) => merged.locate(path)
+    const processes = new ActorProcesses({ config, locate, log: NOOP_LOG, meter: NOOP_METER })
+    await assert.rejects(processes.loadConfigured(), { name: 'ConfigError', message })
   }
 })

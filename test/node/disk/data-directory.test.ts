@@ -114,7 +114,7 @@ describe('a data directory is rejected', () => {
 describe('a data directory in another format is rejected and left untouched', () => {
   const start = (options: Partial<JoinOptions>) => (data: string) =>
     startNode(configOf(data, { cluster: { ...cluster, nodes: ['n1', 'n2', 'n3'] } }), {
-      actors: [],
+      locate: () => 'config',
       rejoin: false,
       updateSettings: false,
       version: '0',

@@ -6,6 +6,7 @@ import { bytes } from '../../../src/base/schema.ts'
 import { FRAMES } from '../../../src/net/frame.ts'
 import { askAsync, defineActor, message } from '../../../src/runtime/index.ts'
 import type { ShardDeps, WorkerTask } from '../../../src/runtime/threads/deps.ts'
+import { runUserThread } from '../../../src/runtime/threads/user-thread.ts'
 import { runWorkerShard } from '../../../src/runtime/threads/worker-shard.ts'
 import { openShardStore } from '../../../src/storage/level/open.ts'
 import { add, counter, defineCounter, echo, N2, programOf, relay } from './actors.ts'
@@ -51,10 +52,10 @@ export function testShardDeps(config: TestShardConfig, shard = 0): ShardDeps {
         const end = performance.now() + (ms as number)
         while (performance.now() < end);
       },
-      // Sets the first element, and blocks until it is changed.
-      block: (data) => {
-        Atomics.store(data as Int32Array, 0, 1)
-        Atomics.wait(data as Int32Array, 0, 1)
+      // Blocks for as long as the file exists.
+      block: (file) => {
+        while (existsSync(file as string))
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
       },
       'throw-outside': () => {
         setImmediate(() => {
@@ -67,3 +68,9 @@ export function testShardDeps(config: TestShardConfig, shard = 0): ShardDeps {
 
 export const runShard = (task: WorkerTask): Promise<void> =>
   runWorkerShard(task, () => testShardDeps(task.config as TestShardConfig, task.shard))
+
+export const runThread = (): Promise<void> =>
+  runUserThread(() => ({
+    calls: {},
+    createDeps: async (task) => testShardDeps(task.config as TestShardConfig, task.shard),
+  }))

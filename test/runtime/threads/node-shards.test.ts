@@ -11,12 +11,14 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { Bytes } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
+import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { FRAMES } from '../../../src/net/frame.ts'
 import type { PeerIdentity } from '../../../src/net/link.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import type { ShardInfo } from '../../../src/runtime/inspect.ts'
 import { shardOfKey } from '../../../src/runtime/placement.ts'
 import type { ActorEvent } from '../../../src/runtime/platform.ts'
+import { ActorProcess } from '../../../src/runtime/threads/actor-process.ts'
 import { NodeShards, type NodeShardsOptions } from '../../../src/runtime/threads/node-shards.ts'
 import { batchRingKey } from '../../../src/storage/keyspace.ts'
 import { openLevelStore } from '../../../src/storage/level/level-store.ts'
@@ -281,40 +283,49 @@ test('a worker module that cannot be loaded stops the node with one message', as
   assert.match(fatalErrors[0] ?? '', /^shard 1 .*no-such-worker/)
 })
 
-/** Starts a node whose shard 1 is a user thread. Returns it with the reasons of logged crashes. */
-async function startUserThread(limitMs: number, watchdogMs = 5000) {
+/** Starts a node whose shard 1 is a user thread. Returns it with the reasons why its processes have died. */
+async function startUserThread(activityMs: number) {
   const reasons: string[] = []
-  const deps = testShardDeps({ directory, counters: COUNTERS })
-  const error = (fields: object) => 'reason' in fields && reasons.push(String(fields.reason))
+  const pathOf = (file: string) => fileURLToPath(new URL(file, import.meta.url))
+  const createProcess = () =>
+    new ActorProcess({
+      main: pathOf('../../../src/runtime/threads/process-main.ts'),
+      module: { filename: pathOf('../support/worker.ts'), name: 'runThread' },
+      environment: process.env,
+      memoryBytes: 2 ** 30,
+      activityMs,
+      directory,
+      log: NOOP_LOG,
+    })
   const node = await start({
     workers: 0,
     userThreads: 1,
-    watchdogMs,
     restart: { delayMs: 1, maxDelayMs: 1, intensity: 1, periodMs: 60_000 },
-    activities: { limitMs, onAbort: () => assert.fail('no handler runs') },
-    deps: { ...deps, log: { ...deps.log, error } },
+    users: {
+      createProcess,
+      config: () => ({ directory, counters: COUNTERS }),
+      onDeath: ({ reason }) => reasons.push(reason) < 0,
+    },
   })
+  await node.replaceUserThreads([])
   return { node, reasons }
 }
 
-/** Resolves once shard 1 is blocked, with a function that releases it. */
-async function block(node: NodeShards): Promise<() => void> {
-  const flag = new Int32Array(new SharedArrayBuffer(4))
-  void node.request(1, 'block', flag)
-  while (Atomics.load(flag, 0) === 0) await sleep(1)
-  return () => {
-    Atomics.store(flag, 0, 0)
-    Atomics.notify(flag, 0)
-  }
+/** Blocks shard 1, and returns a function that releases it. */
+async function block(node: NodeShards): Promise<() => Promise<void>> {
+  const file = join(directory, 'blocked')
+  await writeFile(file, '')
+  void node.request(1, 'block', file)
+  return () => rm(file)
 }
 
 test('a user thread that is stuck outside a handler is replaced, however many attempts fail', async () => {
-  const { node, reasons } = await startUserThread(100, 900)
+  const { node, reasons } = await startUserThread(100)
   await writeFile(brokenFile(directory), '')
   await block(node)
   while (reasons.length < 3 && fatalErrors.length === 0) await sleep(10)
   assert.deepEqual(fatalErrors, [])
-  assert.match(reasons.join('\n'), /^it was blocked for 1000 ms\n.*cannot start: a broken file\n/)
+  assert.match(reasons.join('\n'), /^it was blocked for 5100 ms\n.*cannot start: a broken file\n/)
   await rm(brokenFile(directory))
   while (!(await node.request(1, 'inspect')).ok) await sleep(10)
 })
@@ -333,14 +344,11 @@ test('a blocked user thread has a bounded backlog, and holds up neither a poll n
     }
   }
   const received = async (): Promise<number> => {
-    // The control port may be served before the mesh.
-    await node.request(1, 'inspect')
     const response = await node.request(1, 'inspect')
     return (response.ok && (response.data as ShardInfo).deadLetters.counts['no-actor']) || 0
   }
   await send(40)
-  release()
-  while ((await received()) < 32) await sleep(1)
+  await release()
   assert.deepEqual([await received(), polled], [32, [0, 0, 1]])
   await send(1)
   while ((await received()) < 33) await sleep(1)
@@ -348,5 +356,4 @@ test('a blocked user thread has a bounded backlog, and holds up neither a poll n
   await block(node)
   running = undefined
   await node.stop()
-  assert.equal(node.crashes, 1)
 })

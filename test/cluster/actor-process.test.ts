@@ -1,0 +1,157 @@
+/** Users' code that loops, exits, fills the memory or prints too much, on real nodes. The tests share a cluster. */
+
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { getPriority } from 'node:os'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { deflateSync } from 'node:zlib'
+import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import { chainfireOf, TestCluster, until } from '../support/cluster.ts'
+import { MISTAKES } from '../support/faulty-actors.ts'
+
+const WAIT_MS = 60_000
+
+let cluster: TestCluster
+let client: PlasmaClient
+let secret: string
+/** Answers a request with its path, once the test lets it. */
+const requests: { readonly path: string; answer(): void }[] = []
+const api = createServer(({ url = '' }, response) => {
+  const path = url.slice(1)
+  requests.push({ path, answer: () => response.end(path) })
+  if (path === 'loop') response.end(path)
+})
+
+const call = (key: string, name: string, input?: unknown) =>
+  client.actors.call('faulty', key, name, input)
+const eventually = (what: string, probe: () => unknown) =>
+  until(
+    WAIT_MS,
+    () => `timed out waiting until ${what}`,
+    async () => !!(await probe()),
+  )
+const isLogged = (pattern: RegExp): boolean =>
+  [0, 1, 2].some((i) => cluster.child(i).lines.some((line) => pattern.test(line)))
+const requestsFor = (name: string) => requests.filter(({ path }) => path === name)
+const startEffect = (name: string) =>
+  call(name, 'fetch', `http://127.0.0.1:${(api.address() as AddressInfo).port}/${name}`)
+
+async function resultOf(name: string): Promise<string> {
+  const results = async () => (await call(name, 'results')) as string[]
+  await eventually(`the effect ${name} has a result`, async () => (await results()).length)
+  return (await results()).join()
+}
+
+/** The actor process that has the actors, and the index of its node. */
+async function host() {
+  const { pid, environment } = (await call('a', 'describe')) as { pid: number; environment: object }
+  const parent = Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1])
+  const node = [0, 1, 2].findIndex((i) => cluster.child(i).pid === parent)
+  return { pid, environment, node, parent }
+}
+
+before(async () => {
+  await once(api.listen(0, '127.0.0.1'), 'listening')
+  secret = 'a secret that actors must not see'
+  process.env.PLASMA_CLUSTER_SECRET = secret
+  const file = join(import.meta.dirname, '../support/faulty-actors.ts')
+  const limits = ['handlerTimeoutMs=1000', `actorMemoryBytes=${2 ** 29}`]
+  // A loaded machine must not cause an election. The restart of a leader's thread still would.
+  const sets = ['userThreads=1', `actors=[${file}]`, 'raft.electionTicks=30']
+  cluster = await TestCluster.start({ sets: [...sets, ...limits.map((each) => `limits.${each}`)] })
+  client = connect({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS })
+})
+
+after(async () => {
+  client?.close()
+  api.close().closeAllConnections()
+  await cluster?.stop()
+})
+
+test('actors run in a child with a lower priority, without the store or the secret', async () => {
+  const { pid, environment, node, parent } = await host()
+  assert.ok(node >= 0 && getPriority(pid) > getPriority(parent))
+  assert.ok(readFileSync(`/proc/${parent}/environ`, 'utf8').includes(secret))
+  assert.ok(!JSON.stringify(environment).includes(secret))
+  const files = readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`))
+  assert.deepEqual(
+    files.filter((file) => file.startsWith(cluster.directory)),
+    [],
+  )
+})
+
+test('what actor code prints or throws later is logged, at a bounded rate', async () => {
+  await call('a', 'print', 5000)
+  await eventually('output is dropped', async () => {
+    await call('a', 'print', 1)
+    return isLogged(/"text":"printed by a handler"/) && isLogged(/actor output dropped/)
+  })
+  await call('a', 'stray')
+  await eventually('a promise is named', () => isLogged(/"handler":"stray".*from a promise/))
+  await eventually('a timer is named', () => isLogged(/"handler":"stray".*from a timer/))
+})
+
+test('code that ends its process is named, causes no election, and ends no watch', async () => {
+  const { node } = await host()
+  const term = async () => chainfireOf(await cluster.status(node))?.term
+  await cluster.leader()
+  const termBefore = await term()
+  // The client library would hide a broken stream by resuming it.
+  const stream = await fetch(`http://${cluster.node(node).endpoint}/v3/watch`, {
+    method: 'POST',
+    body: JSON.stringify({ create_request: { key: btoa('watched') } }),
+  })
+  const watch = stream.body?.pipeThrough(new TextDecoderStream()).getReader()
+  assert.match((await watch?.read())?.value ?? '', /"created":true/)
+
+  await startEffect('loop')
+  await call('timer', 'later')
+  for (const name of Object.keys(MISTAKES)) {
+    await assert.rejects(
+      call('a', name),
+      RegExp(`${name} of faulty/a ended the actor process of n`),
+    )
+  }
+  assert.match(await resultOf('loop'), /work of faulty\/loop ended .* blocked for 1000 ms/)
+  const errors: string[] = []
+  for await (const letter of client.actors.deadLetters('faulty', 'timer')) errors.push(letter.error)
+  assert.match(errors.join(), /ring of faulty\/timer ended .* SIGKILL/)
+  const { body } = await cluster.monitoringPage(node, '/metrics')
+  assert.match(body, /stopped_handlers_total\{kind="faulty",handler="exit"\} 2/)
+
+  await client.kv.put('watched', 'x')
+  assert.match((await watch?.read())?.value ?? '', /"events"/)
+  await watch?.cancel()
+  assert.equal(await term(), termBefore)
+})
+
+test('effects finish on their old process after a deployment, and before their node stops', async () => {
+  const old = await host()
+  await startEffect('deployed')
+  await eventually('the effect runs', () => requestsFor('deployed').length)
+  const source = `import { defineDurableActor, z } from 'plasma-cluster/actors'
+    export default defineDurableActor({ kind: 'other', state: z.object({}), handlers: {} })`
+  await client.deployments.deploy({ file: 'other.js', bytes: deflateSync(source) })
+  const { pid, node } = await host()
+  assert.notEqual(pid, old.pid)
+  await startEffect('stopped')
+  await eventually('the effect runs', () => requestsFor('stopped').length)
+  const stopped = cluster.child(node).stop('SIGTERM', WAIT_MS)
+  await eventually('another node has the actors', async () => (await host()).node !== node)
+  for (const name of ['deployed', 'stopped']) requestsFor(name)[0]?.answer()
+  await stopped
+  for (const name of ['deployed', 'stopped']) {
+    assert.deepEqual([await resultOf(name), requestsFor(name).length], [name, 1])
+  }
+})
+
+test('an actor process ends with its node', async () => {
+  const { pid, parent } = await host()
+  process.kill(parent, 'SIGKILL')
+  const isGone = () => !existsSync(`/proc/${pid}/fd/0`)
+  await eventually('the process has ended', isGone)
+})
