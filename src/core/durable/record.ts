@@ -58,7 +58,7 @@ export const callResults = {
     data: optional(text(MAX_DATA_BYTES)),
   }),
 }
-export const callResultSchema: Schema<CallResult> = union('type', callResults)
+const callResultSchema: Schema<CallResult> = union('type', callResults)
 
 export const messageFields = {
   /** Empty for a reply. Its input is then the outcome of the request. */
