@@ -36,6 +36,11 @@ const EXEMPT = [
   'JSON.stringify(ready)',
   'JSON.stringify(copy)',
   'writeAtomically(file, Buffer.from(sealed)',
+  // Between a node and its own actor processes.
+  'writeUInt16BE(MAGIC,',
+  'writeUInt16BE(isBatch',
+  'writeUInt32BE(body.length,',
+  'oom_score_adj',
   // The key of a cache in memory.
   "createHmac('sha256', this.#secret)",
   // Hashes and random numbers that stay in memory.

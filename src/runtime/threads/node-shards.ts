@@ -252,7 +252,7 @@ export class NodeShards implements LinkEvents {
   #superviseUser(shard: number): UserShard {
     const { users, deps, restart = RESTART } = this.#options
     return new UserShard({
-      ...must(users, 'user shards need processes to run in'),
+      deps: must(users, 'user shards need processes to run in'),
       shard,
       restart,
       log: deps.log,

@@ -24,7 +24,8 @@ export interface UserShardDeps {
   onDeath(death: Death, shard: number): boolean
 }
 
-interface UserShardOptions extends UserShardDeps {
+interface UserShardOptions {
+  readonly deps: UserShardDeps
   readonly shard: number
   readonly restart: RestartPolicy
   readonly log: Log
@@ -88,12 +89,12 @@ export class UserShard {
   }
 
   async #start(given: ActorProcess | undefined): Promise<void> {
-    const { createProcess, createTask, config, onMessage } = this.#options
+    const { deps, createTask, onMessage } = this.#options
     clearTimeout(this.#backoff)
     this.#process = undefined
     let process: ActorProcess
     try {
-      process = given?.isAlive ? given : createProcess()
+      process = given?.isAlive ? given : deps.createProcess()
     } catch (error) {
       this.#restart({ reason: (error as Error).message, activity: '' })
       throw error
@@ -106,7 +107,7 @@ export class UserShard {
       // Replies from other nodes would go to its successor.
       else if (process === this.#process || message.type === 'batch') onMessage(message)
     }
-    process.send({ type: 'start', task: createTask(config()) })
+    process.send({ type: 'start', task: createTask(deps.config()) })
     void process.ended.then((death) => {
       ready.reject(new Error(`the actor process did not start: ${death.reason}`))
       if (process === this.#process) this.#process = undefined
@@ -116,8 +117,8 @@ export class UserShard {
   }
 
   #restart(death: Death): void {
-    const { shard, log, onDeath } = this.#options
-    const isExplained = onDeath(death, shard)
+    const { shard, log, deps } = this.#options
+    const isExplained = deps.onDeath(death, shard)
     const delay = isExplained ? 0 : (this.#window.next(performance.now()) as number)
     if (!isExplained) log.error({ shard, reason: death.reason, delay }, 'actor process ended; restarting it')
     this.#backoff = setTimeout(() => this.#start(undefined).catch(() => {}), delay)
