@@ -51,6 +51,16 @@ export const CHAINFIRE = [
     ),
   ),
   mutant(
+    'moved-peer-stays-down',
+    'a follower catches up after it returns with another number of shards',
+    edit(
+      'actors/failure-detector/actor.ts',
+      "if (nodes.includes(node)) this.#tell(subscriber, node, 'restarted')",
+      '',
+    ),
+    edit('actors/raft-peer/peer.ts', 'this.raft.core.down.has(received.from)', 'false'),
+  ),
+  mutant(
     'stale-read',
     'a linearizable read waits until a quorum has confirmed the leader',
     edit('core/raft/machine.ts', 'reads.confirmed(round)', 'reads.confirmed(reads.latest)'),

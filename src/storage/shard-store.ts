@@ -10,7 +10,7 @@ import type { GroupId } from '../base/ids.ts'
 import type { Mark } from '../base/marks.ts'
 import type { Log } from '../base/ports.ts'
 import { batchRingKey, segmentRangeKey } from './keyspace.ts'
-import type { LogOp, LogPage } from './raft-log.ts'
+import { clearLogOp, type LogOp, type LogPage } from './raft-log.ts'
 import { Reclaimer } from './reclaimer.ts'
 import { DamagedStore, openRecord, RECORD_HEADER_BYTES, sealRecord } from './record.ts'
 import type { SegmentFiles, Series } from './segments/files.ts'
@@ -162,6 +162,26 @@ export class ShardStore implements Store {
       // The batch records the result, and may start the next pass.
       this.commit([], () => {})
     })
+  }
+}
+
+/**
+ * The writes that move each log to the shard that `shardOf` names. Each must be durable before the next
+ * is taken. `storeOf` recovers the store of a shard once.
+ */
+export function* logMoves(
+  lastShard: number,
+  storeOf: (shard: number) => ShardStore,
+  shardOf: (group: GroupId) => number,
+): Generator<readonly [ShardStore, readonly LogOp[]]> {
+  for (let shard = 0; shard <= lastShard; shard++) {
+    const source = storeOf(shard)
+    for (const group of source.groups.filter((each) => shardOf(each) !== shard)) {
+      const log = source.readLog(group, 0, Number.POSITIVE_INFINITY)
+      // One record, so that a crash leaves the log complete wherever it is.
+      yield [storeOf(shardOf(group)), [clearLogOp(group), { type: 'append', group, ...log }]]
+      yield [source, [clearLogOp(group)]]
+    }
   }
 }
 

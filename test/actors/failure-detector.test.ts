@@ -56,7 +56,8 @@ function setUp() {
   const { handlers } = defineFailureDetector(1, () => [subscriber]).create(context)
   const receive = (message: Message, node = n2) =>
     handlers[message.kind]?.(message, failureDetectorActor.ref(node, '0'))
-  const subscribe = () => receive({ kind: 'subscribe', subscriber, nodes: [n2] }, n1)
+  const subscribe = () =>
+    receive({ kind: 'subscribe', subscriber, nodes: [n2], believedSilent: [] }, n1)
   const tick = () => {
     time.nowMs = timerMs
     onTimer()
@@ -105,6 +106,7 @@ test('each monitored node is pinged once a second, and the round trip is measure
 test('a slow frame postpones the silence of its node, for at most ten timeouts', () => {
   const { runSecond, receive, takeNotifications } = setUp()
   receive({ kind: 'pong', workers: 1, sequence: 0 })
+  takeNotifications()
   for (let second = 0; second < 15; second++) {
     receive({ kind: 'link-delayed', node: n2 }, n1)
     runSecond()
@@ -156,8 +158,19 @@ test('a node that was already down at start is reported silent until it responds
   subscribe()
   assert.deepEqual(takeNotifications(), ['n2 silent'], 'a later subscriber is notified too')
   receive({ kind: 'pong', workers: 1, sequence })
-  assert.deepEqual(takeNotifications(), ['n2 resumed'])
+  assert.deepEqual(takeNotifications(), ['n2 restarted'])
   runSecond()
   runSecond()
   assert.deepEqual(takeNotifications(), ['n2 silent'], 'a pong does not replace heartbeats')
+})
+
+test('a node that returns with other workers has restarted, and its new shard is monitored afresh', () => {
+  const { runSecond, receive, takeNotifications } = setUp()
+  for (const workers of [0, 2, 0]) {
+    receive({ kind: 'pong', workers, sequence: 0 })
+    runSecond()
+    assert.deepEqual(takeNotifications(), ['n2 restarted'])
+    runSecond()
+    assert.deepEqual(takeNotifications(), ['n2 silent'])
+  }
 })

@@ -90,12 +90,12 @@ describe('fsck on three nodes', { timeout: 120_000 }, () => {
     await client.namespace().put('after', '1')
   })
 
-  it('reports a stopped node as behind, with a non-zero exit code', async () => {
+  it('reports a stopped node as unreachable, with a non-zero exit code', async () => {
     const stopped = await follower()
     await cluster.kill(stopped)
     const { code, lines: report } = await lines()
     const { name } = cluster.node(stopped)
-    assert.equal(report.find(({ replica }) => replica === name)?.verdict, 'behind')
+    assert.equal(report.find(({ replica }) => replica === name)?.verdict, 'unreachable')
     assert.ok(code === 5 || code === 6, `code ${code}`)
   })
 

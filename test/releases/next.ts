@@ -37,11 +37,21 @@ const PATCH = [
     'raftEnvelope({ incarnation })',
     'raftEnvelope({ incarnation, visitor: added(count) })',
   ),
+  before(
+    `${GROUP}/replica.ts`,
+    'export class Replica',
+    "import { hasClusterVersion } from '../../options.ts'",
+  ),
+  before(`${GROUP}/replica.ts`, 'readonly connectivity =', 'readonly #isUpgraded: () => boolean'),
+  before(
+    `${GROUP}/replica.ts`,
+    'this.directory = directory',
+    `this.#isUpgraded = () => hasClusterVersion(nodeDeps, ${NEXT.version})`,
+  ),
   edit(
     `${GROUP}/replica.ts`,
     "return { kind: 'raft',",
-    `const isUpgraded = (this.roster()?.clusterVersion ?? 0) >= ${NEXT.version}
-     return { kind: 'raft', visitor: isUpgraded ? this.self : undefined,`,
+    "return { kind: 'raft', visitor: this.#isUpgraded() ? this.self : undefined,",
   ),
 
   // The command

@@ -70,11 +70,13 @@ export class Machine {
   }
 
   #openShard() {
-    return this.#process.openShard({
+    const opened = this.#process.openShard({
       shard: 1,
       limits: LIMITS,
       valueRange: VALUE_RANGE,
       mark: () => {},
     })
+    opened.store.startReclaiming()
+    return opened
   }
 }

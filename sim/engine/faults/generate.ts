@@ -155,6 +155,7 @@ const MAX_EXTRA_FAULTS: Readonly<Record<string, number>> = {
   throw: 5,
   partition: 5,
   disconnect: 6,
+  'change-shards': 1,
   wipe: 0,
   misconfigure: 0,
   'full-disk': 0,
@@ -204,6 +205,15 @@ export const FAULT_GENERATORS: Readonly<Record<string, FaultGenerator>> = {
   }),
   stop: (random, cluster) => ({
     fault: { kind: 'stop', node: pickTarget(random, cluster), restartUs: restartDelayUs(random) },
+    forUs: 0,
+  }),
+  'change-shards': (random, cluster) => ({
+    fault: {
+      kind: 'change-shards',
+      node: pickTarget(random, cluster),
+      shards: random.between(0, 2),
+      restartUs: restartDelayUs(random),
+    },
     forUs: 0,
   }),
   pause: (random, cluster) => ({

@@ -179,6 +179,9 @@ export class Injector {
       case 'stop':
         this.#forEachTarget(fault.node, (node) => this.#stop(node, fault.restartUs))
         return
+      case 'change-shards':
+        this.#forEachTarget(fault.node, (node) => this.#changeShards(node, fault))
+        return
       case 'pause':
         this.#forEachTarget(fault.node, (node) => this.#pause(node, forUs))
         return
@@ -278,6 +281,13 @@ export class Injector {
     this.#record('install', [node])
     this.#kill(node)
     node.release = release
+    this.#after(restartUs, node.name, () => this.#start(node))
+  }
+
+  #changeShards(node: SimNode, { shards, restartUs }: FaultOf<'change-shards'>): void {
+    this.#record('change-shards', [node])
+    this.#kill(node)
+    node.setWorkers(shards)
     this.#after(restartUs, node.name, () => this.#start(node))
   }
 

@@ -306,6 +306,12 @@ export type Fault =
       readonly point: PersistPoint
     }
   | { readonly kind: 'stop'; readonly node: Target; readonly restartUs: number }
+  | {
+      readonly kind: 'change-shards'
+      readonly node: Target
+      readonly shards: number
+      readonly restartUs: number
+    }
   | { readonly kind: 'pause'; readonly node: Target }
   | {
       readonly kind: 'partition'

@@ -393,6 +393,10 @@ const FAULTS: Kinds<Fault> = {
     mapping({ node, actor: optional('actor', name, 'The kind of actor', 'raft-group'), point }),
   ],
   stop: ['Stops a node gracefully', mapping({ node, restartUs })],
+  'change-shards': [
+    'Kills a node, and starts it with another number of worker shards',
+    mapping({ node, shards: required('shards', integer(0, 4), 'The new number'), restartUs }),
+  ],
   pause: ['Suspends a process', mapping({ node })],
   partition: ['Blocks traffic', partition],
   flap: [
@@ -496,7 +500,12 @@ const FAULTS: Kinds<Fault> = {
     'Kills a node, and starts it with another release',
     mapping({
       node,
-      release: optional('release', choice(['old', 'new']), 'Nodes begin with the old one', 'new'),
+      release: optional(
+        'release',
+        choice(['old', 'new']),
+        'Nodes begin with the old one in a run with this fault',
+        'new',
+      ),
       restartUs,
     }),
   ],

@@ -133,7 +133,6 @@ export class SimDisk {
       filesOf: (series) => this.#openFiles(session, series),
       log: NOOP_LOG,
     })
-    store.startReclaiming()
     const close = (): void => {
       session.open = false
     }

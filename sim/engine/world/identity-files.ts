@@ -19,7 +19,7 @@ import type { RosterCache } from '../../../src/core/membership/roster-cache.ts'
 import { AdmissionChecker } from '../checkers/admission.ts'
 
 /** Simulated releases have the same code, and differ only in the cluster versions that they support. */
-export const RELEASES = { old: VERSIONS, new: { min: VERSIONS.max, max: VERSIONS.max + 1 } }
+export const RELEASES = { old: { min: VERSIONS.min, max: VERSIONS.min }, new: VERSIONS }
 
 /** A real node keeps these next to its store, and replaces each of them atomically. */
 export interface IdentityFiles {

@@ -7,6 +7,7 @@
  */
 
 import { groupRange } from '../../../src/actors/chainfire/state-keys.ts'
+import { actorKeyOf } from '../../../src/actors/flaredb/peer-bootstrap.ts'
 import type { NodeActorDeps } from '../../../src/actors/options.ts'
 import { AuthMarker } from '../../../src/api/chainfire/auth/marker.ts'
 import { must } from '../../../src/base/assert.ts'
@@ -29,8 +30,8 @@ import { shardOfKey } from '../../../src/runtime/placement.ts'
 import type { ActorEvent } from '../../../src/runtime/platform.ts'
 import { Shard, type ShardProgram } from '../../../src/runtime/shard.ts'
 import { CorruptRecord, DamagedStore } from '../../../src/storage/record.ts'
-import type { StoreLimits } from '../../../src/storage/shard-store.ts'
-import type { RowStore } from '../../../src/storage/store.ts'
+import { logMoves, type StoreLimits } from '../../../src/storage/shard-store.ts'
+import type { KeyRange, RowStore } from '../../../src/storage/store.ts'
 import type { Recorder } from '../trace/recorder.ts'
 import type { NodeClock } from './clock.ts'
 import type { OpenShardStore, ShardStoreSetup, SimDisk } from './disk.ts'
@@ -103,7 +104,7 @@ interface Process {
 }
 
 export class SimNode {
-  readonly setup: NodeSetup
+  setup: NodeSetup
   readonly #random: RandomStream
   /** Of the latest process. */
   authMarker = new AuthMarker()
@@ -114,9 +115,11 @@ export class SimNode {
   #wipes = 0
   #downSinceUs = 0
   #isStore = false
+  /** The last shard that may have logs of an earlier layout. Undefined if none has. */
+  #lastMisplaced: number | undefined
   files: IdentityFiles
   /** Change it only while the node is down. */
-  release: keyof typeof RELEASES = 'old'
+  release: keyof typeof RELEASES = 'new'
 
   constructor(setup: NodeSetup) {
     this.setup = setup
@@ -133,8 +136,8 @@ export class SimNode {
   }
 
   get versions(): NodeVersions {
-    const { diskVersion = VERSIONS.max, roster } = this.files
-    const disk = Math.max(diskVersion, roster?.clusterVersion ?? 0)
+    const { diskVersion = VERSIONS.min, roster, provisional } = this.files
+    const disk = Math.max(diskVersion, (provisional?.confirmed ?? roster)?.clusterVersion ?? 0)
     return { release: this.release, ...RELEASES[this.release], disk }
   }
 
@@ -188,7 +191,7 @@ export class SimNode {
       userThreads,
       clientUrl: '',
     }
-    const shards: (Shard | undefined)[] = []
+    const shards = Array.from<Shard | undefined>({ length: lastShard(this.setup) + 1 })
     const links = network.attach(name, {
       identity,
       events: this.#linkEvents(number),
@@ -222,11 +225,53 @@ export class SimNode {
       paused: false,
       drained: undefined,
     }
-    this.#run(number, 'start', () => {
+    const startShards = (): void => {
       const program = this.#program(number)
-      for (let shard = 0; shard <= lastShard(this.setup); shard++)
-        this.#startShard(number, shard, program)
-    })
+      for (const shard of shards.keys()) this.#startShard(number, shard, program)
+    }
+    this.#run(number, 'start', () => this.#placeLogs(startShards))
+  }
+
+  /** Call it only while the node is down. */
+  setWorkers(workers: number): void {
+    this.#lastMisplaced = Math.max(this.#lastMisplaced ?? 0, this.setup.workers, workers)
+    this.setup = { ...this.setup, workers }
+  }
+
+  /** Moves each log to the shard that now runs its group, as `src/storage/level/open.ts` does. */
+  #placeLogs(done: () => void): void {
+    if (this.#lastMisplaced === undefined) {
+      done()
+      return
+    }
+    const running = must(this.#running, 'logs are moved by a running node')
+    const opened = Array.from({ length: this.#lastMisplaced + 1 }, (_, shard) =>
+      this.#openShard(running, shard, undefined),
+    )
+    const moves = logMoves(
+      this.#lastMisplaced,
+      (shard) => must(opened[shard], 'the shard is open').store,
+      (group) => shardOfKey(actorKeyOf(group), this.setup.workers),
+    )
+    const closeNext = (): void => {
+      const next = opened.pop()
+      if (next === undefined) {
+        this.#lastMisplaced = undefined
+        done()
+      } else next.store.close(closeNext)
+    }
+    const moveNext = (error?: Error): void => {
+      if (error !== undefined) this.#exit(error.message)
+      const [store, ops = []] = moves.next().value ?? []
+      if (store === undefined) closeNext()
+      else store.writeLog(ops, moveNext)
+    }
+    moveNext()
+  }
+
+  #exit(reason: string): never {
+    this.setup.events.onExit(this, reason)
+    throw new ProcessExit(reason)
   }
 
   /** A store that cannot confirm its roster does not pass it on. A replica confirms it from its log. */
@@ -390,7 +435,10 @@ export class SimNode {
     running.starts[shard] = start + 1
     // Each start needs its own random stream, or a restarted shard would reuse its old generations.
     const entity = `${this.name}/${number}/${shard}${start === 0 ? '' : `/${start}`}`
-    const opened = this.#openShard(running, shard)
+    const { valueGroup, workers } = this.setup
+    const hasValues = shardOfKey(valueGroup, workers) === shard
+    const opened = this.#openShard(running, shard, hasValues ? groupRange(valueGroup) : undefined)
+    opened.store.startReclaiming()
     running.shardStores[shard] = opened
     const platform = new SimulatedPlatform(this.#services(number), shard, opened.store, {
       random: this.setup.randomness.stream('random', entity),
@@ -403,16 +451,13 @@ export class SimNode {
   }
 
   /** Exits if the store is damaged, as `src/storage/level/open.ts` does. */
-  #openShard(running: Process, shard: number): OpenShardStore {
-    const { segmentLimits: limits, valueGroup, workers, events } = this.setup
-    const valueRange =
-      shardOfKey(valueGroup, workers) === shard ? groupRange(valueGroup) : undefined
+  #openShard(running: Process, shard: number, valueRange: KeyRange | undefined): OpenShardStore {
+    const { segmentLimits: limits, events } = this.setup
     try {
       return running.openShard({ shard, limits, valueRange, mark: events.mark })
     } catch (error) {
       if (!(error instanceof DamagedStore || error instanceof CorruptRecord)) throw error
-      events.onExit(this, `${error.message}; start with --rejoin`)
-      throw new ProcessExit(error.message)
+      this.#exit(`${error.message}; start with --rejoin`)
     }
   }
 
@@ -449,10 +494,7 @@ export class SimNode {
       shardsOf: (node) => running()?.peers.get(node),
       report: (event) => events.actor(event),
       mark: (name) => events.mark(name),
-      fatal: (reason) => {
-        events.onExit(this, reason)
-        throw new ProcessExit(reason)
-      },
+      fatal: (reason) => this.#exit(reason),
     }
   }
 

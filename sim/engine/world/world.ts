@@ -330,6 +330,8 @@ export class World {
         onError: (_node, error) => this.#onError(name, error),
       },
     })
+    // Only a run that installs releases starts at the previous cluster version.
+    if (this.#schedule.timeline.some(({ fault }) => fault.kind === 'install')) node.release = 'old'
     disk.onBatchDurable = (ops) => {
       for (const [group, pins] of this.#pins) {
         this.#observerOf(group).onDurable(name, ops, scheduler.nowUs)
@@ -355,7 +357,7 @@ export class World {
     this.rosters.checkRelease(node, RELEASES[node.release].max)
   }
 
-  #program({ name, files, isStore }: SimNode, deps: NodeActorDeps): ShardProgram {
+  #program({ name, files, isStore, setup }: SimNode, deps: NodeActorDeps): ShardProgram {
     const { cluster, workload } = this.#schedule
     const { compactEntries, keepEntries } = cluster
     const slices = KV_SLICES[this.#schedule.seed % KV_SLICES.length]
@@ -374,7 +376,8 @@ export class World {
       node: name,
       initialMembers: this.initialMembers,
       groups: isStore ? [] : GROUPS,
-      ...layoutOf(this.#schedule),
+      workers: setup.workers,
+      userThreads: setup.userThreads,
       publicKey: files.key,
       incarnation: files.incarnation,
       rejoin: files.rejoined,

@@ -134,7 +134,7 @@ const SEND: {
       onError: (problem) => done({ ok: false, problem }),
     })
   },
-  digest: (router, { region }, done) => router.admin.digest(regionId(region), done),
+  digest: (router, { region }, done) => router.admin.digest(regionId(region), undefined, done),
   quota: (router, { limit }, done) =>
     router.admin.setNamespaceQuota(
       NAMESPACE,

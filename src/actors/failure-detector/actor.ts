@@ -17,10 +17,11 @@ import {
   shardOfKey,
   type Timer,
 } from '../../runtime/index.ts'
-import { type LivenessChange, LivenessTracker, shardId } from './liveness.ts'
+import { type Liveness, type LivenessChange, LivenessTracker, shardId } from './liveness.ts'
 import {
   type FailureDetectorProtocol,
   failureDetectorActor,
+  type LivenessProtocol,
   type ResubscribeProtocol,
 } from './protocol.ts'
 
@@ -146,10 +147,6 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
   #onHeartbeat({ shard, generation, wantsHeartbeats }: Message<'heartbeat'>, node: NodeName): void {
     if (wantsHeartbeats) this.#observers.set(shardId(node, shard), [node, shard])
     else this.#observers.delete(shardId(node, shard))
-    this.#recordHeartbeat(node, shard, generation)
-  }
-
-  #recordHeartbeat(node: NodeName, shard: number, generation: number): void {
     const change = this.#liveness.recordHeartbeat(node, shard, generation, this.#context.nowMs)
     if (change !== undefined) this.#notify(change)
   }
@@ -166,11 +163,7 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
 
   #onPong({ workers, sequence }: Message<'pong'>, node: NodeName): void {
     const context = this.#context
-    if (!this.#remoteWorkers.has(node)) this.#recordHeartbeat(node, UNKNOWN_SHARD, 0)
-    if (this.#remoteWorkers.get(node) !== workers) {
-      this.#remoteWorkers.set(node, workers)
-      this.#monitored = undefined
-    }
+    if (this.#remoteWorkers.get(node) !== workers) this.#onWorkersChanged(node, workers)
     for (const target of this.#monitoredShards().values()) {
       this.#liveness.monitor(...target, context.nowMs)
     }
@@ -179,17 +172,28 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
     context.meter.observe(`etcd_network_peer_round_trip_time_seconds{To="${node}"}`, seconds)
   }
 
+  /** The subscribers' keys are now on other shards, so nothing that is known about the node applies. */
+  #onWorkersChanged(node: NodeName, workers: number): void {
+    this.#remoteWorkers.set(node, workers)
+    this.#monitored = undefined
+    for (const id of this.#liveness.forget(node)) this.#observers.delete(id)
+    for (const { subscriber, nodes } of this.#subscriptions.values()) {
+      if (nodes.includes(node)) this.#tell(subscriber, node, 'restarted')
+    }
+  }
+
   #subscribe(subscription: Message<'subscribe'>): void {
-    const { subscriber, nodes } = subscription
+    const { subscriber, nodes, believedSilent } = subscription
     if (nodes.length === 0) this.#subscriptions.delete(formatAddress(subscriber))
     else this.#subscriptions.set(formatAddress(subscriber), subscription)
     this.#monitored = undefined
     for (const node of nodes) {
       const shard = this.#shardOf(subscriber.key, node)
       this.#liveness.monitor(node, shard, this.#context.nowMs)
-      if (this.#liveness.isSilent(node, shard)) {
-        this.#context.sendNow(subscriber, { kind: 'liveness', node, state: 'silent' })
-      }
+      const isSilent = this.#liveness.isSilent(node, shard)
+      if (isSilent === (believedSilent?.includes(node) ?? false)) continue
+      if (isSilent) this.#tell(subscriber, node, 'silent')
+      else if (shard !== UNKNOWN_SHARD) this.#tell(subscriber, node, 'resumed')
     }
   }
 
@@ -216,8 +220,12 @@ class FailureDetector implements Actor<FailureDetectorProtocol> {
     const node = change.node as NodeName
     for (const { subscriber, nodes } of this.#subscriptions.values()) {
       if (nodes.includes(node) && this.#shardOf(subscriber.key, node) === change.shard) {
-        this.#context.sendNow(subscriber, { kind: 'liveness', node, state: change.state })
+        this.#tell(subscriber, node, change.state)
       }
     }
+  }
+
+  #tell(subscriber: ActorRef<LivenessProtocol>, node: NodeName, state: Liveness): void {
+    this.#context.sendNow(subscriber, { kind: 'liveness', node, state })
   }
 }

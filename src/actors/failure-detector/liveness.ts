@@ -66,6 +66,13 @@ export class LivenessTracker {
     return silent ? { node, shard, state: 'resumed' } : undefined
   }
 
+  /** Stops monitoring all shards of a node, and returns their `shardId`s. */
+  forget(node: string): readonly string[] {
+    const ids = [...this.#shards].flatMap(([id, state]) => (state.node === node ? [id] : []))
+    for (const id of ids) this.#shards.delete(id)
+    return ids
+  }
+
   /** Restarts the timeout of a node's live shards, and returns them. */
   recordDelay(node: string, nowMs: number): readonly LivenessChange[] {
     const changes: LivenessChange[] = []

@@ -1,11 +1,12 @@
 /** Messages of the failure detector, which runs on every shard with the shard number as its key. */
 
 import { nodeNameSchema } from '../../base/ids.ts'
-import { bool, count, list, oneOf } from '../../base/schema.ts'
+import { added, bool, count, list, oneOf } from '../../base/schema.ts'
 import { actorRef, declareActor, message } from '../../runtime/index.ts'
 
 const MAX_MONITORED_NODES = 64
 
+const nodes = list(nodeNameSchema, MAX_MONITORED_NODES)
 const system = { lane: 'system' } as const
 
 export const resubscribeProtocol = {
@@ -31,10 +32,11 @@ export type LivenessProtocol = typeof livenessProtocol
 export const failureDetectorProtocol = {
   /**
    * Monitors the shards that host the subscriber's key on `nodes`. It replaces the subscriber's
-   * earlier subscription; an empty list unsubscribes.
+   * earlier subscription; an empty list unsubscribes. The subscriber is notified wherever
+   * `believedSilent` is wrong.
    */
   subscribe: message(
-    { subscriber: actorRef<LivenessProtocol>(), nodes: list(nodeNameSchema, MAX_MONITORED_NODES) },
+    { subscriber: actorRef<LivenessProtocol>(), nodes, believedSilent: added(nodes) },
     { ...system, overflow: 'notify' },
   ),
   /** With `wantsHeartbeats`, the receiver sends heartbeats back even if it has no subscriber. */

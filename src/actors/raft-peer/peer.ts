@@ -99,6 +99,7 @@ export interface RaftPeerOptions<Header> {
 }
 
 const FIRST_CAMPAIGN_RETRY_MS = 10
+const LIVENESS_RECHECK_MS = 1000
 
 const LIVENESS_INPUTS = {
   silent: 'peer-down',
@@ -142,6 +143,7 @@ export class RaftPeer<Header> {
   #uncompactedBytes = 0
   #campaignRetryMs = 0
   #campaignUntilMs = 0
+  #nextRecheckMs = Number.NEGATIVE_INFINITY
 
   /** Does not call the service yet. Throws `CorruptRecord` if the log ends before `appliedIndex`. */
   constructor(options: RaftPeerOptions<Header>) {
@@ -247,6 +249,7 @@ export class RaftPeer<Header> {
 
   /** Steps `raft` with a message from another peer. */
   receive(received: RaftMessage): void {
+    if (this.raft.core.down.has(received.from)) this.#recheckLiveness()
     const message = this.#lease ? withoutEarlyRound(received, this.#log.durableTerm) : received
     if (this.#lease?.admits(message, this.#context.nowMs) === false)
       this.#context.mark('leader-lease.vote-refused')
@@ -489,10 +492,22 @@ export class RaftPeer<Header> {
   monitorPeers(): void {
     const { self } = this.#context
     const { peers, workers } = this.#options
-    const nodes = new Set(this.#stopped ? [] : peers.members().map(({ node }) => node))
-    nodes.delete(self.node)
+    const others = this.#stopped ? [] : peers.members().filter(({ node }) => node !== self.node)
+    const nodes = [...new Set(others.map(({ node }) => node))]
+    const up = others.filter(({ peer }) => !this.raft.core.down.has(peer))
+    const believedSilent = nodes.filter((name) => !up.some(({ node }) => node === name))
     const detector = failureDetectorActor.ref(self.node, String(shardOfKey(self.key, workers)))
-    this.#context.sendNow(detector, { kind: 'subscribe', subscriber: self, nodes: [...nodes] })
+    this.#context.sendNow(detector, { kind: 'subscribe', subscriber: self, nodes, believedSilent })
+  }
+
+  /**
+   * A peer that is believed to be down has sent a message, so a notification may have been lost. The
+   * failure detector decides, because a peer whose disk has stalled still answers heartbeats.
+   */
+  #recheckLiveness(): void {
+    if (this.#context.nowMs < this.#nextRecheckMs) return
+    this.#nextRecheckMs = this.#context.nowMs + LIVENESS_RECHECK_MS
+    this.monitorPeers()
   }
 
   #onLiveness({ node, state }: MessageOf<LivenessProtocol, 'liveness'>): void {

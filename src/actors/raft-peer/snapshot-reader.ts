@@ -1,6 +1,7 @@
 /** Divides an outgoing snapshot into chunks: first its head, then the rows of its ranges. */
 
 import type { Context } from '../../runtime/index.ts'
+import { openRecord } from '../../storage/record.ts'
 import { type KeyRange, type Row, rangeAfter, type StoreOp } from '../../storage/store.ts'
 import type { OutgoingSnapshot } from './state-machine.ts'
 
@@ -38,6 +39,8 @@ export class SnapshotReader {
     }
     const limit = { rows: MAX_CHUNK_ROWS, bytes: this.#chunkBytes }
     this.#context.scan(range, limit, ({ rows, more }) => {
+      // The follower would refuse a damaged row forever. This node must exit, so that an intact one leads.
+      for (const [key, record] of rows) openRecord(key, record)
       if (more) this.#unread[0] = rangeAfter(range, rows)
       else this.#unread.shift()
       finish(rows)

@@ -168,8 +168,9 @@ export function adminService(
       return { region: regionOf(result.value.region), verdicts: result.value.verdicts }
     },
 
-    async digest({ region }, call) {
-      const result = await routerFor(flare, call).digest(idOf(region))
+    async digest({ region, index }, call) {
+      const startedAt = index === 0n ? undefined : toNumber(index)
+      const result = await routerFor(flare, call).digest(idOf(region), startedAt)
       return result.ok ? digestsOf(result.value) : statusOf(result.problem)
     },
 

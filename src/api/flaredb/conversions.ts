@@ -172,8 +172,14 @@ function replicaOf({ peer, result }: ReplicaDigest): ReplicaDigestMessage {
       return { ...base, state: ReplicaState.CORRUPT, text: result.text }
     case 'invalidated':
       return { ...base, state: ReplicaState.DISTURBED }
+    case 'behind':
+    case 'hashing': {
+      const state = result.status === 'behind' ? ReplicaState.BEHIND : ReplicaState.HASHING
+      const progress = result.progress === undefined ? undefined : BigInt(result.progress)
+      return { ...base, state, progress }
+    }
     case 'no-response':
-      return { ...base, state: ReplicaState.BEHIND }
+      return { ...base, state: ReplicaState.UNREACHABLE }
   }
 }
 

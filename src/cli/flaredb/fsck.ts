@@ -18,7 +18,14 @@ import { EXIT, formatSize } from '../output.ts'
 import { findDamage, printDamage, summaryOf } from './recover.ts'
 import { type Session, withSession } from './run.ts'
 
-type ReplicaStatus = 'ok' | 'corrupt' | 'differs' | 'behind' | 'disturbed'
+type ReplicaStatus =
+  | 'ok'
+  | 'corrupt'
+  | 'differs'
+  | 'behind'
+  | 'stalled'
+  | 'unreachable'
+  | 'disturbed'
 
 interface CheckedReplica {
   readonly replica: ReplicaDigest
@@ -138,8 +145,12 @@ function statusOf({ state, hash }: ReplicaDigest, majorityHash: bigint | undefin
       return 'corrupt'
     case ReplicaState.DISTURBED:
       return 'disturbed'
-    default:
+    case ReplicaState.BEHIND:
       return 'behind'
+    case ReplicaState.HASHING:
+      return 'stalled'
+    default:
+      return 'unreachable'
   }
 }
 

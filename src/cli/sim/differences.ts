@@ -29,6 +29,7 @@ const UNSUPPORTED = {
   disconnect: 'a link can only be open or blocked',
   'corrupt-disk': 'only the simulated disk can be damaged',
   misconfigure: 'only the simulator starts misconfigured processes',
+  'change-shards': 'all nodes keep their config',
   install: 'all nodes run this release',
   finalize: 'all nodes run this release',
   'invalid-change': 'only the simulator builds invalid membership changes',

@@ -8,6 +8,8 @@ import {
   type Namespace as NamespaceMessage,
   type RecoverResponse,
   type Region,
+  type ReplicaDigest,
+  ReplicaState,
   type Store,
   type StoreState,
 } from '../../rpc/proto/flaredb/v1/flaredb.ts'
@@ -122,10 +124,18 @@ export class Admin {
     return this.#calls.read(SERVICE, METHODS.explain, { region })
   }
 
-  /** Has each replica hash its data on disk. This reads the entire region. */
-  digest(region: bigint): Promise<DigestResponse> {
+  /**
+   * Has each replica hash its data on disk. This reads the entire region, and waits for as long as any
+   * replica makes progress.
+   */
+  async digest(region: bigint): Promise<DigestResponse> {
     const timeouts = { timeoutMs: DIGEST_TIMEOUT_MS, tryMs: DIGEST_TIMEOUT_MS }
-    return this.#calls.read(SERVICE, METHODS.digest, { region }, timeouts)
+    for (let previous: DigestResponse | undefined; ; ) {
+      const request = { region, index: previous?.index ?? 0n }
+      const response = await this.#calls.read(SERVICE, METHODS.digest, request, timeouts)
+      if (!response.replicas.some((replica) => isAdvancing(replica, previous))) return response
+      previous = response
+    }
   }
 
   async stores(): Promise<Stores> {
@@ -166,3 +176,14 @@ const infoOf = (namespace: NamespaceMessage): NamespaceInfo => ({
   ...namespace,
   mode: namespace.mode === Mode.EVENTUAL ? 'eventual' : 'strong',
 })
+
+/** Whether a replica has no result yet, but is worth waiting for. */
+function isAdvancing(
+  { store, state, progress }: ReplicaDigest,
+  previous: DigestResponse | undefined,
+): boolean {
+  // Before cluster version 22, a replica does not tell how much it has hashed.
+  if (progress === undefined) return state === ReplicaState.HASHING
+  const before = previous?.replicas.find((replica) => replica.store === store)
+  return state !== before?.state || progress !== before.progress
+}

@@ -240,7 +240,9 @@ export class PeerAdmission {
     const cache = this.#cache
     if (cache === undefined) return undefined
     if (this.#witnesses.confirms(confirmedOf(cache), peer, next)) return this.update(next, nowMs)
-    return isTrusted ? this.#replace(cache, withClaimed(cache, next, peer.key), nowMs) : undefined
+    // One peer's word for an unsupported version must not stop this node.
+    if (!isTrusted || this.#checkVersion(next) !== undefined) return undefined
+    return this.#replace(cache, withClaimed(cache, next, peer.key), nowMs)
   }
 
   /** Returns the reason to exit if the new roster lacks this node, or needs another release. */
@@ -248,7 +250,7 @@ export class PeerAdmission {
     if (next === current) return undefined
     const { config, self } = this.#options
     const { roster } = next
-    const mismatch = this.#checkVersion(roster)
+    const mismatch = this.#checkVersion(confirmedOf(next))
     if (mismatch !== undefined) return mismatch
     const removal = removalOf(roster, self)
     if (removal === undefined && !isMember(roster, self)) {

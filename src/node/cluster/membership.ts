@@ -16,7 +16,7 @@ import {
   sortedMembers,
 } from '../../core/membership/identity.ts'
 import type { Roster } from '../../core/membership/roster.ts'
-import { cacheAtStart, type RosterCache } from '../../core/membership/roster-cache.ts'
+import { cacheAtStart, confirmedOf, type RosterCache } from '../../core/membership/roster-cache.ts'
 import { removalOf } from '../../core/membership/standing.ts'
 import { SYSTEM_CLOCK } from '../../runtime/threads/system.ts'
 import type { NodeConfig } from '../config/schema.ts'
@@ -260,10 +260,16 @@ export class NodeMembership {
     this.#writeRetry = setTimeout(() => this.#writeRoster(), WRITE_RETRY_MS).unref()
   }
 
-  #setCluster({ roster, provisional }: RosterCache): void {
+  /** A provisional roster may be forged, so its cluster version must not end a rollback. */
+  #setCluster(cache: RosterCache): void {
     const { name } = this.config.cluster
+    const confirmed = confirmedOf(cache)
+    const diskVersion = Math.max(this.diskVersion, confirmed.clusterVersion)
+    // Plasma 0.2.0 refuses the version of any stored roster.
+    const stored: RosterCache =
+      cache.roster.clusterVersion > diskVersion ? { roster: confirmed } : cache
+    const { roster, provisional } = stored
     const cluster = { name, ...this.#clusterConfig, roster, ...(provisional && { provisional }) }
-    const diskVersion = Math.max(this.diskVersion, roster.clusterVersion)
     const identity = { ...this.directory.identity, diskVersion, cluster }
     this.directory = { ...this.directory, identity }
   }

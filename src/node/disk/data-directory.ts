@@ -328,8 +328,9 @@ function checksumOf({ roster, provisional }: RosterCache): string {
 /** Parses `FORMAT` without validating it. Throws `NodeError` if it names an unsupported version. */
 function readFormat(path: string): Format | undefined {
   const identity = parseJson(readFileSync(join(path, 'FORMAT'), 'utf8')) as Format | undefined
+  const confirmed = identity?.cluster?.provisional?.confirmed ?? identity?.cluster?.roster
   // The roster's is lower after an interrupted finalization, which a later release cannot finish.
-  for (const version of [identity?.diskVersion, identity?.cluster?.roster?.clusterVersion]) {
+  for (const version of [identity?.diskVersion, confirmed?.clusterVersion]) {
     const mismatch = typeof version === 'number' && versionMismatch(path, version)
     if (mismatch) throw new NodeError(mismatch)
   }

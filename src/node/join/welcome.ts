@@ -48,7 +48,7 @@ export function serveJoiners(deps: WelcomeDeps): (lane: Lane) => void {
   const server = new RedemptionServer(
     signer,
     (application) => reply(deps, redemption, application, logged),
-    () => membership.roster?.clusterVersion ?? membership.diskVersion,
+    () => membership.confirmedRoster?.clusterVersion ?? membership.diskVersion,
   )
   return (lane) => {
     server.accept(lane).catch((error: unknown) => thread.log.error({ error }, 'redemption failed'))

@@ -4,10 +4,9 @@ import { promisify } from 'node:util'
 import type { GroupId } from '../../base/ids.ts'
 import type { Log } from '../../base/ports.ts'
 import { SHARD_ROWS, shardOfRow } from '../keyspace.ts'
-import { clearLogOp, type LogOp } from '../raft-log.ts'
 import { CorruptRecord, DamagedStore, explainStoreError } from '../record.ts'
 import type { Series } from '../segments/files.ts'
-import { ShardStore, STORE_LIMITS } from '../shard-store.ts'
+import { logMoves, ShardStore, STORE_LIMITS } from '../shard-store.ts'
 import type { KeyRange, Store } from '../store.ts'
 import {
   type LevelStore,
@@ -79,16 +78,9 @@ async function placeLogs(
     opened[shard] ??= recoverShard(level, { ...options, valueRange: undefined }, shard)
     return opened[shard].store
   }
-  const write = (store: Store, ...ops: LogOp[]) => promisify(store.writeLog.bind(store))(ops)
   try {
-    for (let shard = 0; shard <= lastShard; shard++) {
-      const source = storeOf(shard)
-      for (const group of source.groups.filter((each) => shardOf(each) !== shard)) {
-        const log = source.readLog(group, 0, Number.POSITIVE_INFINITY)
-        // One record, so that a crash leaves the log complete wherever it is.
-        await write(storeOf(shardOf(group)), clearLogOp(group), { type: 'append', group, ...log })
-        await write(source, clearLogOp(group))
-      }
+    for (const [store, ops] of logMoves(lastShard, storeOf, shardOf)) {
+      await promisify(store.writeLog.bind(store))(ops)
     }
   } finally {
     await Promise.all(opened.map(({ close }) => close()))

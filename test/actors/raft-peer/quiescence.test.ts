@@ -62,3 +62,25 @@ test('with two workers per node, the shards that host the group monitor each oth
   await cluster.world.advance(4000)
   await cluster.leader()
 })
+
+test('a leader that missed the return of a follower finds out from its messages', async () => {
+  const { cluster, leader } = await quiescentCluster(3)
+  const follower = cluster.names.find((name) => name !== leader) as NodeName
+  const { raft } = cluster.group(leader)
+  raft.step({ type: 'peer-down', peer: cluster.group(follower).raft.core.self })
+  await write(cluster, leader)
+  await cluster.world.advance(200)
+  assert.equal(raft.core.down.size, 0)
+})
+
+test('a follower whose disk has stalled stays down although it answers heartbeats', async () => {
+  const { cluster, leader } = await quiescentCluster(3)
+  cluster.stallDisk(cluster.names.find((name) => name !== leader) as NodeName)
+  await write(cluster, leader)
+  await cluster.world.advance(2000)
+  for (let i = 0; i < 10; i++) {
+    await write(cluster, leader)
+    await cluster.world.advance(200)
+    assert.equal(cluster.group(leader).raft.core.down.size, 1)
+  }
+})

@@ -3,9 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
+import { digestsOf } from '../../../src/api/flaredb/conversions.ts'
 import type { Outcome } from '../../../src/api/flaredb/router/async-router.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
+import { Admin } from '../../../src/client/flaredb/admin.ts'
 import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import {
   namespaceId,
@@ -13,6 +15,7 @@ import {
   regionId,
   timestamp,
 } from '../../../src/core/flaredb/region/types.ts'
+import { type DigestRequest, ReplicaState } from '../../../src/rpc/proto/flaredb/v1/flaredb.ts'
 import { FlareWorld, mutationOf, putOf } from '../../support/flare-world.ts'
 import { key, text } from '../../support/scripted-regions.ts'
 
@@ -134,4 +137,35 @@ test('a future timestamp is rejected in every call, and writes continue', async 
   }
   await world.put('a', '3')
   assert.deepEqual(await world.read(['a'], await world.timestamp()), ['3'])
+})
+
+test('a digest waits for a slow replica, and reports one that is stuck or down', async () => {
+  const world = new FlareWorld()
+  const { cluster } = world
+  for (let i = 0; i < 4; i++) await world.put(`k${i}`, 'v')
+  // The first garbage collection would invalidate the digest.
+  await cluster.world.advance(65_000)
+  const [, slow, last] = cluster.names as [NodeName, NodeName, NodeName]
+  const { store } = cluster.node(slow)
+  const scan = store.scan.bind(store)
+  const heldScans: (() => void)[] = []
+  store.scan = (range, limit, done) =>
+    heldScans.push(() => scan(range, { ...limit, rows: 1 }, done))
+
+  /** The states of the replicas, if the slow one reads this many rows between two calls. */
+  async function digest(rowsPerCall: number) {
+    const read = async (_service: string, _method: unknown, { index }: DigestRequest) => {
+      for (const release of heldScans.splice(0, rowsPerCall)) release()
+      await cluster.world.advance(10)
+      return digestsOf(
+        await world.value(world.flare().digest(regionId(1), Number(index) || undefined)),
+      )
+    }
+    const { replicas } = await new Admin({ read } as never).digest(1n)
+    return cluster.names.map((name) => replicas.find((each) => each.store === name)?.state)
+  }
+  const { HASHED, HASHING, UNREACHABLE } = ReplicaState
+  assert.deepEqual(await digest(1), [HASHED, HASHED, HASHED])
+  cluster.crash(last)
+  assert.deepEqual(await digest(0), [HASHED, HASHING, UNREACHABLE])
 })

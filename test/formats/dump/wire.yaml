@@ -372,6 +372,7 @@
   (message subscribe):
     subscriber: { node: text 64, kind: text 256, key: text 256 }
     nodes: { (list 64): text 64 }
+    believedSilent: { (added): { (list 64): text 64 } }
 (actor lease-expirer):
   (placement): key system
   (message applied):
@@ -4912,6 +4913,7 @@
           match: count
           state: { (one of): { probe: 0, replicate: 1, snapshot: 2 } }
           down: bool
+      checkedRows: { (added): count }
     (error):
       (union):
         not-leader: { (tag): 0, leader: { (optional): text 64 } }

@@ -22,11 +22,16 @@ import { groupId, nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG } from '../../../src/base/ports.ts'
 import { VERSIONS } from '../../../src/base/versions.ts'
 import type { Roster } from '../../../src/core/membership/roster.ts'
+import { withClusterVersion } from '../../../src/core/membership/upgrade.ts'
 import { createIdentity } from '../../../src/net/swarm/node-identity.ts'
 import { openPeerCache } from '../../../src/net/swarm/peers-file.ts'
 import { type JoinOptions, NodeMembership } from '../../../src/node/cluster/membership.ts'
 import { type ConfigInput, configSchema } from '../../../src/node/config/schema.ts'
-import { createJoinedDirectory, readIdentity } from '../../../src/node/disk/data-directory.ts'
+import {
+  createJoinedDirectory,
+  readIdentity,
+  writeFormat,
+} from '../../../src/node/disk/data-directory.ts'
 import { requestRecovery } from '../../../src/node/offline/recovery.ts'
 import { skipEntry } from '../../../src/node/offline/skip-entry.ts'
 import { verifyAudits } from '../../../src/node/offline/verify-audit.ts'
@@ -212,6 +217,26 @@ describe('the roster cache', () => {
     admission.update(claimed, 0, 'n2')
     const reopened = open(data)
     assert.deepEqual([reopened.roster, reopened.confirmedRoster], [claimed, confirmed])
+  })
+
+  it('ends a rollback only once it is confirmed', () => {
+    const data = initializedDirectory()
+    const identity = readIdentity(data)
+    const stored = must(identity.cluster, 'a cluster')
+    const roster = { ...afterJoin(stored.roster, 'n2', 'key'), clusterVersion: VERSIONS.min }
+    writeFormat(data, { ...identity, diskVersion: VERSIONS.min, cluster: { ...stored, roster } })
+    const { admission } = open(data)
+    const storedVersions = () => {
+      const { diskVersion, cluster } = readIdentity(data)
+      return [diskVersion, cluster?.roster.clusterVersion]
+    }
+    admission.linkUp({ name: 'n2', key: 'key', start: 'start', address: '' }, 0)
+    admission.update(withClusterVersion(roster, VERSIONS.max), 0, 'n2')
+    assert.deepEqual(storedVersions(), [VERSIONS.min, VERSIONS.min])
+    const unsupported = { ...roster, version: 9, clusterVersion: VERSIONS.max + 1 }
+    assert.equal(admission.update(unsupported, 0, 'n2'), undefined)
+    admission.update(withClusterVersion(roster, VERSIONS.max), 0)
+    assert.deepEqual(storedVersions(), [VERSIONS.max, VERSIONS.max])
   })
 
   it('is written later if the disk refuses it', (t) => {

@@ -133,7 +133,7 @@ test('a restore keeps namespaces, versions and expiry times, and replicates to a
   const { regions } = await world.value(flare.regions(undefined, regionId(0), 100))
   assert.equal(new Set(regions.map(({ descriptor }) => descriptor.id)).size, 8)
   for (const { descriptor } of regions) {
-    const { replicas } = await world.value(flare.digest(descriptor.id))
+    const { replicas } = await world.value(flare.digest(descriptor.id, undefined))
     assert.deepEqual(
       replicas.map(({ peer }) => peer.role),
       ['voter', 'voter'],

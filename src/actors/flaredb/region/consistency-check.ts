@@ -33,6 +33,7 @@ interface Check {
   readonly version: number
   readonly hasher: Hasher
   started: boolean
+  rowsRead: number
   result: DigestResult | undefined
 }
 
@@ -51,6 +52,11 @@ export class ConsistencyCheck {
     this.#replica = replica
     this.#leadership = leadership
     this.#commands = commands
+  }
+
+  /** Shows a caller of `awaitResult` that the check is still making progress. */
+  get rowsRead(): number {
+    return this.#check?.rowsRead ?? 0
   }
 
   /** Proposes a digest entry after all commands that are in flight. */
@@ -89,7 +95,7 @@ export class ConsistencyCheck {
     const hasher = eventual
       ? eventualHasher(this.#replica, eventual)
       : mvccHasher(this.#replica, digestTs)
-    this.#check = { index, version, hasher, started: false, result: undefined }
+    this.#check = { index, version, hasher, started: false, rowsRead: 0, result: undefined }
   }
 
   /** Call it once the writes of the applied entries are visible to reads. */
@@ -111,6 +117,7 @@ export class ConsistencyCheck {
     scanRanges(this.#replica.context, hasher.ranges, {
       isCancelled: () => check !== this.#check || check.result !== undefined,
       onRows: (rows, rangeIndex) => {
+        check.rowsRead += rows.length
         const resized = this.#replica.descriptor.epoch.version !== check.version
         const failure =
           resized || hasher.isInvalid() ? INVALIDATED : hashRows(hasher, rows, rangeIndex)

@@ -3,6 +3,7 @@
  * messages, applied entries, ticks and leader changes on to them.
  */
 
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import type { AdminResult, AppliedEntry } from '../../../core/flaredb/region/replica-state.ts'
 import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
@@ -15,6 +16,7 @@ import {
   shardOfKey,
 } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
+import { hasClusterVersion, type NodeActorDeps } from '../../options.ts'
 import type { StateMachine } from '../../raft-peer/state-machine.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
 import { Admission } from './admission.ts'
@@ -65,6 +67,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   eventual: EventualReplica | undefined
   /** An accepted order, for which the actor must stop this peer. */
   forced: { readonly order: Force; readonly caller: Caller<void> } | undefined
+  readonly #nodeDeps: NodeActorDeps
   readonly #admission: Admission
   readonly #commands: Commands
   readonly #reads: Reads
@@ -81,7 +84,12 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   #removal: 'removed' | 'dropped' | undefined
   #leaderReported = false
 
-  constructor(options: Omit<ReplicaOptions, 'machine' | 'snapshots'>, coprocessor: Coprocessor) {
+  constructor(
+    options: Omit<ReplicaOptions, 'machine' | 'snapshots'>,
+    coprocessor: Coprocessor,
+    nodeDeps: NodeActorDeps,
+  ) {
+    this.#nodeDeps = nodeDeps
     const replica = new Replica({ ...options, machine: this, snapshots: new RegionSnapshots(this) })
     const leadership = new Leadership(replica)
     this.replica = replica
@@ -113,6 +121,10 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     })
     const added = this.#coprocessor?.handlers ?? absentHandlers(coprocessor, { reason: 'not-here' })
     this.handlers = { ...added, ...this.#createHandlers() }
+  }
+
+  get checkedRows(): number | undefined {
+    return hasClusterVersion(this.#nodeDeps, VERSION_0_3) ? this.#consistency.rowsRead : undefined
   }
 
   /** Undefined as long as the children of a split still depend on this peer to start them. */

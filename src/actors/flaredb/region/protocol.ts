@@ -7,6 +7,7 @@
 
 import { nodeNameSchema, peerIdSchema as peer } from '../../../base/ids.ts'
 import {
+  added,
   bool,
   count,
   type Infer,
@@ -100,6 +101,8 @@ const regionStatus = struct({
     struct({ peer, match: count, state: oneOf('probe', 'replicate', 'snapshot'), down: bool }),
     MAX_PEERS,
   ),
+  /** The rows that the latest consistency check has read. Since cluster version 22. */
+  checkedRows: added(count),
 })
 
 export type RegionStatus = Infer<typeof regionStatus>

@@ -14,6 +14,7 @@ export interface StatusSources {
   readonly merges: Merges
   readonly modeChange: ModeChange
   readonly eventual: EventualReplica | undefined
+  readonly checkedRows: number | undefined
 }
 
 export function regionStatus(sources: StatusSources): RegionStatus {
@@ -46,6 +47,7 @@ export function regionStatus(sources: StatusSources): RegionStatus {
       state: eventual === undefined || eventual.hasSynced(peer) ? progress : 'snapshot',
       down,
     })),
+    checkedRows: sources.checkedRows,
   }
 }
 

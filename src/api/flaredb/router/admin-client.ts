@@ -1,7 +1,11 @@
 /** Administration of namespaces, regions and stores through the placement driver. */
 
 import type { DriverProtocol } from '../../../actors/flaredb/placement-driver/protocol.ts'
-import { type DigestResult, regionActor } from '../../../actors/flaredb/region/protocol.ts'
+import {
+  type DigestResult,
+  type RegionStatus,
+  regionActor,
+} from '../../../actors/flaredb/region/protocol.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { DEFAULT_NAMESPACE } from '../../../core/flaredb/placement/namespaces.ts'
 import type {
@@ -31,9 +35,13 @@ type DriverReply<K extends keyof DriverProtocol> = ReplyOf<DriverProtocol, K>
 
 export interface ReplicaDigest {
   readonly peer: RegionPeer
-  /** `no-response`: the replica is down, or did not apply the entry in time. */
-  readonly result: DigestResult | { readonly status: 'no-response' }
+  readonly result: DigestResult | Unfinished
 }
+
+/** `progress` is the applied index while `behind`, and the rows read while `hashing`, if known. */
+type Unfinished =
+  | { readonly status: 'behind' | 'hashing'; readonly progress: number | undefined }
+  | { readonly status: 'no-response' }
 
 export interface RegionDigests {
   readonly region: RegionId
@@ -146,15 +154,22 @@ export class AdminClient {
     this.#clients.driver.write(request, this.#createBackoff(), done)
   }
 
-  /** A consistency check: every replica hashes the data on its own disk at the same log entry. */
-  digest(id: RegionId, done: Done<RegionDigests>): void {
+  /**
+   * A consistency check: every replica hashes the data on its own disk at the same log entry. That may
+   * outlast the call. With `startedAt`, it waits again for the check at that index.
+   */
+  digest(id: RegionId, startedAt: number | undefined, done: Done<RegionDigests>): void {
     const { driver, sender } = this.#clients
     const backoff = this.#createBackoff()
     const propose = ({ region }: DriverReply<'explain-region'>): void => {
       const { descriptor } = region
-      const onResponse = handleResponse<number>(backoff, locate, done, (index) =>
-        this.#collectDigests(descriptor, index, backoff.remainingMs * DIGEST_WAIT_RATIO, done),
-      )
+      const collect = (index: number): void =>
+        this.#collectDigests(descriptor, index, backoff.remainingMs * DIGEST_WAIT_RATIO, done)
+      if (startedAt !== undefined) {
+        collect(startedAt)
+        return
+      }
+      const onResponse = handleResponse<number>(backoff, locate, done, collect)
       const request = { kind: 'compute-digest', epoch: descriptor.epoch } as const
       sender.send(region, request, { idempotent: true, backoff }, onResponse)
     }
@@ -169,11 +184,21 @@ export class AdminClient {
     timeoutMs: number,
     done: Done<RegionDigests>,
   ): void {
+    const { external } = this.#clients
     const replicas: ReplicaDigest[] = []
     const collect = ([position, peer]: [number, RegionPeer], finish: Done<void>): void => {
       const to = regionActor.ref(peer.store, String(id))
-      this.#clients.external.ask(to, { kind: 'get-digest', index }, timeoutMs, (result) => {
-        replicas[position] = { peer, result: result.ok ? result.value : { status: 'no-response' } }
+      let unfinished = NO_RESPONSE
+      external.ask(to, { kind: 'status' }, timeoutMs, (status) => {
+        if (status.ok) unfinished = progressOf(status.value, index)
+      })
+      external.ask(to, { kind: 'get-digest', index }, timeoutMs, (result) => {
+        if (result.ok) replicas[position] = { peer, result: result.value }
+        else
+          replicas[position] = {
+            peer,
+            result: result.reason === 'timeout' ? unfinished : NO_RESPONSE,
+          }
         finish(success(undefined))
       })
     }
@@ -182,6 +207,13 @@ export class AdminClient {
     )
   }
 }
+
+const NO_RESPONSE: Unfinished = { status: 'no-response' }
+
+const progressOf = ({ applied, checkedRows }: RegionStatus, index: number): Unfinished =>
+  applied < index
+    ? { status: 'behind', progress: applied }
+    : { status: 'hashing', progress: checkedRows }
 
 function firstNamespace(done: Done<NamespaceView>): Done<DriverReply<'list-namespaces'>> {
   return andThen(done, ({ namespaces }) => done(success(namespaces[0] as NamespaceView)))

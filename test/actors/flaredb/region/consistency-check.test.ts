@@ -8,14 +8,22 @@ import type { NodeName } from '../../../../src/base/ids.ts'
 import { type Timestamp, timestamp } from '../../../../src/core/flaredb/region/types.ts'
 import { sealRecord } from '../../../../src/storage/record.ts'
 import type { Row } from '../../../../src/storage/store.ts'
-import { FIRST, NAMESPACE, RegionCluster, replyOf } from '../../../support/region-cluster.ts'
+import {
+  FIRST,
+  NAMESPACE,
+  RegionCluster,
+  type RegionClusterOptions,
+  replyOf,
+} from '../../../support/region-cluster.ts'
 import { bytes } from '../../../support/requests.ts'
 
 const KEYS = 2500
 
 /** Returns a cluster whose region has more than one page of rows. */
-async function populatedCluster(): Promise<RegionCluster> {
-  const cluster = new RegionCluster({ nodes: 3 })
+async function populatedCluster(
+  options: Partial<RegionClusterOptions> = {},
+): Promise<RegionCluster> {
+  const cluster = new RegionCluster({ nodes: 3, ...options })
   await cluster.bootstrap()
   for (let i = 0; i < KEYS; i += 500) {
     const ops = Array.from({ length: 500 }, (_, j) => putOf(`k${String(i + j).padStart(5, '0')}`))
@@ -70,6 +78,12 @@ async function tamper(
       ? ({ type: 'delete', key: middle[0] } as const)
       : ({ type: 'put', key: changed[0], value: changed[1] } as const)
   await new Promise<void>((resolve) => store.commit([op], () => resolve()))
+}
+
+function flipLastBit([key, record]: Row): Row {
+  const broken = record.slice()
+  broken[broken.length - 1] = (broken.at(-1) as number) ^ 1
+  return [key, broken]
 }
 
 test('all peers have the same hash, which changes after a write', async () => {
@@ -146,11 +160,7 @@ test('a corrupt record is reported without stopping the node', async () => {
   await cluster.world.advance(1000)
   const leader = await cluster.waitForServing()
   const victim = cluster.names.find((name) => name !== leader) as NodeName
-  await tamper(cluster, victim, ([key, record]) => {
-    const broken = record.slice()
-    broken[broken.length - 1] = (broken.at(-1) as number) ^ 1
-    return [key, broken]
-  })
+  await tamper(cluster, victim, flipLastBit)
   const index = await startCheck(cluster)
   const result = await digestOn(cluster, victim, index)
   assert.ok(result.status === 'corrupt')
@@ -165,4 +175,17 @@ test('a check that the peer has no record of is reported as invalidated', async 
   const leader = await cluster.waitForServing()
   assert.equal((await digestOn(cluster, leader, index)).status, 'hashed')
   assert.equal((await digestOn(cluster, leader, index - 1)).status, 'invalidated')
+})
+
+test('a leader that reads a damaged row for a snapshot exits, and an intact one sends it', async () => {
+  const cluster = await populatedCluster({ region: { logEntries: 10, keepEntries: 0 } })
+  const leader = await cluster.waitForServing()
+  const follower = cluster.names.find((name) => name !== leader) as NodeName
+  cluster.crash(follower)
+  await cluster.world.advance(2000)
+  for (let i = 0; i < 30; i++) await cluster.put(`new ${i}`, 'v')
+  await tamper(cluster, leader, flipLastBit)
+  cluster.start(follower)
+  await cluster.until(() => cluster.peer(follower)?.state.size.rows === KEYS + 30, 'caught up')
+  assert.match(cluster.node(leader).fatalReason, /the checksum differs; start with --rejoin/)
 })

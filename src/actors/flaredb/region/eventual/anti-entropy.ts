@@ -18,6 +18,7 @@ import type { HybridTimestamp, ReplicaSummary } from '../../../../core/flaredb/e
 import { containsRange, type Range } from '../../../../core/flaredb/region/descriptor.ts'
 import type { RegionError } from '../../../../core/flaredb/region/types.ts'
 import type { Context, MessageOf, SenderOf, Timer } from '../../../../runtime/index.ts'
+import { openRecord } from '../../../../storage/record.ts'
 import type { Row } from '../../../../storage/store.ts'
 import { readEventualRow } from '../../rows/eventual.ts'
 import type { Replica } from '../replica.ts'
@@ -158,6 +159,8 @@ export class AntiEntropy {
           if (!hasSpace()) break
           const key = keys[keysRead++] as Bytes
           if (value === undefined) continue
+          // The receiver would only refuse a damaged row, and ask again.
+          openRecord(key, value)
           rows.push([key, value])
           bytes += rowBytes([key, value])
         }

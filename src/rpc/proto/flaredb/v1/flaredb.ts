@@ -29,8 +29,12 @@ export const ReplicaState = {
   CORRUPT: 1,
   /** DISTURBED - A split, garbage collection or restart interrupted the digest. Retry. */
   DISTURBED: 2,
-  /** BEHIND - The replica did not reach the index in time, or is down. */
+  /** BEHIND - The replica has not reached the index yet. */
   BEHIND: 3,
+  /** HASHING - It has not read all its data yet. */
+  HASHING: 4,
+  /** UNREACHABLE - It is down, or did not answer. */
+  UNREACHABLE: 5,
 } as const;
 
 export type ReplicaState = typeof ReplicaState[keyof typeof ReplicaState];
@@ -40,6 +44,8 @@ export namespace ReplicaState {
   export type CORRUPT = typeof ReplicaState.CORRUPT;
   export type DISTURBED = typeof ReplicaState.DISTURBED;
   export type BEHIND = typeof ReplicaState.BEHIND;
+  export type HASHING = typeof ReplicaState.HASHING;
+  export type UNREACHABLE = typeof ReplicaState.UNREACHABLE;
 }
 
 export const StoreState = {
@@ -706,6 +712,8 @@ export interface Verdict {
 
 export interface DigestRequest {
   readonly region: bigint;
+  /** The index of an earlier response, to keep waiting for its unfinished replicas. 0 starts a new digest. */
+  readonly index: bigint;
 }
 
 export interface DigestResponse {
@@ -724,6 +732,8 @@ export interface ReplicaDigest {
   readonly hash: bigint;
   /** Describes the corrupt record. */
   readonly text: string;
+  /** Grows while a replica that is BEHIND or HASHING advances. Unset if the replica cannot tell. */
+  readonly progress?: bigint | undefined;
 }
 
 export interface Store {
@@ -6774,7 +6784,7 @@ export const Verdict: MessageFns<Verdict> = {
 };
 
 function createBaseDigestRequest(): DigestRequest {
-  return { region: 0n };
+  return { region: 0n, index: 0n };
 }
 
 export const DigestRequest: MessageFns<DigestRequest> = {
@@ -6784,6 +6794,12 @@ export const DigestRequest: MessageFns<DigestRequest> = {
         throw new globalThis.Error("value provided for field message.region of type uint64 too large");
       }
       writer.uint32(8).uint64(message.region);
+    }
+    if (message.index !== 0n) {
+      if (BigInt.asUintN(64, message.index) !== message.index) {
+        throw new globalThis.Error("value provided for field message.index of type uint64 too large");
+      }
+      writer.uint32(16).uint64(message.index);
     }
     return writer;
   },
@@ -6807,6 +6823,14 @@ export const DigestRequest: MessageFns<DigestRequest> = {
             }
 
             message.region = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = reader.uint64() as bigint;
             continue;
           }
         }
@@ -6883,7 +6907,7 @@ export const DigestResponse: MessageFns<DigestResponse> = {
 };
 
 function createBaseReplicaDigest(): ReplicaDigest {
-  return { store: "", learner: false, state: 0, rows: 0n, bytes: 0n, hash: 0n, text: "" };
+  return { store: "", learner: false, state: 0, rows: 0n, bytes: 0n, hash: 0n, text: "", progress: undefined };
 }
 
 export const ReplicaDigest: MessageFns<ReplicaDigest> = {
@@ -6917,6 +6941,12 @@ export const ReplicaDigest: MessageFns<ReplicaDigest> = {
     }
     if (message.text !== "") {
       writer.uint32(58).string(message.text);
+    }
+    if (message.progress !== undefined) {
+      if (BigInt.asUintN(64, message.progress) !== message.progress) {
+        throw new globalThis.Error("value provided for field message.progress of type uint64 too large");
+      }
+      writer.uint32(64).uint64(message.progress);
     }
     return writer;
   },
@@ -6988,6 +7018,14 @@ export const ReplicaDigest: MessageFns<ReplicaDigest> = {
             }
 
             message.text = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.progress = reader.uint64() as bigint;
             continue;
           }
         }

@@ -2,8 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { promisify } from 'node:util'
+import { regionActor } from '../../../../../src/actors/flaredb/region/protocol.ts'
 import type { NodeName } from '../../../../../src/base/ids.ts'
+import type { Row } from '../../../../../src/storage/store.ts'
 import { EventualCluster } from '../../../../support/eventual-cluster.ts'
+import { FIRST } from '../../../../support/region-cluster.ts'
+import { bytes } from '../../../../support/requests.ts'
 
 type ThreeNodes = [NodeName, NodeName, NodeName]
 
@@ -97,4 +102,21 @@ test('a tombstone is purged only after all replicas have it, however long a part
   cluster.world.partition(n2, n3, false)
   await cluster.world.advance(1_500_000)
   for (const name of cluster.names) assert.deepEqual(await cluster.disk(name), ['kept=v'])
+})
+
+test('a replica exits instead of sending a damaged row', async () => {
+  const cluster = await EventualCluster.create()
+  const [n1, n2] = cluster.names as ThreeNodes
+  await cluster.writeAt(n1, [['k', 'v']])
+  await cluster.converge()
+  const [key, record] = (await cluster.diskRows(n1))[0] as Row
+  const { store } = cluster.node(n1)
+  await promisify(store.commit.bind(store))([{ type: 'put', key, value: record.slice(0, -1) }])
+  const request = { kind: 'fetch-rows', keys: [bytes('k')] } as const
+  cluster
+    .node(n2)
+    .external(0)
+    .ask(regionActor.ref(n1, String(FIRST)), request, 1000, () => {})
+  await cluster.world.advance(100)
+  assert.match(cluster.node(n1).fatalReason, /the checksum differs/)
 })
