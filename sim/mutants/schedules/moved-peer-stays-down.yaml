@@ -1,6 +1,6 @@
 schedule: 1
 name: moved-peer-stays-down
-seed: 1
+seed: 5
 cluster: { nodes: 3, compact-entries: 20 }
 workload: { clients: 2, watchers: 0, duration: 7s }
 timeline:

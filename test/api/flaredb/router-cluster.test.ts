@@ -143,8 +143,6 @@ test('a digest waits for a slow replica, and reports one that is stuck or down',
   const world = new FlareWorld()
   const { cluster } = world
   for (let i = 0; i < 4; i++) await world.put(`k${i}`, 'v')
-  // The first garbage collection would invalidate the digest.
-  await cluster.world.advance(65_000)
   const [, slow, last] = cluster.names as [NodeName, NodeName, NodeName]
   const { store } = cluster.node(slow)
   const scan = store.scan.bind(store)
@@ -158,7 +156,12 @@ test('a digest waits for a slow replica, and reports one that is stuck or down',
       for (const release of heldScans.splice(0, rowsPerCall)) release()
       await cluster.world.advance(10)
       return digestsOf(
-        await world.value(world.flare().digest(regionId(1), Number(index) || undefined)),
+        await world.value(
+          world
+            .flare()
+            .within(500)
+            .digest(regionId(1), Number(index) || undefined),
+        ),
       )
     }
     const { replicas } = await new Admin({ read } as never).digest(1n)
