@@ -178,8 +178,12 @@ export class RaftSafetyChecker {
     const observed = this.#peers.get(core.self)
     if (observed) {
       this.#check(core.term >= observed.durableTerm, `peer ${core.self} forgot its term`)
-      const kept = core.term > observed.durableTerm || core.vote === observed.durableVote
-      this.#check(kept, `peer ${core.self} forgot its vote`)
+      // A first vote that was still being written may have reached the disk.
+      const hadVoted = core.term === observed.durableTerm && observed.durableVote !== undefined
+      this.#check(
+        !hadVoted || core.vote === observed.durableVote,
+        `peer ${core.self} forgot its vote`,
+      )
       observed.term = core.term
       observed.vote = core.vote
       observed.commit = core.log.baseIndex

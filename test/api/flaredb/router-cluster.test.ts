@@ -143,6 +143,8 @@ test('a digest waits for a slow replica, and reports one that is stuck or down',
   const world = new FlareWorld()
   const { cluster } = world
   for (let i = 0; i < 4; i++) await world.put(`k${i}`, 'v')
+  // The first garbage collection would invalidate the digest.
+  await cluster.world.advance(10_000)
   const [, slow, last] = cluster.names as [NodeName, NodeName, NodeName]
   const { store } = cluster.node(slow)
   const scan = store.scan.bind(store)
@@ -170,5 +172,6 @@ test('a digest waits for a slow replica, and reports one that is stuck or down',
   const { HASHED, HASHING, UNREACHABLE } = ReplicaState
   assert.deepEqual(await digest(1), [HASHED, HASHED, HASHED])
   cluster.crash(last)
+  await cluster.world.advance(5000)
   assert.deepEqual(await digest(0), [HASHED, HASHING, UNREACHABLE])
 })
