@@ -406,6 +406,7 @@ deployments:
       error: text 500
       createdMs: count
       dueMs: { (optional): count }
+      failed: { (added): { count: count, last: count } }
 etcd users and roles:
   (sample):
     - (key): etcd-auth/state

@@ -106,6 +106,7 @@
   (message sample): { sentMs: count, dateMs: count, floorMs: count }
 (actor deployer):
   (placement): main system
+  (request count-reports): { (body): {}, (reply): count, (error): never }
   (message done):
     token: count
     report: { error: { (optional): text 2048 }, manifest: { (optional): text 524288 } }
@@ -117,6 +118,13 @@
     (body): { hash: text 64 }
     (reply): { error: { (optional): text 2048 }, manifest: { (optional): text 524288 } }
     (error): never
+  (message report):
+    report:
+      actor: { kind: text 63, key: text 512 }
+      task: count
+      attempt: count
+      afterMs: { (optional): count }
+      text: text 98304
 (actor durable-host):
   (placement): each-shard user
   (message attempt-ended):
@@ -300,6 +308,7 @@
               strong-namespace: { (tag): 9 }
               mode-changes: { (tag): 10 }
               future-version: { (tag): 11 }
+  (request hand-over): { (body): {}, (reply): count, (error): never }
   (request open):
     (body):
       descriptor:
