@@ -132,6 +132,13 @@ export class DurableWorld extends FlareWorld {
     await this.cluster.world.advance(3000)
   }
 
+  async restartAll(): Promise<void> {
+    const { cluster } = this
+    for (const name of cluster.names) cluster.crash(name)
+    await cluster.world.advance(100)
+    for (const name of cluster.names) cluster.start(name)
+  }
+
   /** Splits the last region at an actor. */
   async splitAt(actor: string): Promise<void> {
     const regions = await this.cluster.routes(ACTORS_NAMESPACE_ID)

@@ -189,7 +189,8 @@ export class HostEnvironment implements Environment {
   claim(actor: ActorId, task: Task) {
     const { kind } = actor
     const effect = this.#code.kinds.get(kind)?.handlers[task.handler]?.effect
-    if (effect === undefined) return { missing: `${kind} has no result handler ${task.handler} for an effect` }
+    if (effect === undefined)
+      return { missing: `${kind} has no result handler ${task.handler} for an effect` }
     const suspension = this.#code.suspensionOf?.({ kind, handler: effect.name })
     if (suspension !== undefined) return { missing: suspension }
     const claim = this.#claims.claim(effect, actor, task)

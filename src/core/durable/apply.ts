@@ -158,7 +158,14 @@ function applyMessage(
   }
   const kind =
     task === 0 ? ({ source: 'message' } as const) : ({ source: 'request', task } as const)
-  const invocation = { ...to, handler, input, caller: { actor: from }, sinceMs: sentMsOf(sequence), ...kind }
+  const invocation = {
+    ...to,
+    handler,
+    input,
+    caller: { actor: from },
+    sinceMs: sentMsOf(sequence),
+    ...kind,
+  }
   const applied = consume(before, invocation, environment)
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return undefined

@@ -5,7 +5,15 @@ import { isFormer } from './deletion.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import type { ActorRecord, Task } from './record.ts'
-import { type Applied, type Environment, hasWaitedForCode, type Invocation, isFinal, run, type Threw } from './run.ts'
+import {
+  type Applied,
+  type Environment,
+  hasWaitedForCode,
+  type Invocation,
+  isFinal,
+  run,
+  type Threw,
+} from './run.ts'
 import {
   addDeadLetter,
   addTask,
@@ -68,7 +76,9 @@ export function setAside(
 ): ActorRecord {
   const { rows, nowMs } = environment
   const failed = { ...task, attempts: task.attempts + 1, error: threw.message }
-  const delayMs = isFinal(threw) ? undefined : environment.retryDelayMs(invocation.kind, failed.attempts)
+  const delayMs = isFinal(threw)
+    ? undefined
+    : environment.retryDelayMs(invocation.kind, failed.attempts)
   if (delayMs === undefined) environment.observe(invocation, { type: 'dead' })
   const after =
     delayMs === undefined
@@ -180,10 +190,13 @@ function applyDue(
   // If the thread is lost, the end of this lease starts the next attempt.
   const dueMs = environment.nowMs + environment.limits.leaseMs
   const { attempts } = task
-  const first = environment.hasClusterVersion(VERSION_0_3) ? { count: attempts, last: attempts } : undefined
+  const first = environment.hasClusterVersion(VERSION_0_3)
+    ? { count: attempts, last: attempts }
+    : undefined
   const claimed = { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
   const claim = environment.claim(actor, claimed)
-  if (typeof claim === 'object') return giveUpEffect(record, actor, task, claim.missing, environment)
+  if (typeof claim === 'object')
+    return giveUpEffect(record, actor, task, claim.missing, environment)
   if (claim === 'blocked') return claim
   if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
   const next = claim === 'running' ? { ...task, dueMs } : claimed
@@ -206,7 +219,10 @@ function giveUpEffect(
   let record = removeTask(before, rows, task)
   if (!isFormer(before, task.id)) {
     record = addDeadLetter(record, rows, { ...task, error: abbreviate(error) })
-    environment.observe({ ...actor, handler, input, source: 'result', caller: {} }, { type: 'dead' })
+    environment.observe(
+      { ...actor, handler, input, source: 'result', caller: {} },
+      { type: 'dead' },
+    )
   }
   environment.keepRows()
   return record
@@ -224,7 +240,15 @@ function runTask(
   const task = taskOutcome === undefined ? stored : resultOf(stored, taskOutcome, nowMs)
   const { id, handler, input, peer } = task
   const source = task.type as 'result' | 'message' | 'timer'
-  const invocation = { ...actor, handler, input, source, caller: { actor: peer }, task: id, sinceMs: task.createdMs }
+  const invocation = {
+    ...actor,
+    handler,
+    input,
+    source,
+    caller: { actor: peer },
+    task: id,
+    sinceMs: task.createdMs,
+  }
   // Only a handler that has returned starts an effect or a request, so an actor without a state was deleted since.
   if (isFormer(before, id) || (task.type === 'result' && before.stateVersion === 0)) {
     const record = removeTask(before, rows, stored)

@@ -93,7 +93,10 @@ export interface Environment {
    * `running`: this thread still has the last one. `exhausted`: too many attempts were lost. `missing`: why the
    * code cannot run it.
    */
-  claim(actor: ActorId, task: Task): 'claimed' | 'blocked' | 'running' | 'exhausted' | { missing: string }
+  claim(
+    actor: ActorId,
+    task: Task,
+  ): 'claimed' | 'blocked' | 'running' | 'exhausted' | { missing: string }
   /** Reports what became of a handler that no client waits for. */
   observe(invocation: Invocation, outcome: Observed): void
   mark(name: Mark): void
@@ -130,14 +133,20 @@ export const hasWaitedForCode = (sinceMs: number, environment: Environment): boo
   CODE_WAIT_RETRIES * environment.limits.retryMs
 
 /** Runs the code. Work that has waited for long enough for a handler, or for a state that fits, counts as having thrown. */
-function invoke(record: ActorRecord, invocation: Invocation, environment: Environment): InvocationResult {
+function invoke(
+  record: ActorRecord,
+  invocation: Invocation,
+  environment: Environment,
+): InvocationResult {
   const result = environment.invoke(invocation, record)
   const { handler, sinceMs = invocation.dueMs } = invocation
   if (result.type !== 'rejected' || sinceMs === undefined || !CODE_PROBLEMS.includes(result.code))
     return result
   const { text: message, stack = '' } = result
   // Otherwise each further message would block its sender's outbox again.
-  const isKnown = record.failures.some((each) => each.handler === handler && each.message === message)
+  const isKnown = record.failures.some(
+    (each) => each.handler === handler && each.message === message,
+  )
   if (!hasWaitedForCode(isKnown ? 0 : sinceMs, environment)) return result
   return { type: 'threw', name: HANDLER_UNAVAILABLE, message, stack }
 }

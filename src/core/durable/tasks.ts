@@ -26,7 +26,14 @@ const HANDLER_QUEUE = ''
 
 const TASK_BYTES = 256
 
-export const NEW_TASK = { input: '', data: '', peer: undefined, attempts: 0, error: '', failed: undefined } as const
+export const NEW_TASK = {
+  input: '',
+  data: '',
+  peer: undefined,
+  attempts: 0,
+  error: '',
+  failed: undefined,
+} as const
 
 const queueOf = ({ type, handler }: Task): string => (type === 'effect' ? handler : HANDLER_QUEUE)
 

@@ -60,7 +60,10 @@ export class UserCodeGuard {
   readonly suspensionOf = (code: Handler): string | undefined => {
     const { suspended } = this.#verdicts()
     const reason = suspended.size > 0 ? suspended.get(handlerOf(code)) : undefined
-    return reason && `${code.kind}.${code.handler} is suspended for a while, because it has repeatedly ${reason}`
+    return (
+      reason &&
+      `${code.kind}.${code.handler} is suspended for a while, because it has repeatedly ${reason}`
+    )
   }
 
   /** Also names the code that runs later, as after an `await`. */

@@ -59,10 +59,18 @@ export class IncidentLog {
     const earlier = [...this.#incidents].filter((each) => each.handler === handler)
     const excess = earlier.length + 1 - DEATHS_OF_HANDLER
     const isProven = excess >= 0 || earlier.some((each) => each.site === site)
-    const incident = { site, handler, isProven, reason: `ended the actor process of ${node}: ${cause}` }
+    const incident = {
+      site,
+      handler,
+      isProven,
+      reason: `ended the actor process of ${node}: ${cause}`,
+    }
     log.error({ shard, ...label, reason: cause }, 'actor code ended its process')
-    meter.count(`plasma_actor_stopped_handlers_total{kind="${label.kind}",handler=${JSON.stringify(label.handler)}}`)
-    if (this.#incidents.size >= MAX_INCIDENTS) this.#incidents.delete([...this.#incidents][0] as Incident)
+    meter.count(
+      `plasma_actor_stopped_handlers_total{kind="${label.kind}",handler=${JSON.stringify(label.handler)}}`,
+    )
+    if (this.#incidents.size >= MAX_INCIDENTS)
+      this.#incidents.delete([...this.#incidents][0] as Incident)
     this.#keep(this.#incidents, incident, KEEP_MS)
     if (excess >= 0) {
       const forMs = Math.min(MAX_SUSPENSION_MS, FIRST_SUSPENSION_MS * 2 ** excess)

@@ -1,8 +1,8 @@
 /** The entry point of a user thread, the only place where a node evaluates users' code. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { freezeSharedObjects } from '../../actors/durable/prototypes.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
+import { freezeSharedObjects } from '../../actors/durable/prototypes.ts'
 import type { NodeActorDeps } from '../../actors/options.ts'
 import { defineActors, PORTS } from '../../actors/tree.ts'
 import { MetricsRegistry } from '../../base/metrics-registry.ts'
@@ -34,7 +34,10 @@ const unavailable = (): never => {
   throw new Error('only system threads may do this')
 }
 
-async function createDeps(config: UserThreadConfig, log: Log): Promise<Omit<ShardDeps, 'openStore'>> {
+async function createDeps(
+  config: UserThreadConfig,
+  log: Log,
+): Promise<Omit<ShardDeps, 'openStore'>> {
   const { configured, deployed } = await loadCode(config.code)
   // After the imports, which may install polyfills.
   freezeSharedObjects()

@@ -16,8 +16,8 @@ import {
 } from '../../core/durable/deployments.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
 import { userShards } from '../../runtime/index.ts'
-import type { NodeShards } from '../../runtime/threads/node-shards.ts'
 import type { ActorProcess } from '../../runtime/threads/actor-process.ts'
+import type { NodeShards } from '../../runtime/threads/node-shards.ts'
 import type { ActorProcesses } from '../actors/processes.ts'
 import type { NodeSpec } from '../spec.ts'
 import type { Bundle, DeployedCode } from './bundles.ts'
@@ -133,7 +133,9 @@ export class DeploymentFollower {
   async #stage(hash: string): Promise<string> {
     this.#discardStaged()
     if (this.#deps.shards.retiredProcesses >= MAX_RETIRED_PROCESSES)
-      throw new Error(`effects of ${MAX_RETIRED_PROCESSES} earlier deployments still run; try again later`)
+      throw new Error(
+        `effects of ${MAX_RETIRED_PROCESSES} earlier deployments still run; try again later`,
+      )
     const record = unwrap(await this.#deps.store.read())
     const loaded = await this.#load(record, hash)
     const number = currentNumber(record) + 1

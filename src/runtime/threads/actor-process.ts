@@ -143,7 +143,8 @@ export class ActorProcess {
     try {
       if (message.type === 'response') this.#control.onResponse(message)
       else if (message.type === 'heartbeat') this.#silentMs = 0
-      else if (message.type === 'log') this.#options.log[message.level](message.fields, message.text)
+      else if (message.type === 'log')
+        this.#options.log[message.level](message.fields, message.text)
       else if (message.type === 'fatal') this.kill(message.reason)
       else this.onMessage(message)
     } catch (error) {

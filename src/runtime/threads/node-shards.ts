@@ -22,17 +22,17 @@ import type { MeshChannel, ShardDeps, StoreHandle } from './deps.ts'
 import type { WorkerModule } from './pool.ts'
 import {
   type Batch,
-  type ShardTask,
   type ControlResponse,
   ControlServer,
   type LinkFrame,
+  type ShardTask,
   serveShard,
   type ToMain,
   TRANSFER_BYTES,
 } from './protocol.ts'
 import { ShardSupervisor } from './shard-supervisor.ts'
-import { UserShard, type UserShardDeps } from './user-shard.ts'
 import { Mesh, ShardRunner } from './thread-platform.ts'
+import { UserShard, type UserShardDeps } from './user-shard.ts'
 import type { NewTask } from './worker-handle.ts'
 
 export interface NodeShardsOptions extends ShardLayout {
@@ -264,7 +264,16 @@ export class NodeShards implements LinkEvents {
   #createTask(shard: number, config: unknown): ShardTask {
     const { node, workers, userThreads, faults, watchdogMs = WATCHDOG_MS } = this.#options
     const heartbeatMs = watchdogMs / 5
-    return { node, shard, workers, userThreads, faults, config, peers: [...this.#peers], heartbeatMs }
+    return {
+      node,
+      shard,
+      workers,
+      userThreads,
+      faults,
+      config,
+      peers: [...this.#peers],
+      heartbeatMs,
+    }
   }
 
   /** It has new channels to all other system shards. */

@@ -39,7 +39,8 @@ try {
   // Only Linux can be told to kill this process before the node.
 }
 setInterval(() => {
-  if (process.memoryUsage.rss() > memoryBytes) end(`it used over ${memoryBytes / MIB} MiB of memory`)
+  if (process.memoryUsage.rss() > memoryBytes)
+    end(`it used over ${memoryBytes / MIB} MiB of memory`)
 }, MEMORY_CHECK_MS)
 
 const resourceLimits = { maxOldGenerationSizeMb: memoryBytes / MIB }

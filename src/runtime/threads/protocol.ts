@@ -78,7 +78,12 @@ export type ToMain =
   | { readonly type: 'ready' }
   | { readonly type: 'heartbeat' }
   /** Only from a user thread. */
-  | { readonly type: 'log'; readonly level: LogLevel; readonly fields: object; readonly text: string }
+  | {
+      readonly type: 'log'
+      readonly level: LogLevel
+      readonly fields: object
+      readonly text: string
+    }
   | { readonly type: 'frames'; readonly frames: readonly LinkFrame[] }
   /** A peer sent a frame that cannot be decoded. */
   | { readonly type: 'malformed'; readonly from: NodeName; readonly reason: string }

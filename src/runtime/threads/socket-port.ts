@@ -69,7 +69,8 @@ export class SocketPort<Incoming, Outgoing extends { readonly type: string }>
   }
 
   #take(): Incoming | undefined {
-    const input = this.#chunks.length > 1 ? Buffer.concat(this.#chunks) : (this.#chunks[0] as Buffer)
+    const input =
+      this.#chunks.length > 1 ? Buffer.concat(this.#chunks) : (this.#chunks[0] as Buffer)
     const end = HEADER_BYTES + input.readUInt32BE(4)
     const isComplete = input.length >= end
     const rest = isComplete ? input.subarray(end) : input

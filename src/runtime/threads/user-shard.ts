@@ -120,7 +120,8 @@ export class UserShard {
     const { shard, log, deps } = this.#options
     const isExplained = deps.onDeath(death, shard)
     const delay = isExplained ? 0 : (this.#window.next(performance.now()) as number)
-    if (!isExplained) log.error({ shard, reason: death.reason, delay }, 'actor process ended; restarting it')
+    if (!isExplained)
+      log.error({ shard, reason: death.reason, delay }, 'actor process ended; restarting it')
     this.#backoff = setTimeout(() => this.#start(undefined).catch(() => {}), delay)
   }
 }

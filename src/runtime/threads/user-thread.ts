@@ -4,7 +4,14 @@ import { Socket } from 'node:net'
 import type { Log, LogLevel } from '../../base/ports.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ShardDeps } from './deps.ts'
-import { type ControlHandler, ControlServer, PROCESS_FDS, type ShardTask, type ToMain, type ToWorker } from './protocol.ts'
+import {
+  type ControlHandler,
+  ControlServer,
+  PROCESS_FDS,
+  type ShardTask,
+  type ToMain,
+  type ToWorker,
+} from './protocol.ts'
 import { SocketPort } from './socket-port.ts'
 import { runWorkerShard } from './worker-shard.ts'
 

@@ -153,6 +153,20 @@ test('a long attempt outlasts its lease and a split, and is repeated only after 
   )
 })
 
+test('attempts that are lost with their process do not count', async () => {
+  const { world, attempts, advance, start, results } = setUp({ retry: { attempts: 2 } })
+  await start('worker/a', 'x')
+  for (let lost = 0; lost < 3; lost++) {
+    await world.restartAll()
+    await advance(15_000)
+  }
+  attempts[3]?.reject(new Error('first'))
+  await advance(5000)
+  assert.deepEqual([attempts.length, await results()], [5, []])
+  attempts[4]?.reject(new Error('second'))
+  assert.equal((await results())[0].error.message, 'second')
+})
+
 test('a cancelled effect is aborted, and gets one result', async () => {
   const { world, attempts, start, results } = setUp({ concurrency: 1 })
   const [running, waiting] = await start('worker/a', 'x', 'y')

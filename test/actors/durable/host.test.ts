@@ -77,12 +77,6 @@ const returned = (reply: string) => ({ ok: true, value: { type: 'returned', repl
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => String(i))
 const idOf = (region: RoutedRegion | undefined) => (region as RoutedRegion).descriptor.id
 
-async function restartAll({ cluster }: DurableWorld): Promise<void> {
-  for (const name of cluster.names) cluster.crash(name)
-  await cluster.world.advance(100)
-  for (const name of cluster.names) cluster.start(name)
-}
-
 test('a retried call is applied once, also on the next leader', async () => {
   const world = new DurableWorld({ actors })
   const call = await world.newCall('log/a', 'add', 'x')
@@ -162,7 +156,7 @@ test('timers fire without a call after a restart, a split and a merge', async ()
   }
   await set('restart', 8000)
   await expectAfter(1000, [])
-  await restartAll(world)
+  await world.restartAll()
   await expectAfter(9000, ['restart'])
   assert.equal(world.cluster.marks.get('durable.index-rebuilt'), 1)
 
@@ -204,7 +198,7 @@ test('messages cross regions once and in order, although all nodes crash meanwhi
   await world.operate(idOf((await world.regions(1))[0]), { action: 'split', keys: [key('m')] })
   await world.regions(2)
   await world.call('relay/r', 'send', { a: numbers(200), b: ['bad', 'good'] })
-  await restartAll(world)
+  await world.restartAll()
   await world.cluster.world.advance(10_000)
   assert.deepEqual(await world.state('log/a'), { items: ['first', ...numbers(200)] })
   assert.deepEqual((await world.snapshot('relay/r'))?.outbox, [])
@@ -225,7 +219,7 @@ test('messages and timers wait for their code, and a full outbox rejects calls',
   })
   await world.call('log/a', 'later', { id: 'timer', ms: 1000 })
   deployed = [relay]
-  await restartAll(world)
+  await world.restartAll()
   await world.call('relay/r', 'chain', 'x')
   await world.cluster.world.advance(3000)
   const waiting = [{ to: { kind: 'log', key: 'a' }, handler: 'add' }]
@@ -235,7 +229,7 @@ test('messages and timers wait for their code, and a full outbox rejects calls',
   const postponed = world.cluster.marks.get('durable.timer-postponed') ?? 0
   assert.ok(postponed > 0 && postponed < 10, `${postponed} attempts`)
   deployed = actors
-  await restartAll(world)
+  await world.restartAll()
   await world.cluster.world.advance(12_000)
   assert.deepEqual(((await world.state('log/a')) as { items: string[] }).items.sort(), [
     'timer',
@@ -255,7 +249,7 @@ test('actors whose full outboxes wait for each other continue, also after a cras
   for (let ms = 0; (cluster.marks.get('durable.outbox-overflow') ?? 0) < 5 && ms < 9000; ms++) {
     await cluster.world.advance(1)
   }
-  await restartAll(world)
+  await world.restartAll()
   await cluster.world.advance(30_000)
   for (const each of ['a', 'b', 'self']) {
     assert.deepEqual(await world.state(`peer/${each}`), { answers: numbers(40).map(Number) }, each)
@@ -314,7 +308,7 @@ test('a deleted actor loses its state and timers, but applies no call or message
   await world.cluster.world.advance(500)
   const close = await world.newCall('log/a', 'close', 'b')
   assert.deepEqual(await world.send(close), returned('2'))
-  await restartAll(world)
+  await world.restartAll()
   await world.cluster.world.advance(10_000)
   assert.deepEqual(await world.sendAll([add, close]), [returned('1'), returned('2')])
   assert.equal(await world.snapshot('log/a'), undefined)
