@@ -26,6 +26,12 @@ export type Description =
   | { readonly configured: string; readonly deployed: string }
   | { readonly problems: readonly ConfigProblem[] }
 
+/** It has no stack, which would name a wrong line. */
+const NO_ACTOR = Object.assign(
+  new TypeError('the file exports no actor; export the result of defineDurableActor'),
+  { stack: '' },
+)
+
 /** Throws a `ConfigError` with a file and a line. */
 export async function loadCode({ files, location, deployed }: Code) {
   if (files.length > 0) preferSources()
@@ -71,8 +77,7 @@ async function importActors(
   try {
     const exported = await runAs({ file }, () => import(pathToFileURL(file).href))
     const actors = durableActorsOf(Object.values(exported))
-    if (actors.length === 0)
-      throw new TypeError('the file exports no actor; export the result of defineDurableActor')
+    if (actors.length === 0) throw NO_ACTOR
     durableActorsOf([...earlier, ...actors])
     return actors
   } catch (error) {

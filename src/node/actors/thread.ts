@@ -70,7 +70,11 @@ async function createDeps(
     frames: config.compressLinks ? FRAMES : PLAIN_FRAMES,
     log,
     meter,
-    controlHandlers: { [NEWS]: (data) => void (news = data as News) },
+    controlHandlers: {
+      [NEWS](data) {
+        news = data as News
+      },
+    },
     async onReady(ready) {
       external = ready.external
       ready.serve(HAND_OVER, () => waitForHost(ready, 'hand-over'))
