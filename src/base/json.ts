@@ -44,11 +44,14 @@ function findProblem(value: unknown, depth: number): Problem | undefined {
   return Array.isArray(value) ? findInArray(value, depth) : findInObject(value, depth)
 }
 
+const isEmpty = (prototype: object): boolean =>
+  Object.getPrototypeOf(prototype) === null && Reflect.ownKeys(prototype).length === 0
+
 function describeUnlessPlain(object: object): string | undefined {
   const prototype = Object.getPrototypeOf(object)
   // `Array.prototype` is an array, and the prototype of a subclass is not.
   const isPlain = Array.isArray(object) ? Array.isArray(prototype) : prototype === Object.prototype
-  if (!isPlain && prototype !== null) {
+  if (!isPlain && prototype !== null && !isEmpty(prototype)) {
     return `an instance of ${prototype.constructor?.name || 'a class'}`
   }
   if (typeof (object as { toJSON?: unknown }).toJSON === 'function') return 'an object with toJSON'

@@ -3,7 +3,12 @@
 import { must } from '../../base/assert.ts'
 import type { KeyText } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
-import { type Batch, dataBytes, type LoadedActor } from '../../core/durable/batch.ts'
+import {
+  type Batch,
+  dataBytes,
+  type LoadedActor,
+  type RowWrites,
+} from '../../core/durable/batch.ts'
 import { collectionRange } from '../../core/durable/keys.ts'
 import { type ActorRecord, recordBytes } from '../../core/durable/record.ts'
 import { type Misses, RowCache } from '../../core/durable/row-cache.ts'
@@ -47,6 +52,9 @@ export interface QueuedJob {
   /** Its batch found no space. It gets one to itself, which is committed if it frees some. */
   runsAlone: boolean
 }
+
+/** What a deletion may add, so that it can have an idempotency key and a small event. */
+const FREE_WORK_BYTES = 256
 
 export class ActiveActor implements LoadedActor {
   readonly row: KeyText
@@ -102,13 +110,23 @@ export class ActiveActor implements LoadedActor {
     return ACTOR_BYTES + this.row.length + loaded
   }
 
-  /** Whether its state, collections and dead letters take less space than in `before`, the batch's first record. */
-  hasShrunk(before: ActorRecord): boolean {
+  /**
+   * Whether a batch with these writes frees space. `before` is the batch's first record. The size of what is deleted
+   * as a whole is unknown, but that cannot be repeated without adding data.
+   */
+  hasShrunk(before: ActorRecord, writes: RowWrites): boolean {
+    const { record } = this
+    if (before.stateVersion > 0 && record.stateVersion === 0) return true
     const { from } = collectionRange(this.row, 0)
-    const { to } = collectionRange(this.row, this.record.lastCollectionId)
-    const growth = this.#rows?.growth((row) => row >= from && row < to) ?? 0
-    const isDeleted = before.stateVersion > 0 && this.record.stateVersion === 0
-    return isDeleted || dataBytes(this.record) + growth < dataBytes(before)
+    const { to } = collectionRange(this.row, record.lastCollectionId)
+    const isData = (row: KeyText): boolean => row >= from && row < to
+    const growth = this.#rows?.growth(isData) ?? 0
+    if (growth <= 0 && filledCollections(record) < filledCollections(before)) return true
+    let workBytes = pendingBytes(record) - pendingBytes(before)
+    for (const [row, value] of writes) {
+      if (row !== this.row && !isData(row)) workBytes += value?.length ?? 0
+    }
+    return dataBytes(record) + growth + Math.max(0, workBytes - FREE_WORK_BYTES) < dataBytes(before)
   }
 
   dropRows(): void {
@@ -121,3 +139,10 @@ export class ActiveActor implements LoadedActor {
     this.state = undefined
   }
 }
+
+const filledCollections = ({ collections }: ActorRecord): number =>
+  collections.filter(({ count }) => count > 0).length
+
+/** Of its timers and unsent messages. */
+const pendingBytes = (record: ActorRecord): number =>
+  recordBytes({ ...record, sessions: [], failures: [], queues: [], sweepFrom: undefined })

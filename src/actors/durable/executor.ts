@@ -225,7 +225,7 @@ export class Executor implements Runnable {
     const writes = batch.finish(context.wallMs, environment.limits.retryMs)
     const queries = jobs.filter(({ job }) => job.isQuery)
     const changes = jobs.filter(({ job }) => !job.isQuery)
-    const freesSpace = !batch.needsSpace || alone?.actor.hasShrunk(alone.before) === true
+    const freesSpace = !batch.needsSpace || alone?.actor.hasShrunk(alone.before, writes) === true
     const end = (error: RegionWriteError | undefined): void => {
       environment.endBatch(error === undefined)
       for (const actor of used) actor.usedRows?.endBatch(error === undefined)

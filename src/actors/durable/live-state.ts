@@ -7,7 +7,7 @@
 import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { checkSize, MAX_STATE_BYTES, utf8Length } from '../../core/durable/limits.ts'
-import { dropPrototypes, IS_PROXY } from './prototypes.ts'
+import { addMember, dropPrototypes, IS_PROXY } from './prototypes.ts'
 import { checkValue, isAccepted, memberSchema, type OnDefault } from './state.ts'
 
 type Members = Record<string, unknown>
@@ -256,11 +256,7 @@ function isValid(schema: z.ZodType, tracker: Tracker, onDefault: OnDefault): boo
 const isArrayMember = (target: Members, key: string | symbol): boolean =>
   Array.isArray(target) && key !== '__proto__' && key in target
 
-/** Unlike an assignment, it treats `__proto__` as any other name. */
 function setMember(target: Members, key: string, value: unknown): void {
-  if (key !== '__proto__') target[key] = value
-  else {
-    const flags = { enumerable: true, writable: true, configurable: true }
-    Object.defineProperty(target, key, { value, ...flags })
-  }
+  if (key === '__proto__') addMember(target, key, value)
+  else target[key] = value
 }

@@ -11,17 +11,34 @@ export const IS_PROXY = Symbol('is proxy')
 
 const PROTO = '__proto__'
 
+/**
+ * A prototype without members. It sees each assignment of a new member, and so passes itself on to the objects that a
+ * handler adds later, as in `(teams[org] ??= {})[team] ??= {}`. A proxy around each object would change its identity.
+ */
+const NOTHING: object = new Proxy(Object.create(null), {
+  set: (_, key, value, receiver) => addMember(receiver, key, dropPrototypes(value)),
+})
+
+/** Unlike an assignment, it ignores what `target` inherits, and treats `__proto__` as any other name. */
+export const addMember = (target: object, key: PropertyKey, value: unknown): boolean =>
+  Reflect.defineProperty(target, key, {
+    value,
+    enumerable: true,
+    writable: true,
+    configurable: true,
+  })
+
 export function isPlainObject(value: unknown): value is Record<string | symbol, unknown> {
   if (typeof value !== 'object' || value === null) return false
   const prototype = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null
+  return prototype === Object.prototype || prototype === null || prototype === NOTHING
 }
 
 /** Makes the plain objects within `value` inherit nothing, and returns it. */
 export function dropPrototypes<T>(value: T, depth = 0): T {
   if (typeof value !== 'object' || value === null || Reflect.get(value, IS_PROXY)) return value
-  const isObject = Object.getPrototypeOf(value) === Object.prototype
-  if (isObject) Reflect.setPrototypeOf(value, null)
+  const prototype = Object.getPrototypeOf(value)
+  if (prototype === Object.prototype || prototype === null) Reflect.setPrototypeOf(value, NOTHING)
   else if (!Array.isArray(value)) return value
   if (depth >= MAX_DEPTH)
     throw new TypeError(`a value is circular, or nested more than ${MAX_DEPTH} levels deep`)
@@ -29,24 +46,28 @@ export function dropPrototypes<T>(value: T, depth = 0): T {
   return value
 }
 
-/**
- * Applies a schema to the value of the JSON `text`. zod silently drops a member named `__proto__`, so that one
- * passes under another name.
- */
-export function parseWith(schema: z.ZodType, value: unknown, text: string) {
-  // A letter or an underscore may be escaped.
-  if (!text.includes(PROTO) && !/\\u00[5-7]/.test(text)) return schema.safeParse(value)
-  const longest =
-    JSON.stringify(value)
-      .match(/__proto_+/g)
-      ?.sort()
-      .at(-1) ?? PROTO
+/** Applies a schema. zod silently drops a member named `__proto__`, so that one passes under another name. */
+export function parseWith(schema: z.ZodType, value: unknown): z.ZodSafeParseResult<unknown> {
+  if (!hasProto(value, 0)) return schema.safeParse(value)
+  const longest = JSON.stringify(value)
+    .match(/__proto_+/g)
+    ?.sort()
+    .at(-1)
   const alias = `${longest}__`
   const parsed = schema.safeParse(renamed(value, PROTO, alias))
   return parsed.success ? { ...parsed, data: renamed(parsed.data, alias, PROTO) } : parsed
 }
 
+function hasProto(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object' || value === null || depth > MAX_DEPTH) return false
+  if (Object.hasOwn(value, PROTO)) return true
+  if (!Array.isArray(value) && !isPlainObject(value)) return false
+  return Object.values(value).some((member) => hasProto(member, depth + 1))
+}
+
 function renamed(value: unknown, from: string, to: string): unknown {
+  // A transform may have made a value of the alias.
+  if (value === from && to === PROTO) return to
   if (Array.isArray(value)) return value.map((item) => renamed(item, from, to))
   if (!isPlainObject(value)) return value
   return Object.fromEntries(
@@ -58,29 +79,29 @@ function renamed(value: unknown, from: string, to: string): unknown {
 }
 
 /**
- * For the objects that a handler creates itself, which do inherit. A write through one of their inherited members
- * then throws, instead of changing what other actors see. Call it once per thread.
+ * For the objects that a handler creates itself, which do inherit. A write to anything that they can reach then
+ * throws, instead of changing what other actors see. Call it once per thread.
  */
 export function freezeSharedObjects(): void {
-  const { prototype } = Object
-  for (const name of Object.getOwnPropertyNames(prototype)) {
-    if (name === PROTO) continue
-    const method = Object.freeze(Reflect.get(prototype, name))
-    // Node's `inspect` needs this one to be a data property.
-    if (name === 'constructor') continue
-    // A read-only property would also keep other objects from getting their own by assignment.
-    Object.defineProperty(prototype, name, {
-      configurable: false,
-      get: () => method,
-      set(value) {
-        Object.defineProperty(this, name, {
-          value,
-          enumerable: true,
-          writable: true,
-          configurable: true,
-        })
-      },
-    })
+  const shared = [Object, Function, Object.prototype, Function.prototype]
+  for (const owner of shared) {
+    for (const [name, { value, writable }] of Object.entries(
+      Object.getOwnPropertyDescriptors(owner),
+    )) {
+      if (!writable) continue
+      if (!shared.includes(value)) Object.freeze(value)
+      if (owner !== Object && owner !== Function) protect(owner, name, value)
+    }
   }
-  Object.preventExtensions(prototype)
+  for (const owner of shared) Object.freeze(owner)
+}
+
+/** A read-only property would also keep other objects from getting their own by assignment. */
+function protect(prototype: object, name: string, value: unknown): void {
+  Object.defineProperty(prototype, name, {
+    get: () => value,
+    set(own) {
+      if (!addMember(this, name, own)) throw new TypeError(`${name} cannot be changed here`)
+    },
+  })
 }

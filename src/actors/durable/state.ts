@@ -8,7 +8,7 @@ import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { utf8Length } from '../../core/durable/limits.ts'
 import type { DurableActor } from './definition.ts'
-import { isPlainObject } from './prototypes.ts'
+import { isPlainObject, parseWith } from './prototypes.ts'
 import { describeIssues, rejectPromise } from './values.ts'
 
 type Members = Record<string, unknown>
@@ -77,7 +77,7 @@ export function checkValue(
   problem: string,
   onDefault?: OnDefault,
 ): void {
-  const parsed = schema.safeParse(value)
+  const parsed = parseWith(schema, value)
   if (!parsed.success) throw new TypeError(`${problem}: ${describeIssues(name, parsed.error)}`)
   const path = findChange(value, parsed.data, onDefault)
   if (path === undefined) return
@@ -88,7 +88,7 @@ export function checkValue(
 
 /** Like `checkValue`, but returns false. */
 export function isAccepted(schema: z.ZodType, value: unknown, onDefault: OnDefault): boolean {
-  const parsed = schema.safeParse(value)
+  const parsed = parseWith(schema, value)
   return parsed.success && findChange(value, parsed.data, onDefault) === undefined
 }
 

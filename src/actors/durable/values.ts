@@ -27,7 +27,7 @@ export function parseInput(
   } catch (error) {
     return { error: `the input of ${name} is not JSON: ${(error as Error).message}` }
   }
-  const parsed = parseWith(schema, json, text)
+  const parsed = parseWith(schema, json)
   if (parsed.success) return { value: parsed.data }
   return { error: `the input of ${name} is invalid: ${describeIssues('input', parsed.error)}` }
 }
@@ -41,7 +41,7 @@ export function checkedJson(
   maxBytes: number,
 ): { readonly text: string; readonly value: unknown } {
   const text = boundedJson(value, role, maxBytes)
-  const parsed = parseWith(schema, text === '' ? undefined : JSON.parse(text), text)
+  const parsed = parseWith(schema, text === '' ? undefined : JSON.parse(text))
   if (parsed.success) return { text, value: parsed.data }
   throw new TypeError(`the ${role} of ${owner} is invalid: ${describeIssues(role, parsed.error)}`)
 }

@@ -79,7 +79,7 @@ async function perform(
 }
 
 function encodeOutput(effect: Effect, output: unknown, secrets: Secrets): string {
-  const parsed = parseWith(effect.output, output, jsonOrEmpty(output))
+  const parsed = parseWith(effect.output, output)
   if (!parsed.success) throw new TypeError(describeIssues('output', parsed.error))
   const text = strictJson(parsed.data, 'output')
   const tooLarge = checkSize('it', text, MAX_REPLY_BYTES)
@@ -89,15 +89,6 @@ function encodeOutput(effect: Effect, output: unknown, secrets: Secrets): string
   return text
 }
 
-/** The schema may yet turn a value that is not JSON into one that is. */
-function jsonOrEmpty(value: unknown): string {
-  try {
-    return strictJson(value, 'output')
-  } catch {
-    return ''
-  }
-}
-
 /** Never throws. Secrets are removed before the message is shortened, which could otherwise leave a part of one. */
 function failureOf(error: unknown, secrets: Secrets): AttemptResult {
   const exception = exceptionOf(error, (message) => {
@@ -105,11 +96,22 @@ function failureOf(error: unknown, secrets: Secrets): AttemptResult {
     const { cause } = Object(error)
     return secrets.hide(cause instanceof Error ? `${message}: ${cause.message}` : message)
   })
+  // A refusal is final, even if it cannot be stored.
+  if (exception.code === undefined && isApplicationError(error))
+    return invalidOutput(exception.message)
   const secret = secrets.findIn(exception.data ?? '')
   if (secret === undefined) return { type: 'threw', ...exception }
   return invalidOutput(
     `the data of the error ${exception.code} contains the secret ${secret}; leave that part out`,
   )
+}
+
+function isApplicationError(error: unknown): boolean {
+  try {
+    return Object(error).isApplicationError === true
+  } catch {
+    return false
+  }
 }
 
 const invalidOutput = (message: string): AttemptResult => ({

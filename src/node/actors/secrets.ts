@@ -33,11 +33,11 @@ export class Secrets {
     return hidden
   }
 
-  /** Returns the name of a secret in a string of this JSON text. */
+  /** Returns the name of a secret in a string or a number of this JSON text. */
   findIn(json: string): string | undefined {
     if (this.#names.length === 0) return undefined
-    const strings = Array.from(json.match(/"(?:[^"\\]|\\.)*"/g) ?? [], (text) => JSON.parse(text))
-    const text = strings.join('\0')
+    const tokens = json.match(/"(?:[^"\\]|\\.)*"|[-\d.]+/g) ?? []
+    const text = tokens.map((each) => (each.startsWith('"') ? JSON.parse(each) : each)).join('\0')
     return this.#names.find((name) => this.#formsOf(name).some((form) => contains(text, form)))
   }
 

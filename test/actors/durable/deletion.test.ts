@@ -60,6 +60,13 @@ function setUp(options: Partial<DurableWorldOptions> = {}) {
       }),
       remove: handler(z.string(), (_, name, { collections }) => collections.files.delete(name)),
       clear: handler(z.void(), (_, __, { collections }) => collections.files.clear()),
+      archive: handler(z.void(), (state, _, { collections }) => {
+        collections.files.clear()
+        state.notes.push('x'.repeat(100))
+      }),
+      forward: handler(z.void(), (state, _, { send }) =>
+        send(job, 'other').note?.(`${state.notes.pop()}`.repeat(1000)),
+      ),
       forget: handler(z.void(), (state) => state.notes.pop()),
       expireIn: handler(z.int(), (_, ms, { setTimer }) => setTimer('expire', ms)),
       close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
@@ -108,7 +115,7 @@ for (const isReused of [false, true]) {
 
 test('at the quota, whatever shrinks an actor is committed, and nothing else', async () => {
   const { world, advance, rowsOf } = setUp()
-  const keys = ['remove', 'clear', 'close', 'forget', 'timer', 'letter']
+  const keys = ['remove', 'clear', 'close', 'forget', 'timer', 'letter', 'archive']
   for (const each of keys) {
     await world.call(`job/${each}`, 'put', 'x')
     await world.call(`job/${each}`, 'note', 'x')
@@ -128,6 +135,8 @@ test('at the quota, whatever shrinks an actor is committed, and nothing else', a
     ['no-space', 'remove', 'remove', 'y'],
     ['ok', 'clear', 'clear'],
     ['ok', 'close', 'close'],
+    ['ok', 'archive', 'archive'],
+    ['no-space', 'forget', 'forward'],
     ['ok', 'forget', 'forget'],
     ['no-space', 'forget', 'replace', 'y'],
     ['ok', 'letter', '$discard', letter.id],
@@ -144,5 +153,5 @@ test('at the quota, whatever shrinks an actor is committed, and nothing else', a
   await advance(10_000)
   const rows = []
   for (const each of keys) rows.push(await rowsOf(`job/${each}`))
-  assert.deepEqual(rows, ['', '', '', 'r', '', 'r'])
+  assert.deepEqual(rows, ['', '', '', 'r', '', 'r', ''])
 })

@@ -58,7 +58,7 @@ function setUp(options: Partial<EffectOptions<z.ZodString, z.ZodAny, string>> = 
       also: resultHandler(other, () => {}),
     },
   })
-  const environment = { TOKEN: 's3cret/key', PEM: 's3cret\nkey' }
+  const environment = { PIN: '873412', TOKEN: 's3cret/key', PEM: 's3cret\nkey' }
   const world = new DurableWorld({ nodes, actors: [worker], environment })
   const advance = (ms: number) => world.cluster.world.advance(ms)
   const start = async (actor: string, ...inputs: string[]) => {
@@ -173,13 +173,14 @@ test('an effect whose output cannot be stored is not run again', async () => {
   const output = z.union([z.string(), z.date(), z.record(z.string(), z.int())])
   const { attempts, advance, start, results } = setUp({
     output: output as never,
-    secrets: ['TOKEN'],
+    secrets: ['TOKEN', 'PIN'],
   })
   const cases = [
     ['x'.repeat(100_000), /has 100002 bytes; the limit is 65536/],
     [5, /output: Invalid input/],
     [new Date(0), /an instance of Date/],
     ['Bearer s3cret/key', /contains the secret TOKEN/],
+    [{ pin: 873_412 }, /contains the secret PIN/],
     [{ 's3cret%2Fkey': 1 }, /contains the secret TOKEN/],
   ] as const
   await start('worker/a', ...cases.map((_, i) => `${i}`))
@@ -254,9 +255,9 @@ test('an exception that is invalid or cannot be read ends its attempt, and says 
   })
   attempts[0]?.reject(new ApplicationError('card declined'))
   attempts[1]?.reject(unreadable)
-  const messages = (await results()).map(({ error }) => error.message)
-  assert.match(messages[0], /code is a short name/)
-  assert.match(messages[1], /the thrown value is invalid/)
+  const [refused, unread] = (await results()).map(({ error }) => `${error.reason} ${error.message}`)
+  assert.match(refused ?? '', /^invalid-output .* code is a short name/)
+  assert.match(unread ?? '', /^threw the thrown value is invalid/)
 })
 
 test('effects that wait for places do not spin while the quota is full', async () => {

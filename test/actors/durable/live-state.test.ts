@@ -168,13 +168,31 @@ test('any string is an ordinary key, also in the objects that the handler has ju
   }
 })
 
+test('that holds at any depth, however the handler reaches an object', () => {
+  // biome-ignore lint/suspicious/noExplicitAny: the depth is the point
+  type Tree = Record<string, any>
+  for (const name of INHERITED) {
+    const live = new LiveState({}, '')
+    let node = live.begin(false) as Tree
+    for (let depth = 0; depth < 4; depth++) node = node[name] ??= {}
+    node[name] = (node[name] ?? 0) + 1
+    live.endWrites()
+    live.check(z.any(), '')
+    assert.equal(live.text, `${`{"${name}":`.repeat(5)}1}}}}}`)
+  }
+})
+
 test('a schema checks and keeps members of any name', () => {
   const counts = z.record(z.string(), z.int())
   for (const name of [...INHERITED, '\\u005f_proto__']) {
     const text = `{"${name}":1,"__proto____":2}`
     assert.deepEqual(parseInput('add', counts, text), { value: JSON.parse(text) })
     assert.ok('error' in parseInput('add', counts, `{"${name}":"one"}`), name)
+    const stored = JSON.parse(`{"${name}":"one"}`)
+    assert.throws(() => checkValue(counts, stored, 'state', ''), /expected number/)
   }
+  const names = counts.transform(Object.keys)
+  assert.deepEqual(parseInput('add', names, '{"__proto__":1}'), { value: ['__proto__'] })
 })
 
 test("a handler's own objects cannot change what all objects inherit", async () => {
@@ -183,10 +201,18 @@ test("a handler's own objects cannot change what all objects inherit", async () 
     import assert from 'node:assert/strict'
     import { freezeSharedObjects } from '${module}'
     freezeSharedObjects()
-    for (const name of ${JSON.stringify(INHERITED)}) {
-      assert.throws(() => { ({})[name].role = 'admin' }, TypeError)
+    const reached = new Set([{}])
+    for (const each of reached) {
+      for (const name of [...Object.getOwnPropertyNames(each), ...${JSON.stringify(INHERITED)}]) {
+        if (name !== 'caller' && name !== 'arguments' && each[name] === Object(each[name])) reached.add(each[name])
+      }
     }
-    assert.throws(() => { ({}).__proto__.toString = 1 }, TypeError)
+    for (const each of [...reached].slice(1)) {
+      for (const name of ['role', 'call', 'constructor', 'keys']) {
+        assert.throws(() => { each[name] = 'admin' }, TypeError)
+      }
+    }
+    assert.equal(Object.assign(() => {}, { bind: 1, constructor: 2 }).bind, 1)
     assert.equal(String(Object.assign({}, { toString: () => 'own' })), 'own')`
   const worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(code)}`))
   assert.deepEqual(await once(worker, 'exit'), [0])

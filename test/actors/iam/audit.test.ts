@@ -314,6 +314,8 @@ describe("a node's audit log", () => {
       const { numbers, size } = await chain()
       assert.ok(size <= KEEP_BYTES / 16 && size > KEEP_BYTES / 20, `${size} bytes`)
       assert.equal(numbers.at(-1), 120)
+      for (const node of audit.cluster.names)
+        assert.deepEqual(await recordsOf({ action: 'audit:changes:skip' }, node), [], node)
 
       const { cluster } = audit
       const buffer = { allowsEvery: 1, whenFull: 'deny', capacity: 1 } as const

@@ -88,8 +88,8 @@ class AuditLog implements Actor<AuditProtocol> {
     this.#chain = new AuditChain(context, `${node}/${incarnation}`, signer)
     this.#checkpointer = new Checkpointer(context, signer, options, nodeDeps, retry)
     this.#countersigner = new Countersigner(context, signer, options, {
-      retention: new ChangeRetention(context, this.#chain, audit.keepBytes),
-      mayTrim: () => audit.keepBytes > 0 && hasClusterVersion(nodeDeps, VERSION_0_3),
+      retention: new ChangeRetention(context, this.#chain, audit),
+      mayTrim: () => hasClusterVersion(nodeDeps, VERSION_0_3),
       hasSpace: this.#hasSpace,
       onTampered: (seq) => this.#reportTampering(seq),
     })

@@ -15,6 +15,7 @@ import {
   type SystemClient,
   type WriteOutcome,
 } from '../../chainfire/system/requests.ts'
+import type { AuditOptions } from '../../options.ts'
 import {
   ADMIN_CHAIN,
   ADMIN_START_KEY,
@@ -33,15 +34,19 @@ const MAX_CHAIN_BYTES = 16 * 1024 * 1024
 /** The chain's size is counted, and reduced, in about this many spans. */
 const SPANS = 256
 const MAX_SPANS_PER_DELETION = 16
+/** A link is deleted only after this many polls, so that the other members have copied it too. */
+const POLLS_BEFORE_DELETION = 2
 /** Leaves room in `details` for `change` and `movedFrom`. */
 const ROWS_PER_COPY = MAX_MAP_ENTRIES - 2
 
 /** Consecutive links, and the last of them. */
 interface Span extends ChainHead {
   readonly bytes: number
+  readonly deletableMs: number
 }
 
-export interface VerifiedChange extends Span {
+export interface VerifiedChange extends ChainHead {
+  readonly bytes: number
   readonly record: AdminRecord
 }
 
@@ -49,14 +54,17 @@ export class ChangeRetention {
   readonly #context: Context
   readonly #log: AuditChain
   readonly #maxBytes: number
+  readonly #delayMs: number
   /** The verified part of the chain, oldest first. */
   #spans: Span[] = []
   #lastCopied: number
 
-  constructor(context: Context, log: AuditChain, keepBytes: number) {
+  constructor(context: Context, log: AuditChain, { keepBytes, checkpointMs }: AuditOptions) {
     this.#context = context
     this.#log = log
-    this.#maxBytes = Math.min(keepBytes * CHAIN_FRACTION, MAX_CHAIN_BYTES)
+    this.#maxBytes =
+      keepBytes > 0 ? Math.min(keepBytes * CHAIN_FRACTION, MAX_CHAIN_BYTES) : Infinity
+    this.#delayMs = POLLS_BEFORE_DELETION * checkpointMs
     const stored = context.read(LAST_COPIED_KEY)
     this.#lastCopied = stored === undefined ? 0 : readLastCopied(stored)
   }
@@ -79,7 +87,7 @@ export class ChangeRetention {
     let bytes = this.#spans.reduce((sum, span) => sum + span.bytes, 0)
     let start: Span | undefined
     for (const span of this.#spans.slice(0, -1).slice(0, MAX_SPANS_PER_DELETION)) {
-      if (bytes <= this.#maxBytes) break
+      if (bytes <= this.#maxBytes || span.deletableMs > this.#context.nowMs) break
       bytes -= span.bytes
       start = span
     }
@@ -101,10 +109,11 @@ export class ChangeRetention {
     this.#context.whenDurable(() => system.write(compare, ops, done))
   }
 
-  #count({ seq, hash, bytes }: Span): void {
+  #count({ seq, hash, bytes }: VerifiedChange): void {
     const isOpen = (this.#spans.at(-1)?.bytes ?? Infinity) < this.#maxBytes / SPANS
     const before = isOpen ? this.#spans.pop() : undefined
-    this.#spans.push({ seq, hash, bytes: bytes + (before?.bytes ?? 0) })
+    const deletableMs = this.#context.nowMs + this.#delayMs
+    this.#spans.push({ seq, hash, bytes: bytes + (before?.bytes ?? 0), deletableMs })
   }
 
   #gapRecord(deletedSeq: number): AuditRecord {

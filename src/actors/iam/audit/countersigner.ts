@@ -124,7 +124,6 @@ export class Countersigner {
     return true
   }
 
-  /** Trims before it reads on, so that a long chain shrinks as it is copied. */
   #continue(system: SystemClient, { startRow, hasMore }: ChainPage): void {
     const { retention } = this.#deps
     const start = retention.nextStart()
