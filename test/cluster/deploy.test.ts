@@ -2,13 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
+import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
@@ -94,12 +95,14 @@ async function post(node: number, key: string, handler: string): Promise<unknown
   return body
 }
 
-const catchesUp = (node: number): Promise<void> =>
+const catchesUp = (node: number, deployment: number): Promise<void> =>
   until(
     WAIT_MS,
     () => `node ${node} does not run the last deployment`,
     async () =>
-      /^plasma_deployment_number 4$/m.test((await cluster.monitoringPage(node, '/metrics')).body),
+      (await cluster.monitoringPage(node, '/metrics')).body.includes(
+        `\nplasma_deployment_number ${deployment}\n`,
+      ),
   )
 
 before(async () => {
@@ -185,7 +188,7 @@ test('no call fails or runs twice while versions change, and a node that was dow
   for (const [i, key] of ['grpc', 'http0', 'http1'].entries()) {
     assert.deepEqual(await call(key, 'get'), [counts[i], counts[i], 'v1'])
   }
-  await catchesUp(2)
+  await catchesUp(2, 4)
   for (const i of [0, 1]) {
     // A thread that had restarted would have closed this connection.
     assert.ok(sessions[i]?.closed === false && !sessions[i].destroyed)
@@ -196,6 +199,8 @@ test('no call fails or runs twice while versions change, and a node that was dow
 test('code that does not load changes nothing', async () => {
   const refuses = (text: string, message: RegExp) => fails(message, ['deploy', write(text)])
   await refuses(`\n\nthrow new Error('broken')\n${source(1)}`, /n2: counter\.ts:3: broken/)
+  const old = "import { defineActor } from 'plasma-cluster/actors'\ndefineActor({})"
+  await refuses(old, /n1: counter\.ts:2: .*node-local actors were removed in 0\.3/)
   await refuses(`${source(1)}process.exit(3)`, /n1: .*exited with code: 3/)
   await refuses(source(1).replace("kind: 'counter'", "kind: 'other'"), /lacks counter/)
   assert.equal((await client.deployments.history()).length, 4)
@@ -214,6 +219,34 @@ test('deploying needs its own system permission, and is audited', async () => {
   const history = (await succeeds('deploy', 'history')).trim().split('\n')
   const { author, file } = JSON.parse(history[3] ?? '')
   assert.deepEqual([author, file], ['user/root', 'counter.ts'])
+})
+
+test('an effect calls the cluster through the clients, and only other code gets a warning', async () => {
+  symlinkSync(PACKAGE_ROOT, join(cluster.directory, 'project/node_modules/plasma-cluster'))
+  const options = JSON.stringify({ endpoints: cluster.endpoints, token: cluster.token })
+  const { warnings } = await deploy(`export const here = import.meta.dirname
+import { connect } from 'plasma-cluster/client'
+export * as browser from 'plasma-cluster/browser'
+export * as chainfire from 'plasma-cluster/chainfire'
+export * as flare from 'plasma-cluster/flare'
+export * as iam from 'plasma-cluster/iam'
+const add = defineEffect({ name: 'add', input: z.object({}), output: z.number(), async run() {
+  const client = connect(${options})
+  return client.actor(counter, 'called').add().finally(() => client.close())
+} })
+${source(1, {
+  more: `ask: handler(z.void(), (_, __, context) => { context.run(add, {}, { onResult: 'told' }) }),
+    told: resultHandler(add, (_, { value }, context) => { context.emit('added', value ?? -1) }),`,
+})}`)
+  assert.deepEqual(
+    warnings.map(({ location }: { location: string }) => location),
+    ['counter.ts:1'],
+  )
+  await call('caller', 'ask')
+  const signal = AbortSignal.timeout(WAIT_MS)
+  const events = client.actors.subscribe('counter', 'caller', { after: 0, signal })
+  assert.equal((await events.next()).value?.data, 1)
+  await events.return()
 })
 
 test('a node that disables deployed code stops deployments, and hands its actors over', async (t) => {
@@ -245,7 +278,7 @@ test('a node that disables deployed code stops deployments, and hands its actors
 })
 
 test('a store that joins gets the code', async () => {
-  await catchesUp(await cluster.join({ role: 'store' }))
+  await catchesUp(await cluster.join({ role: 'store' }), 5)
 })
 
 test('a restored cluster has the code and its reverse migrations', async (t) => {

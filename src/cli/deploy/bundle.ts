@@ -1,12 +1,22 @@
 /** Bundles a file of actors with everything that it imports. */
 
 import { existsSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { dirname, join, relative, resolve } from 'node:path'
 import { deflateSync } from 'node:zlib'
 import type { BuildFailure, Message, Plugin } from 'esbuild'
 import { MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES } from '../../client/deployments.ts'
+import { locateText } from '../../node/actors/import-error.ts'
 import { CommandError } from '../error.ts'
 import { formatSize } from '../output.ts'
+import { Imports, packageNameOf } from './imports.ts'
+import {
+  type BundleWarning,
+  describeWarning,
+  MARKERS,
+  NOT_BUNDLED,
+  warningsOf,
+} from './warnings.ts'
 
 export interface Bundle {
   /** The entry file, relative to the nearest package.json, like the paths in stack traces. */
@@ -15,52 +25,31 @@ export interface Bundle {
   readonly bytes: Uint8Array
   /** The absolute paths of the files that it was built from. */
   readonly inputs: readonly string[]
+  /** Where it may not behave like its sources. */
+  readonly warnings: readonly BundleWarning[]
 }
 
 /** Most packages load their addons by a computed path, through one of these. */
-const ADDON_LOADERS = /^(?:bindings|node-gyp-build.*|require-addon|(?:@mapbox\/)?node-pre-gyp)$/
+const ADDON_LOADERS = [
+  'bindings',
+  'node-gyp-build',
+  'node-gyp-build-optional-packages',
+  'require-addon',
+  'node-pre-gyp',
+  '@mapbox/node-pre-gyp',
+]
 
-const NO_ADDONS: Plugin = {
-  name: 'no-addons',
-  setup({ onResolve, onLoad }) {
-    const text = 'a native addon cannot be deployed; use a package in plain JavaScript'
-    onResolve({ filter: ADDON_LOADERS }, () => ({ errors: [{ text }] }))
-    onLoad({ filter: /\.node$/ }, () => ({ errors: [{ text }] }))
-  },
-}
+/** Plasma's clients work without this addon. */
+const OWN_ADDON = 'msgpackr-extract'
 
 /** Throws `CommandError`, with the file and line of each problem. The same sources give the same bytes. */
 export async function bundleActors(path: string): Promise<Bundle> {
   const entry = resolve(path)
   if (!existsSync(entry)) throw new CommandError(`${path} does not exist`)
   const root = packageOf(dirname(entry)) ?? dirname(entry)
-  const { build } = await import('esbuild')
-  const { outputFiles, metafile } = await build({
-    absWorkingDir: root,
-    entryPoints: [entry],
-    outfile: 'bundle.mjs',
-    write: false,
-    metafile: true,
-    bundle: true,
-    format: 'esm',
-    platform: 'node',
-    target: 'node24',
-    sourcemap: 'inline',
-    sourcesContent: false,
-    external: ['plasma-cluster/actors'],
-    plugins: [NO_ADDONS],
-    logLevel: 'silent',
-    // For CommonJS packages.
-    banner: {
-      js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);",
-    },
-    define: { __dirname: 'import.meta.dirname', __filename: 'import.meta.filename' },
-  }).catch((error: BuildFailure) => {
-    const describe = ({ location, text }: Message): string =>
-      location ? `${relative('.', join(root, location.file))}:${location.line}: ${text}` : text
-    throw error.errors ? new CommandError(error.errors.map(describe).join('\n')) : error
-  })
-  const source = outputFiles[0]?.contents ?? new Uint8Array()
+  const { result, leftOut } = await buildWithoutAddons(root, entry)
+  const { outputFiles, metafile, warnings: messages } = result
+  const { contents: source = new Uint8Array(), text = '' } = outputFiles[0] ?? {}
   const bytes = deflateSync(source)
   if (bytes.length > MAX_BUNDLE_BYTES || source.length > MAX_SOURCE_BYTES) {
     const sizes = (packed: number, plain: number) =>
@@ -70,7 +59,100 @@ export async function bundleActors(path: string): Promise<Bundle> {
     )
   }
   const inputs = Object.keys(metafile.inputs).map((input) => join(root, input))
-  return { file: relative(root, entry), bytes, inputs }
+  const warnings = [...leftOut, ...warningsOf(text, new Imports(metafile), messages)]
+  return { file: relative(root, entry), bytes, inputs, warnings }
+}
+
+/** Leaves out the packages with addons, which esbuild allows only if every import of them is in a `try` block. */
+async function buildWithoutAddons(root: string, entry: string) {
+  const whole = await build(root, entry, [OWN_ADDON])
+  const addons = addonsOf(root, new Imports(whole.metafile))
+  if (addons.length === 0) return { result: whole, leftOut: [] }
+  const packages = addons.flatMap((addon) => addon.package ?? [])
+  const result = await build(root, entry, [OWN_ADDON, ...packages]).catch(() => whole)
+  const required = addonsOf(root, new Imports(result.metafile))
+  if (required.length > 0) throw new CommandError(required.map(describeWarning).join('\n'))
+  const problem =
+    'is left out, because it has a native addon, and is imported only if it is present'
+  const fix = `if the code needs it, ${NOT_BUNDLED}`
+  return { result, leftOut: addons.map((addon) => ({ ...addon, problem, fix })) }
+}
+
+/** Returns one entry for each package, or file of the user, that loads a native addon. */
+function addonsOf(root: string, imports: Imports): BundleWarning[] {
+  const addons = new Map<string, BundleWarning>()
+  for (const file of imports.files) {
+    const addon = imports
+      .of(file)
+      .find(({ path }) => path.endsWith('.node') || ADDON_LOADERS.includes(path))
+    if (addon === undefined) continue
+    addons.set(packageNameOf(file) ?? file, {
+      package: packageNameOf(file),
+      location: relative(root, locateText(join(root, file), addon.original ?? addon.path)),
+      problem: 'loads a native addon, which cannot be deployed',
+      importedBy: imports.importersOf(file),
+      fix: `use a package in plain JavaScript, or ${NOT_BUNDLED}`,
+    })
+  }
+  return [...addons.values()]
+}
+
+/** The packages in `absent` are treated as not installed. */
+async function build(root: string, entry: string, absent: readonly string[]) {
+  const esbuild = await import('esbuild')
+  return esbuild
+    .build({
+      absWorkingDir: root,
+      entryPoints: [entry],
+      outfile: 'bundle.mjs',
+      write: false,
+      metafile: true,
+      bundle: true,
+      format: 'esm',
+      platform: 'node',
+      target: 'node24',
+      sourcemap: 'inline',
+      sourcesContent: false,
+      logLevel: 'silent',
+      // As in Node.js. By default esbuild renames functions and classes, and prefers the files meant for bundlers.
+      keepNames: true,
+      mainFields: ['main'],
+      conditions: ['module-sync', ...(importsCheckout(entry) ? ['plasma-source'] : [])],
+      external: ['plasma-cluster/actors', ...ADDON_LOADERS],
+      loader: { '.node': 'empty' },
+      alias: Object.fromEntries(absent.map((name) => [name, `not-deployed:${name}`])),
+      plugins: [missingPackages(absent)],
+      ...MARKERS,
+    })
+    .catch((error: BuildFailure) => {
+      const describe = ({ location, text }: Message): string =>
+        location ? `${relative('.', join(root, location.file))}:${location.line}: ${text}` : text
+      throw error.errors ? new CommandError(error.errors.map(describe).join('\n')) : error
+    })
+}
+
+/** A package may load another only when it is needed, such as a database driver. If that is missing, it throws then. */
+const missingPackages = (absent: readonly string[]): Plugin => ({
+  name: 'missing-packages',
+  setup(build) {
+    build.onResolve({ filter: /^[@\w][^:]*$/ }, async ({ path, kind, importer, resolveDir }) => {
+      // `resolve` calls this again, without an importer.
+      if (kind === 'import-statement' || packageNameOf(importer) === undefined) return undefined
+      if (absent.some((name) => `${path}/`.startsWith(`${name}/`))) return undefined
+      const { errors } = await build.resolve(path, { kind, resolveDir })
+      return errors.length > 0 ? { path, external: true } : undefined
+    })
+  },
+})
+
+/** Whether `plasma-cluster` is a clone of the repository, whose build may be missing or stale. */
+function importsCheckout(entry: string): boolean {
+  try {
+    const manifest = createRequire(entry).resolve('plasma-cluster/package.json')
+    return existsSync(join(dirname(manifest), 'src'))
+  } catch {
+    return false
+  }
 }
 
 function packageOf(directory: string): string | undefined {

@@ -8,6 +8,7 @@ import { useLocalNode } from '../local-node.ts'
 import { EXIT, escapeText, formatSize, type Output, printNotice } from '../output.ts'
 import { type ClusterFlags, withClusterFlags, withSession } from '../session.ts'
 import { bundleActors } from './bundle.ts'
+import { type BundleWarning, describeWarning } from './warnings.ts'
 
 interface Flags extends ClusterFlags {
   readonly removeKinds?: boolean
@@ -20,8 +21,12 @@ export function defineCommand(deploy: Command): void {
     .hook('preAction', useLocalNode)
     .action(
       withSession<Flags>(async ({ client, out }, flags, file) => {
-        const bundle = await bundleActors(file)
-        report(out, await client.deployments.deploy(bundle, optionsOf(out, flags)))
+        const { warnings, ...bundle } = await bundleActors(file)
+        // Before the deployment, because they may explain its failure.
+        for (const warning of warnings)
+          console.error(`plasma: warning: ${describeWarning(warning)}`)
+        const result = await client.deployments.deploy(bundle, optionsOf(out, flags))
+        report(out, { ...result, warnings })
       }),
     )
   deploy
@@ -63,7 +68,7 @@ const rowOf = (each: Deployment) => [
   kindsOf(each),
 ]
 
-function report(out: Output, result: DeployResult): void {
+function report(out: Output, result: DeployResult & { warnings?: readonly BundleWarning[] }): void {
   const { deployment, isUnchanged, nodes } = result
   const verb = isUnchanged ? 'already has this code' : 'is current'
   out.result(result, `deployment ${deployment.number} ${verb}: ${kindsOf(deployment)}`)

@@ -8,6 +8,7 @@ import { CallFailed } from '../../client/failure.ts'
 import { parseFirstPort, portsOf } from '../../local/ports.ts'
 import { nodeArguments, READY_TIMEOUT_MS, startPlasma } from '../../local/process.ts'
 import { bundleActors } from '../deploy/bundle.ts'
+import { describeWarning } from '../deploy/warnings.ts'
 import { CommandError } from '../error.ts'
 import { initCluster } from '../init/command.ts'
 import { onParentExit, onShutdownSignal } from '../shutdown.ts'
@@ -66,11 +67,18 @@ async function keepDeployed(
   const watcher = new FileWatcher(signal)
   /** An error that may end without a change of a watched file. It is printed once. */
   let lasting: string | undefined
+  const warned = new Set<string>()
   for (; !signal.aborted; await watcher.changed(lasting ? RETRY_MS : undefined)) {
     const startMs = performance.now()
     try {
       const bundle = await bundleActors(file)
       watcher.watch(bundle.inputs)
+      for (const warning of bundle.warnings) {
+        // An edit that only moves the line is no reason to repeat it.
+        const key = `${warning.location.replace(/:\d+$/, '')} ${warning.problem}`
+        if (!warned.has(key)) printLine(colors.yellow('warning:'), describeWarning(warning))
+        warned.add(key)
+      }
       const { deployment, nodes } = await client.deployments.deploy(bundle, { removeKinds: true })
       sources.root = resolve(file).slice(0, -bundle.file.length)
       sources.inputs = bundle.inputs
