@@ -94,8 +94,10 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
   save('export const step = -1')
   await prints(/running counter/)
   assert.match(await call('add'), /HandlerStuck/)
-  save('export const step = 10')
-  await prints(/running counter/)
+  save('export const step = 10, here = import.meta.dirname\nconsole.assert(here)')
+  await prints(/warning: lib\/step.ts:1: .*import.meta.dirname.*running counter/s)
+  save('export const step = 10\nconsole.assert(import.meta.dirname)')
+  assert.doesNotMatch(await prints(/running counter/), /warning/)
   assert.equal(await call('add'), '11')
 
   save('export const step = ')

@@ -193,6 +193,15 @@ for (const app of ['vmc', 'k8shost']) {
     assert.match(help.stdout, /^Usage: plasma k8s server /, help.stderr)
   })
 
+  it('deploys an actor file that imports the clients, without a warning', async () => {
+    const actor = `import { defineDurableActor, z } from 'plasma-cluster/actors'
+${['client', 'browser', 'chainfire', 'flare', 'iam'].map((name) => `export * as ${name} from 'plasma-cluster/${name}'`).join('\n')}
+export default defineDurableActor({ kind: 'caller', state: z.object({}), handlers: {} })`
+    writeFileSync(join(directory, 'caller.mjs'), actor)
+    const { code, stderr } = await plasma('deploy', 'caller.mjs', '-e', readReady(directory).client)
+    assert.deepEqual([code, stderr], [0, ''])
+  })
+
   it('provides type declarations for the clients', async () => {
     const program = `import { connect } from 'plasma-cluster/chainfire'
 import { connect as connectFlare } from 'plasma-cluster/flare'

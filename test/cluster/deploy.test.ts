@@ -98,7 +98,7 @@ async function post(node: number, key: string, handler: string): Promise<unknown
 const catchesUp = (node: number, deployment: number): Promise<void> =>
   until(
     WAIT_MS,
-    () => `node ${node} does not run the last deployment`,
+    () => `node ${node} does not run the last deployment:\n${cluster.child(node).lines.join('\n')}`,
     async () =>
       (await cluster.monitoringPage(node, '/metrics')).body.includes(
         `\nplasma_deployment_number ${deployment}\n`,
