@@ -9,7 +9,6 @@ import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
-import { PACKAGE_ROOT } from '../../src/node/config/own-files.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
@@ -222,7 +221,8 @@ test('deploying needs its own system permission, and is audited', async () => {
 })
 
 test('an effect calls the cluster through the clients, and only other code gets a warning', async () => {
-  symlinkSync(PACKAGE_ROOT, join(cluster.directory, 'project/node_modules/plasma-cluster'))
+  const checkout = join(import.meta.dirname, '../..')
+  symlinkSync(checkout, join(cluster.directory, 'project/node_modules/plasma-cluster'))
   const options = JSON.stringify({ endpoints: cluster.endpoints, token: cluster.token })
   const { warnings } = await deploy(`export const here = import.meta.dirname
 import { connect } from 'plasma-cluster/client'

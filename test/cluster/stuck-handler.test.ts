@@ -68,7 +68,7 @@ test('misbehaving actor code is named, causes no election, and ends no watch', a
   await untilLogged(/"handler":"stray".*from a timer/)
 
   // A pause of the whole process is not the handler's fault.
-  const paused = misbehaving.pause()
+  const paused = misbehaving.pause(join(cluster.directory, 'paused'))
   const children = [0, 1, 2].map((i) => cluster.child(i))
   const isPaused = (): boolean =>
     children.some(({ pid }) => readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') T '))
@@ -76,4 +76,5 @@ test('misbehaving actor code is named, causes no election, and ends no watch', a
   await sleep(1.2 * LIMIT_MS)
   for (const child of children) child.process.kill('SIGCONT')
   await paused
+  assert.deepEqual(logged(/"handler":"pause".*handler stopped/), [])
 })

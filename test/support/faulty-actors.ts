@@ -1,5 +1,6 @@
 /** An actor file whose handlers misbehave in ways that only real threads can show. */
 
+import { existsSync, writeFileSync } from 'node:fs'
 import { getHeapStatistics } from 'node:v8'
 import { defineDurableActor, handler, z } from '../../src/actors/index.ts'
 
@@ -27,7 +28,10 @@ export const faulty = defineDurableActor({
       const heap = getHeapStatistics()
       if (heap.used_heap_size < 0.77 * heap.heap_size_limit) leaked.push(Array(500_000).fill(1))
     }),
-    pause: handler(z.void(), () => {
+    pause: handler(z.string(), (_, marker) => {
+      // The call may be repeated on another node.
+      if (existsSync(marker)) return
+      writeFileSync(marker, '')
       process.kill(process.pid, 'SIGSTOP')
       // Gives the watchdog time for a check after the pause.
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 100)

@@ -58,7 +58,10 @@ export async function bundleActors(path: string): Promise<Bundle> {
       `the bundle has ${sizes(bytes.length, source.length)}; the limit is ${sizes(MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES)}, so import less`,
     )
   }
-  const inputs = Object.keys(metafile.inputs).map((input) => join(root, input))
+  // A file that is imported in several ways has its attributes after its name.
+  const inputs = Object.keys(metafile.inputs).map((input) =>
+    join(root, input.replace(/ with \{.*/, '')),
+  )
   const warnings = [...leftOut, ...warningsOf(text, new Imports(metafile), messages)]
   return { file: relative(root, entry), bytes, inputs, warnings }
 }
