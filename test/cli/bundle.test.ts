@@ -12,7 +12,7 @@ test('plasma deploy explains why a file cannot be bundled', async (t) => {
   t.after(() => rmSync(cwd, { recursive: true }))
   writeFileSync(join(cwd, 'addon.node'), '')
   const cases = [
-    ["\nimport './addon.node'", /^plasma: a\.ts:2: a native addon cannot be deployed/],
+    ["\nimport './addon.node'", /^plasma: a\.ts:2: this file loads a native addon/],
     ['\n\nexport const = 1', /^plasma: a\.ts:3: Expected identifier/],
     [`export default '${randomBytes(9e6).toString('base64')}'`, /the limit is .* 8\.0 MiB/],
   ] as const
