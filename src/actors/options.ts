@@ -3,6 +3,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
+import type { CheckInput } from '../core/durable/findings.ts'
 import type { DurableLimits } from '../core/durable/limits.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
@@ -72,8 +73,8 @@ export interface NodeActorDeps {
   readonly localActors?: readonly ActorDefinition[]
   /** Default: the node has user threads, and no deployment. */
   codeStatus?(): CodeStatus
-  /** Starts to load a bundle, or without one to follow the current deployment. Sends `done` to the deployer. */
-  deploy?(hash: string | undefined, token: number): void
+  /** Starts to load or `check` a bundle, or without one to follow the current deployment. Sends `done` to the deployer. */
+  deploy?(hash: string | undefined, token: number, check?: { input: CheckInput | undefined }): void
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */

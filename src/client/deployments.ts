@@ -4,6 +4,8 @@ import { hash } from 'node:crypto'
 import type { ServiceError } from '@grpc/grpc-js'
 import { CHUNK_BYTES } from '../core/durable/deployments.ts'
 import {
+  type CheckFinding,
+  type CheckReport,
   type Deployment,
   DeploymentsDefinition,
   type DeployRequest,
@@ -12,21 +14,30 @@ import {
 import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
 
 export { MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES } from '../core/durable/deployments.ts'
-export type { Deployment, NodeProgress }
+export type { CheckFinding, CheckReport, Deployment, NodeProgress }
 
 export interface DeployOptions {
   /** Allows the code to lack kinds that are deployed. Their actors stay stored, and stop. */
   readonly removeKinds?: boolean | undefined
+  /**
+   * How much of the stored data the code is tried on. `quick`, the default, stops after 10 s. `only` is like `all`, but
+   * does not switch. `skip` deploys whatever the data and the nodes' secrets.
+   */
+  readonly check?: 'quick' | 'all' | 'only' | 'skip' | undefined
   onProgress?(progress: NodeProgress): void
+  /** Is called during the check, and at its end. After a refusal, the last report has the reasons. */
+  onCheck?(report: CheckReport): void
 }
 
 export interface DeployResult {
-  /** The current one. */
+  /** The current one. After the check `only`, the one that would be, without an author and a time. */
   readonly deployment: Deployment
   /** It was current already. */
   readonly isUnchanged: boolean
   /** Each node is `running`, `down` or `failed`. The last two keep trying by themselves. */
   readonly nodes: readonly NodeProgress[]
+  /** Undefined if there was no check. */
+  readonly check: CheckReport | undefined
 }
 
 const { fullName, methods } = DeploymentsDefinition
@@ -70,13 +81,25 @@ export class Deployments {
     return (await this.#endpoints.read(fullName, methods.history, {})).deployments
   }
 
-  async #switch(target: Omit<DeployRequest, 'removeKinds'>, options: DeployOptions) {
-    const request = { ...target, removeKinds: options.removeKinds ?? false }
-    const { stream, failure } = this.#endpoints.stream(fullName, methods.deploy, request)
+  async #switch(target: Omit<DeployRequest, 'removeKinds' | 'check'>, options: DeployOptions) {
+    const request = {
+      ...target,
+      removeKinds: options.removeKinds ?? false,
+      check: options.check ?? '',
+    }
+    const method = options.check === 'only' ? methods.check : methods.deploy
+    const { stream, failure } = this.#endpoints.stream(fullName, method, request)
     const nodes = new Map<string, NodeProgress>()
+    let report: CheckReport | undefined
     try {
-      for await (const { progress, deployment, isUnchanged } of responsesOf(stream, IDLE_MS)) {
-        if (deployment) return { deployment, isUnchanged, nodes: [...nodes.values()] }
+      for await (const { progress, deployment, isUnchanged, check } of responsesOf(
+        stream,
+        IDLE_MS,
+      )) {
+        if (deployment)
+          return { deployment, isUnchanged, nodes: [...nodes.values()], check: report }
+        report = check ?? report
+        if (check) options.onCheck?.(check)
         if (progress === undefined || nodes.get(progress.node)?.state === progress.state) continue
         nodes.set(progress.node, progress)
         options.onProgress?.(progress)

@@ -102,8 +102,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const rosterAccess = shareRoster(spec, membership)
   const incidents = new IncidentLog({ spec, ...telemetry })
   const started = Promise.withResolvers<DeploymentFollower>()
-  const deploy = (hash: string | undefined, token: number): void =>
-    void started.promise.then((follower) => follower.step(hash, token))
+  const deploy = (...step: Parameters<DeploymentFollower['step']>): void =>
+    void started.promise.then((follower) => follower.step(...step))
   const thread = setUpThread(spec, 0, rosterAccess, { actors: options.actors, deploy }, telemetry)
   const shards = await startShards(spec, thread, incidents)
   incidents.attach(shards)

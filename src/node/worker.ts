@@ -10,6 +10,7 @@ import { loadDeployed } from './deploy/load.ts'
 import type { NodeSpec } from './spec.ts'
 import { setUpThread } from './thread.ts'
 
+export { beginCheck, checkPage } from './deploy/check.ts'
 export { describeDeployed, warmUp } from './deploy/load.ts'
 
 export const runShard = (task: WorkerTask): Promise<void> =>

@@ -7,6 +7,8 @@ import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { bundleActors } from '../../src/cli/deploy/bundle.ts'
+import type { CheckReport, DeployOptions } from '../../src/client/deployments.ts'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { runProgram } from '../support/child.ts'
@@ -94,12 +96,14 @@ async function post(node: number, key: string, handler: string): Promise<unknown
   return body
 }
 
-const catchesUp = (node: number): Promise<void> =>
+const catchesUp = (node: number, number: number): Promise<void> =>
   until(
     WAIT_MS,
     () => `node ${node} does not run the last deployment`,
     async () =>
-      /^plasma_deployment_number 4$/m.test((await cluster.monitoringPage(node, '/metrics')).body),
+      (await cluster.monitoringPage(node, '/metrics')).body.includes(
+        `\nplasma_deployment_number ${number}\n`,
+      ),
   )
 
 before(async () => {
@@ -185,7 +189,7 @@ test('no call fails or runs twice while versions change, and a node that was dow
   for (const [i, key] of ['grpc', 'http0', 'http1'].entries()) {
     assert.deepEqual(await call(key, 'get'), [counts[i], counts[i], 'v1'])
   }
-  await catchesUp(2)
+  await catchesUp(2, 4)
   for (const i of [0, 1]) {
     // A thread that had restarted would have closed this connection.
     assert.ok(sessions[i]?.closed === false && !sessions[i].destroyed)
@@ -214,6 +218,60 @@ test('deploying needs its own system permission, and is audited', async () => {
   const history = (await succeeds('deploy', 'history')).trim().split('\n')
   const { author, file } = JSON.parse(history[3] ?? '')
   assert.deepEqual([author, file], ['user/root', 'counter.ts'])
+})
+
+test('a deployment is checked against the stored data and the secrets', async () => {
+  const ROWS = 2500
+  const withBook = ({ value = 'z.number()', more = '', effect = '' }) => `${source(1)}
+const slowly = (n) => n >= 500 || !!Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
+export const book = defineDurableActor({
+  kind: 'book', state: z.object({ size: z.number().default(0) }), ${more}
+  collections: { lines: collection(${value}, { key: z.number() }) },
+  handlers: {
+    fill: handler(z.number(), (state, n, { collections }) => { while (n-- > 0) collections.lines.put(state.size, state.size++) }),
+    ${effect}
+  },
+})`
+  const reports: CheckReport[] = []
+  const deployBook = async (options: object, check?: DeployOptions['check']) =>
+    client.deployments.deploy(await bundleActors(write(withBook(options))), {
+      check,
+      onCheck: (report) => reports.push(report),
+    })
+  await deployBook({})
+  for (const n of [ROWS / 2, ROWS / 2]) await client.actors.call('book', 'large', 'fill', n)
+  await client.actors.call('book', 'small', 'fill', 1)
+
+  // It reads beyond its page, in both directions.
+  const check = `check({ size }, { collections: { lines }, self }) {
+    const ends = [lines.range({ limit: 1, reverse: true })[0].value, lines.get(size - 1), lines.range({ limit: 9999 }).length - 1]
+    if (self.key === 'small' || ends.some((n) => n !== size - 1)) throw new Error('ends at ' + ends)
+  },`
+  const value = 'z.number().refine(slowly).max(2400)'
+  await assert.rejects(
+    deployBook({ more: check }),
+    /check: ends at 0,0,0\n {2}1 affected, such as "small"/,
+  )
+  await assert.rejects(
+    deployBook({ value, more: `check(_, { self }) { if (self.key === 'small') throw 1 },` }, 'all'),
+    /rows of lines: the row 2401 .*\n {2}99 affected, such as "large"/,
+  )
+  const isFair = ({ findings, rows }: CheckReport) => findings[0]?.problem === '1' && rows < ROWS
+  assert.ok(reports.some(isFair), 'the large actor has not delayed the small one')
+
+  const exits = 'z.number().refine(() => process.exit(3))'
+  await assert.rejects(deployBook({ value: exits }), /at or after "book\/.*code: 3.*--check skip/s)
+  const effect = `paid: resultHandler(defineEffect({ name: 'pay', input: z.void(), output: z.void(), secrets: ['UNSET'], run: async () => {} }), () => {})`
+  await assert.rejects(deployBook({ effect }), /secret UNSET of effect pay.*"n1", "n2", "n3"/s)
+
+  const narrow = write(withBook({ value: 'z.number().max(2498)' }))
+  const refused = await plasma(['deploy', narrow])
+  assert.deepEqual([refused.code, JSON.parse(refused.stdout).check.findings[0].count], [1, 1])
+  await succeeds('deploy', narrow, '--check', 'skip')
+  // The row does not stand in the way of later deployments.
+  const only = await deployBook({ value: 'z.number().max(2498).min(0)' }, 'only')
+  assert.deepEqual([only.check?.findings[0]?.isOld, only.check?.unfinishedKinds], [true, []])
+  assert.equal((await client.deployments.history()).length, 6)
 })
 
 test('a node that disables deployed code stops deployments, and hands its actors over', async (t) => {
@@ -245,7 +303,7 @@ test('a node that disables deployed code stops deployments, and hands its actors
 })
 
 test('a store that joins gets the code', async () => {
-  await catchesUp(await cluster.join({ role: 'store' }))
+  await catchesUp(await cluster.join({ role: 'store' }), 6)
 })
 
 test('a restored cluster has the code and its reverse migrations', async (t) => {

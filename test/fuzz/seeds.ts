@@ -292,6 +292,7 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     { rejected: 'nothing was deployed', request: () => ({ number: 1 }) },
     { rejected: 'these nodes load no code', request: () => ({ hash: 'a'.repeat(64), file: 'a' }) },
   ],
+  'plasma.v1.Deployments/Check': [{ rejected: 'nothing was deployed', request: () => ({}) }],
   'plasma.v1.Import/Step': [
     { request: () => ({}) },
     { rejected: 'the store has keys', request: () => ({ start: { source: 1n, run: 1n } }) },

@@ -15,18 +15,20 @@ export function defineDeployer(deps: NodeActorDeps): ActorDefinition<DeployerPro
     create() {
       const callers = new Map<number, Caller<NodeReport, never>>()
       let lastToken = 0
-      const begin = (hash: string | undefined, caller: Caller<NodeReport, never>): void => {
+      const begin = (caller: Caller<NodeReport, never>, start: (token: number) => void): void => {
         if (callers.size >= MAX_WAITING) {
           caller.replyNow(BUSY)
           return
         }
         callers.set(++lastToken, caller)
-        deps.deploy?.(hash, lastToken)
+        start(lastToken)
       }
       return {
         handlers: {
-          load: ({ hash }, caller) => begin(hash, caller),
-          follow: (_, caller) => begin(undefined, caller),
+          load: ({ hash }, caller) => begin(caller, (token) => deps.deploy?.(hash, token)),
+          follow: (_, caller) => begin(caller, (token) => deps.deploy?.(undefined, token)),
+          check: ({ hash, input }, caller) =>
+            begin(caller, (token) => deps.deploy?.(hash, token, { input })),
           done({ token, report }) {
             callers.get(token)?.replyNow(report)
             callers.delete(token)

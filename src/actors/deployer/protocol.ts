@@ -1,17 +1,29 @@
 /** Messages of the deployer, through which a deployment reaches the main thread of each node. */
 
-import { count, type Infer, optional, struct, text } from '../../base/schema.ts'
+import { added, count, optional, struct, text } from '../../base/schema.ts'
 import { hashSchema, MAX_MANIFEST_BYTES } from '../../core/durable/deployments.ts'
+import {
+  type CheckOutput,
+  checkInputSchema,
+  checkOutputSchema,
+} from '../../core/durable/findings.ts'
 import { declareActor, message, request } from '../../runtime/index.ts'
 
 export const MAX_ERROR_LENGTH = 2048
 
-const report = struct({
+export interface NodeReport {
+  readonly error: string | undefined
+  readonly manifest: string | undefined
+  readonly checked?: CheckOutput | undefined
+}
+
+const report = struct<NodeReport>({
   error: optional(text(MAX_ERROR_LENGTH)),
   /** After `load`: the bundle's `KindManifest`s, as JSON. */
   manifest: optional(text(MAX_MANIFEST_BYTES)),
+  /** After `check`, unless the bundle is no longer loaded. */
+  checked: added(checkOutputSchema),
 })
-export type NodeReport = Infer<typeof report>
 
 const deployerProtocol = {
   /** Loads a stored bundle on new threads, which wait for `follow`. */
@@ -20,6 +32,8 @@ const deployerProtocol = {
   follow: request({}, { reply: report }),
   /** From `NodeActorDeps.deploy`. */
   done: message({ token: count, report }),
+  /** Tries rows on a loaded bundle, which then stays loaded for longer. The first has no input, and finds missing secrets. */
+  check: request({ hash: hashSchema, input: optional(checkInputSchema) }, { reply: report }),
 }
 export type DeployerProtocol = typeof deployerProtocol
 

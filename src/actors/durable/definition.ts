@@ -3,13 +3,14 @@
 import type { z } from 'zod'
 import { checkDeclaration, checkDefinition } from '../../core/durable/check-definition.ts'
 import type { ActorIam, RetryOptions } from '../../core/durable/types.ts'
-import type { CollectionDefinitions } from './collection.ts'
+import type { CollectionDefinitions, Immutable } from './collection.ts'
 import type {
   Arguments,
   DurableContext,
   Handler,
   Ignored,
   None,
+  QueryContext,
   ReplyOf,
   Schemas,
 } from './handler.ts'
@@ -69,6 +70,14 @@ export interface DurableActorOptions<
   readonly retry?: RetryOptions
   /** Makes each actor a resource of an IAM project, with an action per handler. */
   readonly iam?: ActorIam<NoInfer<keyof Handlers & string>>
+  /**
+   * Runs for each stored actor before this code is deployed, and throws to refuse the deployment. It is synchronous,
+   * gets the migrated state, and can read as much as a query. It may run several times.
+   */
+  readonly check?: (
+    state: Immutable<z.output<Schema>>,
+    context: Pick<QueryContext<NoInfer<C>>, 'self' | 'collections'>,
+  ) => Ignored
 }
 
 /** The result of `defineDurableActor`. */
@@ -91,6 +100,7 @@ export interface DurableActor<
   readonly handlers: Handlers
   readonly retry: Required<RetryOptions>
   readonly iam?: ActorIam
+  readonly check?: (state: never, context: never) => unknown
 }
 
 /**

@@ -49,24 +49,8 @@ export function invoke(
     (source === 'call' ? checkAccess(actor, call, record) : undefined) ??
     checkStoredIam(kind, actor, record)
   if (problem !== undefined) return rejected(problem.code, problem.text)
-  const functions = source === 'timer' ? actor.timers : actor.handlers
-  if (!Object.hasOwn(functions, handler)) {
-    const noun = source === 'timer' ? 'timer' : 'handler'
-    const known = Object.keys(functions).join(', ') || 'none'
-    return rejected('not-found', `${kind} has no ${noun} ${handler}; it has: ${known}`)
-  }
-  // The sender's node may have other code.
-  if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
-    return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
-  }
-  const isReversible = actor.reverseMigrations[record.stateVersion - 1] !== undefined
-  if (record.stateVersion > actor.version && !isReversible) {
-    const versions = `version ${record.stateVersion}, but this node's code has version ${actor.version}`
-    return rejected(
-      'incompatible',
-      `the state of ${kind}/${key} has ${versions}; deploy the newer code`,
-    )
-  }
+  const mismatch = checkHandler(actor, source, handler) ?? checkVersion(actor, key, record)
+  if (mismatch !== undefined) return mismatch
   let result: InvocationResult
   try {
     result = code.run({ kind, key, handler, input }, () =>
@@ -80,6 +64,35 @@ export function invoke(
   }
   // Whatever it did after a miss was based on a wrong answer.
   return active.usedRows?.hasMissed ? { type: 'missed' } : result
+}
+
+/** Returns why the kind has no function for this work. */
+export function checkHandler(actor: DurableActor, source: Invocation['source'], handler: string) {
+  const { kind } = actor
+  const functions = source === 'timer' ? actor.timers : actor.handlers
+  if (!Object.hasOwn(functions, handler)) {
+    const noun = source === 'timer' ? 'timer' : 'handler'
+    const known = Object.keys(functions).join(', ') || 'none'
+    return rejected('not-found', `${kind} has no ${noun} ${handler}; it has: ${known}`)
+  }
+  // The sender's node may have other code.
+  if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
+    return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
+  }
+  return undefined
+}
+
+/** Returns a problem if the state is newer than the code. */
+export function checkVersion(actor: DurableActor, key: string, record: ActorRecord) {
+  const isReversible = actor.reverseMigrations[record.stateVersion - 1] !== undefined
+  if (record.stateVersion > actor.version && !isReversible) {
+    const versions = `version ${record.stateVersion}, but this node's code has version ${actor.version}`
+    return rejected(
+      'incompatible',
+      `the state of ${actor.kind}/${key} has ${versions}; deploy the newer code`,
+    )
+  }
+  return undefined
 }
 
 function run(
@@ -133,7 +146,7 @@ function run(
   return { type: 'returned', reply, ...changes }
 }
 
-function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {
+export function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {
   const { state: schema, version, migrations, reverseMigrations } = actor
   const format = { name: 'state', schema, version, migrations, reverseMigrations }
   return new LiveState(loadValue(format, state || '{}', stateVersion || version), state)

@@ -161,19 +161,10 @@ export class RowAccess {
   }
 
   #decode(name: string, key: KeyText, stored: Bytes): unknown {
-    const { collections, version } = this.#options.definition
-    const {
-      value: schema,
-      migrations,
-      reverseMigrations,
-    } = collections[name] as CollectionDefinition
-    const row = rowRecord.decode(stored)
     try {
-      const format = { name: 'value', schema, version, migrations, reverseMigrations }
-      return dropPrototypes(loadValue(format, row.json, row.version))
+      return loadRow(this.#options.definition, name, stored)
     } catch (error) {
-      const where = `the row ${JSON.stringify(decodeRowKey(key))} of ${name}`
-      this.incompatibility ??= `${where} cannot be loaded: ${(error as Error)?.message}`
+      this.incompatibility ??= describeRowError(name, key, error)
       throw error
     }
   }
@@ -191,6 +182,17 @@ export class RowAccess {
     throw this.excess
   }
 }
+
+/** Returns a new copy of a row's value in the current version. Throws if there is none. */
+export function loadRow({ collections, version }: DurableActor, name: string, stored: Bytes) {
+  const { value: schema, migrations, reverseMigrations } = collections[name] as CollectionDefinition
+  const row = rowRecord.decode(stored)
+  const format = { name: 'value', schema, version, migrations, reverseMigrations }
+  return dropPrototypes(loadValue(format, row.json, row.version))
+}
+
+export const describeRowError = (name: string, key: KeyText, error: unknown): string =>
+  `the row ${JSON.stringify(decodeRowKey(key))} of ${name} cannot be loaded: ${(error as Error)?.message}`
 
 function boundsOf(options: RangeOptions<RowKey>): { from: KeyText; to: KeyText } {
   if (!Number.isInteger(options?.limit) || options.limit < 0) {

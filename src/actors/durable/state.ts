@@ -8,6 +8,7 @@ import type { z } from 'zod'
 import { strictJson } from '../../base/json.ts'
 import { utf8Length } from '../../core/durable/limits.ts'
 import type { DurableActor } from './definition.ts'
+import { exceptionOf } from './exception.ts'
 import { isPlainObject } from './prototypes.ts'
 import { describeIssues, rejectPromise } from './values.ts'
 
@@ -31,7 +32,12 @@ export function loadValue(format: ValueFormat, text: string, storedVersion: numb
   let value: unknown = JSON.parse(text)
   const convert = (label: string, migrate: ValueFormat['migrations'][number] | undefined): void => {
     if (migrate === undefined) return
-    value = migrate(value)
+    try {
+      value = migrate(value)
+    } catch (error) {
+      const named = new Error(`${label} threw: ${exceptionOf(error).message}`)
+      throw error instanceof Error ? Object.assign(named, { stack: error.stack }) : named
+    }
     rejectPromise(label, value)
     if (value === undefined) throw new TypeError(`${label} must return the new ${name}`)
     // It may have returned an object that other actors get too.

@@ -9,5 +9,6 @@ export const DEPLOY_RULES = rulesFor(DeploymentsDefinition, {
   upload: onSystem(DEPLOY_ACTION),
   // Loading runs the code, even if nothing is switched.
   deploy: () => [{ action: DEPLOY_ACTION, resource: SYSTEM_RESOURCE, unsampled: true }],
+  check: () => [{ action: DEPLOY_ACTION, resource: SYSTEM_RESOURCE, unsampled: true }],
   history: onSystem('cluster:code:list'),
 })

@@ -2,10 +2,13 @@
 
 import { deployerActor, type NodeReport } from '../../actors/deployer/protocol.ts'
 import { type NodeName, nodeName } from '../../base/ids.ts'
+import { VERSION_0_3 } from '../../base/versions.ts'
 import {
+  addDeployment,
   CHUNK_BYTES,
   currentNumber,
   type Deployments,
+  type KindManifest,
   MAX_BUNDLE_BYTES,
   MAX_FILE_LENGTH,
 } from '../../core/durable/deployments.ts'
@@ -22,6 +25,7 @@ import { auditInfoOf, CODES } from '../iam/handler-support.ts'
 import { LinkAwareCaller } from '../link-aware-caller.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
 import { readRoster } from '../membership/roster-client.ts'
+import { checkDeployment } from './check.ts'
 import { DEPLOY_ACTION } from './rules.ts'
 import type { DeploymentStore } from './store.ts'
 
@@ -33,7 +37,13 @@ export interface DeployDeps {
 }
 
 const STEP_TIMEOUT_MS = 45_000
-const NO_RESPONSE = { progress: undefined, deployment: undefined, isUnchanged: false }
+const NO_RESPONSE = {
+  progress: undefined,
+  deployment: undefined,
+  isUnchanged: false,
+  check: undefined,
+}
+const CHECKS = ['', 'quick', 'all', 'only', 'skip']
 
 const statusOf = ({ reason, text }: Problem): Status =>
   new Status(CODES[reason], `deploy: ${reason}: ${text}`)
@@ -41,6 +51,23 @@ const statusOf = ({ reason, text }: Problem): Status =>
 export function deployService(deps: DeployDeps): readonly Method[] {
   const { store, membership, refusal } = deps
   const refused = refusal && statusOf({ reason: 'denied', text: `${membership.node}: ${refusal}` })
+  const serve = (call: DeployCall, isOnlyCheck: boolean) => {
+    let isStarted = false
+    return {
+      message(request: DeployRequest) {
+        if (refused) call.finish(refused)
+        if (refused || isStarted) return
+        isStarted = true
+        deploy(deps, isOnlyCheck ? { ...request, check: 'only' } : request, call).then(
+          (outcome) => call.finish(outcome.ok ? undefined : statusOf(outcome.problem)),
+          (error) => call.fail(error),
+        )
+      },
+      halfClosed() {},
+      drained() {},
+      aborted() {},
+    }
+  }
   return service(DeploymentsDefinition, {
     async upload(request) {
       if (refused) return refused
@@ -55,23 +82,8 @@ export function deployService(deps: DeployDeps): readonly Method[] {
       return stored.ok ? { isStored: stored.value } : statusOf(stored.problem)
     },
 
-    deploy: (call) => {
-      let isStarted = false
-      return {
-        message(request) {
-          if (refused) call.finish(refused)
-          if (refused || isStarted) return
-          isStarted = true
-          deploy(deps, request, call).then(
-            (outcome) => call.finish(outcome.ok ? undefined : statusOf(outcome.problem)),
-            (error) => call.fail(error),
-          )
-        },
-        halfClosed() {},
-        drained() {},
-        aborted() {},
-      }
-    },
+    deploy: (call) => serve(call, false),
+    check: (call) => serve(call, true),
 
     async history() {
       const record = await store.read()
@@ -83,6 +95,8 @@ export function deployService(deps: DeployDeps): readonly Method[] {
 type DeployCall = StreamingCall<DeployResponse>
 
 async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall) {
+  if (!CHECKS.includes(request.check))
+    return failure('invalid', 'check must be quick, all, only or skip')
   const [before, roster] = await Promise.all([deps.store.read(), readRoster(deps.membership)])
   if (!before.ok) return before
   if (!roster.ok) return failure('unavailable', roster.error.message)
@@ -96,9 +110,22 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
     after: currentNumber(before.value),
     removeKinds: request.removeKinds,
   }
-  const record = isUnchanged ? before : await loadAndCommit(deps, nodes, next, call)
+  const isOnlyCheck = request.check === 'only'
+  const plan = {
+    nodes,
+    next,
+    before: before.value,
+    check: request.check,
+    clusterVersion: roster.value.clusterVersion,
+  }
+  const record = isUnchanged && !isOnlyCheck ? before : await loadAndCommit(deps, plan, call)
   // Also after a failure, which discards what the nodes have loaded.
-  const following = askAll(deps, nodes, { kind: 'follow' }, record.ok ? call : undefined)
+  const following = askAll(
+    deps,
+    nodes,
+    { kind: 'follow' },
+    record.ok && !isOnlyCheck ? call : undefined,
+  )
   if (!record.ok) return record
   await following
   call.send({ ...NO_RESPONSE, deployment: record.value.history.at(-1), isUnchanged })
@@ -117,10 +144,18 @@ function targetOf({ history, bundles }: Deployments, { hash, file, number }: Dep
   return failure('not-found', `the history has no ${name}; see "plasma deploy history"`)
 }
 
+interface Plan {
+  readonly nodes: readonly NodeName[]
+  readonly before: Deployments
+  readonly next: Parameters<DeploymentStore['commit']>[0]
+  readonly check: string
+  readonly clusterVersion: number
+}
+
+/** After the check `only`, the result is the record that a commit would have written. */
 async function loadAndCommit(
   deps: DeployDeps,
-  nodes: readonly NodeName[],
-  next: Parameters<DeploymentStore['commit']>[0],
+  { nodes, before, next, check, clusterVersion }: Plan,
   call: DeployCall,
 ): Promise<Outcome<Deployments>> {
   const reports = await askAll(deps, nodes, { kind: 'load', hash: next.hash }, call)
@@ -134,6 +169,23 @@ async function loadAndCommit(
       'the kinds differ between nodes; define them without regard to the environment',
     )
   }
+  const kinds: KindManifest[] = JSON.parse(manifest)
+  // The rules of the record need no data, and explain more than their symptoms would.
+  const planned = addDeployment(before, { ...next, kinds, author: '', atMs: 0 })
+  if (!planned.ok) return planned
+  if (check !== 'skip') {
+    const checked = await checkDeployment(deps.membership, {
+      hash: next.hash,
+      kinds: kinds.map(({ kind }) => kind),
+      nodes: clusterVersion >= VERSION_0_3 ? [...reports.keys()] : [deps.membership.node],
+      isQuick: check !== 'all' && check !== 'only',
+      isCancelled: () => call.isClosed,
+      onProgress: (report) => call.send({ ...NO_RESPONSE, check: report }),
+    })
+    if (!checked.ok) return checked
+  }
+  if (check === 'only') return planned
+  if (call.isClosed) return failure('unavailable', 'nothing was changed')
   return deps.store.commit(next, manifest, auditInfoOf(DEPLOY_ACTION, `code/${next.hash}`, call))
 }
 

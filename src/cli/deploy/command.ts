@@ -1,7 +1,14 @@
 /** `plasma deploy`: deploys durable actors to a running cluster, lists the deployments, and rolls back. */
 
-import type { Command } from 'commander'
-import type { Deployment, DeployOptions, DeployResult } from '../../client/deployments.ts'
+import { type Command, Option } from 'commander'
+import { createLogUpdate } from 'log-update'
+import type {
+  CheckReport,
+  Deployment,
+  DeployOptions,
+  DeployResult,
+} from '../../client/deployments.ts'
+import { describeFinding } from '../../core/durable/findings.ts'
 import { timeOf } from '../actors/session.ts'
 import { parseCount } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
@@ -11,17 +18,26 @@ import { bundleActors } from './bundle.ts'
 
 interface Flags extends ClusterFlags {
   readonly removeKinds?: boolean
+  readonly check?: DeployOptions['check']
 }
 
 export function defineCommand(deploy: Command): void {
   withClusterFlags(deploy)
     .argument('<file>', 'a TypeScript or JavaScript file that exports all deployed actors')
     .option('--remove-kinds', 'allow the code to lack kinds that are deployed')
+    .addOption(
+      new Option(
+        '--check <extent>',
+        'try the code on the stored data: for 10 s, on all of it, without deploying, or not at all',
+      )
+        .choices(['quick', 'all', 'only', 'skip'])
+        .default('quick'),
+    )
     .hook('preAction', useLocalNode)
     .action(
       withSession<Flags>(async ({ client, out }, flags, file) => {
         const bundle = await bundleActors(file)
-        report(out, await client.deployments.deploy(bundle, optionsOf(out, flags)))
+        await run(out, flags, (options) => client.deployments.deploy(bundle, options))
       }),
     )
   deploy
@@ -40,15 +56,51 @@ export function defineCommand(deploy: Command): void {
     .action(
       withSession<Flags>(async ({ client, out }, flags, given?: string) => {
         const number = given === undefined ? undefined : parseCount('the number', given)
-        report(out, await client.deployments.rollback(number, optionsOf(out, flags)))
+        await run(out, flags, (options) => client.deployments.rollback(number, options))
       }),
     )
 }
 
-const optionsOf = (out: Output, { removeKinds }: Flags): DeployOptions => ({
-  removeKinds,
-  onProgress: ({ node, state }) => out.json || printNotice(`${node}: ${state}`),
-})
+async function run(
+  out: Output,
+  { removeKinds, check }: Flags,
+  deploy: (options: DeployOptions) => Promise<DeployResult>,
+): Promise<void> {
+  const status = process.stderr.isTTY ? createLogUpdate(process.stderr) : undefined
+  let checked: CheckReport | undefined
+  const options: DeployOptions = {
+    removeKinds,
+    check,
+    onProgress({ node, state }) {
+      status?.clear()
+      if (!out.json) printNotice(`${node}: ${state}`)
+    },
+    onCheck(report) {
+      checked = report
+      status?.(`checking: ${countsOf(report)}`)
+    },
+  }
+  try {
+    const result = await deploy(options).finally(() => status?.clear())
+    report(out, result, check === 'only')
+  } catch (error) {
+    if (checked && out.json) out.line({ check: checked })
+    throw error
+  } finally {
+    if (checked) printCheck(out, checked)
+  }
+}
+
+const countsOf = ({ actors, rows }: CheckReport): string =>
+  `${actors.toLocaleString('en')} actors and ${rows.toLocaleString('en')} rows`
+
+function printCheck(out: Output, check: CheckReport): void {
+  for (const finding of check.findings.filter(({ isOld }) => isOld))
+    out.print(`also with the current code: ${describeFinding(finding)}`)
+  const rest = check.unfinishedKinds.join(', ')
+  if (rest === '') out.print(`checked all ${countsOf(check)}`)
+  else out.print(`checked ${countsOf(check)}, but not all of ${rest}; use --check all`)
+}
 
 const kindsOf = ({ kinds }: Deployment): string =>
   kinds.map(({ kind, version }) => `${kind} v${version}`).join(', ')
@@ -63,10 +115,13 @@ const rowOf = (each: Deployment) => [
   kindsOf(each),
 ]
 
-function report(out: Output, result: DeployResult): void {
+function report(out: Output, result: DeployResult, isOnlyCheck: boolean): void {
   const { deployment, isUnchanged, nodes } = result
   const verb = isUnchanged ? 'already has this code' : 'is current'
-  out.result(result, `deployment ${deployment.number} ${verb}: ${kindsOf(deployment)}`)
+  const summary = isOnlyCheck
+    ? 'this code can be deployed'
+    : `deployment ${deployment.number} ${verb}`
+  out.result(result, `${summary}: ${kindsOf(deployment)}`)
   for (const { node, state, error } of nodes) {
     if (state === 'down') out.print(`${node} is down, and will load it when it returns`)
     if (state !== 'failed') continue

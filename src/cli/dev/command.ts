@@ -82,7 +82,9 @@ async function keepDeployed(
     } catch (error) {
       if (signal.aborted) return
       if (!(error instanceof CommandError || error instanceof CallFailed)) throw error
-      const text = error.message.replace(/^deploy: [a-z-]+: (nothing was changed\ndev: )?/, '')
+      const text = error.message
+        .replace(/^deploy: [a-z-]+: (nothing was changed\n(dev: )?)?/, '')
+        .replace(/\n.*--check skip.*$/, '')
       // The code could not read what is stored.
       const hint = /^deploy: in-use/.test(error.message) ? `\nOr, to drop the state, ${RESET}.` : ''
       if (text !== lasting) printLine(colors.red('not deployed:'), text + hint)

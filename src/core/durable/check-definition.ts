@@ -27,6 +27,7 @@ const OPTIONS = [
   'handlers',
   'retry',
   'iam',
+  'check',
 ] as const
 type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
 
@@ -54,6 +55,8 @@ const OWN_RESOURCES = ['actor', 'key', 'lease', 'namespace', 'system', 'federate
 
 /** Returns an error message if an option is invalid. */
 export function checkDefinition(options: Options): string | undefined {
+  if (options.check !== undefined && typeof options.check !== 'function')
+    return 'check must be a function'
   return (
     checkKnown(options, OPTIONS) ??
     checkKind(options.kind) ??

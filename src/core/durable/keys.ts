@@ -103,6 +103,13 @@ export function afterType(row: KeyText): KeyText {
   return row.slice(0, tag) + String.fromCharCode(row.charCodeAt(tag) + 1)
 }
 
+/** Like `afterType`, but each collection counts as a type. */
+export function afterGroup(row: KeyText): KeyText {
+  const tag = row.indexOf('\0') + 1
+  const end = tag + 1 + NUMBER_DIGITS
+  return row[tag] === 'r' && row[end] !== '\xff' ? `${row.slice(0, end)}\xff` : afterType(row)
+}
+
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>

@@ -15,6 +15,7 @@ import {
   MAX_MANIFEST_BYTES,
   newerBundles,
 } from '../../core/durable/deployments.ts'
+import type { CheckInput, CheckOutput } from '../../core/durable/findings.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
 import { askAsync, userShards } from '../../runtime/index.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
@@ -33,6 +34,8 @@ const RETRY_MS = 30_000
 const LOAD_MS = 20_000
 /** How long loaded threads wait for the switch. */
 const STAGED_MS = 60_000
+/** What a step of the check gets beyond the time of one handler. */
+const CHECK_MARGIN_MS = 5000
 /** Deployments come in series, and starting a thread takes most of their time. So one leaves idle threads for the next. */
 const WARM_MS = 1_800_000
 /** How long a switch waits for the effects that are running. */
@@ -80,10 +83,18 @@ export class DeploymentFollower {
   }
 
   /** See `NodeActorDeps.deploy`. */
-  async step(hash: string | undefined, token: number): Promise<void> {
+  async step(
+    hash: string | undefined,
+    token: number,
+    check?: { input: CheckInput | undefined },
+  ): Promise<void> {
     const { spec, shards } = this.#deps
-    const report = await this.#enqueue(() => (hash ? this.#stage(hash) : this.#follow())).then(
-      (manifest) => ({ manifest, error: undefined }),
+    const run = async () =>
+      check
+        ? { checked: await this.#check(hash, check.input) }
+        : { manifest: await (hash ? this.#stage(hash) : this.#follow()) }
+    const report = await this.#enqueue(run).then(
+      (result) => ({ manifest: undefined, error: undefined, ...result }),
       (error) => ({ manifest: undefined, error: messageOf(error) }),
     )
     shards.external.send(deployerActor.ref(spec.tree.node, ''), { kind: 'done', token, report })
@@ -123,8 +134,9 @@ export class DeploymentFollower {
       const number = currentNumber(record.value)
       const isHopeless = number === this.#failed.number && performance.now() < this.#failed.untilMs
       if (number > this.#running && !isHopeless)
-        await this.#enqueue(() => this.#follow()).catch(() => {})
-      if (seen && performance.now() < seen.atMs + GARBAGE_MS) continue
+        await this.#enqueue(() => this.#follow(true)).catch(() => {})
+      // A long check must not lose its bundle.
+      if (this.#staged || (seen && performance.now() < seen.atMs + GARBAGE_MS)) continue
       if (seen) await store.collectGarbage(seen.record)
       seen = { record: record.value, atMs: performance.now() }
     }
@@ -139,15 +151,28 @@ export class DeploymentFollower {
     return loaded.manifest
   }
 
-  async #follow(): Promise<undefined> {
+  /** The result is undefined if another deployment has replaced the staged one. */
+  async #check(hash: string | undefined, input: CheckInput | undefined) {
+    if (this.#staged === undefined || this.#staged.code.bundle.hash !== hash) return undefined
+    const { spec } = this.#deps
+    const { code, threads } = this.#staged
+    const limitMs = spec.handlerTimeoutMs + CHECK_MARGIN_MS
+    this.#staged = { ...this.#staged, untilMs: performance.now() + limitMs + STAGED_MS }
+    const task = { node: spec.tree.node, code, current: spec.deployed.code }
+    const [name, data] = input ? ['checkPage', input] : ['beginCheck', task]
+    return (await threads[0]?.call(name, data, limitMs)) as CheckOutput | undefined
+  }
+
+  /** With `keepsNext`, a later deployment stays staged, because its check may be running. */
+  async #follow(keepsNext = false): Promise<undefined> {
     const { store, spec, shards, log, meter } = this.#deps
     const record = unwrap(await store.read())
     const { number = 0, hash = '' } = record.history.at(-1) ?? {}
     const isStaged = this.#staged?.number === number && this.#staged.code.bundle.hash === hash
-    if (!isStaged) this.#discardStaged()
+    if (!isStaged && !(keepsNext && this.#staged?.number === number + 1)) this.#discardStaged()
     if (number === this.#running) return
-    const staged = this.#staged
-    this.#staged = undefined
+    const staged = isStaged ? this.#staged : undefined
+    if (isStaged) this.#staged = undefined
     try {
       await this.#switchTo(staged ?? (await this.#load(record, hash)))
       this.#running = number

@@ -106,16 +106,97 @@
   (message sample): { sentMs: count, dateMs: count, floorMs: count }
 (actor deployer):
   (placement): main system
+  (request check):
+    (body):
+      hash: text 64
+      input:
+        (optional):
+          page: { from: text 8192, to: text 8192, rows: bytes 8388608 }
+          context: { (list 16384): { from: text 8192, to: text 8192, rows: bytes 8388608 } }
+    (reply):
+      error: { (optional): text 2048 }
+      manifest: { (optional): text 524288 }
+      checked:
+        (added):
+          findings:
+            (list 20):
+              kind: text 63
+              subject: text 1500
+              problem: text 1500
+              remedy: text 1500
+              count: count
+              examples: { (list 3): text 512 }
+              isOld: bool
+          actors: count
+          rows: count
+          stoppedAt: { (optional): text 8192 }
+          misses:
+            (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
+    (error): never
   (message done):
     token: count
-    report: { error: { (optional): text 2048 }, manifest: { (optional): text 524288 } }
+    report:
+      error: { (optional): text 2048 }
+      manifest: { (optional): text 524288 }
+      checked:
+        (added):
+          findings:
+            (list 20):
+              kind: text 63
+              subject: text 1500
+              problem: text 1500
+              remedy: text 1500
+              count: count
+              examples: { (list 3): text 512 }
+              isOld: bool
+          actors: count
+          rows: count
+          stoppedAt: { (optional): text 8192 }
+          misses:
+            (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
   (request follow):
     (body): {}
-    (reply): { error: { (optional): text 2048 }, manifest: { (optional): text 524288 } }
+    (reply):
+      error: { (optional): text 2048 }
+      manifest: { (optional): text 524288 }
+      checked:
+        (added):
+          findings:
+            (list 20):
+              kind: text 63
+              subject: text 1500
+              problem: text 1500
+              remedy: text 1500
+              count: count
+              examples: { (list 3): text 512 }
+              isOld: bool
+          actors: count
+          rows: count
+          stoppedAt: { (optional): text 8192 }
+          misses:
+            (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
     (error): never
   (request load):
     (body): { hash: text 64 }
-    (reply): { error: { (optional): text 2048 }, manifest: { (optional): text 524288 } }
+    (reply):
+      error: { (optional): text 2048 }
+      manifest: { (optional): text 524288 }
+      checked:
+        (added):
+          findings:
+            (list 20):
+              kind: text 63
+              subject: text 1500
+              problem: text 1500
+              remedy: text 1500
+              count: count
+              examples: { (list 3): text 512 }
+              isOld: bool
+          actors: count
+          rows: count
+          stoppedAt: { (optional): text 8192 }
+          misses:
+            (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
     (error): never
 (actor durable-host):
   (placement): each-shard user

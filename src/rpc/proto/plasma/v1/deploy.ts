@@ -30,16 +30,43 @@ export interface DeployRequest {
   readonly number: number;
   /** Allows the bundle to lack kinds that are deployed. */
   readonly removeKinds: boolean;
+  /** How much of the stored data is checked: "quick", which is the default, "all" or "skip". */
+  readonly check: string;
 }
 
 export interface DeployResponse {
-  /** Each response but the last reports on one node. */
+  /** Each response but the last reports on one node, or on the check. */
   readonly progress: NodeProgress | undefined;
   readonly deployment:
     | Deployment
     | undefined;
   /** The bundle was current already. */
   readonly isUnchanged: boolean;
+  readonly check: CheckReport | undefined;
+}
+
+/** What the check has covered and found so far. */
+export interface CheckReport {
+  readonly actors: number;
+  /** Of collections. */
+  readonly rows: number;
+  /** The kinds that have data left to check. */
+  readonly unfinishedKinds: readonly string[];
+  readonly findings: readonly CheckFinding[];
+}
+
+export interface CheckFinding {
+  readonly kind: string;
+  /** Such as "state" or "messages for add". */
+  readonly subject: string;
+  /** What is wrong with the first example. */
+  readonly problem: string;
+  readonly remedy: string;
+  readonly count: number;
+  /** Up to three keys of actors, or names of nodes that lack a secret. */
+  readonly examples: readonly string[];
+  /** The current code has this problem too, so it does not refuse the deployment. */
+  readonly isOld: boolean;
 }
 
 export interface NodeProgress {
@@ -200,7 +227,7 @@ export const UploadResponse: MessageFns<UploadResponse> = {
 };
 
 function createBaseDeployRequest(): DeployRequest {
-  return { hash: "", file: "", number: 0, removeKinds: false };
+  return { hash: "", file: "", number: 0, removeKinds: false, check: "" };
 }
 
 export const DeployRequest: MessageFns<DeployRequest> = {
@@ -216,6 +243,9 @@ export const DeployRequest: MessageFns<DeployRequest> = {
     }
     if (message.removeKinds !== false) {
       writer.uint32(32).bool(message.removeKinds);
+    }
+    if (message.check !== "") {
+      writer.uint32(42).string(message.check);
     }
     return writer;
   },
@@ -265,6 +295,14 @@ export const DeployRequest: MessageFns<DeployRequest> = {
             message.removeKinds = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.check = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -279,7 +317,7 @@ export const DeployRequest: MessageFns<DeployRequest> = {
 };
 
 function createBaseDeployResponse(): DeployResponse {
-  return { progress: undefined, deployment: undefined, isUnchanged: false };
+  return { progress: undefined, deployment: undefined, isUnchanged: false, check: undefined };
 }
 
 export const DeployResponse: MessageFns<DeployResponse> = {
@@ -292,6 +330,9 @@ export const DeployResponse: MessageFns<DeployResponse> = {
     }
     if (message.isUnchanged !== false) {
       writer.uint32(24).bool(message.isUnchanged);
+    }
+    if (message.check !== undefined) {
+      CheckReport.encode(message.check, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -331,6 +372,205 @@ export const DeployResponse: MessageFns<DeployResponse> = {
             }
 
             message.isUnchanged = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.check = CheckReport.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCheckReport(): CheckReport {
+  return { actors: 0, rows: 0, unfinishedKinds: [], findings: [] };
+}
+
+export const CheckReport: MessageFns<CheckReport> = {
+  encode(message: CheckReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.actors !== 0) {
+      writer.uint32(9).double(message.actors);
+    }
+    if (message.rows !== 0) {
+      writer.uint32(17).double(message.rows);
+    }
+    for (const v of message.unfinishedKinds) {
+      writer.uint32(26).string(v!);
+    }
+    for (const v of message.findings) {
+      CheckFinding.encode(v!, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckReport() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.actors = reader.double();
+            continue;
+          }
+          case 2: {
+            if (tag !== 17) {
+              break;
+            }
+
+            message.rows = reader.double();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.unfinishedKinds.push(reader.string());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.findings.push(CheckFinding.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCheckFinding(): CheckFinding {
+  return { kind: "", subject: "", problem: "", remedy: "", count: 0, examples: [], isOld: false };
+}
+
+export const CheckFinding: MessageFns<CheckFinding> = {
+  encode(message: CheckFinding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== "") {
+      writer.uint32(10).string(message.kind);
+    }
+    if (message.subject !== "") {
+      writer.uint32(18).string(message.subject);
+    }
+    if (message.problem !== "") {
+      writer.uint32(26).string(message.problem);
+    }
+    if (message.remedy !== "") {
+      writer.uint32(34).string(message.remedy);
+    }
+    if (message.count !== 0) {
+      writer.uint32(41).double(message.count);
+    }
+    for (const v of message.examples) {
+      writer.uint32(50).string(v!);
+    }
+    if (message.isOld !== false) {
+      writer.uint32(56).bool(message.isOld);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckFinding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckFinding() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.kind = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.subject = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.problem = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.remedy = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 41) {
+              break;
+            }
+
+            message.count = reader.double();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.examples.push(reader.string());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isOld = reader.bool();
             continue;
           }
         }
@@ -678,9 +918,18 @@ export const DeploymentsDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Has the reachable nodes load a bundle, and switches to it if all of them could. */
+    /** Has the reachable nodes load a bundle, and switches to it if all of them could and it fits the stored data. */
     deploy: {
       name: "Deploy",
+      requestType: DeployRequest as typeof DeployRequest,
+      requestStream: false,
+      responseType: DeployResponse as typeof DeployResponse,
+      responseStream: true,
+      options: {},
+    },
+    /** Checks all data, and does not switch. It is a method of its own, because an older node would ignore a field. */
+    check: {
+      name: "Check",
       requestType: DeployRequest as typeof DeployRequest,
       requestStream: false,
       responseType: DeployResponse as typeof DeployResponse,

@@ -1,0 +1,241 @@
+/** Checks a deployment before the switch: reads the actors' rows, and has this node's staged code try them. */
+
+import { deployerActor } from '../../actors/deployer/protocol.ts'
+import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
+import type { NodeName } from '../../base/ids.ts'
+import {
+  addFinding,
+  type CheckInput,
+  type CheckOutput,
+  describeFinding,
+  type Finding,
+  MAX_FINDINGS,
+  type RowPage,
+} from '../../core/durable/findings.ts'
+import { afterGroup, afterType, listRange, parseRow } from '../../core/durable/keys.ts'
+import { MAX_RUNS } from '../../core/durable/limits.ts'
+import type { RowRange, RowScan } from '../../core/durable/row-cache.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
+import type { Timestamp } from '../../core/flaredb/region/types.ts'
+import { failure, type Outcome, type ProblemReason, success } from '../../core/iam/outcome.ts'
+import type { CheckReport } from '../../rpc/proto/plasma/v1/deploy.ts'
+import { askAsync } from '../../runtime/index.ts'
+import { Backoff } from '../backoff.ts'
+import { type Clients, createClients } from '../flaredb/router/clients.ts'
+import type { Done, Outcome as FlareOutcome } from '../flaredb/router/outcome.ts'
+import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import type { MembershipDeps } from '../membership/deps.ts'
+
+export interface CheckOptions {
+  /** The bundle that the nodes have loaded. */
+  readonly hash: string
+  readonly kinds: readonly string[]
+  /** Those that are asked for missing secrets. */
+  readonly nodes: readonly NodeName[]
+  readonly isQuick: boolean
+  isCancelled(): boolean
+  onProgress(report: CheckReport): void
+}
+
+type Deps = Pick<MembershipDeps, 'node' | 'external' | 'timeoutMs' | 'flare'>
+
+const QUICK_MS = 10_000
+const PROGRESS_MS = 250
+/** Well below the time for which a node keeps the loaded code. */
+const KEEP_LOADED_MS = 20_000
+const STEP_TIMEOUT_MS = 45_000
+const PAGE_ROWS = 2000
+/** The ranges of one kind that take turns. */
+const MAX_RANGES = 16
+/** A missed scan reads this many further rows, and twice as many in each run. */
+const READ_AHEAD_ROWS = 16
+const MAX_CONTEXT_BYTES = 12 * 1024 * 1024
+const CHECKED_TYPES = ['record', 'overflow', 'row', 'task']
+const REPLACED = 'another deployment ran at the same time; check the history'
+
+class Refusal extends Error {
+  readonly reason: ProblemReason
+
+  constructor(reason: ProblemReason, text: string) {
+    super(`nothing was changed\n${text}\nTo deploy without the check, use --check skip.`)
+    this.reason = reason
+  }
+}
+
+export async function checkDeployment(deps: Deps, options: CheckOptions): Promise<Outcome<void>> {
+  try {
+    return success(await new Check(deps, options).run())
+  } catch (error) {
+    if (error instanceof Refusal) return failure(error.reason, error.message)
+    throw error
+  }
+}
+
+class Check {
+  readonly #deps: Deps
+  readonly #options: CheckOptions
+  readonly #clients: Clients
+  readonly #untilMs: number
+  /** What is left of each kind. The kinds take turns, and so do the ranges of one. */
+  readonly #ranges = new Map<string, RowRange[]>()
+  readonly #findings: Finding[] = []
+  readonly #counts = { actors: 0, rows: 0 }
+  #reportMs = 0
+  #keepLoadedMs = 0
+
+  constructor(deps: Deps, options: CheckOptions) {
+    this.#deps = deps
+    this.#options = options
+    this.#clients = createClients(deps.external, deps.node)
+    this.#untilMs = options.isQuick ? deps.external.nowMs() + QUICK_MS : Infinity
+  }
+
+  get #mayContinue(): boolean {
+    return this.#deps.external.nowMs() < this.#untilMs && !this.#options.isCancelled()
+  }
+
+  async run(): Promise<void> {
+    for (const output of await this.#askNodes()) if (output) this.#add(output)
+    const missingSecrets = this.#findings.length
+    const kinds = (await this.#hasActors()) ? this.#options.kinds : []
+    for (const kind of kinds) this.#ranges.set(kind, [listRange(kind, '')])
+    while (this.#ranges.size > 0 && this.#mayContinue) {
+      for (const [kind, ranges] of this.#ranges) {
+        if (this.#mayContinue) await this.#takeTurn(kind, ranges)
+        if (ranges.length === 0) this.#ranges.delete(kind)
+      }
+    }
+    this.#report()
+    const lines = this.#findings.filter(({ isOld }) => !isOld).map(describeFinding)
+    const reason = lines.length > missingSecrets ? 'in-use' : 'invalid'
+    if (lines.length === MAX_FINDINGS) lines.push('There may be further problems.')
+    if (lines.length > 0) throw new Refusal(reason, lines.join('\n'))
+  }
+
+  /** Asking for the namespace by its name would create it. */
+  async #hasActors(): Promise<boolean> {
+    const listed = await this.#deps.flare?.namespaces(undefined)
+    return !!listed && unwrap(listed).some(({ namespace }) => namespace.id === ACTORS_NAMESPACE_ID)
+  }
+
+  async #takeTurn(kind: string, ranges: RowRange[]): Promise<void> {
+    const { from, to } = ranges.shift() as RowRange
+    const next = await this.#checkPage(kind, { from, to })
+    // An actor that fills a page must not keep the check from the data behind it.
+    const isSameActor = next.startsWith(`${from.split('\0', 1)[0]}\0`)
+    const isSplit = isSameActor && ranges.length < MAX_RANGES && afterGroup(next) < to
+    const end = isSplit ? afterGroup(next) : to
+    if (isSplit) ranges.push({ from: end, to })
+    const isNeeded = !next.includes('\0') || CHECKED_TYPES.includes(parseRow(keyBytes(next)).type)
+    const rest = { from: isNeeded ? next : afterType(next), to: end }
+    if (rest.from < rest.to) ranges.push(rest)
+  }
+
+  /** Checks the first rows of a range, and returns the key at which to continue. All reads are one snapshot. */
+  async #checkPage(kind: string, range: RowRange): Promise<KeyText> {
+    const readTs = await this.#read<Timestamp>((backoff, done) =>
+      this.#clients.timestamps.next(backoff, done),
+    )
+    const scan = (range: RowRange, limit: number, reverse = false) =>
+      this.#scan({ ...range, limit: Math.min(limit, PAGE_ROWS), reverse }, readTs)
+    const [actor = '', rest] = range.from.split('\0', 2)
+    const page = await scan(range, PAGE_ROWS)
+    const context = rest === undefined ? [] : [await scan({ from: actor, to: `${actor}\0` }, 1)]
+    for (let runs = 1; this.#mayContinue; runs++) {
+      const output = await this.#ask(this.#deps.node, { page, context })
+      if (output === undefined) throw new Refusal('conflict', REPLACED)
+      this.#add(output)
+      this.#keepInTouch()
+      // An actor that has missed rows begins the next page, which most likely has them.
+      if (output.stoppedAt !== page.from) return output.stoppedAt ?? page.to
+      const ahead = READ_AHEAD_ROWS * 2 ** runs
+      const loads = output.misses.map((each) => scan(each, each.limit + ahead, each.reverse))
+      context.push(...(await Promise.all(loads)))
+      const bytes = context.reduce(
+        (sum, { from, to, rows }) => sum + from.length + to.length + rows.length,
+        0,
+      )
+      if (runs === MAX_RUNS || bytes > MAX_CONTEXT_BYTES)
+        throw new Refusal('invalid', `the check of ${kind} reads too much of ${nameOf(page)}`)
+    }
+    return range.from
+  }
+
+  async #scan({ from, to, limit, reverse }: RowScan, readTs: Timestamp): Promise<RowPage> {
+    const request = {
+      from: keyBytes(from),
+      to: keyBytes(to),
+      limit,
+      reverse,
+      keysOnly: false,
+      readTs,
+    }
+    const { rows, next } = await this.#read<ScanPage>((backoff, done) =>
+      new Reader(this.#clients, ACTORS_NAMESPACE_ID, 'strong', backoff).scan(request, done),
+    )
+    const end = next && keyText(next)
+    const covered = reverse ? { from: end ?? from, to } : { from, to: end ?? to }
+    return { ...covered, rows: Buffer.concat(rows.parts) }
+  }
+
+  #read<T>(start: (backoff: TracedBackoff, done: Done<T>) => void): Promise<T> {
+    const { external, timeoutMs } = this.#deps
+    return new Promise<FlareOutcome<T>>((done) =>
+      start(new Backoff(external, timeoutMs), done),
+    ).then(unwrap)
+  }
+
+  #askNodes(): Promise<(CheckOutput | undefined)[]> {
+    this.#keepLoadedMs = this.#deps.external.nowMs() + KEEP_LOADED_MS
+    const nodes = this.#options.nodes.filter((node) => this.#deps.external.isConnected(node))
+    return Promise.all(nodes.map((node) => this.#ask(node, undefined)))
+  }
+
+  async #ask(node: NodeName, input: CheckInput | undefined): Promise<CheckOutput | undefined> {
+    const request = { kind: 'check', hash: this.#options.hash, input } as const
+    const result = await askAsync(
+      this.#deps.external,
+      deployerActor.ref(node, ''),
+      request,
+      STEP_TIMEOUT_MS,
+    )
+    if (!result.ok) throw new Refusal('unavailable', `${node}: no reply (${result.reason})`)
+    const { error, checked } = result.value
+    if (error === undefined) return checked
+    if (input === undefined) throw new Refusal('invalid', `${node}: ${error}`)
+    const advice = 'look for a migration, schema or check that hangs or ends its thread'
+    throw new Refusal(
+      'invalid',
+      `the check failed at or after ${nameOf(input.page)}: ${error}; ${advice}`,
+    )
+  }
+
+  #add({ findings, actors, rows }: CheckOutput): void {
+    for (const finding of findings) addFinding(this.#findings, finding)
+    this.#counts.actors += actors
+    this.#counts.rows += rows
+  }
+
+  #keepInTouch(): void {
+    const nowMs = this.#deps.external.nowMs()
+    if (nowMs >= this.#reportMs) this.#report()
+    // A node that has lost the code loads it again at the switch.
+    if (nowMs >= this.#keepLoadedMs) this.#askNodes().catch(() => {})
+  }
+
+  #report(): void {
+    this.#reportMs = this.#deps.external.nowMs() + PROGRESS_MS
+    const unfinishedKinds = [...this.#ranges.keys()]
+    this.#options.onProgress({ ...this.#counts, unfinishedKinds, findings: [...this.#findings] })
+  }
+}
+
+/** The kind and key of a page's first actor. */
+const nameOf = ({ from }: RowPage): string =>
+  JSON.stringify(Buffer.from(keyBytes(from.split('\0', 1)[0] ?? '')).toString())
+
+function unwrap<T>(outcome: FlareOutcome<T>): T {
+  if (outcome.ok) return outcome.value
+  throw new Refusal('unavailable', `the stored actors cannot be read: ${outcome.problem.text}`)
+}

@@ -1,0 +1,65 @@
+/** The steps of a deployment's check that run in the staged code. Only user threads may call this. */
+
+import { checkRows } from '../../actors/durable/check.ts'
+import type { DurableActor } from '../../actors/durable/definition.ts'
+import {
+  addFinding,
+  type CheckInput,
+  type CheckOutput,
+  type Finding,
+  NOTHING_CHECKED,
+} from '../../core/durable/findings.ts'
+import { abbreviate } from '../../core/durable/limits.ts'
+import { type DeployedCode, loadDeployed } from './load.ts'
+
+/** So that slow migrations are not taken for stuck ones, and leave time for other kinds. */
+const SLICE_MS = 200
+
+interface CheckTask {
+  readonly node: string
+  readonly code: DeployedCode
+  readonly current: DeployedCode | undefined
+}
+
+let begun: (CheckTask & { readonly kinds: Map<string, DurableActor> }) | undefined
+
+const loadKinds = async (code: DeployedCode) =>
+  new Map((await loadDeployed(code)).map((each) => [each.kind, each]))
+
+/** Finds the secrets that effects declare and would not get. */
+export async function beginCheck(task: CheckTask): Promise<CheckOutput> {
+  begun = { ...task, kinds: await loadKinds(task.code) }
+  const findings: Finding[] = []
+  for (const { kind, handlers } of begun.kinds.values()) {
+    for (const effect of new Set(Object.values(handlers).flatMap(({ effect }) => effect ?? []))) {
+      for (const name of effect.secrets.filter((name) => !process.env[name])) {
+        addFinding(findings, {
+          kind,
+          subject: abbreviate(`secret ${name} of effect ${effect.name}`),
+          problem: 'it is not set on every node',
+          remedy: 'add it to the environment of those nodes, and restart them',
+          count: 1,
+          examples: [task.node],
+          isOld: false,
+        })
+      }
+    }
+  }
+  return { ...NOTHING_CHECKED, findings }
+}
+
+export async function checkPage(input: CheckInput): Promise<CheckOutput | undefined> {
+  // Another deployment has staged the same bundle since.
+  if (begun === undefined) return undefined
+  const { kinds, current: currentCode } = begun
+  const output = checkRows({ kinds, hasTime: startSlice() }, input)
+  if (output.findings.length === 0 || currentCode === undefined) return output
+  // Its top level runs on this thread, so it is loaded only when it matters.
+  const current = await loadKinds(currentCode).catch(() => undefined)
+  return current ? checkRows({ kinds, current, hasTime: startSlice() }, input) : output
+}
+
+function startSlice(): () => boolean {
+  const untilMs = performance.now() + SLICE_MS
+  return () => performance.now() < untilMs
+}

@@ -1,0 +1,182 @@
+/** Which stored rows refuse a deployment. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { checkRows } from '../../../src/actors/durable/check.ts'
+import {
+  collection,
+  type DurableActor,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  query,
+  resultHandler,
+  z,
+} from '../../../src/actors/index.ts'
+import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
+import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { MAX_FINDINGS } from '../../../src/core/durable/findings.ts'
+import {
+  collectionRange,
+  deadLetterRow,
+  overflowRow,
+  taskRow,
+} from '../../../src/core/durable/keys.ts'
+import { enqueue, newSend } from '../../../src/core/durable/outbox.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  NEW_RECORD,
+  overflowRecord,
+  rowRecord,
+  type Task,
+  taskRecord,
+} from '../../../src/core/durable/record.ts'
+import { NEW_TASK } from '../../../src/core/durable/tasks.ts'
+import { packRows } from '../../../src/core/flaredb/region/packed-rows.ts'
+import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
+
+type Row = readonly [key: string, value: Bytes]
+
+const pay = defineEffect({ name: 'pay', input: z.number(), output: z.void(), run: async () => {} })
+const define = (options = {}): DurableActor =>
+  defineDurableActor({
+    kind: 'a',
+    state: z.object({ n: z.number().default(0) }),
+    collections: { lines: collection(z.number()) },
+    timers: { ring() {} },
+    handlers: {
+      add: handler(z.number(), () => {}),
+      get: query(z.number(), () => {}),
+      paid: resultHandler(pay, z.number(), () => {}),
+    },
+    ...options,
+  })
+
+const STORED = { ...NEW_RECORD, state: '{"n":1}', stateVersion: 1 }
+const record = (fields: Partial<ActorRecord> = {}, key = 'k'): Row => [
+  `a/${key}`,
+  actorRecord.encode({ ...STORED, ...fields }),
+]
+const task = (type: Task['type'], handler: string, input: string, data = '1'): Row => [
+  taskRow('a/k', 1),
+  taskRecord.encode({ ...NEW_TASK, id: 1, type, handler, input, data, createdMs: 0, dueMs: 0 }),
+]
+const line = (id: number, json: string): Row => [
+  collectionRange('a/k', id).from + encodeRowKey('x'),
+  rowRecord.encode({ version: 1, json }),
+]
+const send = (handler: string, input: string, { kind = 'a', key = 'to', task = 0 } = {}) => [
+  newSend({ kind, key }, handler, input, task),
+]
+const sending = (...args: Parameters<typeof send>) => enqueue(STORED, send(...args), 0)
+const timer = (name: string) => ({ name, id: '', dueMs: 0, repeat: '', attempts: 0 })
+const LINES = { collections: [{ name: 'lines', id: 2, count: 1 }] }
+const DELETED = { formerLife: { lastSequence: 1, overflowTo: 1, lastEvent: 0 } }
+
+function check(rows: readonly Row[], actor = define(), current?: DurableActor, to = 'a0') {
+  const { parts } = packRows(
+    rows.map(([key, value]) => ({ key: keyBytes(key), value, version: NO_TS, expiryMs: 0 })),
+  )
+  const code = { kinds: new Map([['a', actor]]), current: new Map(current && [['a', current]]) }
+  const page = { from: 'a/', to, rows: Buffer.concat(parts) }
+  return checkRows({ ...code, hasTime: () => true }, { page, context: [] })
+}
+
+const problems = (...args: Parameters<typeof check>): string =>
+  check(...args)
+    .findings.map(({ subject, examples, problem }) => `${subject} of ${examples}: ${problem}`)
+    .join('\n')
+
+test('values and work that the code does not accept are found', () => {
+  const cases: [RegExp, ...Row[]][] = [
+    [/^state of k: .*state\.n/, record({ state: '{"n":""}' })],
+    [/^state of k: .*has version 2/, record({ stateVersion: 2 })],
+    [/^rows of lines of k: the row "x"/, record(LINES), line(2, '""')],
+    [/^timers for old of k: a has no timer old/, record({ timers: [timer('old')] })],
+    [/^messages for old of to: a has no handler old/, record(sending('old', '1'))],
+    [/^messages for old of to/, record({ ...sending('old', '1'), ...DELETED })],
+    [/^messages for add of to: the input/, record(sending('add', '""'))],
+    [/^messages for get of to: a.get is a query/, record(sending('get', '1'))],
+    [/^requests for paid of to: .*cannot take/, record(sending('paid', '1', { task: 1 }))],
+    [
+      /^messages for old/,
+      record(),
+      [overflowRow('a/k', 0), overflowRecord.encode(send('old', ''))],
+    ],
+    [/^effects for old of k/, record(), task('effect', 'old', '1')],
+    [/^effects for paid .*input of pay/, record(DELETED), task('effect', 'paid', '""')],
+    [/^effects for paid .*input\.data/, record(), task('effect', 'paid', '1', '""')],
+    [/^results for add .*cannot take/, record(), task('request', 'add', '')],
+    [/^messages for add of k: the input/, record(), task('message', 'add', '""')],
+    [/^timers for old of k/, record(), task('timer', 'old', '')],
+  ]
+  for (const [expected, ...rows] of cases) assert.match(problems(rows), expected)
+  const migrations = { 1: () => assert.fail('odd') }
+  assert.match(problems([record()], define({ version: 2, migrations })), /migration 1 threw: odd/)
+})
+
+test('what fits, and what will never run, is not', () => {
+  const toSelf = send('old', '', { key: 'k' })
+  const cases: Row[][] = [
+    [record({ ...LINES, timers: [timer('ring')] }), line(1, '"dropped"'), line(2, '1')],
+    [record({ collections: [{ name: 'undeclared', id: 2, count: 1 }] }), line(2, '""')],
+    [record(sending('add', '1')), task('effect', 'paid', '1')],
+    [record(sending('get', '1', { task: 1 })), task('request', 'paid', '')],
+    [record(sending('', '{}', { task: 1 }))],
+    [record(sending('old', '', { kind: 'configured' }))],
+    [record(), [deadLetterRow('a/k', 1), task('message', 'old', '')[1]]],
+    [record(DELETED), task('effect', 'paid', '1', '""')],
+    [record(DELETED), task('message', 'old', '')],
+    [record({ ...enqueue(STORED, toSelf, 0), ...DELETED })],
+    [record(DELETED), [overflowRow('a/k', 0), overflowRecord.encode(toSelf)]],
+  ]
+  for (const rows of cases) assert.equal(problems(rows), '')
+})
+
+test('findings are merged and bounded, and old ones do not displace the others', () => {
+  const timers = Array.from({ length: 2 * MAX_FINDINGS }, (_, i) => timer(`t${i}`))
+  const rows = [record({ timers }, '0'), ...[...'abcde'].map((key) => record({}, key))]
+  const stricter = define({ state: z.object({ n: z.string().optional() }) })
+  const { findings, actors } = check(
+    [record({ timers, state: '' }, '!'), ...rows],
+    stricter,
+    define(),
+  )
+  const fresh = findings
+    .filter(({ isOld }) => !isOld)
+    .map(({ count, examples }) => [count, examples])
+  assert.deepEqual([actors, findings.length, fresh], [6, MAX_FINDINGS + 1, [[6, ['0', 'a', 'b']]]])
+})
+
+test("a kind's own check only reads, and reports nothing while it misses rows", () => {
+  type Context = { collections: { lines: Map<string, number> & { put(...row: unknown[]): void } } }
+  const own = (check: (state: { n: number }, context: Context) => unknown) => define({ check })
+  const rows = [record(LINES), line(2, '7')]
+  const reads = own(({ n }, { collections }) => assert.fail(`${n} ${collections.lines.get('x')}`))
+  assert.equal(problems(rows, reads), 'check of k: 1 7')
+  const { findings, actors, stoppedAt, misses } = check(rows.slice(0, 1), reads, undefined, 'a/k\0')
+  assert.deepEqual([findings, actors, stoppedAt, misses[0]?.from], [[], 0, 'a/k', rows[1]?.[0]])
+  assert.match(
+    problems(
+      rows,
+      own((state) => state.n++),
+    ),
+    /cannot change the state/,
+  )
+  assert.match(
+    problems(
+      rows,
+      own((_, { collections }) => collections.lines.put('y', 1)),
+    ),
+    /can only read/,
+  )
+  assert.match(
+    problems(
+      rows,
+      own(async () => {}),
+    ),
+    /must be synchronous/,
+  )
+  assert.match(problems([record({ state: '{"n":""}' })], reads), /^state of k: .*$/)
+})
