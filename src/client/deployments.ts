@@ -4,7 +4,6 @@ import { hash } from 'node:crypto'
 import type { ServiceError } from '@grpc/grpc-js'
 import { CHUNK_BYTES } from '../core/durable/deployments.ts'
 import {
-  type CheckFinding,
   type CheckReport,
   type Deployment,
   DeploymentsDefinition,
@@ -14,7 +13,8 @@ import {
 import { type Endpoints, responsesOf, StreamSilent } from './endpoints.ts'
 
 export { MAX_BUNDLE_BYTES, MAX_SOURCE_BYTES } from '../core/durable/deployments.ts'
-export type { CheckFinding, CheckReport, Deployment, NodeProgress }
+export { describeFinding } from '../core/durable/findings.ts'
+export type { CheckReport, Deployment, NodeProgress }
 
 export interface DeployOptions {
   /** Allows the code to lack kinds that are deployed. Their actors stay stored, and stop. */

@@ -120,7 +120,7 @@ it('plasma dev runs each saved change, and keeps the state', { timeout: 300_000 
   writeFileSync(join(cwd, 'actors.ts'), actors(1))
   await prints(/not deployed: counter has version 1.*delete .plasma\/dev/s)
   writeFileSync(join(cwd, 'actors.ts'), actors(2).replace('z.number()', 'z.number().max(9)'))
-  await prints(/not deployed: counter, state: .*\n.*"a".*\nOr, .*delete .plasma\/dev/)
+  await prints(/not deployed: counter, state: .*\n.*"a".*\n +Or, .*delete .plasma\/dev/)
   writeFileSync(join(cwd, 'actors.ts'), actors(2))
   await prints(/running counter/)
 

@@ -7,7 +7,7 @@ import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
-import { bundleActors } from '../../src/cli/deploy/bundle.ts'
+import { deflateSync } from 'node:zlib'
 import type { CheckReport, DeployOptions } from '../../src/client/deployments.ts'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
@@ -222,7 +222,11 @@ test('deploying needs its own system permission, and is audited', async () => {
 
 test('a deployment is checked against the stored data and the secrets', async () => {
   const ROWS = 2500
-  const withBook = ({ value = 'z.number()', more = '', effect = '' }) => `${source(1)}
+  const withBook = ({
+    value = 'z.number()',
+    more = '',
+    effect = '',
+  }) => `${source(1).replace(/import .* 'legacy'/, "const label = (n) => 'v' + n")}
 const slowly = (n) => n >= 500 || !!Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
 export const book = defineDurableActor({
   kind: 'book', state: z.object({ size: z.number().default(0) }), ${more}
@@ -234,10 +238,13 @@ export const book = defineDurableActor({
 })`
   const reports: CheckReport[] = []
   const deployBook = async (options: object, check?: DeployOptions['check']) =>
-    client.deployments.deploy(await bundleActors(write(withBook(options))), {
-      check,
-      onCheck: (report) => reports.push(report),
-    })
+    client.deployments.deploy(
+      { file: 'book.js', bytes: deflateSync(withBook(options)) },
+      {
+        check,
+        onCheck: (report) => reports.push(report),
+      },
+    )
   await deployBook({})
   for (const n of [ROWS / 2, ROWS / 2]) await client.actors.call('book', 'large', 'fill', n)
   await client.actors.call('book', 'small', 'fill', 1)

@@ -2,13 +2,13 @@
 
 import { type Command, Option } from 'commander'
 import { createLogUpdate } from 'log-update'
-import type {
-  CheckReport,
-  Deployment,
-  DeployOptions,
-  DeployResult,
+import {
+  type CheckReport,
+  type Deployment,
+  type DeployOptions,
+  type DeployResult,
+  describeFinding,
 } from '../../client/deployments.ts'
-import { describeFinding } from '../../core/durable/findings.ts'
 import { timeOf } from '../actors/session.ts'
 import { parseCount } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
