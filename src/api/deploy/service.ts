@@ -177,7 +177,7 @@ async function loadAndCommit(
     const checked = await checkDeployment(deps.membership, {
       hash: next.hash,
       kinds: kinds.map(({ kind }) => kind),
-      nodes: clusterVersion >= VERSION_0_3 ? [...reports.keys()] : [deps.membership.node],
+      nodes: clusterVersion >= VERSION_0_3 ? [...reports.keys()].sort() : [deps.membership.node],
       isQuick: check !== 'all' && check !== 'only',
       isCancelled: () => call.isClosed,
       onProgress: (report) => call.send({ ...NO_RESPONSE, check: report }),
