@@ -3,6 +3,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { GroupId, NodeName } from '../base/ids.ts'
 import { DEFAULT_MAX_RESPONSE_BYTES } from '../core/chainfire/kv/slices.ts'
+import type { DeployStep } from './deployer/protocol.ts'
 import type { DurableLimits } from '../core/durable/limits.ts'
 import type { RunUserCode } from '../core/durable/types.ts'
 import type { Roster } from '../core/membership/roster.ts'
@@ -69,8 +70,8 @@ export interface NodeActorDeps {
   readonly durableActors?: readonly DurableActor[]
   /** Default: the node has user threads, and no deployment. */
   codeStatus?(): CodeStatus
-  /** Starts to load a bundle, or without one to follow the current deployment. Sends `done` to the deployer. */
-  deploy?(hash: string | undefined, token: number): void
+  /** Starts a step of a deployment, and then sends `done` to the deployer. */
+  deploy?(step: DeployStep, token: number): void
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
   /** Why a handler, timer or effect must not run for now. Default: all may. */

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { deployerActor } from '../actors/deployer/protocol.ts'
+import { type DeployStep, deployerActor } from '../actors/deployer/protocol.ts'
 import { failureDetectorActor } from '../actors/failure-detector/protocol.ts'
 import { DeploymentStore } from '../api/deploy/store.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
@@ -107,8 +107,8 @@ export async function startNode(file: NodeConfig, options: StartOptions): Promis
   const rosterAccess = shareRoster(spec, membership)
   membership.onRoster(() => processes.inform())
   const started = Promise.withResolvers<DeploymentFollower>()
-  const deploy = (hash: string | undefined, token: number): void =>
-    void started.promise.then((follower) => follower.step(hash, token))
+  const deploy = (step: DeployStep, token: number): void =>
+    void started.promise.then((follower) => follower.step(step, token))
   const thread = setUpThread(spec, 0, rosterAccess, deploy, telemetry)
   const shards = await startShards(spec, thread, processes)
   shards.attach(links)

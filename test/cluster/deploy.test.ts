@@ -7,6 +7,8 @@ import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
+import { deflateSync } from 'node:zlib'
+import type { CheckReport, DeployOptions } from '../../src/client/deployments.ts'
 import { connect as connectFlare } from '../../src/client/flaredb/index.ts'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { runProgram } from '../support/child.ts'
@@ -249,6 +251,67 @@ ${source(1, {
   await events.return()
 })
 
+test('a deployment is checked against the stored data and the secrets', async () => {
+  const ROWS = 2500
+  const withBook = ({
+    value = 'z.number()',
+    more = '',
+    effect = '',
+  }) => `${source(1).replace(/import .* 'legacy'/, "const label = (n) => 'v' + n")}
+const slowly = (n) => n >= 500 || !!Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1)
+export const book = defineDurableActor({
+  kind: 'book', state: z.object({ size: z.number().default(0) }), ${more}
+  collections: { lines: collection(${value}, { key: z.number() }) },
+  handlers: {
+    fill: handler(z.number(), (state, n, { collections }) => { while (n-- > 0) collections.lines.put(state.size, state.size++) }),
+    ${effect}
+  },
+})`
+  const reports: CheckReport[] = []
+  const deployBook = async (options: object, check?: DeployOptions['check']) =>
+    client.deployments.deploy(
+      { file: 'book.js', bytes: deflateSync(withBook(options)) },
+      {
+        check,
+        onCheck: (report) => reports.push(report),
+      },
+    )
+  await deployBook({})
+  for (const n of [ROWS / 2, ROWS / 2]) await client.actors.call('book', 'large', 'fill', n)
+  await client.actors.call('book', 'small', 'fill', 1)
+
+  // It reads beyond its page, in both directions.
+  const check = `check({ size }, { collections: { lines }, self }) {
+    const ends = [lines.range({ limit: 1, reverse: true })[0].value, lines.get(size - 1), lines.range({ limit: 9999 }).length - 1]
+    if (self.key === 'small' || ends.some((n) => n !== size - 1)) throw new Error('ends at ' + ends)
+  },`
+  const value = 'z.number().refine(slowly).max(2400)'
+  await assert.rejects(
+    deployBook({ more: check }),
+    /check: ends at 0,0,0\n {2}1 affected, such as "small"/,
+  )
+  await assert.rejects(
+    deployBook({ value, more: `check(_, { self }) { if (self.key === 'small') throw 1 },` }, 'all'),
+    /rows of lines: the row 2401 .*\n {2}99 affected, such as "large"/,
+  )
+  const isFair = ({ findings, rows }: CheckReport) => findings[0]?.problem === '1' && rows < ROWS
+  assert.ok(reports.some(isFair), 'the large actor has not delayed the small one')
+
+  const exits = 'z.number().refine(() => process.exit(3))'
+  await assert.rejects(deployBook({ value: exits }), /on book\/(large|small).*code: 3.*--check skip/s)
+  const effect = `paid: resultHandler(defineEffect({ name: 'pay', input: z.void(), output: z.void(), secrets: ['UNSET'], run: async () => {} }), () => {})`
+  await assert.rejects(deployBook({ effect }), /secret UNSET of effect pay.*"n1", "n2", "n3"/s)
+
+  const narrow = write(withBook({ value: 'z.number().max(2498)' }))
+  const refused = await plasma(['deploy', narrow])
+  assert.deepEqual([refused.code, JSON.parse(refused.stdout).check.findings[0].count], [1, 1])
+  await succeeds('deploy', narrow, '--check', 'skip')
+  // The row does not stand in the way of later deployments.
+  const only = await deployBook({ value: 'z.number().max(2498).min(0)' }, 'only')
+  assert.deepEqual([only.check?.findings[0]?.isOld, only.check?.unfinishedKinds], [true, []])
+  assert.equal((await client.deployments.history()).length, 7)
+})
+
 test('a node that disables deployed code stops deployments, and hands its actors over', async (t) => {
   await cluster.child(2).stop()
   await cluster.startNode(2, '--set', 'deploy.enabled=false')
@@ -278,7 +341,7 @@ test('a node that disables deployed code stops deployments, and hands its actors
 })
 
 test('a store that joins gets the code', async () => {
-  await catchesUp(await cluster.join({ role: 'store' }), 5)
+  await catchesUp(await cluster.join({ role: 'store' }), 7)
 })
 
 test('a restored cluster has the code and its reverse migrations', async (t) => {

@@ -2,7 +2,7 @@
 
 import { type ActorDefinition, type Caller, defineActor } from '../../runtime/index.ts'
 import type { NodeActorDeps } from '../options.ts'
-import { type DeployerProtocol, deployerActor, type NodeReport } from './protocol.ts'
+import { type DeployerProtocol, type DeployStep, deployerActor, type NodeReport } from './protocol.ts'
 import { ReportRelay } from './report-relay.ts'
 
 const MAX_WAITING = 8
@@ -17,18 +17,19 @@ export function defineDeployer(deps: NodeActorDeps): ActorDefinition<DeployerPro
       const relay = new ReportRelay(context)
       const callers = new Map<number, Caller<NodeReport, never>>()
       let lastToken = 0
-      const begin = (hash: string | undefined, caller: Caller<NodeReport, never>): void => {
+      const begin = (step: DeployStep, caller: Caller<NodeReport, never>): void => {
         if (callers.size >= MAX_WAITING) {
           caller.replyNow(BUSY)
           return
         }
         callers.set(++lastToken, caller)
-        deps.deploy?.(hash, lastToken)
+        deps.deploy?.(step, lastToken)
       }
       return {
         handlers: {
-          load: ({ hash }, caller) => begin(hash, caller),
-          follow: (_, caller) => begin(undefined, caller),
+          load: begin,
+          check: begin,
+          follow: begin,
           report: ({ report }) => relay.send(report),
           'count-reports': (_, caller) => caller.replyNow(relay.size),
           done({ token, report }) {

@@ -13,11 +13,16 @@ import { ConfigError } from '../config/problem.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import type { DeployedCode } from '../deploy/bundles.ts'
 import type { NodeSpec } from '../spec.ts'
+import type { CheckInput, CheckOutput } from '../../core/durable/findings.ts'
+import type { CheckTask } from '../deploy/check.ts'
+import { parseActivity } from './guard.ts'
 import { IncidentLog } from './incidents.ts'
 import type { Code, Description } from './load.ts'
 import { DEPLOYED, NEWS, type News, type UserThreadConfig } from './messages.ts'
 
 const LOAD_MS = 20_000
+/** What a step of a check gets beyond the time of one handler. */
+const CHECK_MARGIN_MS = 5000
 
 export interface ActorProcessesDeps {
   readonly config: NodeConfig
@@ -84,6 +89,20 @@ export class ActorProcesses implements UserShardDeps {
     )) as Description
     if ('problems' in description) throw new ConfigError(description.problems)
     return description
+  }
+
+  /** Runs a step of a deployment's check in a process that has loaded `code`. The first step has no input. */
+  async check(process: ActorProcess, code: DeployedCode, input: CheckInput | undefined) {
+    const { node, limits } = this.#deps.config
+    const task: CheckTask = { node, code, current: this.#deployed }
+    const [name, data] = input ? ['checkPage', input] : ['beginCheck', task]
+    try {
+      return (await process.call(name, data, limits.handlerTimeoutMs + CHECK_MARGIN_MS)) as CheckOutput | undefined
+    } catch (error) {
+      process.kill()
+      const running = parseActivity((await process.ended).activity)
+      throw running ? new Error(`on ${running.kind}/${running.key}, ${(error as Error).message}`) : error
+    }
   }
 
   /** Moves the user shards to processes that have loaded this code, or else to new ones. */

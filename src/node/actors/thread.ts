@@ -15,6 +15,8 @@ import { PROCESS_FDS } from '../../runtime/threads/protocol.ts'
 import { FINISH, HAND_OVER } from '../../runtime/threads/user-shard.ts'
 import { runUserThread } from '../../runtime/threads/user-thread.ts'
 import { warmUp } from '../deploy/bundles.ts'
+import type { CheckInput } from '../../core/durable/findings.ts'
+import { beginCheck, type CheckTask, checkPage } from '../deploy/check.ts'
 import { serveTelemetry } from '../telemetry/shard-report.ts'
 import { attemptStarter } from './effects.ts'
 import { logStrayErrors, stackOf, UserCodeGuard } from './guard.ts'
@@ -23,12 +25,22 @@ import { NEWS, type News, type UserThreadConfig } from './messages.ts'
 
 const MAX_POLL_MS = 100
 const ASK_MS = 60_000
+const NO_VERDICTS = { stuck: new Map(), suspended: new Map() }
 
 export const runThread = (): Promise<void> =>
-  runUserThread((log) => ({
-    calls: { warmUp, describe: (code) => describeCode(code as Code) },
-    createDeps: ({ config }) => createDeps(config as UserThreadConfig, log),
-  }))
+  runUserThread((log) => {
+    const file = new ActivityFile(PROCESS_FDS.activity)
+    const { run } = new UserCodeGuard(() => NO_VERDICTS, file)
+    return {
+      calls: {
+        warmUp,
+        describe: (code) => describeCode(code as Code),
+        beginCheck: (task) => beginCheck(task as CheckTask),
+        checkPage: (input) => checkPage(input as CheckInput, run),
+      },
+      createDeps: ({ config }) => createDeps(config as UserThreadConfig, log, file),
+    }
+  })
 
 const unavailable = (): never => {
   throw new Error('only system threads may do this')
@@ -37,6 +49,7 @@ const unavailable = (): never => {
 async function createDeps(
   config: UserThreadConfig,
   log: Log,
+  file: ActivityFile,
 ): Promise<Omit<ShardDeps, 'openStore'>> {
   const { configured, deployed } = await loadCode(config.code)
   // After the imports, which may install polyfills.
@@ -44,7 +57,7 @@ async function createDeps(
   const meter = new MetricsRegistry()
   let { news } = config
   let external: ReadyShard['external'] | undefined
-  const guard = new UserCodeGuard(() => news.verdicts, new ActivityFile(PROCESS_FDS.activity))
+  const guard = new UserCodeGuard(() => news.verdicts, file)
   guard.followCallbacks()
   logStrayErrors(log, meter)
   const deps: NodeActorDeps = {

@@ -4,8 +4,9 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { deployerActor, MAX_ERROR_LENGTH } from '../../actors/deployer/protocol.ts'
+import { type DeployStep, deployerActor, MAX_ERROR_LENGTH, type NodeReport } from '../../actors/deployer/protocol.ts'
 import type { DeploymentStore } from '../../api/deploy/store.ts'
+import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import {
   currentNumber,
@@ -14,6 +15,7 @@ import {
   MAX_MANIFEST_BYTES,
   newerBundles,
 } from '../../core/durable/deployments.ts'
+import type { CheckInput, CheckOutput } from '../../core/durable/findings.ts'
 import type { Outcome } from '../../core/iam/outcome.ts'
 import { userShards } from '../../runtime/index.ts'
 import type { ActorProcess } from '../../runtime/threads/actor-process.ts'
@@ -74,20 +76,24 @@ export class DeploymentFollower {
   }
 
   /** See `NodeActorDeps.deploy`. */
-  async step(hash: string | undefined, token: number): Promise<void> {
+  async step(step: DeployStep, token: number): Promise<void> {
     const { spec, shards } = this.#deps
-    const report = await this.#enqueue(() => (hash ? this.#stage(hash) : this.#follow())).then(
-      (manifest) => ({ manifest, error: undefined }),
-      (error) => ({ manifest: undefined, error: messageOf(error) }),
-    )
+    const outcome = await this.#enqueue(() => this.#run(step)).catch((error) => ({ error: messageOf(error) }))
+    const report = { manifest: undefined, error: undefined, ...outcome }
     shards.external.send(deployerActor.ref(spec.tree.node, ''), { kind: 'done', token, report })
-    if (hash === undefined) this.#warmUp()
+    if (step.kind === 'follow') this.#warmUp()
   }
 
   close(): void {
     this.#isClosed = true
     discard(this.#warm.splice(0))
     this.#discardStaged()
+  }
+
+  async #run(step: DeployStep): Promise<Partial<NodeReport> | undefined> {
+    if (step.kind === 'load') return { manifest: await this.#stage(step.hash) }
+    if (step.kind === 'check') return { checked: await this.#check(step.hash, step.input) }
+    return this.#follow()
   }
 
   #enqueue<T>(step: () => Promise<T>): Promise<T> {
@@ -123,8 +129,9 @@ export class DeploymentFollower {
       const number = currentNumber(record.value)
       const isHopeless = number === this.#failed.number && performance.now() < this.#failed.untilMs
       if (number > this.#running && !isHopeless)
-        await this.#enqueue(() => this.#follow()).catch(() => {})
-      if (seen && performance.now() < seen.atMs + GARBAGE_MS) continue
+        await this.#enqueue(() => this.#follow(true)).catch(() => {})
+      // A long check must not lose its bundle.
+      if (this.#staged || (seen && performance.now() < seen.atMs + GARBAGE_MS)) continue
       if (seen) await store.collectGarbage(seen.record)
       seen = { record: record.value, atMs: performance.now() }
     }
@@ -143,15 +150,24 @@ export class DeploymentFollower {
     return loaded.manifest
   }
 
-  async #follow(): Promise<undefined> {
+  /** The result is undefined if another deployment has replaced the staged one. */
+  async #check(hash: string, input: CheckInput | undefined): Promise<CheckOutput | undefined> {
+    if (this.#staged?.code.bundle.hash !== hash) return undefined
+    const { code, threads } = this.#staged
+    this.#staged = { ...this.#staged, untilMs: performance.now() + 2 * STAGED_MS }
+    return this.#deps.processes.check(must(threads[0], 'staged code has a process'), code, input)
+  }
+
+  /** With `keepsNext`, a later deployment stays staged, because its check may be running. */
+  async #follow(keepsNext = false): Promise<undefined> {
     const { store, spec, processes, log, meter } = this.#deps
     const record = unwrap(await store.read())
     const { number = 0, hash = '' } = record.history.at(-1) ?? {}
     const isStaged = this.#staged?.number === number && this.#staged.code.bundle.hash === hash
-    if (!isStaged) this.#discardStaged()
+    if (!isStaged && !(keepsNext && this.#staged?.number === number + 1)) this.#discardStaged()
     if (number === this.#running) return
-    const staged = this.#staged
-    this.#staged = undefined
+    const staged = isStaged ? this.#staged : undefined
+    if (isStaged) this.#staged = undefined
     try {
       const loaded = staged ?? (await this.#load(record, hash))
       await processes.switchTo(loaded.code, loaded.threads)
