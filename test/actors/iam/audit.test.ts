@@ -269,8 +269,8 @@ describe("a node's audit log", () => {
     const FLOODER = 'user/evil/eve'
     let audit: AuditCluster
     let store: RecordStore
-    const setVersion = (clusterVersion: number): void => {
-      for (const name of audit.cluster.names)
+    const setVersion = (clusterVersion: number, nodes = audit.cluster.names): void => {
+      for (const name of nodes)
         audit.cluster.setRoster(name, { ...audit.cluster.roster(name), clusterVersion })
     }
     const change = async (actor: string, rowCount = 1): Promise<void> => {
@@ -309,6 +309,8 @@ describe("a node's audit log", () => {
       await flood(120)
       assert.equal((await chain()).numbers.length, 120)
       assert.deepEqual(await recordsOf({ kind: 'admin' }), [])
+      setVersion(VERSION_0_3, [N1])
+      await audit.cluster.world.advance(AUDIT_OPTIONS.checkpointMs)
       setVersion(VERSION_0_3)
       await audit.cluster.world.advance(5_000)
       const { numbers, size } = await chain()
