@@ -191,7 +191,9 @@ it('actors that delete themselves during faults neither lose nor repeat an effec
     setup: () => ({ closed: 0 }),
     async workload({ cluster, running, random, shared }) {
       while (running()) {
-        const [from, to] = [random.pick(['a', 'b']), random.pick(['a', 'b', 'c'])]
+        const from = random.pick(['a', 'b'])
+        // A deleted actor's messages to itself are dropped.
+        const to = random.pick(['a', 'b', 'c'].filter((key) => key !== from))
         await settle(cluster.call('purse', from, 'close', to)).then(
           () => shared.closed++,
           (error) => assert.ok(error instanceof ActorError),
