@@ -47,7 +47,7 @@ type FinalStates = Map<string, LedgerState>
 /** Each seed lowers about half of the limits. */
 function generateLimits(random: RandomStream): DurableLimits {
   // The checkers expect that no message fails for lack of space, and that no actor is deleted.
-  const small: Omit<DurableLimits, 'overflowBytes' | 'deletedResultsMs'> = {
+  const small: Omit<DurableLimits, 'overflowBytes' | 'inlineSessionBytes' | 'resultsMs'> = {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,
     rowCacheBytes: 1,
@@ -65,7 +65,9 @@ function generateLimits(random: RandomStream): DurableLimits {
     leaseMs: random.pick([300, 1500]),
   }
   const chosen = Object.entries(small).filter(() => random.below(2) === 0)
-  return { ...DURABLE_LIMITS, ...Object.fromEntries(chosen) }
+  const limits = { ...DURABLE_LIMITS, ...Object.fromEntries(chosen) }
+  if (limits.sessions === DURABLE_LIMITS.sessions) return limits
+  return { ...limits, inlineSessionBytes: random.pick([0, 40]), resultsMs: random.pick([20, 1000]) }
 }
 
 async function readFinalStates(

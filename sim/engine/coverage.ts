@@ -107,6 +107,8 @@ const ACTOR_MARKS = [
   'durable.request-timeout',
   'durable.rows-missed',
   'durable.rows-swept',
+  'durable.session-loaded',
+  'durable.session-swept',
   'durable.session-expired',
   'durable.stragglers',
   'durable.timer-postponed',

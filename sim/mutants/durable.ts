@@ -14,6 +14,11 @@ export const DURABLE = [
     edit('core/durable/sessions.ts', 'key.session <= evicted', 'false'),
   ),
   mutant(
+    'actor-session-row-ignored',
+    'a call is applied once after its session has left the record',
+    edit('core/durable/session-rows.ts', 'id > sessionRows.highest', 'id >= sessionRows.highest'),
+  ),
+  mutant(
     'actor-message-repeated',
     'a message is applied once',
     edit('core/durable/apply.ts', 'sequence <= applied) {', 'sequence < applied) {'),

@@ -42,6 +42,8 @@ export const MARKS = [
   'durable.rows-missed',
   'durable.rows-swept',
   'durable.session-expired',
+  'durable.session-loaded',
+  'durable.session-swept',
   'durable.stragglers',
   'durable.timer-postponed',
   'durable.timer-threw',

@@ -5,6 +5,7 @@ import { inspect } from 'node:util'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
+import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { ActorTask } from '../../src/client/index.ts'
 import type {
@@ -16,6 +17,7 @@ import type {
 } from '../../src/core/durable/types.ts'
 import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
+import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import type { RegionId, RoutedRegion } from '../../src/core/flaredb/region/types.ts'
 import { attemptStarter } from '../../src/node/actors/effects.ts'
 import { FlareWorld } from './flare-world.ts'
@@ -124,6 +126,16 @@ export class DurableWorld extends FlareWorld {
     )
     const { rows = [] } = JSON.parse(snapshot?.page ?? '{}')
     return rows.map(({ value }: { value: ActorTask }) => value)
+  }
+
+  /** The letters for the types of an actor's stored rows, other than its cursors. There must be one region. */
+  async rowsOf(actor: string): Promise<string> {
+    const [{ descriptor } = assert.fail()] = await this.regions(1)
+    const range = { from: keyBytes(`${actor}\0d`), to: keyBytes(`${actor}\x01`), limit: 1000 }
+    const rest = { reverse: false, keysOnly: true, readTs: undefined, bypassTxns: [] }
+    const page = await this.cluster.read({ op: 'scan', ...range, ...rest }, descriptor.id)
+    const rows = page.op === 'scan' ? unpackRows(page.rows) : assert.fail()
+    return rows.map((row) => keyText(row.key)[actor.length + 1]).join('')
   }
 
   /** Of the actors' namespace, or 0 for none. Waits until the regions know it. */

@@ -12,7 +12,7 @@ import { HostEnvironment } from '../../../src/actors/durable/environment.ts'
 import type { UserCode } from '../../../src/actors/durable/invoke.ts'
 import { runDelivery } from '../../../src/actors/durable/jobs.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
-import { applyCall, applyEviction, applyTimers } from '../../../src/core/durable/apply.ts'
+import { applyCall, applyTimers } from '../../../src/core/durable/apply.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'
 import { type RoutedCall, roleOf } from '../../../src/core/durable/iam.ts'
 import { actorRow, afterActor, eventRow } from '../../../src/core/durable/keys.ts'
@@ -26,6 +26,7 @@ import {
 } from '../../../src/core/durable/record.ts'
 import type { CallOutcome } from '../../../src/core/durable/run.ts'
 import { type AttemptReport, applyQueue, applyReport } from '../../../src/core/durable/run-tasks.ts'
+import { expireSessions } from '../../../src/core/durable/session-rows.ts'
 import type { ActorId, AttemptResult, EventPage } from '../../../src/core/durable/types.ts'
 import type { Timer } from '../../../src/runtime/index.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
@@ -90,7 +91,8 @@ export class ModelActor {
       code: this.#code,
       limits: LIMITS,
       scheduler: ONE_HANDLER_PER_JOB,
-      hasClusterVersion: () => true, codeAgeMs: () => YEAR_MS,
+      hasClusterVersion: () => true,
+      codeAgeMs: () => YEAR_MS,
     }
     this.#environment = new HostEnvironment(context, shared, claims)
     this.#chores = new Chores(this.#environment, submit)
@@ -141,7 +143,7 @@ export class ModelActor {
     const environment = this.#environment
     this.#wakeMs = undefined
     this.#run((batch, actor) => {
-      const before = applyEviction(actor.record, environment.nowMs)
+      const before = expireSessions(actor.record, environment)
       const after =
         queue === undefined
           ? applyTimers(before, this.id, environment)

@@ -1,7 +1,7 @@
 /** A durable actor in the memory of its host: its queue of jobs, and what is loaded of its rows. */
 
 import { must } from '../../base/assert.ts'
-import type { KeyText } from '../../base/bytes.ts'
+import { type KeyText, keyBytes } from '../../base/bytes.ts'
 import { Fifo } from '../../base/fifo.ts'
 import {
   type Batch,
@@ -9,7 +9,7 @@ import {
   type LoadedActor,
   type RowWrites,
 } from '../../core/durable/batch.ts'
-import { collectionRange } from '../../core/durable/keys.ts'
+import { collectionRange, parseRow } from '../../core/durable/keys.ts'
 import { type ActorRecord, recordBytes } from '../../core/durable/record.ts'
 import { type Misses, RowCache } from '../../core/durable/row-cache.ts'
 import type { RegionWriteError } from '../../core/flaredb/region/types.ts'
@@ -120,11 +120,12 @@ export class ActiveActor implements LoadedActor {
     const { from } = collectionRange(this.row, 0)
     const { to } = collectionRange(this.row, record.lastCollectionId)
     const isData = (row: KeyText): boolean => row >= from && row < to
+    const isSession = (row: KeyText): boolean => parseRow(keyBytes(row)).type === 'session'
     const growth = this.#rows?.growth(isData) ?? 0
     if (growth <= 0 && filledCollections(record) < filledCollections(before)) return true
     let workBytes = pendingBytes(record) - pendingBytes(before)
     for (const [row, value] of writes) {
-      if (row !== this.row && !isData(row)) workBytes += value?.length ?? 0
+      if (row !== this.row && !isData(row) && !isSession(row)) workBytes += value?.length ?? 0
     }
     return dataBytes(record) + growth + Math.max(0, workBytes - FREE_WORK_BYTES) < dataBytes(before)
   }

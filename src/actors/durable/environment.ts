@@ -18,6 +18,8 @@ import type { Scheduler } from './scheduler.ts'
 
 const LOG_INTERVAL_MS = 1000
 const UNKNOWN_ZONE_MS = 24 * 60 * 60 * 1000
+/** From about this size, writing the state costs more than the rest of a call. */
+const LARGE_STATE_BYTES = 32 * 1024
 const OUTCOME_LABELS = {
   returned: 'returned',
   threw: 'threw',
@@ -56,6 +58,7 @@ export class HostEnvironment implements Environment {
   readonly #claims: Claims
   readonly #logged = new Set<string>()
   #loggedUntilMs = 0
+  readonly #largeKinds = new Set<string>()
 
   constructor(context: HostContext, shared: Shared, claims: Claims) {
     const { code, limits, scheduler, region } = shared
@@ -128,6 +131,8 @@ export class HostEnvironment implements Environment {
       seconds,
     )
     this.#scheduler.countHandler()
+    if (result.type === 'returned' && record.state.length > LARGE_STATE_BYTES)
+      this.#noteLargeState(invocation, record)
     // A call needs space only if it is recorded, which its job knows.
     const hasRun = result.type === 'returned' || result.type === 'threw'
     batch.needsSpace ||= hasRun && invocation.source !== 'call'
@@ -227,6 +232,14 @@ export class HostEnvironment implements Environment {
     if (outcome.type === 'rejected') {
       this.#log('actor handler postponed', invocation, { reason: outcome.text })
     }
+  }
+
+  #noteLargeState({ kind, key, handler }: Invocation, { state }: ActorRecord): void {
+    const { meter, log } = this.#context
+    meter.count(`plasma_actor_large_state_runs_total{kind="${kind}"}`)
+    if (this.#largeKinds.has(kind)) return
+    this.#largeKinds.add(kind)
+    log.warn({ kind, key, handler, bytes: state.length }, 'actor state is large')
   }
 
   /** Once per second for each phrase and handler. */

@@ -162,7 +162,7 @@ export class Executor implements Runnable {
 
   runBatch(): void {
     const { scheduler, region } = this.#options
-    const batch = new Batch(region.from)
+    const batch = new Batch(region.from, region.to)
     const finished: QueuedJob[] = []
     const postponed: QueuedJob[] = []
     const used = new Set<ActiveActor>()

@@ -4,7 +4,7 @@ import type { z } from 'zod'
 import type { Bytes } from '../../base/bytes.ts'
 import { lastEventAfter } from '../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../core/durable/iam.ts'
-import { checkActorKey, eventRow } from '../../core/durable/keys.ts'
+import { checkActorKey, eventRow, queueRow } from '../../core/durable/keys.ts'
 import {
   checkSize,
   MAX_DATA_BYTES,
@@ -79,6 +79,9 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   readonly #services: HandlerServices
   readonly #sends: Send[] = []
   readonly #events: Bytes[] = []
+  readonly #effects: number[] = []
+  /** The names of the record's queues, and of those that the new effects need. */
+  #queues: Set<string> | undefined
   #sendCount = 0
   #sendBytes = 0
   /** With the handler's timers and tasks. */
@@ -123,7 +126,8 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     this.#closed = true
     const stateVersion = this.#isDeleted ? 0 : this.#actor.version
     const record = { ...this.#record, ...table, stateVersion }
-    return { record, sends: this.#sends, events: this.#events, incompatibility, excess }
+    const work = { sends: this.#sends, events: this.#events, effects: this.#effects }
+    return { record, ...work, incompatibility, excess }
   }
 
   readonly random = (): number => {
@@ -147,11 +151,14 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
     const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
     const task = this.#newTask(options, effect)
-    const { queues } = this.#record
-    if (queues.length >= MAX_QUEUES - 1 && !queues.some(({ name }) => name === task.handler)) {
+    const queues = this.#queues ?? new Set(this.#record.queues.map(({ name }) => name))
+    if (queues.size >= MAX_QUEUES - 1 && !queues.has(task.handler)) {
       throw new RangeError(`an actor may wait for effects in ${MAX_QUEUES - 2} result handlers`)
     }
-    return this.#start({ ...task, type: 'effect', input: text, dueMs: this.#services.nowMs })
+    this.#queues = queues.add(task.handler)
+    this.#rows.charge('write', queueRow(this.#rows.tasks.actor, task.handler, 0, 0), undefined)
+    this.#effects.push(this.#start({ ...task, type: 'effect', input: text, dueMs: undefined }))
+    return task.id
   }
 
   readonly cancel = (id: number): void => {

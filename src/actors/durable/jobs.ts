@@ -1,12 +1,13 @@
 /** What a host does with a delivery or a wake-up, once the actor is loaded. The simulator's model delivers so too. */
 
-import { applyEviction, applyMessages, applyTimers } from '../../core/durable/apply.ts'
+import { applyMessages, applyTimers } from '../../core/durable/apply.ts'
 import type { Batch } from '../../core/durable/batch.ts'
-import { actorOfRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
+import { actorOfRow, actorRow, cursorRow, overflowRow } from '../../core/durable/keys.ts'
 import type { Delivery } from '../../core/durable/outbox.ts'
 import { type ActorRecord, numberRecord, overflowRecord } from '../../core/durable/record.ts'
 import type { Environment } from '../../core/durable/run.ts'
 import { applyQueue } from '../../core/durable/run-tasks.ts'
+import { expireSessions } from '../../core/durable/session-rows.ts'
 import type { ActiveActor } from './active-actor.ts'
 
 /** Returns the sequence number of the sender's last applied message, or undefined if rows were missed. */
@@ -25,7 +26,7 @@ export function runDelivery(
   batch.setRecord(actor, after.record)
   if (after.cursor !== cursor) {
     rows.set(row, numberRecord.encode(after.cursor))
-    batch.needsNewTimestamp = true
+    batch.follow(actorRow(delivery.from))
   }
   if (after.overflow !== undefined) {
     rows.set(overflowRow(actor.row, record.overflowTo), overflowRecord.encode(after.overflow))
@@ -41,11 +42,12 @@ export function runWakeUp(
   actor: ActiveActor,
   dueMs: number,
 ): void {
-  const before = applyEviction(actor.record, environment.nowMs)
+  const before = actor.record
   const after = applyTimers(before, actorOfRow(actor.row), environment)
   batch.setRecord(actor, after)
   const due = after.queues.filter(({ wakeMs }) => wakeMs <= environment.nowMs)
   runQueues(environment, batch, actor, due)
+  if (batch.hasSpaceFor(actor)) batch.setRecord(actor, expireSessions(actor.record, environment))
   if (!actor.usedRows?.hasMissed) batch.wake(actor, dueMs, after === before)
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { type KeyText, keyBytes } from '../../base/bytes.ts'
-import { actorOfRow } from '../../core/durable/keys.ts'
+import { actorOfRow, actorRow } from '../../core/durable/keys.ts'
 import type { DurableLimits } from '../../core/durable/limits.ts'
 import { acknowledge, type Delivery, nextMessages } from '../../core/durable/outbox.ts'
 import { type OutboxMessage, sumBytes } from '../../core/durable/record.ts'
@@ -83,7 +83,7 @@ export class MessageSender {
       bytes: 0,
       run(batch, sender) {
         batch.setRecord(sender, acknowledge(sender.record, delivery.to, applied))
-        batch.needsNewTimestamp = true
+        batch.follow(actorRow(delivery.to))
       },
       done: () => this.#release(transfer),
     })

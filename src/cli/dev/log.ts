@@ -46,6 +46,7 @@ const PHRASES: Readonly<Record<string, string>> = {
   'actor code threw outside a handler': 'threw after it had returned',
   'actor code ended its process': 'ended its process',
   'actor handler postponed': 'was postponed',
+  'actor state is large': 'rewrites a large state; move what grows to a collection',
   'attempt of effect failed': 'failed',
   'actor has a new dead letter': 'is now a dead letter',
 }

@@ -17,7 +17,8 @@ import {
   run,
 } from './run.ts'
 import { applyOutcome, consume, setAside } from './run-tasks.ts'
-import { addResult, evictAll, lookUpResult } from './sessions.ts'
+import { storeTable, tableWith } from './session-rows.ts'
+import { addResult, lookUpResult } from './sessions.ts'
 import { addTask, NEW_TASK, takeDeadLetter } from './tasks.ts'
 import type { ActorId, CallResult } from './types.ts'
 
@@ -60,7 +61,9 @@ export function applyCall(
     environment.settle('undone')
     return { record: before, outcome: outcomeFor(result, invocation) }
   }
-  const known = lookUpResult(before, call.id)
+  const table = tableWith(id.session, before, environment)
+  if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
+  const known = lookUpResult(table, id)
   if (known !== 'new') {
     environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
@@ -71,9 +74,9 @@ export function applyCall(
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return applied
   if (once !== undefined) storeKey(once, outcome, environment)
-  const { sessions, evicted } = addResult(record, call.id, outcome, environment.limits)
+  const stored = storeTable(addResult(table, id, outcome, environment.limits), record, environment)
   const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
-  return { record: { ...record, sessions, evicted, evictMs }, outcome }
+  return { record: { ...stored, evictMs }, outcome }
 }
 
 type Once = NonNullable<RoutedCall['once']>
@@ -236,9 +239,3 @@ function applyTimer(
   const failed = { ...newTask(record, environment), type: 'timer', handler, input } as const
   return setAside(record, invocation, { ...failed, attempts: timer.attempts }, outcome, environment)
 }
-
-/** Evicts the sessions of a deleted actor, if that is due. */
-export const applyEviction = (record: ActorRecord, nowMs: number): ActorRecord =>
-  record.evictMs !== undefined && record.evictMs <= nowMs
-    ? { ...record, ...evictAll(record), evictMs: undefined }
-    : record

@@ -7,6 +7,7 @@ import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
 import { wakeRow } from './keys.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
+import { expiryMsOf } from './session-rows.ts'
 
 /** With the largest changes of one more handler, a commit stays below FlareDB's limit for a write. */
 const BATCH_BYTES = 176 * 1024
@@ -36,7 +37,7 @@ export class Batch {
   readonly changed = new Map<LoadedActor, number>()
   /** The lowest key that `finish` has added to the index. */
   firstWakeRow: KeyText | undefined
-  /** It applies or acknowledges messages, so a backup may have it only with the commits that led to it. */
+  /** It applies or acknowledges messages of another region, so a backup may have it only with the commits that led to it. */
   needsNewTimestamp = false
   /**
    * It records a call, runs a handler or starts an effect. Any other batch only finishes earlier work, and is
@@ -46,14 +47,21 @@ export class Batch {
   /** The actors that have emitted events. */
   readonly emitters = new Set<LoadedActor>()
   readonly #start: KeyText
+  readonly #end: KeyText
   readonly #writes: RowWrites = new Map()
   /** The actors whose index entry is used up, and whether they have timers that could not run. */
   readonly #woken = new Map<LoadedActor, boolean>()
   #bytes = 0
 
-  /** `start` is the start key of the region. */
-  constructor(start: KeyText) {
+  /** The bounds are those of the region. An empty `end` is unbounded. */
+  constructor(start: KeyText, end: KeyText = '') {
     this.#start = start
+    this.#end = end
+  }
+
+  /** Orders this commit after those of the actor. Within a region, timestamps increase anyway. */
+  follow(actor: KeyText): void {
+    this.needsNewTimestamp ||= actor < this.#start || (this.#end !== '' && actor >= this.#end)
   }
 
   /** Whether the batch can take a change of this actor, however large. */
@@ -129,7 +137,7 @@ function nextWakeMs(
     wakeMs = Math.min(wakeMs, isStalled && dueMs <= nowMs ? retryAt(dueMs) : dueMs)
   }
   for (const queue of record.queues) wakeMs = Math.min(wakeMs, queue.wakeMs)
-  return Math.min(wakeMs, record.evictMs ?? wakeMs)
+  return Math.min(wakeMs, expiryMsOf(record))
 }
 
 /** The size of an actor's state, and a lower bound on that of its collections and dead letters. */

@@ -9,6 +9,7 @@
  *     kind/key \0 o number           messages that did not fit in the actor's outbox
  *     kind/key \0 q name \0 due id   an entry of a queue of tasks
  *     kind/key \0 r id key           a row of one of the actor's collections
+ *     kind/key \0 s id               a session that has left the record
  *     kind/key \0 t id               a task
  *     start \0 h                     the header of the region that begins at `start`
  *     start \0 w due kind/key        an entry of that region's wake-up index
@@ -30,6 +31,7 @@ const TYPES = {
   o: 'overflow',
   q: 'queue',
   r: 'row',
+  s: 'session',
   t: 'task',
 } as const
 const KIND = /^[a-z][a-z0-9-]*$/
@@ -74,6 +76,9 @@ export const deadLetterRow = (actor: KeyText, id: number): KeyText => `${actor}\
 export const eventRow = (actor: KeyText, number: number): KeyText => `${actor}\0e${hex(number)}`
 
 export const keyRow = (actor: KeyText, hash: string): KeyText => `${actor}\0k${hash}`
+
+export const sessionRow = (actor: KeyText, id: bigint): KeyText =>
+  `${actor}\0s${id.toString(16).padStart(16, '0')}`
 
 export const taskRow = (actor: KeyText, id: number): KeyText => `${actor}\0t${hex(id)}`
 

@@ -77,11 +77,14 @@ export interface DurableLimits {
   readonly sliceHandlers: number
   /** The rows of one scan. */
   readonly pageRows: number
-  /** Sessions per actor, and the size of their stored replies. */
+  /** Sessions per actor, before cluster version 22. */
   readonly sessions: number
+  /** The stored replies of the sessions in an actor's record. */
   readonly sessionBytes: number
-  /** A deleted actor keeps its sessions for this long after its deletion and its last call. */
-  readonly deletedResultsMs: number
+  /** The sessions that an actor keeps in its record, besides the latest. */
+  readonly inlineSessionBytes: number
+  /** A session that has left the record, or whose actor is deleted, is kept for at least this long. */
+  readonly resultsMs: number
   /** Calls and timers may fill an outbox up to this many messages, and messages up to twice as many. */
   readonly outboxMessages: number
   /** The overflow rows of one actor. */
@@ -107,7 +110,8 @@ export const DURABLE_LIMITS: DurableLimits = {
   pageRows: 1024,
   sessions: 256,
   sessionBytes: 128 * KIB,
-  deletedResultsMs: 60 * 60 * 1000,
+  inlineSessionBytes: 192,
+  resultsMs: 10 * 60 * 1000,
   outboxMessages: MAX_SENDS,
   overflowBytes: 64 * MIB,
   taskBytes: 64 * MIB,

@@ -3,6 +3,7 @@
 import { type RecordCodec, recordCodec } from '../../base/record-codec.ts'
 import {
   added,
+  bool,
   count,
   type Infer,
   list,
@@ -100,6 +101,9 @@ const session = struct({
   results: list(storedResult, MAX_SESSION_RESULTS),
 })
 
+/** A session that has left its actor's record, and the round in which it did. */
+export const sessionRecord = recordCodec(struct({ session, round: count }))
+
 export interface ActorRecord extends Infer<typeof actorRecord> {}
 export const actorRecord = recordCodec(
   struct({
@@ -163,6 +167,18 @@ export const actorRecord = recordCodec(
     lastEvent: count,
     /** The counters at the actor's last deletion. What they had numbered by then is not part of its present life. */
     formerLife: added(struct({ lastSequence: count, overflowTo: count, lastEvent: count })),
+    /** Present while sessions have rows. See `session-rows.ts`. */
+    sessionRows: added(
+      struct({
+        highest: timestampSchema,
+        round: count,
+        /** Whether a row is of this round. */
+        isUsed: bool,
+        /** When the round ends, and the lowest session that its sweep has not seen. */
+        endMs: count,
+        sweepFrom: timestampSchema,
+      }),
+    ),
   }),
 )
 
@@ -192,6 +208,7 @@ export const NEW_RECORD: ActorRecord = {
   taskBytes: 0,
   lastEvent: 0,
   formerLife: undefined,
+  sessionRows: undefined,
 }
 
 /** Work that an actor has yet to finish, or a dead letter. See `tasks.ts`. */

@@ -1,7 +1,7 @@
 /** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
 
-import { VERSION_0_3 } from '../../base/versions.ts'
 import { isFormer } from './deletion.ts'
+import { leased } from './effects.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
 import { abbreviate } from './limits.ts'
 import type { ActorRecord, Task } from './record.ts'
@@ -187,19 +187,13 @@ function applyDue(
     const outcome = task.type === 'request' ? REQUEST_TIMEOUT : undefined
     return runTask(record, actor, task, outcome, environment)
   }
-  // If the thread is lost, the end of this lease starts the next attempt.
-  const dueMs = environment.nowMs + environment.limits.leaseMs
-  const { attempts } = task
-  const first = environment.hasClusterVersion(VERSION_0_3)
-    ? { count: attempts, last: attempts }
-    : undefined
-  const claimed = { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
+  const claimed = leased(task, environment)
   const claim = environment.claim(actor, claimed)
   if (typeof claim === 'object')
     return giveUpEffect(record, actor, task, claim.missing, environment)
   if (claim === 'blocked') return claim
   if (claim === 'exhausted') return runTask(record, actor, task, ATTEMPTS_LOST, environment)
-  const next = claim === 'running' ? { ...task, dueMs } : claimed
+  const next = claim === 'running' ? { ...task, dueMs: claimed.dueMs } : claimed
   const after = replaceTask(record, environment.rows, task, next)
   environment.keepRows()
   return after

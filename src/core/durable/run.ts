@@ -4,6 +4,7 @@ import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
 import { deleteState, endLife } from './deletion.ts'
+import { startEffects } from './effects.ts'
 import { writeEvents } from './events.ts'
 import type { CallAccess } from './iam.ts'
 import { actorRow } from './keys.ts'
@@ -56,6 +57,8 @@ export type InvocationResult =
       readonly record: ActorRecord
       readonly sends: readonly Send[]
       readonly events: readonly Bytes[]
+      /** The IDs of its new effects, which are in no queue yet. */
+      readonly effects: readonly number[]
     }
   | { readonly type: 'answered'; readonly reply: string }
   | ((Threw | Rejected) & { readonly stack?: string })
@@ -151,8 +154,7 @@ function invoke(
   return { type: 'threw', name: HANDLER_UNAVAILABLE, message, stack }
 }
 
-export const nextEvictMs = ({ nowMs, limits }: Environment): number =>
-  nowMs + limits.deletedResultsMs
+export const nextEvictMs = ({ nowMs, limits }: Environment): number => nowMs + limits.resultsMs
 
 /**
  * Unless the handler has returned, the rows are as they were after the last `settle`, and the record has at most
@@ -223,13 +225,14 @@ export function outcomeFor(result: InvocationResult, { source }: Invocation): Ap
 }
 
 function keep(
-  { record, events }: Extract<InvocationResult, { type: 'returned' }>,
+  result: Extract<InvocationResult, { type: 'returned' }>,
   invocation: Invocation,
   environment: Environment,
 ): ActorRecord {
+  const record = startEffects(result.record, invocation, result.effects, environment)
   const isDeleted = record.stateVersion === 0
   environment.settle(isDeleted ? 'deleted' : 'kept')
-  const lastEvent = writeEvents(record, events, environment)
+  const lastEvent = writeEvents(record, result.events, environment)
   const iamVersion = environment.iamVersion(invocation.kind)
   const kept = { ...record, lastEvent, iamVersion, evictMs: undefined }
   if (!isDeleted) return kept

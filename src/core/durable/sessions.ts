@@ -21,7 +21,7 @@ export function lookUpResult(
   return key.sequence < session.ackedBelow ? 'expired' : 'new'
 }
 
-/** Adds the result of a `new` call. */
+/** Adds the result of a `new` call. Its session becomes the last. */
 export function addResult(
   table: SessionTable,
   key: IdempotencyKey,
@@ -31,20 +31,21 @@ export function addResult(
   const known = table.sessions.findLast(({ id }) => id === key.session)
   const sessions = table.sessions.filter((session) => session !== known)
   sessions.push(addToSession(known, key, result))
+  return { sessions: dropReplies(sessions, limits.sessionBytes), evicted: table.evicted }
+}
+
+/** Evicts the least recently used sessions until at most `maxSessions` are left. */
+export function evict(table: SessionTable, maxSessions: number): SessionTable {
+  const sessions = [...table.sessions]
   let { evicted } = table
   let count = sessions.reduce((sum, { results }) => sum + results.length, 0)
-  while (sessions.length > limits.sessions || count > MAX_RESULTS) {
+  while (sessions.length > maxSessions || count > MAX_RESULTS) {
     const { id, results } = sessions.shift() as Session
     evicted = laterTs(evicted, id)
     count -= results.length
   }
-  return { sessions: dropReplies(sessions, limits.sessionBytes), evicted }
+  return { sessions, evicted }
 }
-
-export const evictAll = ({ sessions, evicted }: SessionTable): SessionTable => ({
-  sessions: [],
-  evicted: sessions.reduce((latest, { id }) => laterTs(latest, id), evicted),
-})
 
 function addToSession(
   known: Session | undefined,

@@ -14,10 +14,7 @@ import {
   resultHandler,
   z,
 } from '../../../src/actors/index.ts'
-import { keyText } from '../../../src/base/bytes.ts'
-import { unpackRows } from '../../../src/core/flaredb/region/packed-rows.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
-import { key } from '../../support/scripted-regions.ts'
 
 const absent = declareDurableActor('absent', { ping: z.void() })
 
@@ -77,16 +74,7 @@ function setUp(options: Partial<DurableWorldOptions> = {}) {
   })
   const world = new DurableWorld({ nodes: 1, actors: [job], ...options })
   const advance = (ms: number) => world.cluster.world.advance(ms)
-  /** The letters for the types of an actor's stored rows, other than its cursors. */
-  const rowsOf = async (actor: string): Promise<string> => {
-    const [{ descriptor } = assert.fail()] = await world.regions(1)
-    const range = { from: key(`${actor}\0d`), to: key(`${actor}\x01`), limit: 100 }
-    const rest = { reverse: false, keysOnly: true, readTs: undefined, bypassTxns: [] }
-    const page = await world.cluster.read({ op: 'scan', ...range, ...rest }, descriptor.id)
-    const rows = page.op === 'scan' ? unpackRows(page.rows) : assert.fail()
-    return rows.map((row) => keyText(row.key)[actor.length + 1]).join('')
-  }
-  return { world, attempts, advance, rowsOf }
+  return { world, attempts, advance, rowsOf: world.rowsOf.bind(world) }
 }
 
 for (const isReused of [false, true]) {

@@ -122,7 +122,11 @@ test('a host whose region was written by another one does not commit from its ca
 })
 
 test('invalid requests and evicted sessions get their error codes', async () => {
-  const world = new DurableWorld({ nodes: 1, actors, durable: { sessions: 1 } })
+  const world = new DurableWorld({
+    nodes: 1,
+    actors,
+    durable: { inlineSessionBytes: 0, resultsMs: 1000 },
+  })
   const call = await world.newCall('log/a', 'add', 'x')
   const future = timestamp(call.id.session * 2n)
   for (const [change, code] of [
@@ -140,6 +144,7 @@ test('invalid requests and evicted sessions get their error codes', async () => 
     assert.equal(codeOf(await world.send({ ...call, ...change })), code, Object.keys(change)[0])
   }
   await world.call('log/a', 'add', 'y')
+  await world.cluster.world.advance(3000)
   assert.equal(codeOf(await world.send(call)), 'session-expired')
   assert.deepEqual(await world.state('log/a'), { items: ['x', 'y'] })
 })
@@ -321,7 +326,7 @@ test('a deleted actor loses its state and timers, but applies no call or message
 })
 
 test('a deleted actor drops its results later, unless it is used again', async () => {
-  const world = new DurableWorld({ nodes: 1, actors, durable: { deletedResultsMs: 5000 } })
+  const world = new DurableWorld({ nodes: 1, actors, durable: { resultsMs: 5000 } })
   const [a, b] = [
     await world.newCall('log/a', 'close', 'c'),
     await world.newCall('log/b', 'close', 'c'),

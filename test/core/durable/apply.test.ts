@@ -55,6 +55,7 @@ const environment: Environment = {
       reply: '',
       record: { ...record, stateVersion: 1, timers: handler === 'cancel' ? [] : record.timers },
       events: [],
+      effects: [],
       sends: handler === 'send' ? [newSend(actor, 'add', input)] : [],
     }
   },

@@ -10,7 +10,7 @@ import {
   NEW_RECORD,
   overflowRecord,
 } from '../../../src/core/durable/record.ts'
-import { addResult } from '../../../src/core/durable/sessions.ts'
+import { addResult, evict } from '../../../src/core/durable/sessions.ts'
 import { MAX_VALUE_BYTES, MAX_WRITE_BYTES } from '../../../src/core/flaredb/region/limits.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
@@ -66,7 +66,7 @@ function largestRecord(): ActorRecord {
   for (let i = 0; i < 2 * limits.MAX_RESULTS; i++) {
     const key = { session: timestamp(BigInt(1 + (i >> 3))), sequence: NOW + i, ackedBelow: NOW }
     const result = { type: 'returned', reply: 'r'.repeat(100) } as const
-    record = { ...record, ...addResult(record, key, result, limits.DURABLE_LIMITS) }
+    record = { ...record, ...evict(addResult(record, key, result, limits.DURABLE_LIMITS), 256) }
   }
   return record
 }

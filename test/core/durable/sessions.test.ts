@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { DURABLE_LIMITS, MAX_SESSION_RESULTS } from '../../../src/core/durable/limits.ts'
 import { NEW_RECORD, type SessionTable, sumBytes } from '../../../src/core/durable/record.ts'
-import { addResult, lookUpResult } from '../../../src/core/durable/sessions.ts'
+import { addResult, evict, lookUpResult } from '../../../src/core/durable/sessions.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
 const keyOf = (session: number, sequence: number, ackedBelow = 0) => ({
@@ -28,7 +28,7 @@ test('no order of attempts runs a call twice, returns the wrong result or exceed
         assert.deepEqual(known, applied.has(name) ? resultOf(name) : 'new')
         if (known !== 'new') continue
         applied.add(name)
-        table = addResult(table, key, resultOf(name), limits)
+        table = evict(addResult(table, key, resultOf(name), limits), limits.sessions)
         assert.deepEqual(lookUpResult(table, key), resultOf(name))
         assert.ok(table.sessions.length <= limits.sessions)
         assert.ok(sumBytes(table.sessions.flatMap(({ results }) => results)) <= limits.sessionBytes)

@@ -386,11 +386,41 @@ deployments:
       taskBytes: count
       lastEvent: count
       formerLife: { (added): { lastSequence: count, overflowTo: count, lastEvent: count } }
+      sessionRows:
+        (added):
+          highest: id
+          round: count
+          isUsed: bool
+          endMs: count
+          sweepFrom: id
 "durable actor: row":
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"
     (value): "0x019201a27432"
   (schemas): [ { version: count, json: text 65536 } ]
+"durable actor: session":
+  (sample):
+    (key): "kind/kÃ©\0s000000000000000c"
+    (value): "0x019293d30000000000000001029193039200a274340506"
+  (schemas):
+    - session:
+        id: id
+        ackedBelow: count
+        results:
+          (list 256):
+            sequence: count
+            result:
+              (optional):
+                (union):
+                  returned: { (tag): 0, reply: text 65536 }
+                  threw:
+                    (tag): 1
+                    name: text 63
+                    message: text 500
+                    code: { (optional): text 63 }
+                    data: { (optional): text 16384 }
+            bytes: count
+      round: count
 "durable actor: task":
   (sample):
     (key): "kind/kÃ©\0t0000000000000c"

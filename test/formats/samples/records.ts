@@ -28,6 +28,7 @@ import {
   numberRecord,
   overflowRecord,
   rowRecord,
+  sessionRecord,
   taskRecord,
 } from '../../../src/core/durable/record.ts'
 import type { StateChange } from '../../../src/core/flaredb/placement/records.ts'
@@ -162,6 +163,7 @@ row(
   rowRecord,
 )
 row('durable actor: task', durableKeys.taskRow(actor, 12), taskRecord)
+row('durable actor: session', durableKeys.sessionRow(actor, 12n), sessionRecord)
 row('durable actor: event', durableKeys.eventRow(actor, 12), eventRecord)
 row('durable actor: idempotency key', durableKeys.keyRow(actor, 'hash'), keyRecord)
 records.output('durable actor: idempotency', () => ({

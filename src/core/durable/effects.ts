@@ -1,0 +1,43 @@
+/** Begins the attempts of effects. A commit leases each attempt, which starts once that commit has succeeded. */
+
+import { VERSION_0_3 } from '../../base/versions.ts'
+import type { ActorRecord, Task } from './record.ts'
+import type { Environment } from './run.ts'
+import { findQueue, readTask, replaceTask } from './tasks.ts'
+import type { ActorId } from './types.ts'
+
+/** Leases end at multiples of this part of their duration, so that one commit finds many that have ended. */
+const LEASE_STEPS = 10
+
+/** The task with its next attempt. If the process is lost, the end of the lease starts another. */
+export function leased(task: Task, environment: Environment): Task {
+  const { nowMs, limits } = environment
+  const { attempts } = task
+  const endMs = nowMs + limits.leaseMs
+  const dueMs = endMs - (endMs % Math.ceil(limits.leaseMs / LEASE_STEPS))
+  const first = environment.hasClusterVersion(VERSION_0_3)
+    ? { count: attempts, last: attempts }
+    : undefined
+  return { ...task, attempts: attempts + 1, dueMs, failed: task.failed ?? first }
+}
+
+/** Claims the effects that a handler has just created, or else queues them. */
+export function startEffects(
+  before: ActorRecord,
+  { kind, key }: ActorId,
+  ids: readonly number[],
+  environment: Environment,
+): ActorRecord {
+  const { rows, nowMs } = environment
+  let record = before
+  for (const id of ids) {
+    const task = readTask(rows, id)
+    // The handler has also cancelled it.
+    if (task?.type !== 'effect') continue
+    const isFirst = (findQueue(record, task.handler)?.firstMs ?? Infinity) > nowMs
+    const attempt = leased(task, environment)
+    const isClaimed = isFirst && environment.claim({ kind, key }, attempt) === 'claimed'
+    record = replaceTask(record, rows, task, isClaimed ? attempt : { ...task, dueMs: nowMs })
+  }
+  return record
+}

@@ -1,0 +1,145 @@
+/** What each operation costs, in counts. A feature that adds an operation adds its budget here. */
+
+import assert from 'node:assert/strict'
+import { type TestContext, test } from 'node:test'
+import { RegionClient } from '../../../src/actors/durable/region-client.ts'
+import {
+  collection,
+  type DurableActor,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  query,
+  resultHandler,
+  z,
+} from '../../../src/actors/index.ts'
+import type { RowWrites } from '../../../src/core/durable/batch.ts'
+import type { ActorCall } from '../../../src/core/durable/types.ts'
+import { DurableWorld, unwrap } from '../../support/durable-world.ts'
+import { MemoryStore } from '../../support/memory-store.ts'
+
+const step = defineEffect({
+  name: 'step',
+  input: z.int(),
+  output: z.int(),
+  run: async (n) => n - 1,
+})
+
+const subject: DurableActor = defineDurableActor({
+  kind: 'subject',
+  state: z.object({ count: z.int().default(0) }),
+  collections: { rows: collection(z.int()) },
+  events: { done: z.int() },
+  timers: { ring: (state) => void state.count++ },
+  handlers: {
+    call: handler(z.void(), (state) => ++state.count),
+    query: query(z.void(), (state) => state.count),
+    event: handler(z.void(), (state, _, { emit }) => emit('done', ++state.count)),
+    timer: handler(z.void(), (_, __, { setTimer }) => setTimer('ring', 10)),
+    message: handler(z.void(), (_, __, { send, self }) =>
+      send(subject, `${self.key}'s peer`).call?.(),
+    ),
+    request: handler(z.void(), (_, __, { request, self }) => {
+      request(subject, `${self.key}'s peer`, { onResult: 'answered' }).call?.()
+    }),
+    answered: resultHandler(z.int(), (state) => void state.count++),
+    effect: handler(z.void(), (_, __, { run }) => void run(step, 1, { onResult: 'next' })),
+    chain: handler(z.void(), (_, __, { run }) => void run(step, 10, { onResult: 'next' })),
+    next: resultHandler(step, (state, result, { run }) => {
+      if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
+      else state.count++
+    }),
+    fill: handler(z.void(), (state, _, { collections }) => {
+      collections.rows.put(`${state.count++}`, 1)
+      return 'a long reply'.repeat(1000)
+    }),
+  },
+})
+
+/**
+ * The most commits, rows read from the store, rows written, and bytes written. Each includes the call that causes the
+ * work, the region's header in each commit, and the wake-up that later finds nothing to do.
+ */
+const BUDGETS = {
+  call: [1, 0, 2, 400],
+  query: [0, 0, 0, 0],
+  event: [1, 0, 3, 400],
+  timer: [2, 10, 8, 600],
+  message: [4, 10, 13, 1000],
+  request: [6, 10, 23, 1600],
+  effect: [3, 10, 14, 1000],
+  chain: [12, 10, 68, 5000],
+} as const
+
+/** Calls as one client would, in one session. */
+function clientOf(world: DurableWorld, first: ActorCall) {
+  let sequence = 0
+  return async (key: string, handler: string): Promise<void> => {
+    const id = { session: first.id.session, sequence: ++sequence, ackedBelow: sequence }
+    const result = unwrap(
+      await world.send({ actor: { kind: 'subject', key }, handler, input: '', id }),
+    )
+    assert.equal(result.type, 'returned')
+  }
+}
+
+/** Ages an actor in every way: many clients, long replies, rows, keys, senders, events, and finished work. */
+async function age(world: DurableWorld, key: string): Promise<void> {
+  const handlers = [...Object.keys(BUDGETS), 'fill']
+  const calls = []
+  for (let i = 0; i < 300; i++) {
+    const call = await world.newCall(`subject/${key}`, handlers[i % handlers.length] as string)
+    calls.push({ ...call, idempotencyKey: i % 2 === 0 ? `${i}` : undefined })
+  }
+  for (const outcome of await world.sendAll(calls)) unwrap(outcome)
+}
+
+function countCosts(t: TestContext) {
+  const writes = t.mock.method(RegionClient.prototype, 'write')
+  const { scan } = MemoryStore.prototype
+  let read = 0
+  t.mock.method(
+    MemoryStore.prototype,
+    'scan',
+    function (this: MemoryStore, ...[range, limit, done]: Parameters<typeof scan>) {
+      scan.call(this, range, limit, (error, page) => {
+        read += page?.rows.length ?? 0
+        done(error as never, page as never)
+      })
+    },
+  )
+  return () => {
+    const commits = writes.mock.calls.map(({ arguments: [rows] }) => rows as RowWrites)
+    const rows = commits.flatMap((each) => [...each])
+    const bytes = rows.reduce((sum, [key, value]) => sum + key.length + (value?.length ?? 0), 0)
+    const awaited = writes.mock.calls.filter(({ arguments: all }) => all[2]?.needsNewTimestamp)
+    const costs = [commits.length, read, rows.length, bytes]
+    writes.mock.resetCalls()
+    read = 0
+    return { costs, oracleRounds: awaited.length }
+  }
+}
+
+for (const key of ['new', 'old']) {
+  test(`each operation on an actor that is ${key} is within its budget`, async (t) => {
+    const world = new DurableWorld({ nodes: 1, actors: [subject] })
+    const settle = () => world.cluster.world.advance(12_000)
+    const call = clientOf(world, await world.newCall('subject/any', 'call'))
+    if (key === 'old') await age(world, key)
+    // Until the region has measured its size.
+    await world.cluster.world.advance(120_000)
+    await call(key, 'message')
+    await settle()
+    const take = countCosts(t)
+    for (const [operation, budget] of Object.entries(BUDGETS)) {
+      await call(key, operation)
+      await settle()
+      const { costs, oracleRounds } = take()
+      assert.ok(
+        costs.every((cost, i) => cost <= (budget[i] as number)),
+        `${operation} costs ${costs}; the budget is ${budget}`,
+      )
+      assert.equal(oracleRounds, 0, operation)
+    }
+  })
+}

@@ -1,0 +1,87 @@
+/** Sessions that leave their actor's record, return to it, and expire. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { defineDurableActor, handler, z } from '../../../src/actors/index.ts'
+import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
+import type { ActorCall } from '../../../src/core/durable/types.ts'
+import { DurableWorld } from '../../support/durable-world.ts'
+
+const counter = defineDurableActor({
+  kind: 'counter',
+  state: z.object({ count: z.int().default(0) }),
+  handlers: {
+    add: handler(z.void(), (state) => ++state.count),
+    close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
+  },
+})
+const RESULTS_MS = 60_000
+
+function setUp() {
+  const durable = { resultsMs: RESULTS_MS, pageRows: 16 }
+  const world = new DurableWorld({ nodes: 1, actors: [counter], durable })
+  const repliesTo = async (calls: readonly ActorCall[]) =>
+    (await world.sendAll(calls)).map((outcome) => {
+      if (!outcome.ok) return outcome.problem.code
+      return outcome.value.type === 'returned' ? outcome.value.reply : outcome.value.message
+    })
+  /** Each is the first call of a new client. */
+  const newCalls = async (count: number) => {
+    const calls: ActorCall[] = []
+    while (calls.length < count) calls.push(await world.newCall('counter/a', 'add'))
+    return calls
+  }
+  return { world, repliesTo, newCalls, advance: (ms: number) => world.cluster.world.advance(ms) }
+}
+
+const nextOf = (call: ActorCall): ActorCall => ({ ...call, id: { ...call.id, sequence: 2 } })
+
+test('a full table of 0.2.0 moves to rows, and deduplicates retries at every step', async () => {
+  const { world, repliesTo, newCalls } = setUp()
+  const [node = assert.fail()] = world.cluster.names
+  const setVersion = (clusterVersion: number) =>
+    world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
+  setVersion(FIRST_VERSION)
+  const calls = await newCalls(257)
+  const replies = await repliesTo(calls)
+  replies[0] = 'session-expired'
+  assert.deepEqual(await repliesTo(calls), replies)
+  assert.equal(await world.rowsOf('counter/a'), '')
+  setVersion(VERSION_0_3)
+  for (const count of [1, 10, 40]) {
+    await repliesTo(await newCalls(count))
+    await world.restartAll()
+    assert.deepEqual(await repliesTo(calls), replies)
+  }
+  assert.ok((await world.rowsOf('counter/a')).length > 290)
+  assert.deepEqual(await world.state('counter/a'), { count: 308 })
+})
+
+test('rows expire, after which a retry is refused, but a client that has called since is not', async () => {
+  const { world, repliesTo, newCalls, advance } = setUp()
+  const [steady = assert.fail(), ...calls] = await newCalls(50)
+  await repliesTo([steady])
+  const replies = await repliesTo(calls)
+  await advance(RESULTS_MS * 1.5)
+  assert.deepEqual(await repliesTo(calls), replies)
+  assert.deepEqual(await repliesTo([nextOf(steady)]), ['51'])
+  await advance(RESULTS_MS * 2)
+  assert.equal(await world.rowsOf('counter/a'), '')
+  assert.deepEqual(await repliesTo([steady, nextOf(steady)]), ['1', '51'])
+  assert.deepEqual(new Set(await repliesTo(calls.slice(0, 40))), new Set(['session-expired']))
+  assert.deepEqual(await world.state('counter/a'), { count: 51 })
+})
+
+test('the row that a session has left behind does not outlast it in a deleted actor', async () => {
+  const { world, repliesTo, newCalls, advance } = setUp()
+  const [first = assert.fail(), ...others] = await newCalls(20)
+  await repliesTo([first, ...others])
+  const calls = [nextOf(first), { ...first, handler: 'close', id: { ...first.id, sequence: 3 } }]
+  await repliesTo(calls)
+  for (let step = 0; step < 6; step++) {
+    await advance(RESULTS_MS / 2)
+    assert.match(`${await repliesTo(calls)}`, /^21,$|^session-expired,session-expired$/)
+  }
+  assert.deepEqual(await repliesTo([first]), ['session-expired'])
+  assert.equal(await world.snapshot('counter/a'), undefined)
+})
