@@ -98,7 +98,11 @@ export class Deployments {
   async #trySwitch(target: Target, options: DeployOptions): Promise<DeployResult> {
     const { removeKinds = false, check = '' } = options
     const method = check === 'only' ? methods.check : methods.deploy
-    const { stream, failure } = this.#endpoints.stream(fullName, method, { ...target, removeKinds, check })
+    const { stream, failure } = this.#endpoints.stream(fullName, method, {
+      ...target,
+      removeKinds,
+      check,
+    })
     const nodes = new Map<string, NodeProgress>()
     let report: CheckReport | undefined
     try {

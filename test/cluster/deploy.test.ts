@@ -298,7 +298,10 @@ export const book = defineDurableActor({
   assert.ok(reports.some(isFair), 'the large actor has not delayed the small one')
 
   const exits = 'z.number().refine(() => process.exit(3))'
-  await assert.rejects(deployBook({ value: exits }), /on book\/(large|small).*code: 3.*--check skip/s)
+  await assert.rejects(
+    deployBook({ value: exits }),
+    /on book\/(large|small).*code: 3.*--check skip/s,
+  )
   const effect = `paid: resultHandler(defineEffect({ name: 'pay', input: z.void(), output: z.void(), secrets: ['UNSET'], run: async () => {} }), () => {})`
   await assert.rejects(deployBook({ effect }), /secret UNSET of effect pay.*"n1", "n2", "n3"/s)
 

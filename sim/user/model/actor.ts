@@ -90,7 +90,8 @@ export class ModelActor {
       code: this.#code,
       limits: LIMITS,
       scheduler: ONE_HANDLER_PER_JOB,
-      hasClusterVersion: () => true, codeAgeMs: () => YEAR_MS,
+      hasClusterVersion: () => true,
+      codeAgeMs: () => YEAR_MS,
     }
     this.#environment = new HostEnvironment(context, shared, claims)
     this.#chores = new Chores(this.#environment, submit)

@@ -2,7 +2,12 @@
 
 import { type ActorDefinition, type Caller, defineActor } from '../../runtime/index.ts'
 import type { NodeActorDeps } from '../options.ts'
-import { type DeployerProtocol, type DeployStep, deployerActor, type NodeReport } from './protocol.ts'
+import {
+  type DeployerProtocol,
+  type DeployStep,
+  deployerActor,
+  type NodeReport,
+} from './protocol.ts'
 import { ReportRelay } from './report-relay.ts'
 
 const MAX_WAITING = 8

@@ -1,7 +1,7 @@
 /** `plasma actor`: calls, lists, inspects and follows the actors that the nodes have loaded. */
 
-import { parseStrictJson } from '../../base/json.ts'
 import type { Command } from 'commander'
+import { parseStrictJson } from '../../base/json.ts'
 import { ActorError, type ActorTask, type InspectedActor } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseCount, withConnectionFlags } from '../flags.ts'

@@ -34,7 +34,8 @@ export function defineDeadLetterCommands(actor: Command): void {
 
 async function deleteActor({ actors, out }: Session, kind: string, key: string) {
   const name = `${kind}/${key}`
-  if (!(await actors.delete(kind, key))) throw new ActorError('not-found', `there is no actor ${name}`)
+  if (!(await actors.delete(kind, key)))
+    throw new ActorError('not-found', `there is no actor ${name}`)
   out.result({ kind, key, deleted: true }, escapeText(`deleted ${name}`))
   return EXIT.ok
 }

@@ -41,7 +41,10 @@ export function defineCommand(deploy: Command): void {
         // Before the deployment, because they may explain its failure.
         for (const warning of warnings)
           console.error(`plasma: warning: ${describeWarning(warning)}`)
-        await run(out, flags, async (options) => ({ ...(await client.deployments.deploy(bundle, options)), warnings }))
+        await run(out, flags, async (options) => ({
+          ...(await client.deployments.deploy(bundle, options)),
+          warnings,
+        }))
       }),
     )
   deploy

@@ -4,6 +4,7 @@ import type { CodeStatus } from '../../actors/options.ts'
 import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
+import type { CheckInput, CheckOutput } from '../../core/durable/findings.ts'
 import { userShards } from '../../runtime/index.ts'
 import { ActorProcess, type Death } from '../../runtime/threads/actor-process.ts'
 import type { NodeShards } from '../../runtime/threads/node-shards.ts'
@@ -12,9 +13,8 @@ import { packageFile } from '../config/own-files.ts'
 import { ConfigError } from '../config/problem.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import type { DeployedCode } from '../deploy/bundles.ts'
-import type { NodeSpec } from '../spec.ts'
-import type { CheckInput, CheckOutput } from '../../core/durable/findings.ts'
 import type { CheckTask } from '../deploy/check.ts'
+import type { NodeSpec } from '../spec.ts'
 import { parseActivity } from './guard.ts'
 import { IncidentLog } from './incidents.ts'
 import type { Code, Description } from './load.ts'
@@ -97,11 +97,15 @@ export class ActorProcesses implements UserShardDeps {
     const task: CheckTask = { node, code, current: this.#deployed }
     const [name, data] = input ? ['checkPage', input] : ['beginCheck', task]
     try {
-      return (await process.call(name, data, limits.handlerTimeoutMs + CHECK_MARGIN_MS)) as CheckOutput | undefined
+      return (await process.call(name, data, limits.handlerTimeoutMs + CHECK_MARGIN_MS)) as
+        | CheckOutput
+        | undefined
     } catch (error) {
       process.kill()
       const running = parseActivity((await process.ended).activity)
-      throw running ? new Error(`on ${running.kind}/${running.key}, ${(error as Error).message}`) : error
+      throw running
+        ? new Error(`on ${running.kind}/${running.key}, ${(error as Error).message}`)
+        : error
     }
   }
 

@@ -50,7 +50,10 @@ export async function beginCheck(task: CheckTask): Promise<CheckOutput> {
   return { ...NOTHING_CHECKED, findings }
 }
 
-export async function checkPage(input: CheckInput, run: RunUserCode): Promise<CheckOutput | undefined> {
+export async function checkPage(
+  input: CheckInput,
+  run: RunUserCode,
+): Promise<CheckOutput | undefined> {
   // Another deployment has staged the same bundle since.
   if (begun === undefined) return undefined
   const { kinds, current: currentCode } = begun

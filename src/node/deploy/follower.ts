@@ -4,7 +4,12 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises'
-import { type DeployStep, deployerActor, MAX_ERROR_LENGTH, type NodeReport } from '../../actors/deployer/protocol.ts'
+import {
+  type DeployStep,
+  deployerActor,
+  MAX_ERROR_LENGTH,
+  type NodeReport,
+} from '../../actors/deployer/protocol.ts'
 import type { DeploymentStore } from '../../api/deploy/store.ts'
 import { must } from '../../base/assert.ts'
 import type { Log, Meter } from '../../base/ports.ts'
@@ -78,7 +83,9 @@ export class DeploymentFollower {
   /** See `NodeActorDeps.deploy`. */
   async step(step: DeployStep, token: number): Promise<void> {
     const { spec, shards } = this.#deps
-    const outcome = await this.#enqueue(() => this.#run(step)).catch((error) => ({ error: messageOf(error) }))
+    const outcome = await this.#enqueue(() => this.#run(step)).catch((error) => ({
+      error: messageOf(error),
+    }))
     const report = { manifest: undefined, error: undefined, ...outcome }
     shards.external.send(deployerActor.ref(spec.tree.node, ''), { kind: 'done', token, report })
     if (step.kind === 'follow') this.#warmUp()
