@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { RegionClient } from '../../../src/actors/durable/region-client.ts'
+import { GarbageCollector } from '../../../src/actors/flaredb/region/garbage-collector.ts'
 import {
   collection,
   type DurableActor,
@@ -96,6 +97,8 @@ async function age(world: DurableWorld, key: string): Promise<void> {
 
 function countCosts(t: TestContext) {
   const writes = t.mock.method(RegionClient.prototype, 'write')
+  // Its passes belong to no operation.
+  t.mock.method(GarbageCollector.prototype, 'tick', () => {})
   const { scan } = MemoryStore.prototype
   let read = 0
   t.mock.method(
@@ -126,8 +129,6 @@ for (const key of ['new', 'old']) {
     const settle = () => world.cluster.world.advance(12_000)
     const call = clientOf(world, await world.newCall('subject/any', 'call'))
     if (key === 'old') await age(world, key)
-    // Until the region has measured its size.
-    await world.cluster.world.advance(120_000)
     await call(key, 'message')
     await settle()
     const take = countCosts(t)
