@@ -319,11 +319,7 @@ export const CHAINFIRE = [
   mutant(
     'live-values-not-moved',
     'a file of large values is removed only after its live ones have moved',
-    edit(
-      'storage/values/large-values.ts',
-      'if (error || sparse.size === 0) removeRest(error)',
-      'if (error || sparse) removeRest(error)',
-    ),
+    edit('storage/values/large-values.ts', 'sparse.size === 0 ? undefined', 'sparse ? undefined'),
   ),
   mutant(
     'backup-not-pinned',

@@ -62,7 +62,7 @@ export class ModelTransport implements ActorTransport {
   }
 
   call(call: ActorCall): Result<'call'> {
-    return this.#request(() => {
+    return this.#request<CallResult>(() => {
       const { actor, handler, input, id } = call
       const definition = this.#definitionOf(actor)
       const rejection = isRepair(handler) ? undefined : checkCallable(definition, call)
@@ -96,7 +96,7 @@ export class ModelTransport implements ActorTransport {
   }
 
   list(kind: string, { prefix = '', after, withDeadLetters }: ListOptions): Result<'list'> {
-    return this.#request(() => {
+    return this.#request<ActorPage>(() => {
       const bounds = [prefix || undefined, after].filter((key) => key !== undefined)
       const error = checkKind(kind) ?? bounds.map(checkActorKey).find(Boolean)
       if (error !== undefined) return problem('invalid', error)

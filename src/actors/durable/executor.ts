@@ -84,6 +84,14 @@ export class Executor implements Runnable {
     return this.#phase === 'idle' || this.#phase === 'loaded' ? this.#ready.first : undefined
   }
 
+  /** Busy actors may fill only half of the thread's queue, so the others still get in. */
+  hasSpaceFor(row: KeyText): boolean {
+    const { scheduler, environment } = this.#options
+    const { queueBytes, actorQueueBytes } = environment.limits
+    const own = this.actors.get(row)?.jobBytes ?? 0
+    return own < actorQueueBytes && scheduler.jobBytes < (own === 0 ? queueBytes : queueBytes / 2)
+  }
+
   submit(job: Job): QueuedJob {
     const { scheduler, cache } = this.#options
     const row = job.actor ?? REGION_ROW

@@ -13,7 +13,7 @@ import { type AttemptReport, applyQueue, applyReport } from '../../core/durable/
 import { NO_TS } from '../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, ResultRow } from '../../core/flaredb/region/types.ts'
 import type { Caller, Context } from '../../runtime/index.ts'
-import type { ActiveActor, QueuedJob } from './active-actor.ts'
+import type { ActiveActor } from './active-actor.ts'
 import type { ActorCache } from './cache.ts'
 import { Chores } from './chores.ts'
 import { Claims } from './claims.ts'
@@ -21,18 +21,17 @@ import type { EffectRunner } from './effect-runner.ts'
 import { HostEnvironment } from './environment.ts'
 import { EventNotices } from './event-notices.ts'
 import { Executor } from './executor.ts'
+import { HostRequest, type Item, type RequestCaller, type RequestOptions } from './host-request.ts'
 import type { UserCode } from './invoke.ts'
 import { runDelivery } from './jobs.ts'
 import { MessageSender } from './message-sender.ts'
 import type { NoticePosition, NoticeReply } from './protocol.ts'
-import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
+import { NOT_READY, type RegionClient } from './region-client.ts'
 import type { Scheduler } from './scheduler.ts'
 import { WakeIndex } from './wake-index.ts'
 
 /** The memory of a queued call or message, besides its input. */
 const ITEM_BYTES = 512
-/** How long the results of a request wait for its other items. */
-const STRAGGLER_MS = 10
 const MAX_INSPECTED_ACTORS = 100
 
 const QUEUE_FULL: CallOutcome = {
@@ -63,16 +62,6 @@ export interface HostOptions extends HostServices {
   /** The host no longer knows what is committed, and must be replaced. */
   onStale(): void
 }
-
-/** One call, delivery or report of a request. */
-interface Item<Result> {
-  readonly actor: KeyText
-  readonly bytes: number
-  readonly isQuery?: boolean
-  run(batch: Batch, actor: ActiveActor): Result
-}
-
-type RequestCaller<Result> = Caller<readonly (Result | undefined)[], RegionWriteError>
 
 export class Host {
   readonly #options: HostOptions
@@ -116,7 +105,7 @@ export class Host {
   }
 
   call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
-    const items = calls.map((call): Item<CallOutcome | undefined> => {
+    const items = calls.map((call): Item<CallOutcome> => {
       const row = actorRow(call.actor)
       const asksOnly =
         roleOf(this.#options.code.kinds.get(call.actor.kind), call.handler) === 'query'
@@ -132,11 +121,11 @@ export class Host {
         },
       }
     })
-    this.#serve(caller, items, QUEUE_FULL, (queued) => this.#executor.withdraw(queued))
+    this.#serve({ caller, items, whenFull: QUEUE_FULL, withdraws: true })
   }
 
   deliver(deliveries: readonly Delivery[], caller: RequestCaller<number>): void {
-    const items = deliveries.map((delivery): Item<number | undefined> => {
+    const items = deliveries.map((delivery): Item<number> => {
       const row = actorRow(delivery.to)
       const cursor = cursorRow(row, delivery.from)
       const bytes = delivery.messages.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
@@ -145,12 +134,12 @@ export class Host {
       return { actor: row, bytes: bytes + cursor.length, run }
     })
     // A delivery keeps its place in the queue, and its sender learns the result with the next one.
-    this.#serve(caller, items, undefined, () => true)
+    this.#serve({ caller, items })
   }
 
   report(reports: readonly AttemptReport[], caller: RequestCaller<boolean>): void {
     const items = reports.map(
-      (report): Item<boolean | undefined> => ({
+      (report): Item<boolean> => ({
         actor: actorRow(report.actor),
         bytes: ITEM_BYTES + report.text.length,
         run: (batch, actor) => {
@@ -160,7 +149,7 @@ export class Host {
         },
       }),
     )
-    this.#serve(caller, items, undefined, () => true)
+    this.#serve({ caller, items })
   }
 
   awaitEvents(
@@ -190,73 +179,12 @@ export class Host {
     return { actors: shown, queuedJobs, deliveries: this.#sender.deliveries }
   }
 
-  /**
-   * The items may be spread over several commits. So that one actor does not delay the others, the reply
-   * leaves out those that `giveUp` accepts, soon after the first result. It also leaves out those that failed.
-   */
-  #serve<Result>(
-    caller: RequestCaller<Result>,
-    items: readonly Item<Result | undefined>[],
-    whenFull: Result | undefined,
-    giveUp: (queued: QueuedJob) => boolean,
-  ): void {
+  #serve<Result>(request: RequestOptions<Result>): void {
     const { context, region, waitMs } = this.#options
-    if (items.length === 0 || !items.every(({ actor }) => region.contains(actor))) {
+    const { items, caller } = request
+    if (items.length === 0 || !items.every(({ actor }) => region.contains(actor)))
       caller.reject(NOT_READY)
-      return
-    }
-    const results = items.map((): Result | undefined => undefined)
-    const pending = new Set<QueuedJob>()
-    let isMixed = items.some(({ actor }) => actor !== items[0]?.actor)
-    let failure: RegionWriteError | undefined
-    let failed = 0
-    const advance = (): void => {
-      if (pending.size > 0) return
-      timer.cancel()
-      // The failure of some items is not that of the others.
-      if (failure === undefined || (failed < items.length && failure !== UNDETERMINED))
-        caller.replyNow(results)
-      else caller.rejectNow(failure)
-    }
-    const timer = context.createTimer(() => {
-      for (const queued of pending) if (giveUp(queued)) pending.delete(queued)
-      context.mark('durable.stragglers')
-      advance()
-    })
-    timer.start(waitMs)
-    for (const [index, item] of items.entries()) {
-      if (this.#isFull(item.actor)) {
-        context.mark('durable.queue-full')
-        results[index] = whenFull
-        continue
-      }
-      let result: Result | undefined
-      const queued = this.#executor.submit({
-        ...item,
-        run(batch, actor) {
-          result = item.run(batch, actor)
-        },
-        done(error) {
-          if (!pending.delete(queued)) return
-          if (error === undefined) results[index] = result
-          else if (failure !== UNDETERMINED) failure = error
-          if (error !== undefined) failed++
-          if (isMixed && pending.size > 0) timer.start(STRAGGLER_MS)
-          isMixed = false
-          advance()
-        },
-      })
-      pending.add(queued)
-    }
-    advance()
-  }
-
-  /** Busy actors may fill only half of the thread's queue, so the others still get in. */
-  #isFull(row: KeyText): boolean {
-    const { scheduler, limits } = this.#options
-    const own = this.#executor.actors.get(row)?.jobBytes ?? 0
-    const shared = own === 0 ? limits.queueBytes : limits.queueBytes / 2
-    return own >= limits.actorQueueBytes || scheduler.jobBytes >= shared
+    else new HostRequest(context, this.#executor, request).start(waitMs)
   }
 
   #onCommitted({ changed, emitters, firstWakeRow }: Batch): void {

@@ -21,6 +21,11 @@ export const problem = (code: ActorErrorCode, text: string): ActorOutcome<never>
   problem: { code, text },
 })
 
+export const NEW_PERMISSION = problem(
+  'unavailable',
+  'a deployment has changed the permission; try again',
+)
+
 export const failWith =
   (done: Done<never>): OnFailure =>
   ({ problem: { reason, text } }) =>

@@ -13,7 +13,6 @@ import {
   isRepair,
   type KindAccess,
   permissionOf,
-  type RoutedCall,
   roleOf,
 } from '../../core/durable/iam.ts'
 import {
@@ -38,7 +37,6 @@ import type {
   ActorId,
   ActorOutcome,
   ActorPage,
-  ActorProblem,
   ActorSnapshot,
   CallResult,
   InspectRequest,
@@ -54,14 +52,15 @@ import type { ResultRow, Timestamp } from '../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
 import { type Clients, createClients } from '../flaredb/router/clients.ts'
-import { andThen, errorOutcome } from '../flaredb/router/outcome.ts'
+import { andThen } from '../flaredb/router/outcome.ts'
 import { Reader } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
 import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
 import { onceOf } from './idempotency.ts'
-import { type Done, failWith, problem, UNKNOWN_CODE } from './outcome.ts'
+import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
+import { type CallDeps, PendingCall } from './pending-call.ts'
 import { type Subscription, Subscriptions } from './subscriptions.ts'
 
 export interface DurableRouterOptions {
@@ -88,19 +87,14 @@ export interface ListRequest extends ListOptions {
 type Kind = KindAccess & { readonly collections: object }
 
 /** What the views of a router share. */
-interface Shared {
-  readonly clients: Clients
-  readonly catalog: Catalog | undefined
+interface Shared extends CallDeps {
   known(): KnownKinds<Kind>
-  readonly batcher: CallBatcher
   readonly subscriptions: Subscriptions
 }
 
 const MAX_POLL_MS = 10_000
 const PAGE_ROWS = 1000
 const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
-const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
-const NEW_PERMISSION = problem('unavailable', 'a deployment has changed the permission; try again')
 
 export class DurableRouter {
   readonly #clients: Clients
@@ -170,67 +164,11 @@ export class DurableRouter {
     const access = permission === undefined ? undefined : { permission, lacksProject }
     const deployment = this.#known.deploymentOf(actor.kind) || undefined
     const once = onceOf(request, principal)
-    let call = { actor, handler, input, id, access, principal, once, deployment }
-    const { cache, timestamps } = this.#clients
+    const call = { actor, handler, input, id, access, principal, once, deployment }
     const isQuery = roleOf(definition, handler) === 'query'
-    let mayBeApplied = false
-    let apart = false
-    const finish: Done<CallResult> = (outcome) => {
-      if (outcome.ok || isQuery || !mayBeApplied) done(outcome)
-      else done(problem('undetermined', `the call may have been applied: ${outcome.problem.text}`))
-    }
-    const fail = failWith(finish)
-    this.#begin(checkCall(request), finish, (backoff) => {
-      const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(actorRow(call.actor)) }
-      const attempt = (): void =>
-        cache.locate(
-          position,
-          backoff,
-          andThen(fail, (region) =>
-            this.#shared.batcher.send(region, call, { backoff, apart }, (response) => {
-              if (response.type === 'failed') fail(response.failure)
-              else if (response.type === 'retry') {
-                mayBeApplied ||= response.maybeApplied
-                backoff.retry(response.afterMs, response.failure, attempt, fail)
-              } else if (response.value === undefined) {
-                apart = true
-                backoff.retry(0, NOT_STARTED, attempt, fail)
-              } else if (response.value.type !== 'rejected')
-                finish({ ok: true, value: response.value })
-              else {
-                this.#onRejected(call, response.value, finish, (deployment) => {
-                  call = { ...call, deployment }
-                  attempt()
-                })
-              }
-            }),
-          ),
-        )
-      // The eviction of a session from the future would expire all sessions until then.
-      timestamps.validate(call.id.session, backoff, fail, attempt)
-    })
-  }
-
-  /** During a deployment, this thread or the actor's host may have had the older code. */
-  #onRejected(
-    { actor: { kind }, handler, access, deployment = 0 }: RoutedCall,
-    { code, text }: ActorProblem,
-    finish: Done<never>,
-    retry: (deployment: number) => void,
-  ): void {
-    const { catalog } = this.#shared
-    if (!catalog?.isDeployable(kind) || (code !== 'not-found' && code !== 'incompatible')) {
-      finish(problem(code, text))
-      return
-    }
-    void catalog.refresh().then((isCurrent) => {
-      const [latest, definition] = [catalog.current.deploymentOf(kind), catalog.get(kind)]
-      const permission = definition && permissionOf(definition, handler)
-      if (!isCurrent) finish(problem('unavailable', UNKNOWN_CODE))
-      else if (latest === deployment) finish(problem(code, text))
-      else if (permission === access?.permission) retry(latest)
-      else finish(NEW_PERMISSION)
-    })
+    this.#begin(checkCall(request), done, (backoff) =>
+      new PendingCall(this.#shared, call, isQuery, backoff, done).start(),
+    )
   }
 
   /** A linearizable read that runs no user code. The value is undefined if there is no such actor. */

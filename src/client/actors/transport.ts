@@ -1,5 +1,6 @@
 /** How the typed client reaches a cluster: over gRPC, or inside the simulator. */
 
+import type { Result } from '../../base/result.ts'
 import type {
   ActorCall,
   ActorErrorCode,
@@ -19,9 +20,7 @@ export interface TransportProblem {
   readonly text: string
 }
 
-export type TransportOutcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly problem: TransportProblem }
+export type TransportOutcome<T> = Result<T, TransportProblem>
 
 /** Each request is one attempt at one node, and never rejects. Times are in milliseconds. */
 export interface ActorTransport {

@@ -1,5 +1,6 @@
 /** The domain types of durable actors. Inputs, replies and states are JSON text. */
 
+import type { Result } from '../../base/result.ts'
 import type { IdempotencyKey } from '../flaredb/region/types.ts'
 
 export interface ActorId {
@@ -93,9 +94,7 @@ export interface ActorProblem {
   readonly text: string
 }
 
-export type ActorOutcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly problem: ActorProblem }
+export type ActorOutcome<T> = Result<T, ActorProblem>
 
 /** The committed state of an actor. */
 export interface ActorSnapshot {

@@ -1,8 +1,8 @@
 /** The result type of IAM operations, which return expected failures instead of throwing them. */
 
-export type Outcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly problem: Problem }
+import type { Result } from '../../base/result.ts'
+
+export type Outcome<T> = Result<T, Problem>
 
 export type Done<T> = (outcome: Outcome<T>) => void
 
@@ -28,7 +28,7 @@ export interface Problem {
   readonly field?: string
 }
 
-export const success = <T>(value: T): Outcome<T> => ({ ok: true, value })
+export { success } from '../../base/result.ts'
 
 export const failure = (reason: ProblemReason, text: string, field?: string): Outcome<never> => ({
   ok: false,

@@ -8,6 +8,7 @@
 
 import { type Bytes, compareBytes } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
+import { type Procedure, perform, runProcedure } from '../procedure.ts'
 import { openRecord } from '../record.ts'
 import type { SegmentFiles } from '../segments/files.ts'
 import { Steps } from '../steps.ts'
@@ -94,7 +95,8 @@ export class LargeValues implements SizedStore {
   compact(range: KeyRange, done: Callback<void>): void {
     const compactRows = (error?: Error): void =>
       error === undefined ? this.#store.compact(range, done) : done(error)
-    if (this.#hasFilesIn(range)) this.#collections.add((next) => this.#collect(next), compactRows)
+    if (this.#hasFilesIn(range))
+      this.#collections.add((next) => runProcedure(this.#collect(), next), compactRows)
     else compactRows()
   }
 
@@ -157,100 +159,97 @@ export class LargeValues implements SizedStore {
     })
   }
 
-  #collect(done: Callback<void>): void {
-    // In a write step, so that every pointer to the sealed files is in LevelDB.
-    let sizes: ReadonlyMap<number, number>
+  *#collect(): Procedure {
+    const remaining = yield* this.#findSparse(yield* this.#seal())
+    // Rows move in key order, so the files of a pass may all stay until its end. On a nearly full disk, a pass
+    // therefore takes only some of them.
+    while (remaining.size > 0)
+      yield* this.#evacuate(takeWithin(remaining, this.#store.stats().freeBytes / 2))
+  }
+
+  /** Returns the sizes of the sealed files. It is a write step, so that every pointer to them is in LevelDB. */
+  *#seal(): Procedure<ReadonlyMap<number, number>> {
+    let sizes: ReadonlyMap<number, number> = new Map()
     const seal = (next: Callback<void>): void => {
       sizes = this.#log.seal()
       next(undefined)
     }
-    this.#writes.add(seal, (error) => (error ? done(error) : this.#sweep(sizes, done)))
+    yield* perform((done) => this.#writes.add(seal, done))
+    return sizes
   }
 
-  #sweep(sizes: ReadonlyMap<number, number>, done: Callback<void>): void {
-    const { range, limits } = this.#options
+  *#findSparse(sizes: ReadonlyMap<number, number>): Procedure<Sparse> {
     const liveBytes = new Map<number, number>()
-    const count: Visitor = (rows, next) => {
-      for (const { segment, length } of rows)
+    for (let range: KeyRange | undefined = this.#options.range; range !== undefined; ) {
+      const page: PointerPage = yield* this.#readPointers(range)
+      for (const { segment, length } of page.rows)
         liveBytes.set(segment, (liveBytes.get(segment) ?? 0) + length)
-      next(undefined)
+      range = page.rest
     }
-    this.#visitPointers(range, count, (error) => {
-      if (error !== undefined) return done(error)
-      const sparse = new Map<number, number>()
-      for (const [segment, size] of sizes) {
-        const live = liveBytes.get(segment) ?? 0
-        const minBytes = Math.max(size * MIN_LIVE_SHARE, limits.segmentBytes * MIN_SIZE_SHARE)
-        if (live < minBytes) sparse.set(segment, live)
-      }
-      this.#evacuate(sparse, done)
-    })
+    const sparse: Sparse = new Map()
+    for (const [segment, size] of sizes) {
+      const live = liveBytes.get(segment) ?? 0
+      const minBytes = Math.max(
+        size * MIN_LIVE_SHARE,
+        this.#options.limits.segmentBytes * MIN_SIZE_SHARE,
+      )
+      if (live < minBytes) sparse.set(segment, live)
+    }
+    return sparse
   }
 
-  /**
-   * Rows move in key order, so the files of a pass may all stay until its end. On a nearly full disk, a
-   * pass therefore takes only some of them.
-   */
-  #evacuate(remaining: Sparse, done: Callback<void>): void {
-    const sparse = takeWithin(remaining, this.#store.stats().freeBytes / 2)
-    const nextPass = (error?: Error): void =>
-      error || remaining.size === 0 ? done(error) : this.#evacuate(remaining, done)
-    const move: Visitor = (rows, next) => {
-      const live = rows.filter(({ segment }) => sparse.has(segment))
-      this.#move(live, sparse, next)
+  /** Moves the live values out of these files, and removes each as soon as it has none. */
+  *#evacuate(sparse: Sparse): Procedure {
+    yield* this.#remove(takeEmpty(sparse))
+    let range = sparse.size === 0 ? undefined : this.#options.range
+    while (range !== undefined) {
+      const page: PointerPage = yield* this.#readPointers(range)
+      yield* this.#move(
+        page.rows.filter(({ segment }) => sparse.has(segment)),
+        sparse,
+      )
+      range = page.rest
     }
     // Their other rows were deleted in the meantime.
-    const removeRest = (error?: Error): void =>
-      error ? done(error) : this.#remove([...sparse.keys()], nextPass)
-    this.#remove(takeEmpty(sparse), (error) => {
-      if (error || sparse.size === 0) removeRest(error)
-      else this.#visitPointers(this.#options.range, move, removeRest)
-    })
+    yield* this.#remove([...sparse.keys()])
   }
 
-  #visitPointers(range: KeyRange, visit: Visitor, done: Callback<void>): void {
-    this.#store.scan(range, DEFAULT_PAGE_LIMIT, (error, page) => {
-      if (page === undefined) return done(error)
-      const pointers = orFail(done, () => page.rows.map((row) => this.#pointerOf(...row)))
-      if (pointers === undefined) return
-      const rows = page.rows.flatMap(([key], i) => (pointers[i] ? [{ key, ...pointers[i] }] : []))
-      visit(rows, (error) => {
-        if (error !== undefined || !page.more) done(error)
-        else this.#visitPointers(rangeAfter(range, page.rows), visit, done)
-      })
+  *#readPointers(range: KeyRange): Procedure<PointerPage> {
+    const page = yield* perform<Page>((done) => this.#store.scan(range, DEFAULT_PAGE_LIMIT, done))
+    const rows = page.rows.flatMap(([key, stored]) => {
+      const pointer = this.#pointerOf(key, stored)
+      return pointer ? [{ key, ...pointer }] : []
     })
+    return { rows, rest: page.more ? rangeAfter(range, page.rows) : undefined }
   }
 
-  /** Writes rows again. They are read in the write step, because a batch may have changed them. */
-  #move(rows: readonly PointerRow[], sparse: Sparse, done: Callback<void>): void {
-    const sizes = rows.map(({ length }) => length)
-    const keys = rows.slice(0, countWithin(sizes, this.#options.limits.moveBytes)).map(keyOf)
-    const rewrite = (next: Callback<void>): void =>
-      this.getMany(keys, (error, values = []) => {
-        if (error !== undefined) return next(error)
-        this.#options.mark?.('values.moved')
-        const ops = orFail(next, () => keys.flatMap((key, i) => verifiedPut(key, values[i])))
-        if (ops) this.#write(ops, next)
-      })
-    const moveRest = (error?: Error): void =>
-      error ? done(error) : this.#move(rows.slice(keys.length), sparse, done)
-    for (const { segment, length } of rows.slice(0, keys.length))
-      sparse.set(segment, (sparse.get(segment) as number) - length)
-    if (keys.length === 0) done(undefined)
-    else {
-      this.#writes.add(rewrite, (error) =>
-        error ? done(error) : this.#remove(takeEmpty(sparse), moveRest),
-      )
+  *#move(rows: PointerRow[], sparse: Sparse): Procedure {
+    while (rows.length > 0) {
+      const sizes = rows.map(({ length }) => length)
+      const batch = rows.splice(0, countWithin(sizes, this.#options.limits.moveBytes))
+      const rewrite = (next: Callback<void>) => runProcedure(this.#rewrite(batch.map(keyOf)), next)
+      yield* perform((done) => this.#writes.add(rewrite, done))
+      for (const { segment, length } of batch)
+        sparse.set(segment, (sparse.get(segment) as number) - length)
+      yield* this.#remove(takeEmpty(sparse))
     }
   }
 
-  #remove(segments: number[], done: Callback<void>): void {
-    const segment = segments.pop()
-    if (segment === undefined) done(undefined)
-    else {
+  /** A write step. It reads the rows only now, because a batch may have changed them. */
+  *#rewrite(keys: readonly Bytes[]): Procedure {
+    const values = yield* perform<readonly (Bytes | undefined)[]>((done) =>
+      this.getMany(keys, done),
+    )
+    this.#options.mark?.('values.moved')
+    const ops = keys.flatMap((key, i) => verifiedPut(key, values[i]))
+    yield* perform((done) => this.#write(ops, done))
+  }
+
+  *#remove(segments: readonly number[]): Procedure {
+    for (const segment of segments.toReversed()) {
       this.#removals++
       this.#options.mark?.('values.removed')
-      this.#log.remove(segment, (error) => (error ? done(error) : this.#remove(segments, done)))
+      yield* perform((done) => this.#log.remove(segment, done))
     }
   }
 
@@ -271,7 +270,11 @@ export class LargeValues implements SizedStore {
 type PointerRow = Pointer & { readonly key: Bytes }
 /** The files to remove, each with the bytes that have yet to move. */
 type Sparse = Map<number, number>
-type Visitor = (rows: readonly PointerRow[], next: Callback<void>) => void
+
+interface PointerPage {
+  readonly rows: readonly PointerRow[]
+  readonly rest: KeyRange | undefined
+}
 
 const keyOf = ({ key }: PointerRow): Bytes => key
 

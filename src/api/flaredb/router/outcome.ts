@@ -1,5 +1,7 @@
 /** The results of the router's calls, which never throw, and helpers to chain their callbacks. */
 
+import type { Result } from '../../../base/result.ts'
+
 /** A write may have been applied only after `undetermined`. */
 export type ProblemReason =
   /** No node that could serve the call was reached before the deadline. */
@@ -28,16 +30,12 @@ export interface Problem {
   readonly text: string
 }
 
-export interface Failure {
-  readonly ok: false
-  readonly problem: Problem
-}
-
-export type Outcome<T> = { readonly ok: true; readonly value: T } | Failure
+export type Failure = Extract<Outcome<never>, { ok: false }>
+export type Outcome<T> = Result<T, Problem>
 export type Done<T> = (outcome: Outcome<T>) => void
 export type OnFailure = (failure: Failure) => void
 
-export const success = <T>(value: T): Outcome<T> => ({ ok: true, value })
+export { success } from '../../../base/result.ts'
 
 export const errorOutcome = (reason: ProblemReason, text: string): Failure => ({
   ok: false,

@@ -1,0 +1,109 @@
+/** One call on its way to its actor. It is sent until it has a result, or its deadline has passed. */
+
+import { keyBytes } from '../../base/bytes.ts'
+import { permissionOf, type RoutedCall } from '../../core/durable/iam.ts'
+import { actorRow } from '../../core/durable/keys.ts'
+import type { CallOutcome } from '../../core/durable/run.ts'
+import type { ActorProblem, CallResult } from '../../core/durable/types.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
+import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
+import type { Clients } from '../flaredb/router/clients.ts'
+import { andThen, errorOutcome } from '../flaredb/router/outcome.ts'
+import type { RegionResponse } from '../flaredb/router/region-sender.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import type { CallBatcher } from './call-batcher.ts'
+import type { Catalog } from './catalog.ts'
+import { type Done, failWith, NEW_PERMISSION, problem, UNKNOWN_CODE } from './outcome.ts'
+
+const NOT_STARTED = errorOutcome('overloaded', 'the call did not get its turn in time')
+
+export interface CallDeps {
+  readonly clients: Clients
+  readonly catalog: Catalog | undefined
+  readonly batcher: CallBatcher
+}
+
+export class PendingCall {
+  readonly #deps: CallDeps
+  readonly #isQuery: boolean
+  readonly #backoff: TracedBackoff
+  readonly #done: Done<CallResult>
+  #call: RoutedCall
+  #mayBeApplied = false
+  /** The host has given it back, so it is no longer combined with calls to other actors. */
+  #apart = false
+
+  constructor(
+    deps: CallDeps,
+    call: RoutedCall,
+    isQuery: boolean,
+    backoff: TracedBackoff,
+    done: Done<CallResult>,
+  ) {
+    this.#deps = deps
+    this.#call = call
+    this.#isQuery = isQuery
+    this.#backoff = backoff
+    this.#done = done
+  }
+
+  /** The eviction of a session from the future would expire all sessions until then. */
+  start(): void {
+    const { timestamps } = this.#deps.clients
+    timestamps.validate(this.#call.id.session, this.#backoff, this.#fail, this.#locate)
+  }
+
+  readonly #locate = (): void => {
+    const position = { namespace: ACTORS_NAMESPACE_ID, key: keyBytes(actorRow(this.#call.actor)) }
+    this.#deps.clients.cache.locate(position, this.#backoff, andThen(this.#fail, this.#send))
+  }
+
+  readonly #send = (region: RoutedRegion): void => {
+    const options = { backoff: this.#backoff, apart: this.#apart }
+    this.#deps.batcher.send(region, this.#call, options, this.#onResponse)
+  }
+
+  readonly #onResponse = (response: RegionResponse<CallOutcome | undefined>): void => {
+    if (response.type === 'failed') this.#fail(response.failure)
+    else if (response.type === 'retry') {
+      this.#mayBeApplied ||= response.maybeApplied
+      this.#backoff.retry(response.afterMs, response.failure, this.#locate, this.#fail)
+    } else if (response.value === undefined) {
+      this.#apart = true
+      this.#backoff.retry(0, NOT_STARTED, this.#locate, this.#fail)
+    } else if (response.value.type === 'rejected') this.#onRejected(response.value)
+    else this.#finish({ ok: true, value: response.value })
+  }
+
+  /** During a deployment, this thread or the actor's host may have had the older code. */
+  #onRejected(rejection: ActorProblem): void {
+    const { catalog } = this.#deps
+    const { code, text } = rejection
+    const isAboutCode = code === 'not-found' || code === 'incompatible'
+    if (isAboutCode && catalog?.isDeployable(this.#call.actor.kind))
+      void catalog.refresh().then((isCurrent) => this.#onRefreshed(catalog, isCurrent, rejection))
+    else this.#finish(problem(code, text))
+  }
+
+  #onRefreshed(catalog: Catalog, isCurrent: boolean, { code, text }: ActorProblem): void {
+    const { actor, handler, access, deployment = 0 } = this.#call
+    const latest = catalog.current.deploymentOf(actor.kind)
+    const definition = catalog.get(actor.kind)
+    const permission = definition && permissionOf(definition, handler)
+    if (!isCurrent) this.#finish(problem('unavailable', UNKNOWN_CODE))
+    else if (latest === deployment) this.#finish(problem(code, text))
+    else if (permission !== access?.permission) this.#finish(NEW_PERMISSION)
+    else {
+      this.#call = { ...this.#call, deployment: latest }
+      this.#locate()
+    }
+  }
+
+  readonly #finish: Done<CallResult> = (outcome) => {
+    if (outcome.ok || this.#isQuery || !this.#mayBeApplied) this.#done(outcome)
+    else
+      this.#done(problem('undetermined', `the call may have been applied: ${outcome.problem.text}`))
+  }
+
+  readonly #fail = failWith(this.#finish)
+}
