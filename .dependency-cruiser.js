@@ -64,9 +64,10 @@ const LAYERS = {
     'src/client',
     'src/node',
     'sim/main.ts',
+    'sim/real/**/run.ts',
     'bench/main.ts',
   ],
-  'src/cli/sim': [
+  'sim/real': [
     'src/base',
     'src/local',
     'src/client',
@@ -164,7 +165,7 @@ const PACKAGES = {
   'udx-native': ['src/net/swarm'],
   msgpackr: ['src/base/msgpack.ts'],
   piscina: ['src/runtime/threads', 'sim/commands/pool.ts', 'bench/rows/actors.ts'],
-  croner: ['src/actors/durable/repeat.ts'],
+  croner: ['src/actors/durable/code/repeat.ts'],
   '@bufbuild/protobuf': ['src/rpc'],
   jose: ['src/formats/iam', 'src/api/iam'],
   'prom-client': ['src/api/admin'],
@@ -198,9 +199,6 @@ const CRYPTO = 'src/base/crypto.ts'
 
 /** These use Plasma as its users do: through the client libraries and the command line. */
 const CLIENT_ONLY = ['test/cli', 'test/cluster', 'test/compat', 'examples']
-
-/** The checkers of `plasma sim run --real`, which are themselves only clients. */
-const REAL_CHECKERS = ['src/cli/sim/bank.ts', 'src/cli/sim/history.ts']
 
 /** A checker that ran production logic would share its bugs, so it imports only types from there. */
 const CHECKERS = [
@@ -279,7 +277,7 @@ export default {
     forbid(
       'client-only',
       select(CLIENT_ONLY),
-      select(['src'], ['src/client', 'src/actors/index.ts', ...REAL_CHECKERS]),
+      select(['src'], ['src/client', 'src/actors/index.ts']),
     ),
     // An import by the package's name is not `local`.
     forbid('apps-use-package-exports', select(['apps']), {

@@ -40,22 +40,22 @@ export const DURABLE = [
   mutant(
     'actor-index-not-rebuilt',
     'timers and messages survive a split',
-    edit('actors/durable/wake-index.ts', 'writes.set(entry, EMPTY)', ''),
+    edit('actors/durable/host/wake-index.ts', 'writes.set(entry, EMPTY)', ''),
   ),
   mutant(
     'actor-invalid-state-kept',
     'a handler that leaves an invalid state changes nothing',
-    edit('actors/durable/invoke.ts', 'state.check(actor.state, `', 'String(`'),
+    edit('actors/durable/code/invoke.ts', 'state.check(actor.state, `', 'String(`'),
   ),
   mutant(
     'actor-newer-state-used',
     'old code does not run on a newer state',
-    edit('actors/durable/invoke.ts', 'record.stateVersion > actor.version &&', 'false &&'),
+    edit('actors/durable/code/invoke.ts', 'record.stateVersion > actor.version &&', 'false &&'),
   ),
   mutant(
     'actor-rejected-commit-cached',
     'the cache holds only committed records',
-    edit('actors/durable/executor.ts', 'if (error !== undefined) this.#unload(used)', ''),
+    edit('actors/durable/host/executor.ts', 'if (error !== undefined) this.#unload(used)', ''),
   ),
   mutant(
     'actor-backup-during-lease',
@@ -83,18 +83,26 @@ export const DURABLE = [
   mutant(
     'actor-query-not-confirmed',
     'a host that is out of date answers no query',
-    edit('actors/durable/executor.ts', 'if (queries.length === 0) {', 'if (queries.length >= 0) {'),
+    edit(
+      'actors/durable/host/executor.ts',
+      'if (queries.length === 0) {',
+      'if (queries.length >= 0) {',
+    ),
   ),
   mutant(
     'actor-query-uncommitted',
     'a query sees no change whose commit fails',
-    edit('actors/durable/executor.ts', 'queued.job.isQuery && batch.changed.has(actor)', 'false'),
+    edit(
+      'actors/durable/host/executor.ts',
+      'queued.job.isQuery && batch.changed.has(actor)',
+      'false',
+    ),
   ),
   mutant(
     'actor-failed-rows-kept',
     'a handler that fails changes no rows',
     edit(
-      'actors/durable/environment.ts',
+      'actors/durable/host/environment.ts',
       'actor.usedRows?.rollback()',
       'if (actor.usedRows?.hasMissed) actor.usedRows.rollback()',
     ),
@@ -122,7 +130,7 @@ export const DURABLE = [
     'actor-commit-not-fenced',
     'a host that was replaced commits nothing',
     edit(
-      'actors/durable/region-client.ts',
+      'actors/durable/host/region-client.ts',
       'row === fence.row ? fence.version : undefined',
       'undefined',
     ),
@@ -130,13 +138,13 @@ export const DURABLE = [
   mutant(
     'actor-host-not-reopened',
     'a region opens its host again after the thread has restarted',
-    edit('actors/durable/actor.ts', 'shard <= workers; shard++', 'shard < 0; shard++'),
+    edit('actors/durable/host/actor.ts', 'shard <= workers; shard++', 'shard < 0; shard++'),
   ),
   mutant(
     'actor-effect-before-commit',
     'an effect starts only after its commit',
     edit(
-      'actors/durable/claims.ts',
+      'actors/durable/effects/claims.ts',
       'this.#claims.push({ effect, actor, task })',
       'this.#runner.start({ effect, actor, task })',
     ),
@@ -154,7 +162,7 @@ export const DURABLE = [
     'actor-effect-over-limit',
     'a thread keeps to the concurrency of an effect',
     edit(
-      'actors/durable/effect-runner.ts',
+      'actors/durable/effects/effect-runner.ts',
       'pool.used + ahead >= effect.concurrency',
       'pool.used + ahead > effect.concurrency',
     ),
@@ -162,7 +170,7 @@ export const DURABLE = [
   mutant(
     'actor-cancel-denies-attempt',
     'a cancelled effect that has started is undetermined',
-    edit('actors/durable/handler-context.ts', 'task.attempts > 0', 'task.attempts > 9'),
+    edit('actors/durable/code/handler-context.ts', 'task.attempts > 0', 'task.attempts > 9'),
   ),
   mutant(
     'actor-exception-not-replied',
@@ -177,7 +185,7 @@ export const DURABLE = [
     'actor-request-timeout-early',
     'a request does not time out early',
     edit(
-      'actors/durable/handler-context.ts',
+      'actors/durable/code/handler-context.ts',
       "this.#after(timeoutMs, 'timeoutMs')",
       "this.#after(0, 'timeoutMs')",
     ),

@@ -1,10 +1,10 @@
 /** Runs the user's fakes in place of effects, through the code that starts real attempts. */
 
-import type { Claim, StartAttempt } from '../../src/actors/durable/attempt.ts'
+import { describeIssues } from '../../src/actors/durable/code/values.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
+import type { Claim, StartAttempt } from '../../src/actors/durable/effects/attempt.ts'
 import { hostActor } from '../../src/actors/durable/protocol.ts'
-import { describeIssues } from '../../src/actors/durable/values.ts'
 import type { AttemptResult } from '../../src/core/durable/types.ts'
 import { runAttempt } from '../../src/node/actors/effects.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'

@@ -1,6 +1,6 @@
 /** The two things that a user's simulation can run on: simulated nodes, or a model of the cluster. */
 
-import type { UserCode } from '../../src/actors/durable/invoke.ts'
+import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
 import type { OutboxMessage } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
 import type { Simulation } from '../engine/simulation.ts'

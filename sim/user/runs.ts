@@ -3,8 +3,8 @@
  * committed adds it to the journal and reports what no correct program does.
  */
 
+import type { Intercept } from '../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import type { Intercept } from '../../src/actors/durable/invoke.ts'
 import { hostActor, type LinkProtocol } from '../../src/actors/durable/protocol.ts'
 import { type Bytes, keyText } from '../../src/base/bytes.ts'
 import { unknownKind } from '../../src/core/durable/iam.ts'

@@ -5,8 +5,8 @@
  * that, so the records never include the effect of a message without its cause.
  */
 
+import { loadValue, type ValueFormat } from '../../src/actors/durable/code/state.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import { loadValue, type ValueFormat } from '../../src/actors/durable/state.ts'
 import { regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'
 import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'

@@ -1,7 +1,7 @@
 /** Runs a user's actors, workload, invariants and check as a suite of the engine. */
 
+import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import type { UserCode } from '../../src/actors/durable/invoke.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors } from '../../src/actors/tree.ts'
 import { FlareRouter } from '../../src/api/flaredb/router/router.ts'

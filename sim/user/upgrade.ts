@@ -1,7 +1,7 @@
 /** Decides where and when the old code of an `upgrade` runs, and where the new code. */
 
+import { withReverseMigrations } from '../../src/actors/durable/code/state.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import { withReverseMigrations } from '../../src/actors/durable/state.ts'
 import { durableActorsOf } from '../../src/actors/user/definitions.ts'
 import type { ActorRecord } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'

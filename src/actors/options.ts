@@ -10,9 +10,9 @@ import type { NodeVersions } from '../core/membership/upgrade.ts'
 import { RAFT_DEFAULTS } from '../core/raft/types.ts'
 import type { StoreStats } from '../storage/store.ts'
 import type { DeployStep } from './deployer/protocol.ts'
-import type { StartAttempt } from './durable/attempt.ts'
+import type { Intercept, UserCode } from './durable/code/invoke.ts'
 import type { DurableActor } from './durable/definition.ts'
-import type { Intercept, UserCode } from './durable/invoke.ts'
+import type { StartAttempt } from './durable/effects/attempt.ts'
 import type { FlareOptions } from './flaredb/options.ts'
 
 export interface NodeActorOptions {

@@ -291,8 +291,8 @@ async function addToolCommands(program: Command): Promise<void> {
     const { addSimCommands } = await import('../../sim/main.ts')
     addSimCommands(
       sim,
-      async (...args) => (await import('./sim/run.ts')).runReal(...args),
-      async (...args) => (await import('./sim/soak/run.ts')).runSoak(...args),
+      async (...args) => (await import('../../sim/real/run.ts')).runReal(...args),
+      async (...args) => (await import('../../sim/real/soak/run.ts')).runSoak(...args),
     )
   }
 

@@ -7,8 +7,8 @@ import assert from 'node:assert/strict'
 import { after, before, describe, it } from 'node:test'
 import { Randomness } from '../../sim/engine/world/random.ts'
 import { checkModeChanges } from '../../sim/flaredb/checkers/mode-change.ts'
-import { checkTotal, openAccounts, transfer } from '../../src/cli/sim/bank.ts'
-import { Clock, History } from '../../src/cli/sim/history.ts'
+import { checkTotal, openAccounts, transfer } from '../../sim/real/bank.ts'
+import { Clock, History } from '../../sim/real/history.ts'
 import {
   Conflict,
   connect,

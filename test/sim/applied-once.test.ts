@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
-import { AppliedOnce } from '../../src/cli/sim/soak/applied-once.ts'
+import { AppliedOnce } from '../../sim/real/soak/applied-once.ts'
 
 /** The calls have the IDs 1, 2 and so on. */
 function problemsOf(...replies: (number[] | 'undetermined' | 'refused')[]): string {

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import { parseSchedule } from '../../sim/engine/faults/parse.ts'
-import { Clock, History } from '../../src/cli/sim/history.ts'
-import { formatReport, reportOf } from '../../src/cli/sim/report.ts'
+import { Clock, History } from '../../sim/real/history.ts'
+import { formatReport, reportOf } from '../../sim/real/report.ts'
 import { CallFailed, type FailureOutcome } from '../../src/client/failure.ts'
 
 /** A put with its outcome, or a get with the value that it returned. */

@@ -5,8 +5,8 @@
 
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Clock, History, type Outcome } from '../../src/cli/sim/history.ts'
-import { flareRegisters } from '../../src/cli/sim/registers.ts'
+import { Clock, History, type Outcome } from '../../sim/real/history.ts'
+import { flareRegisters } from '../../sim/real/registers.ts'
 import { connect, type FlareClient } from '../../src/client/flaredb/index.ts'
 import { until } from './cluster.ts'
 import { assertCorrect } from './load.ts'

@@ -4,8 +4,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { Clock, History } from '../../src/cli/sim/history.ts'
-import { ABSENT, type Versioned } from '../../src/cli/sim/registers.ts'
+import { Clock, History } from '../../sim/real/history.ts'
+import { ABSENT, type Versioned } from '../../sim/real/registers.ts'
 import { connect, type PlasmaClient } from '../../src/client/connect.ts'
 import { textOf } from '../../src/client/values.ts'
 import { until } from './cluster.ts'

@@ -3,14 +3,14 @@
  * and every job is one commit.
  */
 
-import { ActiveActor, type Job } from '../../../src/actors/durable/active-actor.ts'
-import type { Claim } from '../../../src/actors/durable/attempt.ts'
-import { Chores } from '../../../src/actors/durable/chores.ts'
-import { Claims } from '../../../src/actors/durable/claims.ts'
-import { EffectRunner } from '../../../src/actors/durable/effect-runner.ts'
-import { HostEnvironment } from '../../../src/actors/durable/environment.ts'
-import type { UserCode } from '../../../src/actors/durable/invoke.ts'
-import { runDelivery } from '../../../src/actors/durable/jobs.ts'
+import type { UserCode } from '../../../src/actors/durable/code/invoke.ts'
+import type { Claim } from '../../../src/actors/durable/effects/attempt.ts'
+import { Claims } from '../../../src/actors/durable/effects/claims.ts'
+import { EffectRunner } from '../../../src/actors/durable/effects/effect-runner.ts'
+import { ActiveActor, type Job } from '../../../src/actors/durable/host/active-actor.ts'
+import { Chores } from '../../../src/actors/durable/host/chores.ts'
+import { HostEnvironment } from '../../../src/actors/durable/host/environment.ts'
+import { runDelivery } from '../../../src/actors/durable/host/jobs.ts'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { applyCall, applyTimers } from '../../../src/core/durable/apply.ts'
 import { Batch, type RowWrites } from '../../../src/core/durable/batch.ts'

@@ -1,6 +1,6 @@
 /** Time and randomness for one actor of the model. All actors have the same clock. */
 
-import type { HostContext } from '../../../src/actors/durable/host-context.ts'
+import type { HostContext } from '../../../src/actors/durable/host/host-context.ts'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
 import { nodeName } from '../../../src/base/ids.ts'
 import { NOOP_LOG, NOOP_METER } from '../../../src/base/ports.ts'

@@ -19,6 +19,8 @@ import { exists, snapshotOf } from '../../../src/core/durable/record.ts'
 import type {
   ActorCall,
   ActorId,
+  ActorPage,
+  CallResult,
   EventPage,
   InspectRequest,
   ListOptions,

@@ -1,7 +1,7 @@
 /** Describes one run of a handler: its input and sender, and everything that it did besides changing the state. */
 
+import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
-import type { Intercept } from '../../../src/actors/durable/invoke.ts'
 import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
 import { decodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import { collectionRange, parseRow } from '../../../src/core/durable/keys.ts'

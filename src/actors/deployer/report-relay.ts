@@ -4,7 +4,7 @@ import { keyBytes } from '../../base/bytes.ts'
 import { actorRow } from '../../core/durable/keys.ts'
 import type { AttemptReport } from '../../core/durable/run-tasks.ts'
 import type { Context } from '../../runtime/index.ts'
-import { type BatchItem, BatchSender } from '../durable/batch-sender.ts'
+import { type BatchItem, BatchSender } from '../durable/host/batch-sender.ts'
 
 /** Beyond this, reports are dropped, and their effects are repeated. */
 const MAX_BYTES = 64 * 1024 * 1024

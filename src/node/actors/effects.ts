@@ -1,12 +1,12 @@
 /** Runs the asynchronous code of effects, outside of any actor. The simulator uses it too, with fakes. */
 
 import { hash } from 'node:crypto'
-import type { Claim, StartAttempt } from '../../actors/durable/attempt.ts'
+import { exceptionOf } from '../../actors/durable/code/exception.ts'
+import { parseWith } from '../../actors/durable/code/prototypes.ts'
+import { describeIssues, parseInput } from '../../actors/durable/code/values.ts'
 import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
-import { exceptionOf } from '../../actors/durable/exception.ts'
+import type { Claim, StartAttempt } from '../../actors/durable/effects/attempt.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
-import { parseWith } from '../../actors/durable/prototypes.ts'
-import { describeIssues, parseInput } from '../../actors/durable/values.ts'
 import { strictJson } from '../../base/json.ts'
 import { abbreviate, checkSize, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
 import type { ActorId, AttemptResult, RunUserCode } from '../../core/durable/types.ts'

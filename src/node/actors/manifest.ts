@@ -1,7 +1,7 @@
 /** What a thread needs of a durable kind if it does not run it. Deployed kinds reach such threads only as this, in JSON. */
 
+import { oldestVersionOf } from '../../actors/durable/code/state.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
-import { oldestVersionOf } from '../../actors/durable/state.ts'
 import { describeKind } from '../../api/durable/http/openapi.ts'
 import type { KindManifest } from '../../core/durable/deployments.ts'
 

@@ -1,8 +1,8 @@
 /** The entry point of a user thread, the only place where a node evaluates users' code. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { freezeSharedObjects } from '../../actors/durable/code/prototypes.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
-import { freezeSharedObjects } from '../../actors/durable/prototypes.ts'
 import type { NodeActorDeps } from '../../actors/options.ts'
 import { defineActors, PORTS } from '../../actors/tree.ts'
 import { MetricsRegistry } from '../../base/metrics-registry.ts'

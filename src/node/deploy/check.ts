@@ -1,6 +1,6 @@
 /** The steps of a deployment's check that run in the staged code. Only user threads may call this. */
 
-import { checkRows } from '../../actors/durable/check.ts'
+import { checkRows } from '../../actors/durable/code/check.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
 import {
   addFinding,

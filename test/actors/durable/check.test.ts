@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { checkRows } from '../../../src/actors/durable/check.ts'
+import { checkRows } from '../../../src/actors/durable/code/check.ts'
 import {
   collection,
   type DurableActor,

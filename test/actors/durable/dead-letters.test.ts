@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { nextDueMs } from '../../../src/actors/durable/repeat.ts'
+import { nextDueMs } from '../../../src/actors/durable/code/repeat.ts'
 import { ApplicationError, defineDurableActor, handler, z } from '../../../src/actors/index.ts'
 import { DurableWorld, type DurableWorldOptions, unwrap } from '../../support/durable-world.ts'
 

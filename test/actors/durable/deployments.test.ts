@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { oldestVersionOf, withReverseMigrations } from '../../../src/actors/durable/code/state.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
-import { oldestVersionOf, withReverseMigrations } from '../../../src/actors/durable/state.ts'
 import { collection, defineDurableActor, handler, z } from '../../../src/actors/index.ts'
 import { Catalog } from '../../../src/api/durable/catalog.ts'
 import { DurableRouter } from '../../../src/api/durable/router.ts'

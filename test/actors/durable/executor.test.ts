@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Job } from '../../../src/actors/durable/active-actor.ts'
-import { Executor } from '../../../src/actors/durable/executor.ts'
+import type { Job } from '../../../src/actors/durable/host/active-actor.ts'
+import { Executor } from '../../../src/actors/durable/host/executor.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { NO_TS } from '../../../src/core/flaredb/region/timestamps.ts'
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
-import { ActiveActor } from '../../../src/actors/durable/active-actor.ts'
-import { invoke } from '../../../src/actors/durable/invoke.ts'
+import { invoke } from '../../../src/actors/durable/code/invoke.ts'
+import { ActiveActor } from '../../../src/actors/durable/host/active-actor.ts'
 import {
   type DurableActor,
   type DurableContext,

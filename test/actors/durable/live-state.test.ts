@@ -4,9 +4,9 @@ import { test } from 'node:test'
 import { Worker } from 'node:worker_threads'
 import fc from 'fast-check'
 import { z } from 'zod'
-import { LiveState } from '../../../src/actors/durable/live-state.ts'
-import { checkValue } from '../../../src/actors/durable/state.ts'
-import { parseInput } from '../../../src/actors/durable/values.ts'
+import { LiveState } from '../../../src/actors/durable/code/live-state.ts'
+import { checkValue } from '../../../src/actors/durable/code/state.ts'
+import { parseInput } from '../../../src/actors/durable/code/values.ts'
 import { strictJson } from '../../../src/base/json.ts'
 
 const item = z.object({ n: z.number().min(0), tags: z.array(z.string()).max(2).default([]) })
@@ -196,7 +196,7 @@ test('a schema checks and keeps members of any name', () => {
 })
 
 test("a handler's own objects cannot change what all objects inherit", async () => {
-  const module = import.meta.resolve('../../../src/actors/durable/prototypes.ts')
+  const module = import.meta.resolve('../../../src/actors/durable/code/prototypes.ts')
   const code = `
     import assert from 'node:assert/strict'
     import { freezeSharedObjects } from '${module}'

@@ -1,0 +1,131 @@
+/** What real processes cannot do, or do differently from the simulator. */
+
+import type { Fault, FlareOperation, Schedule, Step } from '../engine/faults/schedule.ts'
+import { describeStep } from '../engine/faults/step-results.ts'
+
+/** What the clients do. They pick evenly, so reads are listed twice. */
+export const REGISTER_OPERATIONS: readonly FlareOperation[] = [
+  'get',
+  'get',
+  'put',
+  'compare-and-set',
+  'delete',
+]
+export const FLARE_OPERATIONS: readonly FlareOperation[] = [
+  ...REGISTER_OPERATIONS,
+  'transfer',
+  'sum',
+]
+
+/** The limits of the config keys. */
+const MIN_SNAPSHOT_COUNT = 10
+const MIN_DEAD_SECONDS = 10
+const MIN_REGION_BYTES = 1 << 20
+
+const UNSUPPORTED = {
+  'lose-calls': 'only simulated clients lose their calls',
+  clock: 'all nodes use the clock of this machine',
+  'degrade-network': 'a link can only be open or blocked',
+  disconnect: 'a link can only be open or blocked',
+  'corrupt-disk': 'only the simulated disk can be damaged',
+  misconfigure: 'only the simulator starts misconfigured processes',
+  'change-shards': 'all nodes keep their config',
+  install: 'all nodes run this release',
+  finalize: 'all nodes run this release',
+  'invalid-change': 'only the simulator builds invalid membership changes',
+}
+export type UnsupportedKind = keyof typeof UNSUPPORTED
+
+/** Undefined if the step can be applied. */
+export function whyUnsupported({ on, fault }: Step): string | undefined {
+  if (on) return `real nodes do not report coverage marks such as ${on.mark}`
+  const reasons: Partial<Record<Fault['kind'], string>> = UNSUPPORTED
+  return reasons[fault.kind]
+}
+
+function approximationsOf({ fault }: Step): (string | false)[] {
+  const point = 'point' in fault && fault.point !== 'now' ? fault.point : undefined
+  return [
+    point !== undefined && `it happens at once, not at the point "${point}" of a write`,
+    fault.kind === 'crash' && 'SIGKILL keeps the unsynced writes that a power failure would lose',
+    fault.kind === 'slow-disk' && 'every write is delayed by the middle of the range',
+    fault.kind === 'full-disk' && 'the disk reports no free space, but writes still succeed',
+  ]
+}
+
+/** Config overrides, as for `--set`. */
+export function settingsOf({ cluster }: Schedule): string[] {
+  const { shards, compactEntries, keepEntries, flare } = cluster
+  return [
+    'debug.faults=true',
+    'log.level=info',
+    `shards=${shards}`,
+    `raft.snapshotCount=${Math.max(MIN_SNAPSHOT_COUNT, compactEntries)}`,
+    `raft.catchUpEntries=${keepEntries}`,
+    ...(flare === undefined
+      ? ['flare.enabled=false']
+      : [
+          `flare.merge=${flare.merge}`,
+          `flare.deadSeconds=${Math.max(MIN_DEAD_SECONDS, Math.ceil(flare.deadMs / 1000))}`,
+          `flare.regionBytes=${Math.max(MIN_REGION_BYTES, flare.splitBytes)}`,
+        ]),
+  ]
+}
+
+/** One line for each step or setting, with the reason. */
+export interface Differences {
+  readonly skipped: readonly string[]
+  readonly approximated: readonly string[]
+}
+
+export function differencesOf({
+  timeline,
+  cluster,
+  clocks,
+  workload,
+  expect,
+}: Schedule): Differences {
+  const { flare } = cluster
+  const otherOperations = workload.mix?.filter((name) => !FLARE_OPERATIONS.includes(name)) ?? []
+  const ofSteps = (reasonsOf: (step: Step) => (string | false | undefined)[]) =>
+    timeline.flatMap((step) =>
+      reasonsOf(step).map((reason) => reason && `${describeStep(step)}: ${reason}`),
+    )
+  const skipped = [
+    ...ofSteps((step) => [whyUnsupported(step)]),
+    Object.keys(clocks).length > 0 && `clocks: ${UNSUPPORTED.clock}`,
+    cluster.fidelity === 'adversarial' && 'cluster.fidelity: real links keep their frames in order',
+    cluster.iam && 'cluster.iam: the nodes run with access: open',
+    flare?.tombstonesMs && 'cluster.flare.keep-tombstones: there is no eventual namespace',
+    flare?.modeChanges && 'cluster.flare.mode-changes: no namespace changes its mode',
+    flare?.subscribers && 'cluster.flare.subscribers: no client reads the change feed',
+    workload.watchers > 0 && !flare && 'workload.watchers: no client watches',
+    workload.largeKeys && 'workload.large-keys: no client makes large requests',
+    workload.tickets && 'workload.tickets: no client creates or redeems tickets',
+    workload.leaseTtlUs && 'workload.lease-ttl: only scripted clients use leases',
+    workload.lostResponseRetryUs && 'workload.lost-response-retry: clients discard no responses',
+    workload.late && 'workload.late: clients do not delay their requests',
+    workload.until && 'workload.until: real nodes do not report coverage marks',
+    otherOperations.length > 0 && `workload.mix: clients do not run ${otherOperations.join(', ')}`,
+    expect.marks.length > 0 && 'expect.marks: real nodes do not report coverage marks',
+  ]
+  const approximated = [
+    ...ofSteps((step) => (whyUnsupported(step) ? [] : approximationsOf(step))),
+    timeline.some(({ fault }) => 'restartUs' in fault) &&
+      'restart: a process also needs a second or more to start',
+    workload.clients > 0 &&
+      `workload: clients only get, put, delete and compare-and-set single keys${flare ? ', and transfer between accounts' : ''}`,
+    flare &&
+      `cluster.flare: regions split at 1 MiB or more, a store counts as down after ${MIN_DEAD_SECONDS} s or more, and other timings are those of production`,
+  ]
+  const lines = (list: readonly unknown[]): string[] => [
+    ...new Set(list.filter((line) => typeof line === 'string')),
+  ]
+  return { skipped: lines(skipped), approximated: lines(approximated) }
+}
+
+export function formatDifferences({ skipped, approximated }: Differences): string[] {
+  const section = (title: string, lines: readonly string[]): string[] =>
+    lines.length === 0 ? [] : [title, ...lines.map((line) => `  ${line}`)]
+  return [...section('not applied:', skipped), ...section('approximated:', approximated)]
+}

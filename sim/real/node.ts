@@ -1,0 +1,209 @@
+/** One node of a real run: its process, and the faults that are injected through `debug.faults`. */
+
+import { rmSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { connect, type PlasmaClient } from '../../src/client/connect.ts'
+import type { LocalCluster, LocalNode } from '../../src/local/cluster.ts'
+import {
+  type Exit,
+  type LocalProcess,
+  nodeArguments,
+  startPlasma,
+} from '../../src/local/process.ts'
+
+/** As in the simulator. */
+export const CALL_TIMEOUT_MS = 4000
+const STOP_TIMEOUT_MS = 30_000
+const RESTART_MS = 2000
+
+/** The fields of a log record that the run uses. */
+export interface LogRecord {
+  readonly msg?: string
+  readonly actor?: string
+  readonly role?: string
+  readonly term?: number
+}
+
+interface NodeDeps {
+  readonly cluster: LocalCluster
+  /** Config overrides. */
+  readonly sets: readonly string[]
+  readonly onLine: ((node: string, line: string) => void) | undefined
+  onLog(node: RealNode, record: LogRecord): void
+  /** The process exited although no step explains it. */
+  onFailure(message: string): void
+}
+
+interface Running {
+  readonly child: LocalProcess
+  isReady: boolean
+  isPaused: boolean
+  /** The last signal that a step has sent to end the process. */
+  endedBy?: 'SIGKILL' | 'SIGTERM'
+  /** Resolves when the process is ready or has exited. */
+  readonly started: Promise<void>
+  /** Fault requests are sent one at a time, so that they arrive in order. */
+  requests: Promise<unknown>
+}
+
+type FaultRequest = readonly [name: string, body: object]
+
+export class RealNode {
+  readonly name: string
+  readonly local: LocalNode
+  /** Connects to this node only. */
+  readonly client: PlasmaClient
+  /** Undefined until the node has joined, and once it is lost for good. */
+  files: Pick<LocalNode, 'file' | 'data'> | undefined
+  /** Undefined unless it is a member. A node that is being removed may exit at any time. */
+  role: string | undefined
+  readonly #deps: NodeDeps
+  /** A process forgets its faults, so they are injected again after a restart. */
+  readonly #lasting = new Map<string, FaultRequest>()
+  #running: Running | undefined
+  #wiped: { rejoin: boolean } | undefined
+
+  constructor(local: LocalNode, deps: NodeDeps) {
+    this.name = local.name
+    this.local = local
+    this.client = connect({ endpoints: [local.endpoint], timeoutMs: CALL_TIMEOUT_MS })
+    this.#deps = deps
+  }
+
+  get isUp(): boolean {
+    return this.#running !== undefined
+  }
+
+  /** A paused node still accepts connections. */
+  get isListening(): boolean {
+    return this.#running?.isReady === true
+  }
+
+  get isPaused(): boolean {
+    return this.#running?.isPaused === true
+  }
+
+  get hasFaults(): boolean {
+    return this.#lasting.size > 0
+  }
+
+  /** Resolves when the process is ready, has exited or has timed out. */
+  start(): Promise<void> {
+    if (this.#running || !this.files) return this.#running?.started ?? Promise.resolve()
+    const { cluster, sets, onLog } = this.#deps
+    const flags = this.#wiped?.rejoin ? ['--rejoin'] : []
+    const child = startPlasma([...nodeArguments(this.files.file, sets), ...flags])
+    cluster.processes.set(this.local, child)
+    const started = child.waitUntilReady().catch(() => {})
+    const running: Running = { child, isReady: false, isPaused: false, started, requests: started }
+    this.#running = running
+    child.onLine((line) => {
+      this.#deps.onLine?.(this.name, line)
+      const record = parseRecord(line)
+      onLog(this, record)
+      if (record.msg === 'ready') running.isReady = true
+    })
+    for (const request of this.#lasting.values()) this.inject(request).catch(() => {})
+    void child.exit.then((exit) => {
+      this.#running = undefined
+      if (!running.endedBy) this.#onUnplannedExit(exit, child.lines)
+    })
+    return started
+  }
+
+  #onUnplannedExit({ code, signal }: Exit, recent: readonly string[]): void {
+    if (this.role === undefined) return
+    if (this.#wiped?.rejoin === false) {
+      // As the exit message tells the operator to.
+      this.#wiped.rejoin = true
+      setTimeout(() => void this.start(), RESTART_MS).unref()
+      return
+    }
+    this.#deps.onFailure(
+      [`${this.name} exited with ${signal ?? `code ${code}`}:`, ...recent].join('\n    '),
+    )
+  }
+
+  /** The signal is sent before this returns. Resolves when the process has exited. */
+  async end(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
+    const running = this.#running
+    if (running === undefined) return
+    running.endedBy = signal
+    const exit = await running.child.stop(signal, STOP_TIMEOUT_MS)
+    if (running.endedBy === 'SIGTERM' && exit.signal === 'SIGKILL' && !running.isPaused)
+      this.#deps.onFailure(`${this.name} did not stop after SIGTERM`)
+  }
+
+  /** Kills the process, deletes its data, and never starts it again. */
+  async lose(): Promise<void> {
+    const { files } = this
+    this.files = undefined
+    await this.end('SIGKILL')
+    if (files) rmSync(files.data, { recursive: true, force: true })
+  }
+
+  /** Returns a function that resumes the same process. */
+  pause(): () => void {
+    const running = this.#running
+    const setPaused = (isPaused: boolean): void => {
+      if (running === undefined) return
+      running.isPaused = isPaused
+      running.child.kill(isPaused ? 'SIGSTOP' : 'SIGCONT')
+    }
+    setPaused(true)
+    return () => setPaused(false)
+  }
+
+  async wipe(rejoin: boolean): Promise<void> {
+    await this.end('SIGKILL')
+    if (this.files) rmSync(this.files.data, { recursive: true, force: true })
+    this.#wiped = { rejoin }
+  }
+
+  /** `--rejoin` is for one start only. */
+  onVoter(): void {
+    this.#wiped = undefined
+  }
+
+  /** Starts a fault that outlasts restarts, and returns a function that ends it. */
+  hold(key: string, start: FaultRequest, end: FaultRequest): () => Promise<void> {
+    this.#lasting.set(key, start)
+    const send = (request: FaultRequest): Promise<void> => {
+      const running = this.#running
+      return this.inject(request).catch((error: Error) => {
+        if (running?.isReady && !running.endedBy && this.role && !this.#wiped) {
+          this.#deps.onFailure(`${this.name} did not accept ${request[0]}: ${error.message}`)
+        }
+      })
+    }
+    void send(start)
+    return () => {
+      this.#lasting.delete(key)
+      return send(end)
+    }
+  }
+
+  /** Waits while the node is paused or starting. Rejects if it is down or refuses the fault. */
+  async inject([name, body]: FaultRequest): Promise<void> {
+    const running = this.#running
+    if (running === undefined) throw new Error(`${this.name} is down`)
+    const request = running.requests.then(async () => {
+      while (running.isPaused && !running.endedBy) await sleep(5)
+      const url = `http://${this.local.http}/debug/faults/${name}`
+      const headers = { connection: 'close' }
+      const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) })
+      const text = await response.text()
+      if (!response.ok) throw new Error(text.trim())
+    })
+    running.requests = request.catch(() => {})
+    await request
+  }
+}
+
+function parseRecord(line: string): LogRecord {
+  try {
+    return JSON.parse(line) ?? {}
+  } catch {
+    return {}
+  }
+}

@@ -1,0 +1,39 @@
+/** The routine work of a soak test, which overlaps with its faults. Each rejects if it had no effect. */
+
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { PlasmaClient } from '../../../src/client/connect.ts'
+import { CallFailed } from '../../../src/client/failure.ts'
+import { isIncomplete, readBackupFile, saveBackupFile } from '../../../src/node/backup/file.ts'
+import type { History } from '../history.ts'
+
+export async function compact({ kv }: PlasmaClient): Promise<void> {
+  await kv.compact((await kv.get('ready')).revision)
+}
+
+/** A download may fail, but a damaged one is a violation. */
+export async function backUp(client: PlasmaClient, directory: string, history: History) {
+  const file = join(directory, 'soak.backup')
+  async function* download(): AsyncGenerator<Uint8Array> {
+    for await (const { bytes } of client.backup()) yield bytes
+  }
+  const summary = await saveBackupFile(file, download(), { overwrite: true, incompletePath: file })
+    .then(() => readBackupFile(file))
+    .catch((error: Error) => {
+      if (!(error instanceof CallFailed))
+        history.violations.push({ invariant: 'backup', message: error.message })
+      throw error
+    })
+  rmSync(file)
+  if (isIncomplete(summary)) throw new Error('a part had no quorum')
+}
+
+/** Lets a lease expire, and watches for the deletion of its key. */
+export async function expireLease(client: PlasmaClient): Promise<void> {
+  const { id } = await client.lease.grant(2)
+  const { revision } = await client.kv.put('leased', '', { lease: id })
+  const options = { startRevision: revision, signal: AbortSignal.timeout(30_000) }
+  for await (const { events } of client.watch('leased', options))
+    if (events.some(({ type }) => type === 'delete')) return
+  throw new Error('the watch saw no deletion')
+}

@@ -1,0 +1,38 @@
+/** The schedule of a soak test: rounds that each have every kind of step. */
+
+import { parseSchedule } from '../../engine/faults/parse.ts'
+import type { Fault, Schedule } from '../../engine/faults/schedule.ts'
+import { Randomness } from '../../engine/world/random.ts'
+
+const ROUND_US = 120_000_000
+
+const BASE = `schedule: 1
+name: soak
+seed: 0
+cluster: { nodes: 3, joining-nodes: 1, compact-entries: 1000, flare: { split-size: 4MiB } }
+workload: { clients: 3, keys: 64, think-time: 200ms, value-size: 3KiB }
+timeline: []
+`
+
+/** n1 is never restarted and n2 keeps its disk, because a fresh start would hide a leak. */
+export function soakSchedule(seed: number, durationUs: number): Schedule {
+  const random = new Randomness(seed).stream('soak', '')
+  const target = (): string => random.pick(['leader', 'random'])
+  const lastingUs = (): number => random.between(1_000_000, 5_000_000)
+  const round = (): Fault[] => [
+    { kind: 'join', node: 'n4', role: 'voter' },
+    { kind: 'pause', node: target() },
+    { kind: 'crash', node: random.pick(['n2', 'n3']), point: 'now', restartUs: lastingUs() },
+    { kind: 'remove', node: 'n4', dead: false, stop: true },
+    { kind: 'partition', from: target(), to: 'rest', oneWay: random.below(4) === 0 },
+    { kind: 'replace', node: 'n3', dead: true },
+  ]
+  const faults = Array.from({ length: Math.ceil(durationUs / ROUND_US) }, round).flat()
+  const timeline = faults.map((fault, i) => {
+    const atUs = Math.round(((i + 0.5) * durationUs) / faults.length)
+    return { atUs, forUs: lastingUs(), fault }
+  })
+  const base = parseSchedule('soak', BASE)
+  const workload = { ...base.workload, durationUs }
+  return { ...base, name: `soak, seed ${seed}`, seed, workload, timeline }
+}

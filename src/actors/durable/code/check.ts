@@ -1,0 +1,245 @@
+/** Tries stored rows on code that is about to be deployed, with the functions that a host uses. It changes nothing. */
+
+import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
+import { isFormer } from '../../../core/durable/deletion.ts'
+import {
+  addFinding,
+  type CheckInput,
+  type CheckOutput,
+  type Finding,
+  MAX_MISSED,
+  type RowPage,
+} from '../../../core/durable/findings.ts'
+import { roleOf } from '../../../core/durable/iam.ts'
+import {
+  actorOfRow,
+  actorRow,
+  collectionRange,
+  overflowRow,
+  parseRow,
+} from '../../../core/durable/keys.ts'
+import { abbreviate } from '../../../core/durable/limits.ts'
+import {
+  type ActorRecord,
+  actorRecord,
+  overflowRecord,
+  type Send,
+  type Task,
+  taskRecord,
+} from '../../../core/durable/record.ts'
+import { RowCache } from '../../../core/durable/row-cache.ts'
+import type { Invocation } from '../../../core/durable/run.ts'
+import { awaitsOutcome, resultOf } from '../../../core/durable/tasks.ts'
+import type { ActorId, RunUserCode } from '../../../core/durable/types.ts'
+import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
+import type { DurableActor } from '../definition.ts'
+import { exceptionOf } from './exception.ts'
+import { checkHandler, checkVersion, loadState } from './invoke.ts'
+import { describeRowError, loadRow, RowAccess } from './row-access.ts'
+import { parseInput, rejectPromise } from './values.ts'
+
+type Kinds = ReadonlyMap<string, DurableActor>
+
+export interface CheckedCode {
+  readonly kinds: Kinds
+  /** The code that runs now. Without it, no finding is old. */
+  readonly current?: Kinds
+  readonly run?: RunUserCode
+  /** Is asked after each row. */
+  hasTime(): boolean
+}
+
+interface StoredActor {
+  readonly id: ActorId
+  readonly row: KeyText
+  readonly record: ActorRecord
+}
+
+/** One thing that the code of a kind must accept. `run` throws if it does not. */
+interface Trial extends ActorId {
+  readonly subject: string
+  readonly remedy: string
+  run(definition: DurableActor): void
+}
+
+const MIGRATE = 'accept the stored values, or raise the version and convert them in a migration'
+const KEEP = 'keep accepting them until none is pending, and change that in a later deployment'
+const REVISE = 'change the code so that these actors pass its check'
+/** Stands for any outcome, so that only the result handler and its `data` are tried. */
+const ANY_OUTCOME = '{"ok":false,"error":{}}'
+const MAX_PROBLEM_LENGTH = 300
+
+const rowsOf = ({ rows }: RowPage) => unpackRows({ count: 0, parts: [rows] })
+
+/** Checks the rows of `page` in order. It stops early when time is up, or when a kind's `check` misses rows. */
+export function checkRows(code: CheckedCode, { page, context }: CheckInput): CheckOutput {
+  const findings: Finding[] = []
+  const output = { findings, actors: 0, rows: 0, stoppedAt: undefined, misses: [] }
+  const hasOwnCheck = code.kinds.get(page.from.split('/', 1)[0] ?? '')?.check !== undefined
+  const cache = cacheOf(hasOwnCheck ? [page, ...context] : context)
+  let actor = continuedActor(page.from, cache)
+  for (const [index, { key, value }] of rowsOf(page).entries()) {
+    const row = keyText(key)
+    if (index > 0 && !code.hasTime()) return { ...output, stoppedAt: row }
+    const parsed = parseRow(key)
+    if (parsed.type === 'record') actor = storedActor(row, value)
+    if (!('actor' in parsed) || parsed.actor !== actor?.row) continue
+    const trials = trialsOf(actor, parsed.type, row, value, cache)
+    const judgeAll = () => trials.flatMap((trial) => judge(code, trial))
+    const found = code.run?.({ ...actor.id, handler: 'check' }, judgeAll) ?? judgeAll()
+    const missed = cache.takeMisses()
+    if (missed !== undefined) {
+      const gets = [...missed.rows].slice(0, MAX_MISSED.rows).map(scanOfRow)
+      const misses = [...gets, ...missed.scans.slice(0, MAX_MISSED.scans)]
+      return { ...output, stoppedAt: row, misses }
+    }
+    for (const finding of found) addFinding(findings, finding)
+    if (parsed.type === 'record' && actor.record.state !== '') output.actors++
+    if (parsed.type === 'row') output.rows += trials.length
+  }
+  return output
+}
+
+const scanOfRow = (row: KeyText) => ({ from: row, to: `${row}\0`, reverse: false, limit: 1 })
+
+function cacheOf(pages: readonly RowPage[]): RowCache {
+  const cache = new RowCache()
+  for (const page of pages) {
+    for (const { key, value } of rowsOf(page)) cache.load(keyText(key), value)
+    cache.markComplete(page)
+  }
+  return cache
+}
+
+function storedActor(row: KeyText, value: Bytes): StoredActor {
+  return { id: actorOfRow(row), row, record: actorRecord.decode(value) }
+}
+
+/** The actor among whose rows a page begins. */
+function continuedActor(from: KeyText, cache: RowCache): StoredActor | undefined {
+  const [row = '', rest] = from.split('\0', 2)
+  const value = rest === undefined ? undefined : cache.get(row)
+  return value && storedActor(row, value)
+}
+
+function judge({ kinds, current }: CheckedCode, trial: Trial): Finding[] {
+  const problem = problemOf(kinds.get(trial.kind), trial)
+  if (problem === undefined) return []
+  const { kind, key, subject, remedy } = trial
+  const isOld = problemOf(current?.get(kind), trial) !== undefined
+  return [{ kind, subject, problem, remedy, count: 1, examples: [key], isOld }]
+}
+
+/** A kind that the code lacks is not its concern. */
+function problemOf(definition: DurableActor | undefined, trial: Trial): string | undefined {
+  try {
+    if (definition !== undefined) trial.run(definition)
+    return undefined
+  } catch (error) {
+    return abbreviate(exceptionOf(error).message, MAX_PROBLEM_LENGTH)
+  }
+}
+
+function trialsOf(actor: StoredActor, type: string, row: KeyText, value: Bytes, cache: RowCache) {
+  if (type === 'record') return recordTrials(actor, cache)
+  if (type === 'row') return rowTrials(actor, row, value)
+  if (type === 'task') return taskTrials(actor, taskRecord.decode(value))
+  if (type !== 'overflow') return []
+  const number = Number(row.slice(overflowRow(actor.row, 0).length - 1))
+  const isOfFormerLife = number < (actor.record.formerLife?.overflowTo ?? 0)
+  return overflowRecord.decode(value).flatMap((send) => sendTrials(actor, send, isOfFormerLife))
+}
+
+function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
+  const { id, record } = actor
+  const work = [
+    ...record.timers.map(({ name }) => handlerTrial(id, 'timer', name, '')),
+    ...record.outbox.flatMap((send) => sendTrials(actor, send, isFormer(record, send.sequence))),
+  ]
+  if (record.state === '') return work
+  const run = (definition: DurableActor): void => {
+    refuse(checkVersion(definition, id.key, record)?.text)
+    loadState(definition, record)
+  }
+  const state = { ...id, subject: 'state', remedy: MIGRATE, run }
+  const check = (definition: DurableActor): void => {
+    // A state that cannot be loaded is reported once.
+    if (definition.check && !problemOf(definition, state)) runOwnCheck(definition, actor, cache)
+  }
+  return [state, { ...id, subject: 'check', remedy: REVISE, run: check }, ...work]
+}
+
+/** Like a query, it is run again if it misses rows. */
+function runOwnCheck(definition: DurableActor, { id, row, record }: StoredActor, rows: RowCache) {
+  const access = new RowAccess({
+    definition,
+    actor: { row, rows },
+    table: record,
+    check: (isWrite) => refuse(isWrite ? 'a check can only read' : undefined),
+  })
+  const state = loadState(definition, record).begin(true)
+  const context = { self: { ...id }, collections: access.collections }
+  rejectPromise('check', definition.check?.(state as never, context as never))
+  refuse(access.incompatibility ?? access.excess?.message)
+}
+
+function rowTrials({ id, row: actor, record }: StoredActor, row: KeyText, value: Bytes): Trial[] {
+  const stored = record.collections.find(({ id }) =>
+    row.startsWith(collectionRange(actor, id).from),
+  )
+  if (stored === undefined) return []
+  const { name } = stored
+  const key = row.slice(collectionRange(actor, stored.id).from.length)
+  const run = (definition: DurableActor): void => {
+    try {
+      if (Object.hasOwn(definition.collections, name)) loadRow(definition, name, value)
+    } catch (error) {
+      refuse(describeRowError(name, key, error))
+    }
+  }
+  return [{ ...id, subject: `rows of ${name}`, remedy: MIGRATE, run }]
+}
+
+function sendTrials({ row }: StoredActor, send: Send, isOfFormerLife: boolean): Trial[] {
+  const { to, handler, input, task } = send
+  // A reply goes to the result handler of a task, which is tried with that task.
+  if (handler === '' || (isOfFormerLife && actorRow(to) === row)) return []
+  return [handlerTrial(to, task === 0 ? 'message' : 'request', handler, input)]
+}
+
+function taskTrials({ id, record }: StoredActor, task: Task): Trial[] {
+  const { type, handler, input } = awaitsOutcome(task) ? resultOf(task, ANY_OUTCOME, 0) : task
+  const isDropped = isFormer(record, task.id) || (type === 'result' && record.stateVersion === 0)
+  if (task.type !== 'effect')
+    return isDropped ? [] : [handlerTrial(id, type as Invocation['source'], handler, input)]
+  const run = (definition: DurableActor): void => {
+    const effect = definition.handlers[handler]?.effect
+    if (effect === undefined)
+      throw new Error(`${id.kind} has no resultHandler ${handler} for an effect`)
+    checkInput(effect.name, effect.input, task.input)
+    // The effects of a former life still run.
+    if (!isDropped) handlerTrial(id, 'result', handler, input).run(definition)
+  }
+  return [{ ...id, subject: `effects for ${handler}`, remedy: KEEP, run }]
+}
+
+function handlerTrial(to: ActorId, source: Invocation['source'], handler: string, input: string) {
+  const name = `${to.kind}.${handler}`
+  const run = (definition: DurableActor): void => {
+    refuse(checkHandler(definition, source, handler)?.text)
+    if (source === 'message' && roleOf(definition, handler) === 'query')
+      refuse(`${name} is a query, so a message would have no effect`)
+    const method = source === 'timer' ? undefined : definition.handlers[handler]
+    if (method !== undefined) checkInput(name, method.input, input)
+  }
+  return { ...to, subject: `${source}s for ${handler}`, remedy: KEEP, run }
+}
+
+function checkInput(...args: Parameters<typeof parseInput>): void {
+  const parsed = parseInput(...args)
+  if ('error' in parsed) refuse(parsed.error)
+}
+
+function refuse(problem: string | undefined): void {
+  if (problem !== undefined) throw new Error(problem)
+}

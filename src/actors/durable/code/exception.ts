@@ -1,0 +1,37 @@
+/** Copies what users' code has thrown into plain data. */
+
+import type { ApplicationError } from '../../../core/durable/application-error.ts'
+import { abbreviate, MAX_DATA_BYTES, MAX_NAME_LENGTH } from '../../../core/durable/limits.ts'
+import type { Exception } from '../../../core/durable/types.ts'
+import { boundedJson } from './values.ts'
+
+const CODE = /^[\w.-]{1,63}$/
+
+/** Never throws. An invalid `ApplicationError` becomes an unexpected exception. `edit` gets the whole message. */
+export function exceptionOf(error: unknown, edit = (message: string) => message): Exception {
+  try {
+    const { name, message } = error instanceof Error ? error : { name: 'Error', message: error }
+    const plain = {
+      name: abbreviate(String(name), MAX_NAME_LENGTH),
+      message: abbreviate(edit(String(message))),
+    }
+    const { isApplicationError, code, data } = Object(error) as ApplicationError
+    if (isApplicationError !== true) return plain
+    if (typeof code !== 'string' || !CODE.test(code)) {
+      throw new TypeError("an ApplicationError's code is a short name, such as out-of-stock")
+    }
+    return { ...plain, code, data: boundedJson(data, "error's data", MAX_DATA_BYTES) }
+  } catch (problem) {
+    const message = abbreviate(`the thrown value is invalid: ${reasonOf(problem, edit)}`)
+    return { name: 'TypeError', message }
+  }
+}
+
+/** A getter of the thrown value may have thrown the problem, and so may one of the problem. */
+function reasonOf(problem: unknown, edit: (message: string) => string): string {
+  try {
+    return problem instanceof Error ? edit(String(problem.message)) : 'it is not an Error'
+  } catch {
+    return 'it cannot be read'
+  }
+}

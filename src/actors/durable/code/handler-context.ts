@@ -1,0 +1,323 @@
+/** The context of one handler. It validates what the handler does, and collects it for the commit. */
+
+import type { z } from 'zod'
+import type { Bytes } from '../../../base/bytes.ts'
+import { lastEventAfter } from '../../../core/durable/events.ts'
+import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
+import { checkActorKey, eventRow, queueRow } from '../../../core/durable/keys.ts'
+import {
+  checkSize,
+  MAX_DATA_BYTES,
+  MAX_EVENT_BYTES,
+  MAX_INPUT_BYTES,
+  MAX_QUEUES,
+  MAX_REPLY_BYTES,
+  MAX_SEND_BYTES,
+  MAX_SENDS,
+  MAX_TIMER_DELAY_MS,
+  MAX_TIMER_ID_BYTES,
+  MAX_TIMERS,
+} from '../../../core/durable/limits.ts'
+import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
+import {
+  type ActorRecord,
+  eventRecord,
+  type PendingTimer,
+  type Send,
+  type Task,
+} from '../../../core/durable/record.ts'
+import type { Invocation } from '../../../core/durable/run.ts'
+import {
+  addTask,
+  awaitsOutcome,
+  failedOutcome,
+  NEW_TASK,
+  readTask,
+  replaceTask,
+  resultOf,
+} from '../../../core/durable/tasks.ts'
+import type { ActorId, DurableCaller, HandlerRole } from '../../../core/durable/types.ts'
+import type { DurableActor, DurableDeclaration } from '../definition.ts'
+import type { Effect } from '../effect.ts'
+import type {
+  DurableContext,
+  Receiver,
+  Repeat,
+  RequestOptions,
+  ResultOptions,
+  Schemas,
+} from '../handler.ts'
+import type { ActiveActor } from '../host/active-actor.ts'
+import { repeatText } from './repeat.ts'
+import { RowAccess } from './row-access.ts'
+import { boundedJson, checkedJson } from './values.ts'
+
+/** The due time of a repeating timer that has just been set. */
+export const UNSCHEDULED = 0
+/** The part of a handler's messages that is kept for the reply to a request. */
+const REPLY_BYTES = MAX_REPLY_BYTES + 1024
+
+export interface HandlerServices {
+  /** Cluster time in Unix milliseconds. */
+  readonly nowMs: number
+  readonly recoveredMs?: number | undefined
+  /** Returns an integer in [0, bound). */
+  random(bound: number): number
+}
+
+/** Its methods are bound, so that a handler can destructure it. */
+export class HandlerContext implements DurableContext<string, Record<never, never>, Schemas> {
+  readonly self: ActorId
+  readonly caller: DurableCaller
+  readonly sender: ActorId | undefined
+  readonly nowMs: number
+  readonly collections: RowAccess['collections']
+  readonly #rows: RowAccess
+  readonly #isQuery: boolean
+  readonly #actor: DurableActor
+  readonly #kinds: ReadonlyMap<string, DurableActor>
+  readonly #services: HandlerServices
+  readonly #sends: Send[] = []
+  readonly #events: Bytes[] = []
+  readonly #effects: number[] = []
+  /** The names of the record's queues, and of those that the new effects need. */
+  #queues: Set<string> | undefined
+  #sendCount = 0
+  #sendBytes = 0
+  /** With the handler's timers and tasks. */
+  #record: ActorRecord
+  #isDeleted = false
+  #closed = false
+
+  constructor(
+    actor: DurableActor,
+    { kind, key, caller, source }: Invocation,
+    { record, active, isQuery }: { record: ActorRecord; active: ActiveActor; isQuery: boolean },
+    services: HandlerServices,
+    kinds: ReadonlyMap<string, DurableActor>,
+  ) {
+    const { collections, lastCollectionId, sweepFrom } = record
+    this.#rows = new RowAccess({
+      definition: actor,
+      actor: active,
+      table: { collections, lastCollectionId, sweepFrom },
+      check: (isWrite) => (isWrite ? this.#checkWritable() : this.#checkOpen()),
+    })
+    this.collections = this.#rows.collections
+    this.#isQuery = isQuery
+    this.self = { kind, key }
+    this.sender = caller.actor && { ...caller.actor }
+    this.caller = { principal: caller.principal, actor: this.sender }
+    this.nowMs = services.nowMs
+    this.#actor = actor
+    this.#kinds = kinds
+    this.#services = services
+    this.#record = record
+    if (source === 'request') [this.#sendCount, this.#sendBytes] = [1, REPLY_BYTES]
+  }
+
+  get lastEvent(): number {
+    return lastEventAfter(this.#record, this.#events.length, this.#services.recoveredMs)
+  }
+
+  /** Returns what the handler has done. From now on, the other methods throw. */
+  close() {
+    const { table, incompatibility, excess } = this.#rows
+    this.#closed = true
+    const stateVersion = this.#isDeleted ? 0 : this.#actor.version
+    const record = { ...this.#record, ...table, stateVersion }
+    const work = { sends: this.#sends, events: this.#events, effects: this.#effects }
+    return { record, ...work, incompatibility, excess }
+  }
+
+  readonly random = (): number => {
+    this.#checkOpen()
+    return (this.#services.random(2 ** 26) * 2 ** 27 + this.#services.random(2 ** 27)) / 2 ** 53
+  }
+
+  readonly send = (actor: Receiver, key: string): never =>
+    this.#methods(actor, key, ['call', 'internal'], (send) => this.#add(send))
+
+  readonly request = (actor: Receiver, key: string, options: RequestOptions): never =>
+    this.#methods(actor, key, ['call', 'internal', 'query'], (send) => {
+      const timeoutMs = options?.timeoutMs
+      const task = this.#newTask(options, undefined)
+      const dueMs = timeoutMs === undefined ? undefined : this.#after(timeoutMs, 'timeoutMs')
+      this.#add({ ...send, task: task.id })
+      return this.#start({ ...task, type: 'request', peer: send.to, dueMs })
+    })
+
+  readonly run = (effect: Effect, input: unknown, options: ResultOptions): number => {
+    if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
+    const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
+    const task = this.#newTask(options, effect)
+    const queues = this.#queues ?? new Set(this.#record.queues.map(({ name }) => name))
+    if (queues.size >= MAX_QUEUES - 1 && !queues.has(task.handler)) {
+      throw new RangeError(`an actor may wait for effects in ${MAX_QUEUES - 2} result handlers`)
+    }
+    this.#queues = queues.add(task.handler)
+    this.#rows.charge('write', queueRow(this.#rows.tasks.actor, task.handler, 0, 0), undefined)
+    this.#effects.push(this.#start({ ...task, type: 'effect', input: text, dueMs: undefined }))
+    return task.id
+  }
+
+  readonly cancel = (id: number): void => {
+    this.#checkWritable()
+    if (!Number.isSafeInteger(id) || id < 0) {
+      throw new TypeError('cancel needs the ID that run or request has returned')
+    }
+    const rows = this.#rows.tasks
+    const task = readTask(rows, id)
+    if (!awaitsOutcome(task)) return
+    const isUndetermined = task.type === 'request' || task.attempts > 0
+    const message = `the ${task.type} was cancelled${isUndetermined ? ', but may take place' : ''}`
+    const outcome = failedOutcome({ reason: 'cancelled', message, isUndetermined })
+    const result = resultOf(task, outcome, this.#services.nowMs)
+    this.#record = replaceTask(this.#record, rows, task, result)
+  }
+
+  readonly emit = (name: string, value?: unknown): void => {
+    this.#checkWritable()
+    const { kind, events } = this.#actor
+    const schema = Object.hasOwn(events, name) ? events[name] : undefined
+    if (schema === undefined)
+      throw new TypeError(`${kind} has no event ${name}; add it to "events"`)
+    const checked = checkedJson(value, schema, 'data', `event ${name}`, MAX_EVENT_BYTES)
+    // Subscribers get only what the schema lets through.
+    const data = boundedJson(checked.value, 'data', MAX_EVENT_BYTES)
+    const event = eventRecord.encode({ name, data })
+    // It also deletes the oldest event.
+    const row = eventRow(this.#rows.tasks.actor, 0)
+    this.#rows.charge('write', row + row, event, 2)
+    this.#events.push(event)
+  }
+
+  readonly setTimer = (name: string, when: number | Repeat, id = ''): void => {
+    const others = this.#timersExcept(name, id)
+    if (!Object.hasOwn(this.#actor.timers, name)) {
+      throw new TypeError(`${this.#actor.kind} has no timer ${name}; add it to "timers"`)
+    }
+    const repeat = typeof when === 'object' ? repeatText(when) : ''
+    const dueMs = repeat ? UNSCHEDULED : this.#after(when as number, `the delay of timer ${name}`)
+    if (others.length >= MAX_TIMERS) {
+      throw new RangeError(`an actor may have at most ${MAX_TIMERS} pending timers`)
+    }
+    const timers = [...others, { name, id, dueMs, repeat, attempts: 0 }]
+    this.#record = { ...this.#record, timers }
+  }
+
+  readonly cancelTimer = (name: string, id = ''): void => {
+    this.#record = { ...this.#record, timers: this.#timersExcept(name, id) }
+  }
+
+  readonly deleteSelf = (): void => {
+    this.#checkWritable()
+    this.#isDeleted = true
+  }
+
+  #after(delayMs: number, what: string): number {
+    if (typeof delayMs !== 'number' || !(delayMs <= MAX_TIMER_DELAY_MS)) {
+      throw new RangeError(`${what} is ${delayMs}; use milliseconds, up to 100 years`)
+    }
+    return this.#services.nowMs + Math.max(0, Math.ceil(delayMs))
+  }
+
+  /** Returns a method for each of the receiver's handlers that has one of the roles. */
+  #methods(
+    actor: Receiver,
+    key: string,
+    roles: readonly HandlerRole[],
+    add: (send: Send) => unknown,
+  ): never {
+    const inputs = inputsOf(actor, roles)
+    const receiver = this.#kinds.get(actor.kind)
+    const error = checkActorKey(key) ?? checkProjectKey(receiver, key)
+    if (error !== undefined) throw new TypeError(`cannot send to ${actor.kind}: ${error}`)
+    const to = { kind: actor.kind, key }
+    const methods: Record<string, (input: unknown) => unknown> = {}
+    for (const [name, schema] of inputs) {
+      methods[name] = (input) => {
+        // The message would wait forever, and so would all later ones to that actor.
+        if (
+          'declared' in actor &&
+          receiver &&
+          !roles.includes(roleOf(receiver, name) ?? 'result')
+        ) {
+          throw new TypeError(`${to.kind} declares ${name}, but has no such handler; add it`)
+        }
+        const { text } = checkedJson(input, schema, 'input', `${to.kind}.${name}`, MAX_INPUT_BYTES)
+        return add(newSend(to, name, text))
+      }
+    }
+    return methods as never
+  }
+
+  /** No getter or schema may run between this and `#start`, or it could take the same ID. */
+  #newTask(options: ResultOptions, effect: Effect | undefined) {
+    this.#checkWritable()
+    const { kind, handlers } = this.#actor
+    const fitting = Object.keys(handlers).filter(
+      (name) => handlers[name]?.role === 'result' && handlers[name].effect === effect,
+    )
+    const handler = options?.onResult
+    if (!fitting.includes(handler)) {
+      const what = effect?.name ?? 'a reply'
+      throw new TypeError(
+        `onResult is ${handler}, but must name a resultHandler for ${what}; ${kind} has: ${fitting.join(', ') || 'none'}`,
+      )
+    }
+    const { data: schema } = handlers[handler] as unknown as { data: z.ZodType }
+    const { text: data } = checkedJson(options.data, schema, 'data', handler, MAX_DATA_BYTES)
+    const { nowMs } = this.#services
+    return { ...NEW_TASK, id: nextSequence(this.#record, nowMs), handler, data, createdMs: nowMs }
+  }
+
+  #start(task: Task): number {
+    this.#record = addTask(this.#record, this.#rows.tasks, task)
+    return task.id
+  }
+
+  #timersExcept(name: string, id: string): readonly PendingTimer[] {
+    this.#checkWritable()
+    if (typeof name !== 'string' || typeof id !== 'string' || !id.isWellFormed()) {
+      throw new TypeError("a timer's name and ID must be strings of valid Unicode")
+    }
+    const error = checkSize(`the ID of timer ${name}`, id, MAX_TIMER_ID_BYTES)
+    if (error !== undefined) throw new RangeError(error)
+    return this.#record.timers.filter((timer) => timer.name !== name || timer.id !== id)
+  }
+
+  #add(send: Send): void {
+    this.#checkWritable()
+    if (this.#sendCount === MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
+      const limit = `${MAX_SENDS} messages and ${MAX_SEND_BYTES} bytes`
+      throw new RangeError(`a handler may send at most ${limit}; send the rest from a timer`)
+    }
+    this.#sends.push(send)
+    this.#sendCount++
+    this.#sendBytes += send.bytes
+  }
+
+  #checkWritable(): void {
+    this.#checkOpen()
+    if (this.#isQuery)
+      throw new TypeError('a query can only read; use handler() instead of query()')
+  }
+
+  #checkOpen(): void {
+    if (this.#closed) throw new TypeError('a context cannot be used after its handler has returned')
+  }
+}
+
+/** Returns the name and the schema of each message. */
+function inputsOf(receiver: Receiver, roles: readonly HandlerRole[]) {
+  const actor = receiver as Partial<DurableActor & DurableDeclaration> | undefined
+  if (actor?.declared === true && actor.inputs !== undefined) return Object.entries(actor.inputs)
+  if (actor?.durable === true && actor.handlers !== undefined) {
+    const handlers = Object.entries(actor.handlers).filter(([, { role }]) => roles.includes(role))
+    return handlers.map(([name, { input }]) => [name, input] as const)
+  }
+  throw new TypeError(
+    'send needs the result of defineDurableActor or declareDurableActor, as in send(account, "bob")',
+  )
+}

@@ -1,0 +1,175 @@
+/**
+ * Runs one handler or timer. Everything that user code produces is copied at once, so it cannot reach the
+ * host's data.
+ */
+
+import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
+import { abbreviate, MAX_REPLY_BYTES } from '../../../core/durable/limits.ts'
+import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
+import type { Invocation, InvocationResult, Rejected } from '../../../core/durable/run.ts'
+import type { ActorErrorCode, RunUserCode } from '../../../core/durable/types.ts'
+import type { DurableActor } from '../definition.ts'
+import type { ActiveActor } from '../host/active-actor.ts'
+import { exceptionOf } from './exception.ts'
+import { HandlerContext, type HandlerServices, UNSCHEDULED } from './handler-context.ts'
+import { LiveState } from './live-state.ts'
+import { nextDueMs } from './repeat.ts'
+import { loadValue } from './state.ts'
+import { boundedJson, parseInput, rejectPromise } from './values.ts'
+
+export interface UserCode {
+  readonly kinds: ReadonlyMap<string, DurableActor>
+  readonly run: RunUserCode
+  /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
+  stackOf(error: unknown): string
+  suspensionOf?: ((code: { kind: string; handler: string }) => string | undefined) | undefined
+  readonly intercept?: Intercept | undefined
+}
+
+/** Lets the simulator watch a run of a handler, or postpone it. `record` is as the handler finds it. */
+export type Intercept = (
+  run: { invocation: Invocation; record: ActorRecord; actor: ActiveActor; nowMs: number },
+  invoke: () => InvocationResult,
+) => InvocationResult
+
+/** Never throws. The caller must keep or undo the changes to the state and the rows of `active`. */
+export function invoke(
+  code: UserCode,
+  invocation: Invocation,
+  record: ActorRecord,
+  active: ActiveActor,
+  services: HandlerServices,
+): InvocationResult {
+  const { kind, key, handler, input, source, access } = invocation
+  const actor = code.kinds.get(kind)
+  if (actor === undefined) {
+    return rejected('not-found', unknownKind(kind))
+  }
+  const call = { actor: { kind, key }, handler, access }
+  const problem =
+    (source === 'call' ? checkAccess(actor, call, record) : undefined) ??
+    checkStoredIam(kind, actor, record)
+  if (problem !== undefined) return rejected(problem.code, problem.text)
+  const mismatch = checkHandler(actor, source, handler) ?? checkVersion(actor, key, record)
+  if (mismatch !== undefined) return mismatch
+  const suspension = code.suspensionOf?.(invocation)
+  if (suspension !== undefined) return rejected('unavailable', suspension)
+  let result: InvocationResult
+  try {
+    result = code.run({ kind, key, handler, input }, () =>
+      run(actor, invocation, { record, active }, services, code),
+    )
+    if (result.type === 'returned') {
+      result = { ...result, record: scheduleTimers(result.record, services.nowMs) }
+    }
+  } catch (error) {
+    result = { type: 'threw', ...exceptionOf(error), stack: code.stackOf(error) }
+  }
+  // Whatever it did after a miss was based on a wrong answer.
+  return active.usedRows?.hasMissed ? { type: 'missed' } : result
+}
+
+/** Returns why the kind has no function for this work. */
+export function checkHandler(actor: DurableActor, source: Invocation['source'], handler: string) {
+  const { kind } = actor
+  const functions = source === 'timer' ? actor.timers : actor.handlers
+  if (!Object.hasOwn(functions, handler)) {
+    const noun = source === 'timer' ? 'timer' : 'handler'
+    const known = Object.keys(functions).join(', ') || 'none'
+    return rejected('not-found', `${kind} has no ${noun} ${handler}; it has: ${known}`)
+  }
+  // The sender's node may have other code.
+  if (source !== 'timer' && (source === 'result') !== (roleOf(actor, handler) === 'result')) {
+    return rejected('invalid', `${kind}.${handler} cannot take a ${source}`)
+  }
+  return undefined
+}
+
+/** Returns a problem if the state is newer than the code. */
+export function checkVersion(actor: DurableActor, key: string, record: ActorRecord) {
+  const isReversible = actor.reverseMigrations[record.stateVersion - 1] !== undefined
+  if (record.stateVersion > actor.version && !isReversible) {
+    const versions = `version ${record.stateVersion}, but this node's code has version ${actor.version}`
+    return rejected(
+      'incompatible',
+      `the state of ${actor.kind}/${key} has ${versions}; deploy the newer code`,
+    )
+  }
+  return undefined
+}
+
+function run(
+  actor: DurableActor,
+  invocation: Invocation,
+  { record, active }: { readonly record: ActorRecord; readonly active: ActiveActor },
+  services: HandlerServices,
+  { kinds, stackOf }: UserCode,
+): InvocationResult {
+  const { kind, key, handler, source } = invocation
+  const name = `${kind}.${handler}`
+  const method = source === 'timer' ? undefined : actor.handlers[handler]
+  const input = method
+    ? parseInput(name, method.input, invocation.input)
+    : { value: invocation.input }
+  if ('error' in input) return rejected('invalid', input.error)
+  try {
+    active.state ??= loadState(actor, record)
+  } catch (error) {
+    const { message } = exceptionOf(error)
+    const text = `the state of ${kind}/${key} cannot be loaded: ${message}`
+    return { ...rejected('incompatible', text), stack: stackOf(error) }
+  }
+  const { state } = active
+  const isQuery = method?.role === 'query'
+  const context = new HandlerContext(
+    actor,
+    invocation,
+    { record, active, isQuery },
+    services,
+    kinds,
+  )
+  let reply = ''
+  try {
+    const code = method ?? actor.timers[handler]
+    const result = code?.(state.begin(isQuery) as never, input.value as never, context)
+    rejectPromise(name, result)
+    state.endWrites()
+    if (source === 'call' || source === 'request')
+      reply = boundedJson(result, 'reply', MAX_REPLY_BYTES)
+  } catch (error) {
+    if (context.close().incompatibility === undefined) throw error
+  }
+  const { incompatibility, excess, ...changes } = context.close()
+  if (incompatibility !== undefined) {
+    return rejected('incompatible', `in ${kind}/${key}, ${incompatibility}`)
+  }
+  if (excess !== undefined) throw excess
+  if (isQuery) return { type: 'answered', reply }
+  if (changes.record.stateVersion > 0) state.check(actor.state, `${name} left an invalid state`)
+  return { type: 'returned', reply, ...changes }
+}
+
+export function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {
+  const { state: schema, version, migrations, reverseMigrations } = actor
+  const format = { name: 'state', schema, version, migrations, reverseMigrations }
+  return new LiveState(loadValue(format, state || '{}', stateVersion || version), state)
+}
+
+/** Cron reads the real clock, though only to ignore it, so this is not part of the user's code. */
+function scheduleTimers(record: ActorRecord, nowMs: number): ActorRecord {
+  const isNew = ({ repeat, dueMs }: PendingTimer) => repeat !== '' && dueMs === UNSCHEDULED
+  if (!record.timers.some(isNew)) return record
+  const timers = record.timers.map((timer) => {
+    if (!isNew(timer)) return timer
+    const dueMs = nextDueMs({ ...timer, dueMs: nowMs }, nowMs)
+    if (dueMs !== undefined) return { ...timer, dueMs }
+    throw new RangeError(`timer ${timer.name} would never run; check its cron expression`)
+  })
+  return { ...record, timers }
+}
+
+const rejected = (code: ActorErrorCode, text: string): Rejected => ({
+  type: 'rejected',
+  code,
+  text: abbreviate(text),
+})

@@ -1,0 +1,262 @@
+/**
+ * An actor's parsed state, which stays in memory between handlers. A handler gets it through proxies that
+ * log its writes. The log undoes a handler that fails, and limits the checks to the values that have changed.
+ * Its objects inherit nothing, so any string is an ordinary key.
+ */
+
+import type { z } from 'zod'
+import { strictJson } from '../../../base/json.ts'
+import { checkSize, MAX_STATE_BYTES, utf8Length } from '../../../core/durable/limits.ts'
+import { addMember, dropPrototypes, IS_PROXY } from './prototypes.ts'
+import { checkValue, isAccepted, memberSchema, type OnDefault } from './state.ts'
+
+type Members = Record<string, unknown>
+
+const ABSENT = Symbol('absent')
+
+/** What the proxies of one handler share. */
+interface Run {
+  /** While `checking`, they return the objects themselves. */
+  phase: 'open' | 'checking' | 'ended'
+  readonly isReadOnly: boolean
+  readonly written: Tracker[]
+  /** The members that the checks have added, perhaps to objects that the handler has not written. */
+  readonly defaults: (readonly [parent: Members, key: string])[]
+}
+
+/** The handler of one object's proxy. */
+class Tracker implements ProxyHandler<Members> {
+  readonly target: Members
+  readonly proxy: Members
+  /** The old values of the members that were written. */
+  readonly before = new Map<string, unknown>()
+  /** The members within which something was written. */
+  readonly changed = new Map<string, Tracker>()
+  readonly #run: Run
+  readonly #parent: Tracker | undefined
+  readonly #name: string
+  #children: Map<string, Tracker> | undefined
+  /** The order of the members before the first deletion. */
+  #order: string[] | undefined
+
+  constructor(run: Run, target: Members, parent?: Tracker, name = '') {
+    this.target = target
+    this.proxy = new Proxy(target, this)
+    this.#run = run
+    this.#parent = parent
+    this.#name = name
+  }
+
+  get(target: Members, key: string | symbol): unknown {
+    if (key === IS_PROXY) return true
+    if (this.#run.phase === 'ended') this.#checkOpen()
+    if (typeof key === 'symbol' || !Object.hasOwn(target, key))
+      return isArrayMember(target, key) ? Reflect.get(target, key) : undefined
+    const value = target[key]
+    if (this.#run.phase === 'checking' || typeof value !== 'object' || value === null) return value
+    // What the handler has stored is its own, or a proxy already.
+    if (this.before.has(key)) return value
+    this.#children ??= new Map()
+    const child = this.#children.get(key) ?? new Tracker(this.#run, value as Members, this, key)
+    this.#children.set(key, child)
+    return child.proxy
+  }
+
+  has(target: Members, key: string): boolean {
+    return Object.hasOwn(target, key) || isArrayMember(target, key)
+  }
+
+  set(target: Members, key: string, value: unknown): boolean {
+    if (Array.isArray(target)) {
+      this.#log('length')
+      if (key === 'length') for (let i = Number(value); i < target.length; i++) this.#log(`${i}`)
+    }
+    this.#log(key)
+    // It will be deleted.
+    if (value === undefined) this.#keepOrder()
+    setMember(target, key, dropPrototypes(value))
+    return true
+  }
+
+  defineProperty(target: Members, key: string, { value }: PropertyDescriptor): boolean {
+    return this.set(target, key, value)
+  }
+
+  deleteProperty(target: Members, key: string): boolean {
+    this.#log(key)
+    this.#keepOrder()
+    return delete target[key]
+  }
+
+  preventExtensions(): boolean {
+    throw new TypeError('the state cannot be frozen or sealed; freeze a copy')
+  }
+
+  setPrototypeOf(): boolean {
+    return false
+  }
+
+  undo(): void {
+    const { target } = this
+    for (const [key, value] of this.before) {
+      if (value === ABSENT) delete target[key]
+      else setMember(target, key, value)
+    }
+    for (const key of this.#order ?? []) {
+      const value = target[key]
+      if (Object.hasOwn(target, key) && delete target[key]) setMember(target, key, value)
+    }
+  }
+
+  #keepOrder(): void {
+    if (!Array.isArray(this.target)) this.#order ??= Object.keys(this.target)
+  }
+
+  #log(key: string): void {
+    this.#checkOpen()
+    if (this.#run.isReadOnly) {
+      throw new TypeError('a query cannot change the state; change a copy, or use handler()')
+    }
+    if (typeof key !== 'string') throw new TypeError('a member of the state cannot be a symbol')
+    if (this.before.has(key)) return
+    if (this.before.size === 0) this.#run.written.push(this)
+    this.before.set(key, Object.hasOwn(this.target, key) ? this.target[key] : ABSENT)
+    for (let child: Tracker = this; child.#parent !== undefined; child = child.#parent) {
+      child.#parent.changed.set(child.#name, child)
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.#run.phase !== 'open') {
+      throw new TypeError('a state cannot be used after its handler has returned')
+    }
+  }
+}
+
+export class LiveState {
+  /** An upper bound on the size of the JSON text. */
+  bytes: number
+  readonly #value: Members
+  #isUnsaved = false
+  /** By a migration or a default, which is saved only once a handler returns. */
+  #differsFromRecord: boolean
+  #current: { readonly run: Run; readonly root: Tracker; readonly bytes: number } | undefined
+
+  /** `value` must match the schema. `stored` is the record's text. */
+  constructor(value: unknown, stored: string) {
+    const text = JSON.stringify(value)
+    this.bytes = utf8Length(text)
+    this.#value = value as Members
+    this.#differsFromRecord = text !== stored
+  }
+
+  /** Returns the state for a handler. `commit` or `rollback` must follow. */
+  begin(isReadOnly: boolean): unknown {
+    const run: Run = { phase: 'open', isReadOnly, written: [], defaults: [] }
+    this.#current = { run, root: new Tracker(run, this.#value), bytes: this.bytes }
+    return this.#current.root.proxy
+  }
+
+  /** The handler has returned. Its reply, which may contain proxies, can still be read. */
+  endWrites(): void {
+    if (this.#current !== undefined) this.#current.run.phase = 'checking'
+  }
+
+  /** Throws an error that begins with `problem` unless the handler has left a valid state. */
+  check(schema: z.ZodType, problem: string): void {
+    if (this.#current === undefined) return
+    const { root, run } = this.#current
+    this.#copyWrites(root, 'state', 1)
+    const onDefault: OnDefault = (parent, key, bytes) => {
+      run.defaults.push([parent, key])
+      this.bytes += bytes
+    }
+    // Only a check of the whole state has the final word, and the right error message.
+    if (!isValid(schema, root, onDefault))
+      checkValue(schema, this.#value, 'state', problem, onDefault)
+    if (this.bytes <= MAX_STATE_BYTES) return
+    const text = JSON.stringify(this.#value)
+    const error = checkSize('the state', text, MAX_STATE_BYTES)
+    if (error !== undefined) throw new RangeError(error)
+    this.bytes = utf8Length(text)
+  }
+
+  commit(): void {
+    this.#isUnsaved ||= this.#differsFromRecord || this.#current?.run.written.length !== 0
+    this.#differsFromRecord = false
+    this.#end()
+  }
+
+  rollback(): void {
+    for (const [parent, key] of this.#current?.run.defaults ?? []) delete parent[key]
+    for (const tracker of this.#current?.run.written ?? []) tracker.undo()
+    this.bytes = this.#current?.bytes ?? this.bytes
+    this.#end()
+  }
+
+  get text(): string {
+    return JSON.stringify(this.#value)
+  }
+
+  takeText(): string | undefined {
+    if (!this.#isUnsaved) return undefined
+    const { text } = this
+    this.#isUnsaved = false
+    this.bytes = utf8Length(text)
+    return text
+  }
+
+  #end(): void {
+    if (this.#current !== undefined) this.#current.run.phase = 'ended'
+    this.#current = undefined
+  }
+
+  /** Replaces what the handler has stored with copies, so that the state is as if it had been reloaded. */
+  #copyWrites({ target, before, changed }: Tracker, path: string, depth: number): void {
+    const isArray = Array.isArray(target)
+    const pathOf = (key: string): string => (isArray ? `${path}[${key}]` : `${path}.${key}`)
+    for (const [key, child] of changed) {
+      if (!before.has(key)) this.#copyWrites(child, pathOf(key), depth + 1)
+    }
+    // An array that has grown must not have holes.
+    for (let i = Number(before.get('length')); isArray && i < target.length; i++) {
+      if (!before.has(`${i}`)) strictJson([undefined], path)
+    }
+    for (const key of before.keys()) {
+      if (isArray && key === 'length') continue
+      const isItem = isArray && `${Number(key) >>> 0}` === key && Number(key) < target.length
+      const value = Object.hasOwn(target, key) && isItem === isArray ? target[key] : undefined
+      if (value === undefined) {
+        if (isItem) throw new TypeError(`${pathOf(key)} is undefined, which JSON cannot represent`)
+        delete target[key]
+        continue
+      }
+      const text = strictJson(value, pathOf(key), depth)
+      setMember(target, key, JSON.parse(text))
+      this.bytes += utf8Length(text) + (isArray ? 1 : 6 * key.length + 4)
+    }
+  }
+}
+
+/** Checks only the changed members, as far down as the schema has no rule that spans members. */
+function isValid(schema: z.ZodType, tracker: Tracker, onDefault: OnDefault): boolean {
+  const { target, before, changed } = tracker
+  for (const key of new Set([...before.keys(), ...changed.keys()])) {
+    const member = memberSchema(schema, target, key)
+    if (member === undefined) return isAccepted(schema, target, onDefault)
+    if (member === 'any') continue
+    const child = before.has(key) ? undefined : changed.get(key)
+    if (!(child ? isValid(member, child, onDefault) : isAccepted(member, target[key], onDefault))) {
+      return false
+    }
+  }
+  return true
+}
+
+const isArrayMember = (target: Members, key: string | symbol): boolean =>
+  Array.isArray(target) && key !== '__proto__' && key in target
+
+function setMember(target: Members, key: string, value: unknown): void {
+  if (key === '__proto__') addMember(target, key, value)
+  else target[key] = value
+}

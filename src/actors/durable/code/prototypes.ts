@@ -1,0 +1,107 @@
+/**
+ * Keeps callers' strings, such as `__proto__` and `constructor`, from reaching the objects that all actors of a
+ * thread share when a handler uses them as keys.
+ */
+
+import type { z } from 'zod'
+import { MAX_DEPTH } from '../../../base/json.ts'
+
+/** True for the proxies of a state, which hide what they inherit by themselves. */
+export const IS_PROXY = Symbol('is proxy')
+
+const PROTO = '__proto__'
+
+/**
+ * A prototype without members. It sees each assignment of a new member, and so passes itself on to the objects that a
+ * handler adds later, as in `(teams[org] ??= {})[team] ??= {}`. A proxy around each object would change its identity.
+ */
+const NOTHING: object = new Proxy(Object.create(null), {
+  set: (_, key, value, receiver) => addMember(receiver, key, dropPrototypes(value)),
+})
+
+/** Unlike an assignment, it ignores what `target` inherits, and treats `__proto__` as any other name. */
+export const addMember = (target: object, key: PropertyKey, value: unknown): boolean =>
+  Reflect.defineProperty(target, key, {
+    value,
+    enumerable: true,
+    writable: true,
+    configurable: true,
+  })
+
+export function isPlainObject(value: unknown): value is Record<string | symbol, unknown> {
+  if (typeof value !== 'object' || value === null) return false
+  const prototype = Object.getPrototypeOf(value)
+  return prototype === Object.prototype || prototype === null || prototype === NOTHING
+}
+
+/** Makes the plain objects within `value` inherit nothing, and returns it. */
+export function dropPrototypes<T>(value: T, depth = 0): T {
+  if (typeof value !== 'object' || value === null || Reflect.get(value, IS_PROXY)) return value
+  const prototype = Object.getPrototypeOf(value)
+  if (prototype === Object.prototype || prototype === null) Reflect.setPrototypeOf(value, NOTHING)
+  else if (!Array.isArray(value)) return value
+  if (depth >= MAX_DEPTH)
+    throw new TypeError(`a value is circular, or nested more than ${MAX_DEPTH} levels deep`)
+  for (const member of Object.values(value)) dropPrototypes(member, depth + 1)
+  return value
+}
+
+/** Applies a schema. zod silently drops a member named `__proto__`, so that one passes under another name. */
+export function parseWith(schema: z.ZodType, value: unknown): z.ZodSafeParseResult<unknown> {
+  if (!hasProto(value, 0)) return schema.safeParse(value)
+  const longest = JSON.stringify(value)
+    .match(/__proto_+/g)
+    ?.sort()
+    .at(-1)
+  const alias = `${longest}__`
+  const parsed = schema.safeParse(renamed(value, PROTO, alias))
+  return parsed.success ? { ...parsed, data: renamed(parsed.data, alias, PROTO) } : parsed
+}
+
+function hasProto(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object' || value === null || depth > MAX_DEPTH) return false
+  if (Object.hasOwn(value, PROTO)) return true
+  if (!Array.isArray(value) && !isPlainObject(value)) return false
+  return Object.values(value).some((member) => hasProto(member, depth + 1))
+}
+
+function renamed(value: unknown, from: string, to: string): unknown {
+  // A transform may have made a value of the alias.
+  if (value === from && to === PROTO) return to
+  if (Array.isArray(value)) return value.map((item) => renamed(item, from, to))
+  if (!isPlainObject(value)) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([name, each]) => [
+      name === from ? to : name,
+      renamed(each, from, to),
+    ]),
+  )
+}
+
+/**
+ * For the objects that a handler creates itself, which do inherit. A write to anything that they can reach then
+ * throws, instead of changing what other actors see. Call it once per thread.
+ */
+export function freezeSharedObjects(): void {
+  const shared = [Object, Function, Object.prototype, Function.prototype]
+  for (const owner of shared) {
+    for (const [name, { value, writable }] of Object.entries(
+      Object.getOwnPropertyDescriptors(owner),
+    )) {
+      if (!writable) continue
+      if (!shared.includes(value)) Object.freeze(value)
+      if (owner !== Object && owner !== Function) protect(owner, name, value)
+    }
+  }
+  for (const owner of shared) Object.freeze(owner)
+}
+
+/** A read-only property would also keep other objects from getting their own by assignment. */
+function protect(prototype: object, name: string, value: unknown): void {
+  Object.defineProperty(prototype, name, {
+    get: () => value,
+    set(own) {
+      if (!addMember(this, name, own)) throw new TypeError(`${name} cannot be changed here`)
+    },
+  })
+}

@@ -1,0 +1,215 @@
+/** The rows of one handler. It checks what the handler passes, and limits how much it touches. */
+
+import type { Bytes, KeyText } from '../../../base/bytes.ts'
+import {
+  decodeRowKey,
+  encodeRowKey,
+  prefixRange,
+  type RowKey,
+} from '../../../core/durable/collection-keys.ts'
+import { type CollectionTable, dropCollections } from '../../../core/durable/collections.ts'
+import { collectionRange } from '../../../core/durable/keys.ts'
+import { MAX_COLLECTIONS, MAX_ROW_BYTES, ROW_LIMITS } from '../../../core/durable/limits.ts'
+import { rowRecord } from '../../../core/durable/record.ts'
+import type { TaskRows } from '../../../core/durable/tasks.ts'
+import type { Collection, CollectionDefinition, RangeOptions } from '../collection.ts'
+import type { DurableActor } from '../definition.ts'
+import type { ActiveActor } from '../host/active-actor.ts'
+import { dropPrototypes } from './prototypes.ts'
+import { checkValue, loadValue } from './state.ts'
+import { boundedJson } from './values.ts'
+
+const RANGE_OPTIONS = ['limit', 'reverse', 'from', 'to', 'prefix', 'after']
+
+export interface RowAccessOptions {
+  readonly definition: DurableActor
+  readonly actor: Pick<ActiveActor, 'row' | 'rows'>
+  readonly table: CollectionTable
+  /** Throws unless the handler is running and, for a write, is not a query. */
+  check(isWrite: boolean): void
+}
+
+export class RowAccess {
+  readonly collections: Record<string, Collection<RowKey, unknown>> = {}
+  table: CollectionTable
+  /** Why a stored row does not fit the code. It counts even if the handler catches the exception. */
+  incompatibility: string | undefined
+  /** The handler has touched too much. This also counts if it is caught. */
+  excess: RangeError | undefined
+  readonly #options: RowAccessOptions
+  readonly #used = { read: { rows: 0, bytes: 0 }, write: { rows: 0, bytes: 0 } }
+
+  constructor(options: RowAccessOptions) {
+    this.#options = options
+    this.table = options.table
+    for (const [name, definition] of Object.entries(options.definition.collections)) {
+      this.collections[name] = {
+        get: (key) => this.#get(name, key),
+        count: () => this.#find(name, false)?.count ?? 0,
+        range: (range) => this.#range(name, range),
+        put: (key, value) => void this.#set(name, key, this.#encode(name, definition, key, value)),
+        delete: (key) => this.#set(name, key, undefined),
+        clear: () => {
+          options.check(true)
+          this.table = dropCollections(options.actor.row, this.table, name)
+        },
+      }
+    }
+  }
+
+  /** For the handler's effects and requests. */
+  get tasks(): TaskRows {
+    const { row, rows } = this.#options.actor
+    return {
+      actor: row,
+      get: (key) => {
+        const value = rows.get(key)
+        this.charge('read', key, value)
+        return value
+      },
+      set: (key, value) => {
+        this.charge('write', key, value)
+        rows.set(key, value)
+      },
+    }
+  }
+
+  #find(name: string, isWrite: boolean) {
+    this.#options.check(isWrite)
+    return this.table.collections.find((each) => each.name === name)
+  }
+
+  #get(name: string, key: RowKey): unknown {
+    const stored = this.#find(name, false)
+    const text = encodeRowKey(key)
+    const value = stored && this.#options.actor.rows.get(this.#start(stored.id) + text)
+    this.charge('read', text, value)
+    return value && this.#decode(name, text, value)
+  }
+
+  #range(name: string, options: RangeOptions<RowKey>): { key: RowKey; value: unknown }[] {
+    const stored = this.#find(name, false)
+    const { from, to } = boundsOf(options)
+    const found: { key: RowKey; value: unknown }[] = []
+    this.charge('read', from, undefined)
+    if (stored === undefined) return found
+    const start = this.#start(stored.id)
+    // Beyond the limit of a handler, one more row is enough to fail it.
+    const limit = Math.min(options.limit, ROW_LIMITS.read.rows + 1)
+    const scan = { from: start + from, to: start + to, reverse: options.reverse === true, limit }
+    this.#options.actor.rows.scan(scan, (row, value) => {
+      const text = row.slice(start.length)
+      // The first row was paid for above.
+      this.charge('read', text, value, found.length === 0 ? 0 : 1)
+      found.push({ key: decodeRowKey(text), value: this.#decode(name, text, value) })
+    })
+    return found
+  }
+
+  /** Returns whether the row existed. */
+  #set(name: string, key: RowKey, value: Bytes | undefined): boolean {
+    const text = encodeRowKey(key)
+    const stored = this.#find(name, true) ?? (value && this.#create(name))
+    if (stored === undefined) return false
+    const { rows } = this.#options.actor
+    const row = this.#start(stored.id) + text
+    this.charge('write', row, value)
+    const old = rows.get(row)
+    // The host loads the old value in order to count the rows.
+    this.charge('read', '', old, 0)
+    if (old === undefined && value === undefined) return false
+    rows.set(row, value)
+    const count = stored.count + Number(value !== undefined) - Number(old !== undefined)
+    const collections = this.table.collections.map((each) =>
+      each === stored ? { ...each, count } : each,
+    )
+    this.table = { ...this.table, collections }
+    return old !== undefined
+  }
+
+  #create(name: string) {
+    const { row, rows } = this.#options.actor
+    const { collections, lastCollectionId } = this.table
+    if (collections.length >= MAX_COLLECTIONS) {
+      throw new RangeError(
+        `an actor may have at most ${MAX_COLLECTIONS} collections; declare and clear those that it no longer uses`,
+      )
+    }
+    const stored = { name, id: lastCollectionId + 1, count: 0 }
+    this.table = {
+      ...this.table,
+      collections: [...collections, stored],
+      lastCollectionId: stored.id,
+    }
+    rows.markComplete(collectionRange(row, stored.id))
+    return stored
+  }
+
+  #start(id: number): KeyText {
+    return collectionRange(this.#options.actor.row, id).from
+  }
+
+  #encode(name: string, schemas: CollectionDefinition, key: RowKey, value: unknown): Bytes {
+    const problem = `cannot put a row into ${name}`
+    if (schemas.key !== undefined) checkValue(schemas.key, key, 'key', problem)
+    else if (typeof key !== 'string') throw new TypeError(`${problem}: its key must be a string`)
+    if (value === undefined) throw new TypeError(`${problem}: its value is undefined; use null`)
+    const copy = JSON.parse(boundedJson(value, 'value', MAX_ROW_BYTES))
+    checkValue(schemas.value, copy, 'value', problem)
+    const json = boundedJson(copy, 'value', MAX_ROW_BYTES)
+    return rowRecord.encode({ version: this.#options.definition.version, json })
+  }
+
+  #decode(name: string, key: KeyText, stored: Bytes): unknown {
+    try {
+      return loadRow(this.#options.definition, name, stored)
+    } catch (error) {
+      this.incompatibility ??= describeRowError(name, key, error)
+      throw error
+    }
+  }
+
+  /** Throws a `RangeError` once the handler has touched too much. */
+  charge(access: 'read' | 'write', key: KeyText, value: Bytes | undefined, rows = 1): void {
+    const used = this.#used[access]
+    const limit = ROW_LIMITS[access]
+    used.rows += rows
+    used.bytes += key.length + (value?.length ?? 0)
+    if (used.rows <= limit.rows && used.bytes <= limit.bytes) return
+    this.excess = new RangeError(
+      `a handler may ${access} at most ${limit.rows} rows and ${limit.bytes} bytes; do the rest in another call, or from a timer`,
+    )
+    throw this.excess
+  }
+}
+
+/** Returns a new copy of a row's value in the current version. Throws if there is none. */
+export function loadRow({ collections, version }: DurableActor, name: string, stored: Bytes) {
+  const { value: schema, migrations, reverseMigrations } = collections[name] as CollectionDefinition
+  const row = rowRecord.decode(stored)
+  const format = { name: 'value', schema, version, migrations, reverseMigrations }
+  return dropPrototypes(loadValue(format, row.json, row.version))
+}
+
+export const describeRowError = (name: string, key: KeyText, error: unknown): string =>
+  `the row ${JSON.stringify(decodeRowKey(key))} of ${name} cannot be loaded: ${(error as Error)?.message}`
+
+function boundsOf(options: RangeOptions<RowKey>): { from: KeyText; to: KeyText } {
+  if (!Number.isInteger(options?.limit) || options.limit < 0) {
+    throw new TypeError('a range needs a limit, as in range({ limit: 10 })')
+  }
+  const unknown = Object.keys(options).find((name) => !RANGE_OPTIONS.includes(name))
+  if (unknown !== undefined) {
+    throw new TypeError(`a range has no option ${unknown}; use ${RANGE_OPTIONS.join(', ')}`)
+  }
+  const encode = (key: unknown): KeyText[] =>
+    key === undefined ? [] : [encodeRowKey(key as RowKey)]
+  const whole = prefixRange(options.prefix as RowKey | undefined)
+  const lower = [whole.from, ...encode(options.from)]
+  const upper = [whole.to, ...encode(options.to)]
+  for (const after of encode(options.after)) {
+    if (options.reverse) upper.push(after)
+    else lower.push(`${after}\0`)
+  }
+  return { from: lower.sort().at(-1) as KeyText, to: upper.sort()[0] as KeyText }
+}

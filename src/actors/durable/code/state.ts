@@ -1,0 +1,164 @@
+/**
+ * Loads and checks stored values: an actor's state, and the rows of its collections. A schema may reject a
+ * value and add defaults, but not remove or change anything. Otherwise a transform would be applied again by
+ * every handler, and older code would delete the fields that newer code has added.
+ */
+
+import type { z } from 'zod'
+import { strictJson } from '../../../base/json.ts'
+import { utf8Length } from '../../../core/durable/limits.ts'
+import type { DurableActor } from '../definition.ts'
+import { exceptionOf } from './exception.ts'
+import { isPlainObject, parseWith } from './prototypes.ts'
+import { describeIssues, rejectPromise } from './values.ts'
+
+type Members = Record<string, unknown>
+/** Is told where each default was added, and an upper bound on its size. */
+export type OnDefault = (parent: Members, key: string, bytes: number) => void
+
+export interface ValueFormat {
+  /** Begins the paths in error messages. */
+  readonly name: string
+  readonly schema: z.ZodType
+  readonly version: number
+  /** A version without one has the same format as the next. */
+  readonly migrations: Readonly<Record<number, (value: unknown) => unknown>>
+  readonly reverseMigrations: ValueFormat['migrations']
+}
+
+/** Returns a new copy of a value in the current version. Throws if there is none. */
+export function loadValue(format: ValueFormat, text: string, storedVersion: number): unknown {
+  const { name, schema, migrations, reverseMigrations } = format
+  let value: unknown = JSON.parse(text)
+  const convert = (label: string, migrate: ValueFormat['migrations'][number] | undefined): void => {
+    if (migrate === undefined) return
+    try {
+      value = migrate(value)
+    } catch (error) {
+      const named = new Error(`${label} threw: ${exceptionOf(error).message}`)
+      throw error instanceof Error ? Object.assign(named, { stack: error.stack }) : named
+    }
+    rejectPromise(label, value)
+    if (value === undefined) throw new TypeError(`${label} must return the new ${name}`)
+    // It may have returned an object that other actors get too.
+    value = JSON.parse(strictJson(value, name))
+  }
+  for (let version = storedVersion; version < format.version; version++) {
+    convert(`migration ${version}`, migrations[version])
+  }
+  for (let version = storedVersion - 1; version >= format.version; version--) {
+    convert(`reverse migration ${version}`, reverseMigrations[version])
+  }
+  checkValue(schema, value, name, `it does not match version ${format.version}`)
+  return value
+}
+
+/** The lowest version that could read everything that this one has stored, with its reverse migrations. */
+export function oldestVersionOf(actor: DurableActor): number {
+  const isReversible = (n: number): boolean =>
+    [actor, ...Object.values(actor.collections)].every(
+      ({ migrations, reverseMigrations }) => !migrations[n] || reverseMigrations[n],
+    )
+  let { version } = actor
+  while (version > 1 && isReversible(version - 1)) version--
+  return version
+}
+
+/** The code that runs after a rollback from `newer` to `older`. It is `older` itself if that is not possible. */
+export function withReverseMigrations(older: DurableActor, newer: DurableActor): DurableActor {
+  if (older.version >= newer.version || older.version < oldestVersionOf(newer)) return older
+  const collections = Object.entries(older.collections).map(([name, each]) => {
+    const reverseMigrations = newer.collections[name]?.reverseMigrations ?? {}
+    return [name, { ...each, reverseMigrations }]
+  })
+  const { reverseMigrations } = newer
+  return { ...older, reverseMigrations, collections: Object.fromEntries(collections) }
+}
+
+/** Adds the defaults to `value`. Throws a `TypeError` that begins with `problem` unless the schema accepts it. */
+export function checkValue(
+  schema: z.ZodType,
+  value: unknown,
+  name: string,
+  problem: string,
+  onDefault?: OnDefault,
+): void {
+  const parsed = parseWith(schema, value)
+  if (!parsed.success) throw new TypeError(`${problem}: ${describeIssues(name, parsed.error)}`)
+  const path = findChange(value, parsed.data, onDefault)
+  if (path === undefined) return
+  throw new TypeError(
+    `${problem}: the schema would change ${name}${path}; transform values in a handler or in its input`,
+  )
+}
+
+/** Like `checkValue`, but returns false. */
+export function isAccepted(schema: z.ZodType, value: unknown, onDefault: OnDefault): boolean {
+  const parsed = parseWith(schema, value)
+  return parsed.success && findChange(value, parsed.data, onDefault) === undefined
+}
+
+/** The parts of zod's definitions that are used here. */
+interface Definition {
+  readonly type: string
+  readonly checks?: readonly unknown[]
+  readonly innerType?: z.ZodType
+  readonly shape?: Readonly<Record<string, z.ZodType>>
+  readonly element?: z.ZodType
+  readonly keyType?: z.ZodType
+  readonly valueType?: z.ZodType
+}
+
+const WRAPPERS = ['default', 'prefault', 'optional', 'nullable']
+
+/**
+ * The schema that alone decides whether a change of `parent[key]` leaves `parent` valid. Undefined if
+ * `parent` must be checked as a whole.
+ */
+export function memberSchema(
+  schema: z.ZodType,
+  parent: Members,
+  key: string,
+): z.ZodType | 'any' | undefined {
+  const {
+    type,
+    checks = [],
+    innerType,
+    shape,
+    element,
+    keyType,
+    valueType,
+  } = (schema.def ?? {}) as Definition
+  if (checks.length > 0) return undefined
+  if (innerType && WRAPPERS.includes(type)) return memberSchema(innerType, parent, key)
+  const exists = Object.hasOwn(parent, key)
+  if (type === 'object')
+    return exists && shape && Object.hasOwn(shape, key) ? shape[key] : undefined
+  if (type === 'array') return exists && key !== 'length' ? element : 'any'
+  if (type !== 'record' || keyType?.def.type !== 'string') return undefined
+  if (!exists) return 'any'
+  return keyType.safeParse(key).data === key ? valueType : undefined
+}
+
+/** Returns the path of a value that differs in `parsed`. Members that only `parsed` has are defaults. */
+function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): string | undefined {
+  if (value === parsed) return undefined
+  const isSameShape = Array.isArray(value)
+    ? Array.isArray(parsed) && parsed.length === value.length
+    : isPlainObject(value) && isPlainObject(parsed)
+  if (!isSameShape) return ''
+  const [before, after] = [value, parsed] as [Members, Members]
+  for (const key of Object.keys(after)) {
+    if (after[key] === undefined) continue
+    if (!Object.hasOwn(before, key)) {
+      // A copy, because other actors get the same default.
+      const text = strictJson(after[key], `the default of ${key}`)
+      before[key] = JSON.parse(text)
+      onDefault?.(before, key, utf8Length(text) + 6 * key.length + 4)
+      continue
+    }
+    const path = findChange(before[key], after[key], onDefault)
+    if (path !== undefined) return `.${key}${path}`
+  }
+  return undefined
+}

@@ -1,0 +1,23 @@
+/** How a host starts an attempt of an effect. A node and the simulator each implement it. */
+
+import type { Task } from '../../../core/durable/record.ts'
+import type { ActorId } from '../../../core/durable/types.ts'
+import type { Address } from '../../../runtime/index.ts'
+import type { Effect } from '../effect.ts'
+
+/** An attempt that its actor has committed. */
+export interface Claim {
+  readonly effect: Effect
+  readonly actor: ActorId
+  readonly task: Task
+}
+
+/**
+ * Runs an attempt outside of any actor, after the current input, and sends `attempt-ended` with the token to `host`.
+ * The returned function aborts the attempt's signal.
+ */
+export type StartAttempt = (
+  claim: Claim,
+  host: Address,
+  token: number,
+) => (reason: 'timeout' | 'cancelled') => void

@@ -1,0 +1,276 @@
+/**
+ * Runs the attempts of effects on one thread, within each effect's limit of concurrency. An attempt does not belong
+ * to a host. It reports to whichever region has its actor, so a split or a new leader does not interrupt it.
+ */
+
+import { keyBytes } from '../../../base/bytes.ts'
+import { actorRow } from '../../../core/durable/keys.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
+import { isFinal } from '../../../core/durable/run.ts'
+import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
+import {
+  failedAttempts,
+  failedOutcome,
+  outcomeOf,
+  retryDelayMs,
+} from '../../../core/durable/tasks.ts'
+import type { ActorId, AttemptResult } from '../../../core/durable/types.ts'
+import type { Timer } from '../../../runtime/index.ts'
+import type { Effect } from '../effect.ts'
+import type { BatchItem, BatchSenderOptions } from '../host/batch-sender.ts'
+import type { HostContext } from '../host/host-context.ts'
+import type { Claim, StartAttempt } from './attempt.ts'
+
+const RENEWALS_PER_LEASE = 3
+const LOG_INTERVAL_MS = 1000
+/** Per effect. The other actors that wait for it are woken by their region's index. */
+const MAX_WAITING_BYTES = 8 * 1024 * 1024
+const WAITER_BYTES = 256
+
+/** Lets an actor claim the places that are free, and then calls `done`. */
+export type Resume = (done: () => void) => void
+
+/** The places of one effect. */
+interface Pool {
+  used: number
+  /** Oldest first. */
+  readonly waiting: Map<string, Resume>
+  waitingBytes: number
+  /** The number of actors that were resumed and are not done. */
+  resumed: number
+  nextLogMs: number
+}
+
+/** It keeps its place until its last report has arrived. */
+interface Attempt extends Claim {
+  readonly token: number
+  readonly deadlineMs: number
+  readonly timer: Timer
+  /** Undefined once it has ended. */
+  abort: ReturnType<StartAttempt> | undefined
+  latest: Report | undefined
+}
+
+interface Report extends BatchItem {
+  readonly content: AttemptReport
+  readonly of: Attempt
+}
+
+interface ReportSender {
+  send(reports: readonly Report[]): void
+}
+
+const idOf = (actor: ActorId, task: number): string => `${actor.kind}/${actor.key}/${task}`
+
+export class EffectRunner {
+  readonly #context: HostContext
+  readonly #limits: DurableLimits
+  readonly #start: StartAttempt | undefined
+  readonly #sender: ReportSender
+  readonly #pools = new Map<Effect, Pool>()
+  readonly #attempts = new Map<number, Attempt>()
+  /** The latest attempt of each task. */
+  readonly #byTask = new Map<string, Attempt>()
+  #lastToken: number
+  #isRetired = false
+  #forward: ((report: AttemptReport) => void) | undefined
+
+  constructor(
+    context: HostContext,
+    limits: DurableLimits,
+    start: StartAttempt | undefined,
+    createSender: (options: BatchSenderOptions<Report, 'report-attempts'>) => ReportSender,
+  ) {
+    this.#context = context
+    this.#limits = limits
+    this.#start = start
+    // The attempts of an earlier generation may still be running.
+    this.#lastToken = context.random(2 ** 26) * 2 ** 26
+    this.#sender = createSender({
+      request: (epoch, items) => {
+        const reports = items.map(({ content }) => content)
+        return { kind: 'report-attempts', epoch, reports }
+      },
+      onReply: (report, isWanted) => {
+        const isLast = report.of.abort === undefined && report.of.latest === report
+        if (isWanted !== undefined && (isLast || !isWanted)) this.#end(report.of)
+        return isWanted !== undefined
+      },
+      shouldRetry: (report) => report.of.latest === report,
+    })
+  }
+
+  /** Takes a place, which `start` or `release` must follow. Only a resumed actor may pass those that wait. */
+  acquire(effect: Effect, isResumed: boolean): boolean {
+    const pool = this.#pool(effect)
+    if (this.#isRetired) return false
+    const ahead = isResumed ? 0 : pool.waiting.size + pool.resumed
+    if (this.#start === undefined || pool.used + ahead >= effect.concurrency) return false
+    pool.used++
+    return true
+  }
+
+  /** Calls `resume` when a place is free, unless too many actors wait. */
+  wait(effect: Effect, id: string, resume: Resume): void {
+    const pool = this.#pool(effect)
+    this.#context.mark('durable.effect-blocked')
+    if (this.#isRetired) return
+    if (!pool.waiting.has(id)) {
+      if (pool.waitingBytes >= MAX_WAITING_BYTES || this.#start === undefined) return
+      pool.waitingBytes += WAITER_BYTES + id.length
+    }
+    pool.waiting.set(id, resume)
+    this.#resume(effect, pool)
+  }
+
+  /** Gives no more places. Returns the number of those that are taken. */
+  retire(): number {
+    this.#isRetired = true
+    return this.#used
+  }
+
+  /** The places whose claims are not committed yet. */
+  get unstarted(): number {
+    return this.#used - this.#attempts.size
+  }
+
+  /** From now on `forward` takes care of the reports, including those that have no reply yet. */
+  reportThrough(forward: (report: AttemptReport) => void): void {
+    this.#forward = forward
+    for (const { latest } of [...this.#attempts.values()]) if (latest) this.#send(latest)
+  }
+
+  get #used(): number {
+    return [...this.#pools.values()].reduce((sum, { used }) => sum + used, 0)
+  }
+
+  release(effect: Effect): void {
+    const pool = this.#pool(effect)
+    pool.used--
+    this.#resume(effect, pool)
+  }
+
+  start(claim: Claim): void {
+    const context = this.#context
+    const token = ++this.#lastToken
+    const attempt: Attempt = {
+      ...claim,
+      token,
+      deadlineMs: context.nowMs + claim.effect.timeoutMs,
+      timer: context.createTimer(() => this.#onTimer(attempt)),
+      abort: this.#start?.(claim, context.self, token),
+      latest: undefined,
+    }
+    if (claim.task.attempts > 1) context.mark('durable.effect-repeated')
+    this.#attempts.set(token, attempt)
+    this.#byTask.set(idOf(claim.actor, claim.task.id), attempt)
+    this.#startTimer(attempt)
+  }
+
+  /** Whether an attempt of the task runs, or has ended and is not reported yet. */
+  has(actor: ActorId, task: number): boolean {
+    return this.#byTask.has(idOf(actor, task))
+  }
+
+  /** The task has its result, so an attempt that still runs is of no use. */
+  onResult(actor: ActorId, task: number): void {
+    const attempt = this.#byTask.get(idOf(actor, task))
+    if (attempt !== undefined) this.#end(attempt)
+  }
+
+  onEnded(token: number, result: AttemptResult): void {
+    const attempt = this.#attempts.get(token)
+    if (attempt?.abort === undefined) return
+    const isUnexpected = result.type === 'threw' && !isFinal(result)
+    const error = isUnexpected ? result.message : undefined
+    this.#finish(attempt, result.type, outcomeOf(result, 'effect'), error)
+  }
+
+  #pool(effect: Effect): Pool {
+    const known = this.#pools.get(effect)
+    const pool = known ?? { used: 0, waiting: new Map(), waitingBytes: 0, resumed: 0, nextLogMs: 0 }
+    if (known === undefined) this.#pools.set(effect, pool)
+    return pool
+  }
+
+  #resume(effect: Effect, pool: Pool): void {
+    for (const [id, resume] of pool.waiting) {
+      if (pool.used + pool.resumed >= effect.concurrency) return
+      pool.waiting.delete(id)
+      pool.waitingBytes -= WAITER_BYTES + id.length
+      pool.resumed++
+      let isNested = true
+      resume(() => {
+        pool.resumed--
+        if (!isNested) this.#resume(effect, pool)
+      })
+      isNested = false
+    }
+  }
+
+  #startTimer({ timer, deadlineMs }: Attempt): void {
+    const renewalMs = Math.ceil(this.#limits.leaseMs / RENEWALS_PER_LEASE)
+    timer.start(Math.min(renewalMs, deadlineMs - this.#context.nowMs))
+  }
+
+  #onTimer(attempt: Attempt): void {
+    if (this.#context.nowMs < attempt.deadlineMs) {
+      this.#report(attempt, this.#limits.leaseMs, '')
+      this.#startTimer(attempt)
+      return
+    }
+    const message = `no response within ${attempt.effect.timeoutMs} ms; the effect may still have taken place`
+    const outcome = failedOutcome({ reason: 'timeout', message, isUndetermined: true })
+    this.#context.mark('durable.effect-timeout')
+    attempt.abort?.('timeout')
+    this.#finish(attempt, 'timeout', outcome, message)
+  }
+
+  /** With an `error`, the outcome counts only if no attempt is left. */
+  #finish(attempt: Attempt, label: string, outcome: string, error: string | undefined): void {
+    const context = this.#context
+    const { effect, actor, task } = attempt
+    attempt.abort = undefined
+    attempt.timer.cancel()
+    context.meter.count(`plasma_actor_effects_total{effect="${effect.name}",outcome="${label}"}`)
+    const pool = this.#pool(effect)
+    if (error !== undefined && context.nowMs >= pool.nextLogMs) {
+      pool.nextLogMs = context.nowMs + LOG_INTERVAL_MS
+      const fields = { ...actor, effect: effect.name, attempt: task.attempts, error }
+      context.log.warn(fields, 'attempt of effect failed')
+    }
+    const random = (bound: number): number => context.random(bound)
+    const failures = failedAttempts(task) + 1
+    const afterMs = error === undefined ? error : retryDelayMs(effect.retry, failures, random)
+    this.#report(attempt, afterMs, afterMs === undefined ? outcome : error || 'it threw')
+  }
+
+  #report(of: Attempt, afterMs: number | undefined, text: string): void {
+    const { actor, task } = of
+    const receiver = keyBytes(actorRow(actor))
+    const content = { actor, task: task.id, attempt: task.attempts, afterMs, text }
+    of.latest = { content, of, receiver, bytes: receiver.length + 3 * text.length, attempts: 0 }
+    this.#send(of.latest)
+  }
+
+  #send(report: Report): void {
+    if (this.#forward === undefined) {
+      this.#sender.send([report])
+      return
+    }
+    this.#forward(report.content)
+    report.of.latest = undefined
+    if (report.of.abort === undefined) this.#end(report.of)
+  }
+
+  #end(attempt: Attempt): void {
+    if (!this.#attempts.delete(attempt.token)) return
+    const id = idOf(attempt.actor, attempt.task.id)
+    if (this.#byTask.get(id) === attempt) this.#byTask.delete(id)
+    attempt.abort?.('cancelled')
+    attempt.abort = undefined
+    attempt.latest = undefined
+    attempt.timer.cancel()
+    this.release(attempt.effect)
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * The actor that runs durable actors on a user thread. It has a host for each region that has opened one,
+ * and they share its time and memory. A host rejects requests until it has read its region's header.
+ */
+
+import { headerRow } from '../../../core/durable/keys.ts'
+import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
+import type {
+  RegionDescriptor,
+  RegionId,
+  RegionWriteError,
+} from '../../../core/flaredb/region/types.ts'
+import {
+  type Actor,
+  type ActorDefinition,
+  type Caller,
+  type Context,
+  defineActor,
+  type Handlers,
+  ScopedContext,
+  userShards,
+} from '../../../runtime/index.ts'
+import { deployerActor } from '../../deployer/protocol.ts'
+import { DateVerification } from '../../flaredb/clock/verification.ts'
+import { regionSupervisorActor } from '../../flaredb/region-supervisor/protocol.ts'
+import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
+import { EffectRunner } from '../effects/effect-runner.ts'
+import { type HostProtocol, hostActor } from '../protocol.ts'
+import { BatchSender } from './batch-sender.ts'
+import { ActorCache } from './cache.ts'
+import { Host, type HostServices } from './host.ts'
+import { NOT_READY, RegionClient } from './region-client.ts'
+import { Scheduler } from './scheduler.ts'
+import { WorkMeter } from './work-meter.ts'
+
+const RETRY_MS = 50
+/** Between the timeouts of a region and a host, so that the more specific error arrives first. */
+const TIMEOUT_MARGIN_MS = 500
+/** After these errors, the region opens a new host if it needs one. */
+const GONE = ['not-leader', 'not-here', 'epoch']
+
+/** One attempt to open a host, and the host that results from it. */
+interface Opening {
+  readonly token: number
+  readonly scope: ScopedContext
+  host?: Host
+}
+
+export function defineDurableHost(
+  options: NodeActorOptions,
+  deps: NodeActorDeps,
+): ActorDefinition<HostProtocol> {
+  return defineActor({
+    ...hostActor,
+    placement: 'each-shard',
+    threads: 'user',
+    create: (context) => new HostActor(context, options, deps),
+  })
+}
+
+class HostActor implements Actor<HostProtocol> {
+  readonly #context: Context
+  readonly #services: HostServices
+  readonly #timeoutMs: number
+  readonly #meter: WorkMeter
+  readonly #date = new DateVerification()
+  readonly #regions = new Map<RegionId, Opening>()
+
+  readonly handlers: Handlers<HostProtocol> = {
+    open: ({ descriptor, token }, caller) => {
+      const isNew = this.#regions.get(descriptor.id)?.token !== token
+      if (isNew) this.#open(descriptor, token, 0)
+      caller.replyNow(isNew)
+    },
+    close: ({ region }) => this.#close(region),
+    'call-actors': ({ region, calls }, caller) => this.#host(region, caller)?.call(calls, caller),
+    'deliver-messages': ({ region, deliveries }, caller) =>
+      this.#host(region, caller)?.deliver(deliveries, caller),
+    'report-attempts': ({ region, reports }, caller) =>
+      this.#host(region, caller)?.report(reports, caller),
+    'await-events': ({ region, after, waitMs }, caller) =>
+      this.#host(region, caller)?.awaitEvents(after, waitMs, caller),
+    'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
+    retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
+    'hand-over': (_, caller) => caller.replyNow(this.#handOver()),
+    'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
+  }
+
+  constructor(context: Context, options: NodeActorOptions, deps: NodeActorDeps) {
+    const { durableActors = [], runUserCode = (_, run) => run(), stackOf = () => '' } = deps
+    const { intercept, suspensionOf } = deps
+    const startMs = context.nowMs
+    const { node, workers, durable: limits = DURABLE_LIMITS } = options
+    const { requestTimeoutMs } = options.limits
+    const kinds = new Map(durableActors.map((actor) => [actor.kind, actor]))
+    this.#context = context
+    this.#timeoutMs = requestTimeoutMs + TIMEOUT_MARGIN_MS
+    this.#meter = new WorkMeter(context, userShards(options))
+    this.#services = {
+      code: { kinds, run: runUserCode, stackOf, intercept, suspensionOf },
+      effects: new EffectRunner(
+        context,
+        limits,
+        deps.startAttempt,
+        (sending) => new BatchSender(context, sending),
+      ),
+      limits,
+      codeAgeMs: () => (deps.codeStatus?.().hasFailed ? 0 : context.nowMs - startMs),
+      hasClusterVersion: (version) => hasClusterVersion(deps, version),
+      scheduler: new Scheduler(context, limits),
+      cache: new ActorCache(context, limits, kinds.keys()),
+      waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),
+    }
+    // The hosts of an earlier generation or thread are gone. This makes their regions open them again.
+    for (let shard = 0; shard <= workers; shard++) {
+      context.sendNow(regionSupervisorActor.ref(node, `${shard}`), { kind: 'report' })
+    }
+  }
+
+  inspect(): object {
+    const regions = [...this.#regions].map(([id, { host }]) => [id, host?.inspect() ?? {}])
+    return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
+  }
+
+  #handOver(): number {
+    const { effects } = this.#services
+    const deployer = deployerActor.ref(this.#context.self.node, '')
+    effects.retire()
+    if (effects.unstarted > 0) return effects.unstarted
+    for (const region of [...this.#regions.keys()]) this.#close(region)
+    effects.reportThrough((report) => this.#context.sendNow(deployer, { kind: 'report', report }))
+    return 0
+  }
+
+  /** Rejects the request if the region has no host. */
+  #host(region: RegionId, caller: Caller<never, RegionWriteError>): Host | undefined {
+    const host = this.#regions.get(region)?.host
+    if (host === undefined) caller.rejectNow(NOT_READY)
+    return host
+  }
+
+  #open(descriptor: RegionDescriptor, token: number, afterMs: number): void {
+    const { id } = descriptor
+    this.#close(id)
+    const context = new ScopedContext(this.#context)
+    const opening: Opening = { token, scope: context }
+    const region = new RegionClient(context, descriptor, this.#timeoutMs)
+    const reopen = (): void => this.#open(descriptor, token, RETRY_MS)
+    const row = headerRow(region.from)
+    const readHeader = (): void =>
+      region.get([row], (rows) => {
+        if (!rows.ok && GONE.includes(rows.error.reason)) this.#close(id)
+        else if (!rows.ok || this.#date.isPending(context)) reopen()
+        else {
+          opening.host = new Host({
+            ...this.#services,
+            context,
+            region,
+            header: rows.value.get(row),
+            onWork: (actor, us) => this.#meter.add(id, actor, us),
+            onStale: reopen,
+          })
+        }
+      })
+    this.#regions.set(id, opening)
+    if (afterMs === 0) readHeader()
+    else context.createTimer(readHeader).start(afterMs)
+  }
+
+  #close(region: RegionId): void {
+    const opening = this.#regions.get(region)
+    this.#regions.delete(region)
+    opening?.scope.close()
+    opening?.host?.close()
+  }
+}

@@ -1,0 +1,122 @@
+/** Takes items to the regions of their actors, in batches, and repeats those that get no answer. */
+
+import type { Bytes } from '../../../base/bytes.ts'
+import { Fifo } from '../../../base/fifo.ts'
+import { MAX_DELIVERIES_PER_REQUEST, REQUEST_BYTES } from '../../../core/durable/limits.ts'
+import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
+import { RouteCache } from '../../../core/flaredb/region/route-cache.ts'
+import type { RegionEpoch, RoutedRegion } from '../../../core/flaredb/region/types.ts'
+import type { Context, MessageOf, ReplyOf, ResultOf, Task } from '../../../runtime/index.ts'
+import { SYSTEM } from '../../chainfire/system/group.ts'
+import { driverActor } from '../../flaredb/placement-driver/protocol.ts'
+import { hostedRegion, type LinkProtocol } from '../protocol.ts'
+
+const MAX_ROUTES = 4096
+const REGIONS_PER_LOOKUP = 64
+const ASK_OPTIONS = { timeoutMs: 2000, now: true }
+const FIRST_RETRY_MS = 10
+const MAX_RETRY_MS = 640
+
+type Kind = 'deliver-messages' | 'report-attempts'
+
+export interface BatchItem {
+  /** The row of the actor. */
+  readonly receiver: Bytes
+  readonly bytes: number
+  attempts: number
+}
+
+export interface BatchSenderOptions<P extends BatchItem, K extends Kind> {
+  request(epoch: RegionEpoch, items: readonly P[]): MessageOf<LinkProtocol, K>
+  /** Returns false if the item has not arrived. */
+  onReply(item: P, reply: ReplyOf<LinkProtocol, K>[number]): boolean
+  /** Called after each failed attempt. Returns false to give the item up. */
+  shouldRetry(item: P): boolean
+}
+
+export class BatchSender<P extends BatchItem, K extends Kind> {
+  readonly #context: Context
+  readonly #options: BatchSenderOptions<P, K>
+  readonly #routes = new RouteCache(MAX_ROUTES)
+  readonly #ready = new Fifo<P>()
+  /** The first is being looked up. */
+  readonly #unrouted: P[] = []
+  readonly #task: Task
+
+  constructor(context: Context, options: BatchSenderOptions<P, K>) {
+    this.#context = context
+    this.#options = options
+    this.#task = context.createTask('normal', () => this.#flush())
+  }
+
+  send(items: readonly P[]): void {
+    for (const item of items) this.#ready.push(item)
+    this.#task.schedule()
+  }
+
+  #flush(): void {
+    const groups = new Map<RoutedRegion, P[]>()
+    for (
+      let count = 0, bytes = 0;
+      count < MAX_DELIVERIES_PER_REQUEST && bytes < REQUEST_BYTES;
+      count++
+    ) {
+      const item = this.#ready.shift()
+      if (item === undefined) break
+      bytes += item.bytes
+      const region = this.#routes.find(ACTORS_NAMESPACE_ID, item.receiver)
+      if (region === undefined) {
+        if (this.#unrouted.push(item) === 1) this.#lookUp(item.receiver)
+      } else if (groups.has(region)) groups.get(region)?.push(item)
+      else groups.set(region, [item])
+    }
+    for (const [region, items] of groups) this.#ask(region, items)
+    if (this.#ready.size > 0) this.#task.schedule()
+  }
+
+  #lookUp(from: Bytes): void {
+    const namespace = ACTORS_NAMESPACE_ID
+    const driver = driverActor.ref(this.#context.self.node, SYSTEM)
+    const request = { kind: 'scan-regions', namespace, from, limit: REGIONS_PER_LOOKUP } as const
+    this.#context.ask(driver, request, ASK_OPTIONS, (result) => {
+      if (result.ok) for (const region of result.value.regions) this.#routes.update(region)
+      const [first, ...others] = this.#unrouted.splice(0) as [P, ...P[]]
+      if (!result.ok) this.#retry([first, ...others])
+      else if (this.#routes.find(namespace, from) !== undefined) this.send([first, ...others])
+      else {
+        this.#retry([first])
+        this.send(others)
+      }
+    })
+  }
+
+  #ask({ descriptor, leader }: RoutedRegion, items: readonly P[]): void {
+    const { id, epoch, peers } = descriptor
+    const { request, onReply } = this.#options
+    // Any peer can name the leader.
+    const node =
+      leader ?? peers[this.#context.random(peers.length)]?.store ?? this.#context.self.node
+    const onResult = (result: ResultOf<LinkProtocol, Kind>): void => {
+      if (result.ok) {
+        this.#retry(items.filter((each, i) => !onReply(each, result.value[i] as never)))
+        return
+      }
+      const error = result.reason === 'rejected' ? result.error : undefined
+      const hint = error?.reason === 'not-leader' ? error.leader : undefined
+      if (hint !== undefined) this.#routes.setLeader(id, hint)
+      else if (error?.reason !== 'busy') this.#routes.remove(id)
+      this.#retry(items)
+    }
+    const to = hostedRegion.ref(node, String(id))
+    this.#context.ask<LinkProtocol, Kind>(to, request(epoch, items) as never, ASK_OPTIONS, onResult)
+  }
+
+  #retry(items: readonly P[]): void {
+    for (const item of items) item.attempts++
+    const kept = items.filter(this.#options.shouldRetry)
+    if (kept.length === 0) return
+    const attempts = kept.reduce((least, { attempts }) => Math.min(least, attempts), Infinity)
+    const delayMs = Math.min(MAX_RETRY_MS, FIRST_RETRY_MS * 2 ** (attempts - 1))
+    this.#context.createTimer(() => this.send(kept)).start(delayMs)
+  }
+}

@@ -1,0 +1,84 @@
+/** Bounds the memory of all durable actors on a thread, by evicting those that were used least recently. */
+
+import type { KeyText } from '../../../base/bytes.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
+import type { Context, Timer } from '../../../runtime/index.ts'
+import type { ActiveActor } from './active-actor.ts'
+
+const EVICTIONS_PER_INPUT = 4096
+const SWEEPS_PER_IDLE_TIME = 4
+
+/** The actors of one region, by row. */
+export type ActorTable = Map<KeyText, ActiveActor>
+
+interface Entry {
+  readonly table: ActorTable
+  readonly bytes: number
+  readonly usedMs: number
+}
+
+export class ActorCache {
+  bytes = 0
+  readonly #context: Context
+  readonly #limits: DurableLimits
+  /** Least recently used first. */
+  readonly #entries = new Map<ActiveActor, Entry>()
+  /** The number of actors of each kind that this node has loaded. */
+  readonly #active: Map<string, number>
+  readonly #timer: Timer
+
+  constructor(context: Context, limits: DurableLimits, kinds: Iterable<string>) {
+    this.#context = context
+    this.#limits = limits
+    this.#active = new Map(Array.from(kinds, (kind) => [kind, 0]))
+    this.#timer = context.createTimer(() => this.evict())
+  }
+
+  get isFull(): boolean {
+    return this.bytes > this.#limits.cacheBytes
+  }
+
+  /** Call it after an actor was used or has changed its size. */
+  touch(actor: ActiveActor, table: ActorTable): void {
+    const { bytes } = actor
+    const old = this.#entries.get(actor)
+    if (old === undefined) this.#count(actor, 1)
+    else this.#entries.delete(actor)
+    this.#entries.set(actor, { table, bytes, usedMs: this.#context.nowMs })
+    this.bytes += bytes - (old?.bytes ?? 0)
+  }
+
+  remove(actor: ActiveActor): void {
+    const entry = this.#entries.get(actor)
+    if (entry === undefined) return
+    this.#entries.delete(actor)
+    entry.table.delete(actor.row)
+    this.bytes -= entry.bytes
+    this.#count(actor, -1)
+  }
+
+  evict(): void {
+    const { nowMs, meter, self } = this.#context
+    const { idleMs } = this.#limits
+    let evicted = 0
+    for (const [actor, { usedMs }] of this.#entries) {
+      if (evicted === EVICTIONS_PER_INPUT || (!this.isFull && usedMs > nowMs - idleMs)) break
+      if (actor.jobs > 0) continue
+      this.remove(actor)
+      evicted++
+    }
+    if (evicted > 0) this.#context.mark('durable.evicted')
+    for (const [kind, count] of this.#active) {
+      meter.gauge(`plasma_actor_active{kind="${kind}",shard="${self.key}"}`, count)
+    }
+    if (evicted === EVICTIONS_PER_INPUT) this.#timer.start(0)
+    else if (this.bytes > 0 && !this.#timer.pending)
+      this.#timer.start(idleMs / SWEEPS_PER_IDLE_TIME)
+  }
+
+  #count({ row }: ActiveActor, change: number): void {
+    const kind = row.slice(0, row.indexOf('/'))
+    const count = this.#active.get(kind)
+    if (count !== undefined) this.#active.set(kind, count + change)
+  }
+}

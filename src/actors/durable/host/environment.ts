@@ -1,0 +1,266 @@
+/** Connects the pure logic of durable actors to user code, the clock, logs and metrics. */
+
+import { must } from '../../../base/assert.ts'
+import type { Bytes, KeyText } from '../../../base/bytes.ts'
+import type { Mark } from '../../../base/marks.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
+import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
+import type {
+  Environment,
+  Invocation,
+  InvocationResult,
+  Observed,
+} from '../../../core/durable/run.ts'
+import { retryDelayMs } from '../../../core/durable/tasks.ts'
+import type { ActorId } from '../../../core/durable/types.ts'
+import { invoke, type UserCode } from '../code/invoke.ts'
+import { nextDueMs } from '../code/repeat.ts'
+import type { Claims } from '../effects/claims.ts'
+import type { ActiveActor, QueuedJob } from './active-actor.ts'
+import type { HostContext } from './host-context.ts'
+import type { Scheduler } from './scheduler.ts'
+
+const LOG_INTERVAL_MS = 1000
+const UNKNOWN_ZONE_MS = 24 * 60 * 60 * 1000
+/** From about this size, writing the state costs more than the rest of a call. */
+const LARGE_STATE_BYTES = 32 * 1024
+const OUTCOME_LABELS = {
+  returned: 'returned',
+  threw: 'threw',
+  rejected: 'postponed',
+  dropped: 'dropped',
+} as const
+
+const TOO_MANY_RUNS: InvocationResult = {
+  type: 'threw',
+  name: 'RangeError',
+  message: `the handler still needed more rows after ${MAX_RUNS} loads; read fewer rows whose keys depend on other rows, and use context.nowMs and context.random()`,
+}
+
+interface Shared {
+  readonly code: UserCode
+  readonly limits: DurableLimits
+  readonly scheduler: Pick<Scheduler, 'fits' | 'countHandler'>
+  readonly hasClusterVersion: Environment['hasClusterVersion']
+  readonly codeAgeMs: Environment['codeAgeMs']
+  readonly region?: { readonly descriptor: Pick<Environment, 'recoveredMs'> }
+}
+
+type Running = Pick<QueuedJob, 'actor' | 'replay'>
+
+export class HostEnvironment implements Environment {
+  readonly limits: DurableLimits
+  readonly hasClusterVersion: Environment['hasClusterVersion']
+  readonly codeAgeMs: Environment['codeAgeMs']
+  readonly recoveredMs: number | undefined
+  readonly #context: HostContext
+  readonly #code: UserCode
+  readonly #scheduler: Shared['scheduler']
+  /** The messages and timers of the current batch. They count only if it commits. */
+  #observed: (readonly [Invocation, Observed])[] = []
+  #current: { readonly queued: Running; readonly batch: Batch } | undefined
+  readonly #claims: Claims
+  readonly #logged = new Set<string>()
+  #loggedUntilMs = 0
+  readonly #largeKinds = new Set<string>()
+
+  constructor(context: HostContext, shared: Shared, claims: Claims) {
+    const { code, limits, scheduler, region } = shared
+    this.hasClusterVersion = shared.hasClusterVersion
+    this.codeAgeMs = shared.codeAgeMs
+    this.#claims = claims
+    this.limits = limits
+    this.recoveredMs = region?.descriptor.recoveredMs
+    this.#context = context
+    this.#code = code
+    this.#scheduler = scheduler
+  }
+
+  get nowMs(): number {
+    return this.#context.wallMs
+  }
+
+  get hasBudget(): boolean {
+    const { queued, batch } = this.#running
+    return this.#scheduler.fits(0) && batch.hasSpaceFor(queued.actor)
+  }
+
+  get rows(): Environment['rows'] {
+    const { actor } = this.#running.queued
+    return {
+      actor: actor.row,
+      get: (key) => actor.rows.get(key),
+      set: (key, value) => actor.rows.set(key, value),
+      scan: (scan, visit) => actor.rows.scan(scan, visit),
+      get hasMissed() {
+        return actor.usedRows?.hasMissed === true
+      },
+    }
+  }
+
+  get #running() {
+    return must(this.#current, 'handlers run within a job')
+  }
+
+  mark(name: Mark): void {
+    this.#context.mark(name)
+  }
+
+  run<T>(queued: Running, batch: Batch, job: (batch: Batch, actor: ActiveActor) => T): T {
+    this.#current = { queued, batch }
+    const result = job(batch, queued.actor)
+    this.#current = undefined
+    return result
+  }
+
+  invoke(invocation: Invocation, record: ActorRecord): InvocationResult {
+    const context = this.#context
+    const { queued, batch } = this.#running
+    // The replay may be that of another timer, from before this one was due.
+    const isUsable = (queued.replay?.nowMs ?? 0) >= (invocation.dueMs ?? 0)
+    const replay = (isUsable && queued.replay) || { nowMs: context.wallMs, random: [], runs: 0 }
+    queued.replay = undefined
+    if (++replay.runs > MAX_RUNS) return TOO_MANY_RUNS
+    let drawn = 0
+    const random = (bound: number): number => (replay.random[drawn++] ??= context.random(bound))
+    const { nowMs } = replay
+    const startUs = context.stopwatchUs()
+    const { actor } = queued
+    const services = { nowMs, random, recoveredMs: this.recoveredMs }
+    const run = () => invoke(this.#code, invocation, record, actor, services)
+    const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
+    const seconds = (context.stopwatchUs() - startUs) / 1e6
+    context.meter.observe(
+      `plasma_actor_handler_seconds{kind="${this.#label(invocation)}"}`,
+      seconds,
+    )
+    this.#scheduler.countHandler()
+    if (result.type === 'returned' && record.state.length > LARGE_STATE_BYTES)
+      this.#noteLargeState(invocation, record)
+    // A call needs space only if it is recorded, which its job knows.
+    const hasRun = result.type === 'returned' || result.type === 'threw'
+    batch.needsSpace ||= hasRun && invocation.source !== 'call'
+    if (result.type === 'missed') {
+      this.mark('durable.rows-missed')
+      queued.replay = replay
+    } else if (result.type === 'threw' && result.code === undefined) {
+      this.#log('actor handler threw', invocation, { error: result.message, stack: result.stack })
+    } else if (
+      result.type === 'returned' &&
+      result.record.stateVersion > (record.stateVersion || Infinity)
+    ) {
+      this.mark('durable.migrated')
+    }
+    return result
+  }
+
+  settle(outcome: 'kept' | 'deleted' | 'undone'): void {
+    const { queued, batch } = this.#running
+    const { actor } = queued
+    if (outcome === 'undone') {
+      actor.state?.rollback()
+      actor.usedRows?.rollback()
+      return
+    }
+    actor.state?.commit()
+    actor.usedRows?.commit(batch.write)
+    if (outcome === 'deleted') actor.state = undefined
+  }
+
+  keepRows(): void {
+    const { queued, batch } = this.#running
+    queued.actor.rows.commit(batch.write)
+  }
+
+  write(row: KeyText, value: Bytes | undefined): void {
+    this.#running.batch.write(row, value)
+  }
+
+  iamVersion(kind: string): number | undefined {
+    const definition = this.#code.kinds.get(kind)
+    return definition?.iam && definition.version
+  }
+
+  retryDelayMs(kind: string, attempts: number): number | undefined {
+    const { retry } = must(this.#code.kinds.get(kind), 'a handler that threw has a kind')
+    return retryDelayMs(retry, attempts, (bound) => this.#context.random(bound))
+  }
+
+  nextDueMs(timer: PendingTimer): number | undefined {
+    try {
+      return nextDueMs(timer, this.nowMs)
+    } catch {
+      // This node does not know its time zone. Another may.
+      return this.nowMs + UNKNOWN_ZONE_MS
+    }
+  }
+
+  claim(actor: ActorId, task: Task) {
+    const { kind } = actor
+    const effect = this.#code.kinds.get(kind)?.handlers[task.handler]?.effect
+    if (effect === undefined)
+      return { missing: `${kind} has no result handler ${task.handler} for an effect` }
+    const suspension = this.#code.suspensionOf?.({ kind, handler: effect.name })
+    if (suspension !== undefined) return { missing: suspension }
+    const claim = this.#claims.claim(effect, actor, task)
+    this.#running.batch.needsSpace ||= claim === 'claimed'
+    return claim
+  }
+
+  observe(invocation: Invocation, outcome: Observed): void {
+    this.#observed.push([invocation, outcome])
+  }
+
+  endBatch(isCommitted: boolean): void {
+    const observed = this.#observed
+    this.#observed = []
+    this.#claims.endBatch(isCommitted)
+    if (isCommitted) for (const [invocation, outcome] of observed) this.#report(invocation, outcome)
+  }
+
+  #report(invocation: Invocation, outcome: Observed): void {
+    const { meter } = this.#context
+    const { source, task } = invocation
+    const kind = this.#label(invocation)
+    if (outcome.type === 'dead') {
+      this.mark('durable.dead-letter')
+      meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`)
+      this.#log('actor has a new dead letter', invocation, {})
+      return
+    }
+    const label = OUTCOME_LABELS[outcome.type]
+    meter.count(`plasma_actor_${source}s_total{kind="${kind}",outcome="${label}"}`)
+    if (source === 'result' && task !== undefined) this.#claims.onResult(invocation, task)
+    if (outcome.type === 'returned' || outcome.type === 'dropped') return
+    this.mark(`durable.${source === 'timer' ? source : 'message'}-${OUTCOME_LABELS[outcome.type]}`)
+    if (outcome.type === 'rejected') {
+      this.#log('actor handler postponed', invocation, { reason: outcome.text })
+    }
+  }
+
+  #noteLargeState({ kind, key, handler }: Invocation, { state }: ActorRecord): void {
+    const { meter, log } = this.#context
+    meter.count(`plasma_actor_large_state_runs_total{kind="${kind}"}`)
+    if (this.#largeKinds.has(kind)) return
+    this.#largeKinds.add(kind)
+    log.warn({ kind, key, handler, bytes: state.length }, 'actor state is large')
+  }
+
+  /** Once per second for each phrase and handler. */
+  #log(phrase: string, invocation: Invocation, fields: object): void {
+    const { log, nowMs } = this.#context
+    const { kind, key, handler, source } = invocation
+    if (nowMs >= this.#loggedUntilMs) this.#logged.clear()
+    if (this.#logged.size === 0) this.#loggedUntilMs = nowMs + LOG_INTERVAL_MS
+    const id = `${phrase} ${kind} ${handler}`
+    if (this.#logged.has(id)) return
+    this.#logged.add(id)
+    log.warn({ kind, key, handler, source, ...fields }, phrase)
+  }
+
+  /** Callers choose the kind, so unknown ones share a time series. */
+  #label({ kind }: Invocation): string {
+    return this.#code.kinds.has(kind) ? kind : 'unknown'
+  }
+}

@@ -1,0 +1,350 @@
+/**
+ * The loop of a host: load the rows that the queued jobs need, run the jobs, commit their changes in one
+ * write, and report their outcome. Jobs that arrive meanwhile form the next batch.
+ *
+ * Every commit rewrites the region's header row, and expects the version that this executor last saw. If
+ * that holds, nothing else has written to the region in between, so everything in memory was up to date. A
+ * batch of queries proves the same by a linearizable read of the header. Loads therefore need no quorum.
+ *
+ * If a disk or the quota is full, the jobs of a rejected batch run again, each alone. One that shrinks its actor is
+ * then committed like a deletion.
+ */
+
+import type { KeyText } from '../../../base/bytes.ts'
+import { Heap } from '../../../base/heap.ts'
+import { Batch } from '../../../core/durable/batch.ts'
+import { headerRow } from '../../../core/durable/keys.ts'
+import { type ActorRecord, NEW_RECORD, numberRecord } from '../../../core/durable/record.ts'
+import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
+import type { RegionWriteError, Timestamp } from '../../../core/flaredb/region/types.ts'
+import type { Context } from '../../../runtime/index.ts'
+import { ActiveActor, type Job, type QueuedJob } from './active-actor.ts'
+import type { ActorCache, ActorTable } from './cache.ts'
+import type { HostEnvironment } from './environment.ts'
+import { loadRows } from './loader.ts'
+import { NOT_READY, type RegionClient, UNDETERMINED } from './region-client.ts'
+import type { Runnable, Scheduler } from './scheduler.ts'
+
+/** The jobs of the region take turns like those of an actor with this row. */
+const REGION_ROW = ''
+/** Several times what one handler may touch. */
+const MAX_KEPT_BYTES = 32 * 1024 * 1024
+/** While the cache is full, no record is loaded if this many actors are waiting to run. */
+const MAX_READY_WHEN_FULL = 16
+
+export interface ExecutorOptions {
+  readonly context: Context
+  readonly region: RegionClient
+  readonly environment: HostEnvironment
+  readonly scheduler: Scheduler
+  readonly cache: ActorCache
+  /** The version of the header row, or 0 if there is none. */
+  readonly headerVersion: Timestamp
+  /** The header's value, unless a job writes another. */
+  headerValue(): number
+  /** An actor's job has taken this long. */
+  onWork(actor: KeyText, us: number): void
+  /** Called after the jobs of a committed batch are done. */
+  onCommitted(batch: Batch): void
+  /** What is in memory may be stale, so the executor must be closed. */
+  onStale(): void
+}
+
+/** The actor of a job that has a batch to itself, and its record before that job. */
+interface Alone {
+  readonly actor: ActiveActor
+  readonly before: ActorRecord
+}
+
+export class Executor implements Runnable {
+  readonly actors: ActorTable = new Map()
+  readonly #options: ExecutorOptions
+  /** The loaded actors with queued jobs. */
+  readonly #ready = new Heap<ActiveActor>((a, b) => a.virtualUs < b.virtualUs)
+  /** The other actors with queued jobs. */
+  readonly #unloaded = new Set<ActiveActor>()
+  /** The jobs that have missed rows and not finished, oldest first. Those with `misses` are in no queue. */
+  readonly #repeating = new Set<QueuedJob>()
+  /** All jobs that are not done. */
+  readonly #jobs = new Set<QueuedJob>()
+  #headerVersion: Timestamp
+  /** `loaded`: the jobs get a turn before the next load. */
+  #phase: 'idle' | 'loading' | 'loaded' | 'committing' = 'idle'
+
+  constructor(options: ExecutorOptions) {
+    this.#options = options
+    this.#headerVersion = options.headerVersion
+  }
+
+  get queuedJobs(): number {
+    return this.#jobs.size
+  }
+
+  get next(): ActiveActor | undefined {
+    return this.#phase === 'idle' || this.#phase === 'loaded' ? this.#ready.first : undefined
+  }
+
+  /** Busy actors may fill only half of the thread's queue, so the others still get in. */
+  hasSpaceFor(row: KeyText): boolean {
+    const { scheduler, environment } = this.#options
+    const { queueBytes, actorQueueBytes } = environment.limits
+    const own = this.actors.get(row)?.jobBytes ?? 0
+    return own < actorQueueBytes && scheduler.jobBytes < (own === 0 ? queueBytes : queueBytes / 2)
+  }
+
+  submit(job: Job): QueuedJob {
+    const { scheduler, cache } = this.#options
+    const row = job.actor ?? REGION_ROW
+    let actor = this.actors.get(row)
+    if (actor === undefined) {
+      actor = new ActiveActor(row)
+      if (row === REGION_ROW) actor.record = NEW_RECORD
+      this.actors.set(row, actor)
+      cache.touch(actor, this.actors)
+    }
+    const queued: QueuedJob = {
+      job,
+      actor,
+      status: 'waiting',
+      misses: undefined,
+      replay: undefined,
+      hasLostRows: false,
+      runsAlone: false,
+    }
+    this.#jobs.add(queued)
+    scheduler.addJob(actor, job.bytes)
+    actor.queue.push(queued)
+    this.#schedule(actor)
+    if (this.#phase === 'idle') scheduler.wake(this)
+    return queued
+  }
+
+  /** Returns false if the job has run. Otherwise it never will, and `done` is not called. */
+  withdraw(queued: QueuedJob): boolean {
+    if (queued.status !== 'waiting') return false
+    this.#release(queued)
+    if (this.#phase === 'idle') this.#options.scheduler.wake(this)
+    return true
+  }
+
+  /** Fails all jobs. The context must be closed too. */
+  close(): void {
+    const { scheduler, cache } = this.#options
+    for (const queued of this.#jobs) {
+      this.#end(queued, queued.status === 'finished' ? UNDETERMINED : NOT_READY)
+    }
+    for (const actor of this.actors.values()) cache.remove(actor)
+    scheduler.remove(this)
+  }
+
+  load(): void {
+    if (this.#phase !== 'idle') return
+    const { context, region, environment, scheduler, cache } = this.#options
+    const jobs = [...this.#repeating].filter(
+      ({ misses, hasLostRows }, age) => misses !== undefined && (!hasLostRows || age === 0),
+    )
+    // Actors with jobs cannot be evicted, so they must not be loaded faster than they run.
+    const mustWait = cache.isFull && this.#ready.items.length >= MAX_READY_WHEN_FULL
+    const actors = mustWait ? new Set<ActiveActor>() : this.#unloaded
+    if (jobs.length + actors.size === 0) return
+    this.#phase = 'loading'
+    loadRows(region, environment.limits, { actors, jobs }, (load, error) => {
+      if (error !== undefined) context.mark('durable.load-failed')
+      const waiting = error === undefined ? [] : load.actors.flatMap(({ queue }) => [...queue])
+      for (const queued of [...waiting, ...load.jobs].reverse()) {
+        if (queued.status === 'finished') continue
+        queued.misses = undefined
+        if (error === undefined) queued.actor.queue.unshift(queued)
+        else this.#end(queued, error)
+      }
+      for (const actor of [...load.actors, ...load.jobs.map(({ actor }) => actor)]) {
+        this.#unloaded.delete(actor)
+        if (this.actors.get(actor.row) !== actor) continue
+        this.#schedule(actor)
+        cache.touch(actor, this.actors)
+      }
+      this.#phase = this.#ready.first === undefined ? 'idle' : 'loaded'
+      scheduler.wake(this)
+    })
+  }
+
+  runBatch(): void {
+    const { scheduler, region } = this.#options
+    const batch = new Batch(region.from, region.to)
+    const finished: QueuedJob[] = []
+    const postponed: QueuedJob[] = []
+    const used = new Set<ActiveActor>()
+    let alone: Alone | undefined
+    for (let actor = this.#ready.first; actor !== undefined; actor = this.#ready.first) {
+      if (!scheduler.fits(actor.costUs) || !batch.hasSpaceFor(actor)) break
+      if (alone !== undefined || (used.size > 0 && actor.queue.peek()?.runsAlone)) break
+      this.#ready.pop()
+      actor.isScheduled = false
+      // Its jobs may have been withdrawn since it was scheduled.
+      const queued = actor.queue.shift()
+      if (queued?.status === 'waiting') {
+        // A query sees only what is committed, so that it does not depend on this commit.
+        if (queued.job.isQuery && batch.changed.has(actor)) postponed.push(queued)
+        else {
+          if (queued.runsAlone) alone = { actor, before: actor.record }
+          used.add(actor)
+          if (this.#run(queued, batch)) finished.push(queued)
+        }
+      }
+      this.#schedule(actor)
+    }
+    this.#requeue(postponed)
+    this.#commit(batch, finished, used, alone)
+  }
+
+  /** Returns false if the job must run again once its rows are loaded. */
+  #run(queued: QueuedJob, batch: Batch): boolean {
+    const { environment, scheduler, onWork } = this.#options
+    const { actor, job } = queued
+    const us = scheduler.charge(actor, () => environment.run(queued, batch, job.run))
+    onWork(actor.row, us)
+    queued.misses = actor.usedRows?.takeMisses()
+    if (queued.misses !== undefined) this.#repeating.add(queued)
+    else queued.status = 'finished'
+    return queued.status === 'finished'
+  }
+
+  #requeue(jobs: readonly QueuedJob[]): void {
+    for (const queued of jobs.toReversed()) {
+      queued.status = 'waiting'
+      queued.actor.queue.unshift(queued)
+      this.#schedule(queued.actor)
+    }
+  }
+
+  #schedule(actor: ActiveActor): void {
+    while (actor.queue.peek()?.status === 'finished') actor.queue.shift()
+    if (actor.isScheduled || actor.queue.size === 0) return
+    if (!actor.isLoaded) {
+      this.#unloaded.add(actor)
+      return
+    }
+    actor.isScheduled = true
+    this.#ready.push(actor)
+  }
+
+  #commit(batch: Batch, jobs: readonly QueuedJob[], used: Set<ActiveActor>, alone?: Alone): void {
+    const { context, region, environment, headerValue, onStale, onCommitted } = this.#options
+    const writes = batch.finish(context.wallMs, environment.limits.retryMs)
+    const queries = jobs.filter(({ job }) => job.isQuery)
+    const changes = jobs.filter(({ job }) => !job.isQuery)
+    const freesSpace = !batch.needsSpace || alone?.actor.hasShrunk(alone.before, writes) === true
+    const end = (error: RegionWriteError | undefined): void => {
+      environment.endBatch(error === undefined)
+      for (const actor of used) actor.usedRows?.endBatch(error === undefined)
+      if (error !== undefined) this.#unload(used)
+      const isShort = error?.reason === 'no-space' || error?.reason === 'quota'
+      if (isShort && alone === undefined) {
+        for (const queued of changes) queued.runsAlone = true
+        this.#requeue(changes)
+      } else for (const queued of changes) this.#end(queued, error)
+      if (error === undefined) onCommitted(batch)
+    }
+    this.#phase = 'committing'
+    // Duplicates and rejections repeat what is committed, or promise nothing.
+    if (writes.size === 0) {
+      end(undefined)
+      this.#confirm(queries, used)
+      return
+    }
+    const row = headerRow(region.from)
+    if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
+    const fence = { row, version: this.#headerVersion }
+    const { needsNewTimestamp } = batch
+    region.write(writes, fence, { needsNewTimestamp, freesSpace }, (result) => {
+      if (!result.ok && result.error.reason === 'undetermined') {
+        context.mark('durable.commit-undetermined')
+        onStale()
+      } else if (!result.ok) {
+        context.mark('durable.commit-rejected')
+        end(result.error)
+        this.#confirm(queries, used)
+      } else if (result.value === undefined) {
+        context.mark('durable.commit-fenced')
+        end(NOT_READY)
+        onStale()
+      } else {
+        this.#headerVersion = result.value
+        end(undefined)
+        this.#finish(queries, used, undefined)
+      }
+    })
+  }
+
+  #confirm(queries: readonly QueuedJob[], used: Set<ActiveActor>): void {
+    const { context, region, onStale } = this.#options
+    if (queries.length === 0) {
+      this.#finish(queries, used, undefined)
+      return
+    }
+    region.confirm(headerRow(region.from), (result) => {
+      if (!result.ok) this.#finish(queries, used, result.error)
+      else if ((result.value ?? NO_TS) === this.#headerVersion)
+        this.#finish(queries, used, undefined)
+      else {
+        context.mark('durable.query-fenced')
+        onStale()
+      }
+    })
+  }
+
+  #finish(
+    queries: readonly QueuedJob[],
+    used: Set<ActiveActor>,
+    error: RegionWriteError | undefined,
+  ): void {
+    const { scheduler, cache, environment } = this.#options
+    for (const queued of queries) this.#end(queued, error)
+    const present = [...used].filter((actor) => this.actors.get(actor.row) === actor)
+    for (const actor of present) cache.touch(actor, this.actors)
+    cache.evict()
+    // The oldest job keeps its rows, so that it finishes even if there is no space for those of all.
+    const [oldest] = this.#repeating
+    for (const actor of present) {
+      const bytes = actor.usedRows?.bytes ?? 0
+      const isOver = bytes > environment.limits.rowCacheBytes || cache.isFull
+      if (!isOver || bytes === 0 || this.actors.get(actor.row) !== actor) continue
+      if (actor === oldest?.actor && bytes <= MAX_KEPT_BYTES) continue
+      actor.dropRows()
+      cache.touch(actor, this.actors)
+    }
+    for (const queued of this.#repeating) {
+      if (queued.actor === oldest?.actor || queued.actor.usedRows !== undefined) continue
+      queued.hasLostRows = true
+      if (queued.replay) queued.replay.runs = 0
+    }
+    this.#phase = 'idle'
+    if (this.#jobs.size === 0) return
+    scheduler.yieldTurn()
+    scheduler.wake(this)
+  }
+
+  /** The actors have changes that were not committed. */
+  #unload(actors: Set<ActiveActor>): void {
+    for (const actor of actors) if (actor.row !== REGION_ROW) actor.unload()
+    const scheduled = this.#ready.items
+    this.#ready.reset()
+    for (const actor of scheduled) {
+      actor.isScheduled = false
+      this.#schedule(actor)
+    }
+  }
+
+  #end(queued: QueuedJob, error: RegionWriteError | undefined): void {
+    this.#release(queued)
+    queued.job.done(error)
+  }
+
+  #release(queued: QueuedJob): void {
+    const { actor, job } = queued
+    queued.status = 'finished'
+    this.#jobs.delete(queued)
+    this.#repeating.delete(queued)
+    this.#options.scheduler.removeJob(actor, job.bytes)
+  }
+}

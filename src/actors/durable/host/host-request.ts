@@ -1,0 +1,116 @@
+/**
+ * A request of calls, deliveries or reports, which a host runs as one job each. They may be spread over several
+ * commits. So that one actor does not delay the others, the reply leaves out those that are not done soon after the
+ * first. It also leaves out those that failed.
+ */
+
+import type { KeyText } from '../../../base/bytes.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
+import type { Caller, Context, Timer } from '../../../runtime/index.ts'
+import type { ActiveActor, QueuedJob } from './active-actor.ts'
+import type { Executor } from './executor.ts'
+import { UNDETERMINED } from './region-client.ts'
+
+/** How long the results of a request wait for its other items. */
+const STRAGGLER_MS = 10
+
+/** One call, delivery or report. */
+export interface Item<Result> {
+  readonly actor: KeyText
+  readonly bytes: number
+  readonly isQuery?: boolean
+  /** Returns undefined if it has missed rows. */
+  run(batch: Batch, actor: ActiveActor): Result | undefined
+}
+
+export type RequestCaller<Result> = Caller<readonly (Result | undefined)[], RegionWriteError>
+
+export interface RequestOptions<Result> {
+  readonly caller: RequestCaller<Result>
+  readonly items: readonly Item<Result>[]
+  /** The result of an item for which the queue has no space. */
+  readonly whenFull?: Result
+  /** An item that is left out must have no effect. Otherwise it keeps its place in the queue. */
+  readonly withdraws?: boolean
+}
+
+export class HostRequest<Result> {
+  readonly #context: Context
+  readonly #executor: Executor
+  readonly #options: RequestOptions<Result>
+  readonly #results: (Result | undefined)[]
+  readonly #pending = new Set<QueuedJob>()
+  readonly #timer: Timer
+  /** It has several actors, and none of its items is done yet. */
+  #awaitsFirst: boolean
+  #failure: RegionWriteError | undefined
+  #failedItems = 0
+
+  constructor(context: Context, executor: Executor, options: RequestOptions<Result>) {
+    const { items } = options
+    this.#context = context
+    this.#executor = executor
+    this.#options = options
+    this.#results = items.map(() => undefined)
+    this.#awaitsFirst = items.some(({ actor }) => actor !== items[0]?.actor)
+    this.#timer = context.createTimer(() => this.#leaveOutRest())
+  }
+
+  /** Items that have not started after `waitMs` are left out. */
+  start(waitMs: number): void {
+    this.#timer.start(waitMs)
+    for (const [index, item] of this.#options.items.entries()) {
+      if (this.#executor.hasSpaceFor(item.actor)) this.#submit(item, index)
+      else {
+        this.#context.mark('durable.queue-full')
+        this.#results[index] = this.#options.whenFull
+      }
+    }
+    this.#replyIfDone()
+  }
+
+  #submit(item: Item<Result>, index: number): void {
+    let result: Result | undefined
+    const queued = this.#executor.submit({
+      ...item,
+      run(batch, actor) {
+        result = item.run(batch, actor)
+      },
+      done: (error) => {
+        if (this.#pending.delete(queued)) this.#onDone(index, result, error)
+      },
+    })
+    this.#pending.add(queued)
+  }
+
+  #onDone(index: number, result: Result | undefined, error: RegionWriteError | undefined): void {
+    if (error === undefined) this.#results[index] = result
+    else {
+      this.#failedItems++
+      if (this.#failure !== UNDETERMINED) this.#failure = error
+    }
+    if (this.#awaitsFirst && this.#pending.size > 0) this.#timer.start(STRAGGLER_MS)
+    this.#awaitsFirst = false
+    this.#replyIfDone()
+  }
+
+  #leaveOutRest(): void {
+    for (const queued of this.#pending) {
+      if (!this.#options.withdraws || this.#executor.withdraw(queued)) this.#pending.delete(queued)
+    }
+    this.#context.mark('durable.stragglers')
+    this.#replyIfDone()
+  }
+
+  #replyIfDone(): void {
+    if (this.#pending.size > 0) return
+    const { caller, items } = this.#options
+    const failure = this.#failure
+    this.#timer.cancel()
+    // The failure of some items is not that of the others.
+    const isOfAll = failure === UNDETERMINED || this.#failedItems === items.length
+    if (failure !== undefined && isOfAll) caller.rejectNow(failure)
+    else caller.replyNow(this.#results)
+  }
+}

@@ -1,0 +1,198 @@
+/** The host of one region: turns requests into jobs, and connects the executor, the index and the sender. */
+
+import type { KeyText } from '../../../base/bytes.ts'
+import { applyCall } from '../../../core/durable/apply.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import { type RoutedCall, roleOf } from '../../../core/durable/iam.ts'
+import { actorOfRow, actorRow, cursorRow } from '../../../core/durable/keys.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
+import type { Delivery } from '../../../core/durable/outbox.ts'
+import { numberRecord, snapshotOf } from '../../../core/durable/record.ts'
+import type { CallOutcome } from '../../../core/durable/run.ts'
+import { type AttemptReport, applyQueue, applyReport } from '../../../core/durable/run-tasks.ts'
+import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
+import type { RegionWriteError, ResultRow } from '../../../core/flaredb/region/types.ts'
+import type { Caller, Context } from '../../../runtime/index.ts'
+import type { UserCode } from '../code/invoke.ts'
+import { Claims } from '../effects/claims.ts'
+import type { EffectRunner } from '../effects/effect-runner.ts'
+import type { NoticePosition, NoticeReply } from '../protocol.ts'
+import type { ActiveActor } from './active-actor.ts'
+import type { ActorCache } from './cache.ts'
+import { Chores } from './chores.ts'
+import { HostEnvironment } from './environment.ts'
+import { EventNotices } from './event-notices.ts'
+import { Executor } from './executor.ts'
+import { HostRequest, type Item, type RequestCaller, type RequestOptions } from './host-request.ts'
+import { runDelivery } from './jobs.ts'
+import { MessageSender } from './message-sender.ts'
+import { NOT_READY, type RegionClient } from './region-client.ts'
+import type { Scheduler } from './scheduler.ts'
+import { WakeIndex } from './wake-index.ts'
+
+/** The memory of a queued call or message, besides its input. */
+const ITEM_BYTES = 512
+const MAX_INSPECTED_ACTORS = 100
+
+const QUEUE_FULL: CallOutcome = {
+  type: 'rejected',
+  code: 'overloaded',
+  text: 'too many calls are waiting for this actor or its thread; send fewer at a time',
+}
+
+/** What the hosts of a thread share. */
+export interface HostServices {
+  readonly code: UserCode
+  readonly limits: DurableLimits
+  readonly scheduler: Scheduler
+  readonly cache: ActorCache
+  readonly effects: EffectRunner
+  /** For how long the thread has had its code. 0 while the node cannot load the current deployment. */
+  codeAgeMs(): number
+  hasClusterVersion(version: number): boolean
+  /** A call that has not started after this long is withdrawn, because its caller has given up. */
+  readonly waitMs: number
+}
+
+export interface HostOptions extends HostServices {
+  readonly context: Context
+  readonly region: RegionClient
+  readonly header: ResultRow | undefined
+  onWork(actor: KeyText, us: number): void
+  /** The host no longer knows what is committed, and must be replaced. */
+  onStale(): void
+}
+
+export class Host {
+  readonly #options: HostOptions
+  readonly #environment: HostEnvironment
+  readonly #executor: Executor
+  readonly #index: WakeIndex
+  readonly #sender: MessageSender
+  readonly #chores: Chores
+  readonly #claims: Claims
+  readonly #notices: EventNotices
+
+  constructor(options: HostOptions) {
+    const { context, region, header, limits, effects } = options
+    this.#claims = new Claims(effects, (actor, queue, done) =>
+      executor.submit({
+        actor: actorRow(actor),
+        bytes: 0,
+        run: (batch, loaded) =>
+          batch.setRecord(loaded, applyQueue(loaded.record, actor, queue, environment)),
+        done,
+      }),
+    )
+    const environment = new HostEnvironment(context, options, this.#claims)
+    const executor = new Executor({
+      ...options,
+      environment,
+      headerVersion: header?.version ?? NO_TS,
+      headerValue: () => this.#index.indexedVersion,
+      onCommitted: (batch) => this.#onCommitted(batch),
+    })
+    const submit = executor.submit.bind(executor)
+    const indexedVersion = header === undefined ? 0 : numberRecord.decode(header.value)
+    this.#options = options
+    this.#environment = environment
+    this.#executor = executor
+    this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit })
+    this.#sender = new MessageSender(context, limits, submit)
+    this.#chores = new Chores(environment, submit)
+    this.#notices = new EventNotices(context, submit)
+    this.#index.start()
+  }
+
+  call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
+    const items = calls.map((call): Item<CallOutcome> => {
+      const row = actorRow(call.actor)
+      const asksOnly =
+        roleOf(this.#options.code.kinds.get(call.actor.kind), call.handler) === 'query'
+      return {
+        actor: row,
+        bytes: ITEM_BYTES + row.length + call.input.length,
+        isQuery: asksOnly,
+        run: (batch, actor) => {
+          const { record, outcome } = applyCall(actor.record, call, asksOnly, this.#environment)
+          batch.needsSpace ||= record !== actor.record
+          batch.setRecord(actor, record)
+          return outcome.type === 'missed' ? undefined : outcome
+        },
+      }
+    })
+    this.#serve({ caller, items, whenFull: QUEUE_FULL, withdraws: true })
+  }
+
+  deliver(deliveries: readonly Delivery[], caller: RequestCaller<number>): void {
+    const items = deliveries.map((delivery): Item<number> => {
+      const row = actorRow(delivery.to)
+      const cursor = cursorRow(row, delivery.from)
+      const bytes = delivery.messages.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
+      const run = (batch: Batch, actor: ActiveActor) =>
+        runDelivery(this.#environment, batch, actor, delivery)
+      return { actor: row, bytes: bytes + cursor.length, run }
+    })
+    // A delivery keeps its place in the queue, and its sender learns the result with the next one.
+    this.#serve({ caller, items })
+  }
+
+  report(reports: readonly AttemptReport[], caller: RequestCaller<boolean>): void {
+    const items = reports.map(
+      (report): Item<boolean> => ({
+        actor: actorRow(report.actor),
+        bytes: ITEM_BYTES + report.text.length,
+        run: (batch, actor) => {
+          const after = applyReport(actor.record, report, this.#environment)
+          if (after !== undefined) batch.setRecord(actor, after.record)
+          return after?.isWanted
+        },
+      }),
+    )
+    this.#serve({ caller, items })
+  }
+
+  awaitEvents(
+    after: NoticePosition | undefined,
+    waitMs: number,
+    caller: Caller<NoticeReply, RegionWriteError>,
+  ): void {
+    this.#notices.poll(after, Math.min(waitMs, this.#options.waitMs), caller)
+  }
+
+  /** Fails the pending requests. The context must be closed too. */
+  close(): void {
+    this.#claims.close()
+    this.#executor.close()
+    this.#notices.close()
+  }
+
+  inspect(): object {
+    const { actors, queuedJobs } = this.#executor
+    const shown: Record<string, object> = {}
+    for (const actor of [...actors.values()].slice(0, MAX_INSPECTED_ACTORS)) {
+      const snapshot = actor.isLoaded ? snapshotOf(actor.record) : undefined
+      if (snapshot === undefined) continue
+      const { kind, key } = actorOfRow(actor.row)
+      shown[`${kind}/${key}`] = { ...snapshot, state: JSON.parse(snapshot.state) }
+    }
+    return { actors: shown, queuedJobs, deliveries: this.#sender.deliveries }
+  }
+
+  #serve<Result>(request: RequestOptions<Result>): void {
+    const { context, region, waitMs } = this.#options
+    const { items, caller } = request
+    if (items.length === 0 || !items.every(({ actor }) => region.contains(actor)))
+      caller.reject(NOT_READY)
+    else new HostRequest(context, this.#executor, request).start(waitMs)
+  }
+
+  #onCommitted({ changed, emitters, firstWakeRow }: Batch): void {
+    this.#notices.add(emitters)
+    this.#index.onAdded(firstWakeRow)
+    for (const actor of changed.keys()) {
+      this.#sender.offer(actor.row, actor.record.outbox)
+      this.#chores.offer(actor)
+    }
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Delivers committed messages to the regions of their receivers, with one delivery in flight for each
+ * sender and receiver. It may give up at any time: the wake-up index offers the messages again.
+ */
+
+import { type KeyText, keyBytes } from '../../../base/bytes.ts'
+import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
+import { acknowledge, type Delivery, nextMessages } from '../../../core/durable/outbox.ts'
+import { type OutboxMessage, sumBytes } from '../../../core/durable/record.ts'
+import type { Context } from '../../../runtime/index.ts'
+import type { Job } from './active-actor.ts'
+import { type BatchItem, BatchSender } from './batch-sender.ts'
+
+const MAX_ATTEMPTS = 8
+const TRANSFER_BYTES = 256
+
+/** A delivery, from the offer until its acknowledgement is committed. */
+interface Transfer extends BatchItem {
+  readonly id: string
+  readonly sender: KeyText
+  readonly delivery: Delivery
+}
+
+export class MessageSender {
+  readonly #context: Context
+  readonly #limits: DurableLimits
+  readonly #submit: (job: Job) => void
+  readonly #sender: BatchSender<Transfer, 'deliver-messages'>
+  readonly #transfers = new Set<string>()
+  #bytes = 0
+
+  constructor(context: Context, limits: DurableLimits, submit: (job: Job) => void) {
+    this.#context = context
+    this.#limits = limits
+    this.#submit = submit
+    this.#sender = new BatchSender<Transfer, 'deliver-messages'>(context, {
+      request: (epoch, transfers) => {
+        const deliveries = transfers.map(({ delivery }) => delivery)
+        return { kind: 'deliver-messages', epoch, deliveries }
+      },
+      onReply: (transfer, applied = 0) => this.#acknowledge(transfer, applied),
+      shouldRetry: (transfer) => this.#shouldRetry(transfer),
+    })
+  }
+
+  get deliveries(): number {
+    return this.#transfers.size
+  }
+
+  /** Call it with an actor's outbox after each commit of its record. */
+  offer(sender: KeyText, outbox: readonly OutboxMessage[]): void {
+    if (outbox.length === 0) return
+    const from = actorOfRow(sender)
+    for (const [receiver, messages] of nextMessages(outbox)) {
+      const id = `${sender}\0${receiver}`
+      if (this.#transfers.has(id)) continue
+      if (this.#bytes >= this.#limits.deliveryBytes) {
+        this.#context.mark('durable.deliveries-full')
+        return
+      }
+      const delivery = { from, to: (messages[0] as OutboxMessage).to, messages }
+      const bytes = TRANSFER_BYTES + id.length + sumBytes(messages)
+      this.#transfers.add(id)
+      this.#bytes += bytes
+      this.#sender.send([
+        { id, sender, receiver: keyBytes(receiver), delivery, bytes, attempts: 0 },
+      ])
+    }
+  }
+
+  #release({ id, bytes }: Transfer): void {
+    this.#transfers.delete(id)
+    this.#bytes -= bytes
+  }
+
+  /** Returns false if the receiver has applied none of the messages. */
+  #acknowledge(transfer: Transfer, applied: number): boolean {
+    const { sender: actor, delivery } = transfer
+    if (!delivery.messages.some(({ sequence }) => sequence <= applied)) return false
+    this.#submit({
+      actor,
+      bytes: 0,
+      run(batch, sender) {
+        batch.setRecord(sender, acknowledge(sender.record, delivery.to, applied))
+        batch.follow(actorRow(delivery.to))
+      },
+      done: () => this.#release(transfer),
+    })
+    return true
+  }
+
+  /** Retries may take only half of the memory, so that a stalled receiver does not delay others. */
+  #shouldRetry(transfer: Transfer): boolean {
+    if (transfer.attempts < MAX_ATTEMPTS && 2 * this.#bytes <= this.#limits.deliveryBytes)
+      return true
+    this.#context.mark('durable.delivery-abandoned')
+    this.#release(transfer)
+    return false
+  }
+}

@@ -1,0 +1,162 @@
+/** A host's requests to its region, under the epoch for which it was opened. Only `confirm` and `write` need a quorum. */
+
+import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
+import type { RowWrites } from '../../../core/durable/batch.ts'
+import { expires } from '../../../core/durable/keys.ts'
+import { RETENTION_MS } from '../../../core/durable/limits.ts'
+import type { RowScan } from '../../../core/durable/row-cache.ts'
+import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
+import type {
+  QueryResult,
+  RegionDescriptor,
+  RegionQuery,
+  RegionWriteError,
+  ResultRow,
+  Timestamp,
+  WriteOp,
+} from '../../../core/flaredb/region/types.ts'
+import type { ActorRef, AskOptions, AskResult, Context } from '../../../runtime/index.ts'
+import type { WriteOptions } from '../../flaredb/region/commands.ts'
+import { hostedRegion, type LinkProtocol } from '../protocol.ts'
+
+export type RegionResult<T> =
+  | { readonly ok: true; readonly value: T }
+  | { readonly ok: false; readonly error: RegionWriteError }
+
+export const NOT_READY: RegionWriteError = { reason: 'not-ready' }
+export const UNDETERMINED: RegionWriteError = { reason: 'undetermined' }
+export const BUSY: RegionWriteError = { reason: 'busy', retryMs: 50 }
+
+const LATEST = { readTs: undefined, bypassTxns: [] } as const
+
+export interface ScanPage {
+  readonly rows: readonly ResultRow[]
+  /** Where the range continues, or undefined at its end. */
+  readonly next: KeyText | undefined
+}
+
+export class RegionClient {
+  readonly descriptor: RegionDescriptor
+  /** The region's bounds. An empty `to` is unbounded. */
+  readonly from: KeyText
+  readonly to: KeyText
+  readonly #context: Context
+  readonly #region: ActorRef<LinkProtocol>
+  readonly #options: AskOptions
+
+  constructor(context: Context, descriptor: RegionDescriptor, timeoutMs: number) {
+    this.descriptor = descriptor
+    this.from = keyText(descriptor.from)
+    this.to = keyText(descriptor.to)
+    this.#context = context
+    this.#region = hostedRegion.ref(context.self.node, `${descriptor.id}`)
+    this.#options = { timeoutMs, now: true }
+  }
+
+  contains(row: KeyText): boolean {
+    return row >= this.from && (this.to === '' || row < this.to)
+  }
+
+  /** Reads as many of the leading rows as fit in a page. A row that does not exist is undefined. */
+  get(
+    rows: readonly KeyText[],
+    done: (result: RegionResult<Map<KeyText, ResultRow | undefined>>) => void,
+  ): void {
+    this.#read({ op: 'get', keys: rows.map(keyBytes), ...LATEST }, false, done, (page) => {
+      const found = new Map<KeyText, ResultRow | undefined>()
+      for (const row of rows.slice(0, page.processedKeys)) found.set(row, undefined)
+      for (const row of page.rows) found.set(keyText(row.key), row)
+      return found
+    })
+  }
+
+  /** Reads the version of a row linearizably. It is undefined if there is no such row. */
+  confirm(row: KeyText, done: (result: RegionResult<Timestamp | undefined>) => void): void {
+    const query = { op: 'get', keys: [keyBytes(row)], ...LATEST } as const
+    this.#read(query, true, done, ({ rows }) => rows[0]?.version)
+  }
+
+  scan(
+    { from, to, limit, reverse }: RowScan,
+    done: (result: RegionResult<ScanPage>) => void,
+  ): void {
+    const range = { from: keyBytes(from), to: keyBytes(to) }
+    const query = {
+      op: 'scan',
+      ...range,
+      limit,
+      reverse,
+      keysOnly: false,
+      ...LATEST,
+    } as const
+    this.#read(query, false, done, ({ rows, next }) => ({
+      rows: unpackRows(rows),
+      next: next && keyText(next),
+    }))
+  }
+
+  /**
+   * Writes atomically if the row `fence.row`, which is among `writes`, has that version. The value is
+   * the new version, or undefined if the row has another one.
+   */
+  write(
+    writes: RowWrites,
+    fence: { readonly row: KeyText; readonly version: Timestamp },
+    options: WriteOptions,
+    done: (result: RegionResult<Timestamp | undefined>) => void,
+  ): void {
+    const ops: WriteOp[] = []
+    for (const [row, value] of writes) {
+      ops.push(writeOp(row, value, row === fence.row ? fence.version : undefined))
+    }
+    const { epoch } = this.descriptor
+    const request = { kind: 'commit-rows', epoch, ops, ...options } as const
+    this.#context.ask(this.#region, request, this.#options, (result) => {
+      if (!result.ok) done({ ok: false, error: errorOf(result) })
+      else
+        done({ ok: true, value: result.value.op === 'written' ? result.value.version : undefined })
+    })
+  }
+
+  #read<Query extends RegionQuery, T>(
+    query: Query,
+    linearizable: boolean,
+    done: (result: RegionResult<T>) => void,
+    convert: (page: Extract<QueryResult, { op: Query['op'] }>) => T,
+  ): void {
+    const request = {
+      kind: 'load-rows',
+      epoch: this.descriptor.epoch,
+      query,
+      linearizable,
+    } as const
+    this.#context.ask(this.#region, request, this.#options, (result) => {
+      if (result.ok && result.value.op === query.op) {
+        done({ ok: true, value: convert(result.value as Parameters<typeof convert>[0]) })
+      } else {
+        done({ ok: false, error: !result.ok && result.reason === 'rejected' ? result.error : BUSY })
+      }
+    })
+  }
+}
+
+/** The region error for a request that writes and got no reply. */
+export function errorOf(
+  result: Exclude<AskResult<unknown, RegionWriteError>, { ok: true }>,
+): RegionWriteError {
+  if (result.reason === 'rejected') return result.error
+  if (result.reason === 'overloaded') return BUSY
+  return result.reason === 'unreachable' ? NOT_READY : UNDETERMINED
+}
+
+const writeOp = (
+  row: KeyText,
+  value: Bytes | undefined,
+  expect: Timestamp | undefined,
+): WriteOp => ({
+  key: keyBytes(row),
+  action: value === undefined ? 'delete' : 'put',
+  value: value ?? EMPTY,
+  ttlMs: value !== undefined && expires(row) ? RETENTION_MS : 0,
+  expect,
+})

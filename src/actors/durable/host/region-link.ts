@@ -1,0 +1,191 @@
+/**
+ * The coprocessor of the regions that hold durable actors. While its peer serves, it keeps a host open on one
+ * of the node's user threads, passes requests on to it, and reads and writes for it.
+ */
+
+import { unknownKind } from '../../../core/durable/iam.ts'
+import type { CallOutcome } from '../../../core/durable/run.ts'
+import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
+import type { RegionEpoch, RegionWriteError } from '../../../core/flaredb/region/types.ts'
+import {
+  type Caller,
+  type Handlers,
+  type MessageOf,
+  shardOfKey,
+  type Timer,
+  userShards,
+} from '../../../runtime/index.ts'
+import type {
+  AttachedCoprocessor,
+  CoprocessedRegion,
+  Coprocessor,
+} from '../../flaredb/region/coprocessor.ts'
+import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
+import { type HostProtocol, hostActor, type LinkProtocol, linkProtocol } from '../protocol.ts'
+import { BUSY, errorOf, NOT_READY, UNDETERMINED } from './region-client.ts'
+
+const RETRY_MS = 200
+/** Bounds what waits for a thread that is in a long handler. */
+const MAX_PENDING_BYTES = 16 * 1024 * 1024
+const ITEM_BYTES = 256
+
+type Forwarded = MessageOf<
+  HostProtocol,
+  'call-actors' | 'deliver-messages' | 'report-attempts' | 'await-events'
+>
+type AnyCaller = Caller<never, RegionWriteError>
+
+export const durableCoprocessor = (
+  options: NodeActorOptions,
+  deps: NodeActorDeps,
+): Coprocessor => ({
+  protocol: linkProtocol,
+  attach: (region) =>
+    region.descriptor().namespace === ACTORS_NAMESPACE_ID
+      ? new RegionLink(region, options, deps)
+      : undefined,
+})
+
+class RegionLink implements AttachedCoprocessor {
+  readonly #region: CoprocessedRegion
+  readonly #deps: NodeActorDeps
+  readonly #shards: readonly number[]
+  readonly #timeoutMs: number
+  readonly #retryTimer: Timer
+  /** The requests that the host has not answered. */
+  readonly #pending = new Set<AnyCaller>()
+  #pendingBytes = 0
+  #shard: number
+  /** For which the host was opened. `token` tells it from earlier ones. */
+  #opened: { serving: object; version: number; token: number } | undefined
+
+  readonly handlers: Handlers<LinkProtocol> = {
+    'call-actors': ({ kind, epoch, calls }, caller) =>
+      this.#forward({ kind, region: this.#id, calls }, epoch, calls, caller),
+    'deliver-messages': ({ kind, epoch, deliveries }, caller) => {
+      const messages = deliveries.flatMap(({ messages }) => messages)
+      this.#forward({ kind, region: this.#id, deliveries }, epoch, messages, caller)
+    },
+    'report-attempts': ({ kind, epoch, reports }, caller) => {
+      const items = reports.map(({ text }) => ({ input: text }))
+      this.#forward({ kind, region: this.#id, reports }, epoch, items, caller)
+    },
+    'await-events': ({ epoch, ...poll }, caller) =>
+      this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
+    'load-rows': ({ epoch, query, linearizable }, caller) =>
+      this.#region.read({ epoch, query }, linearizable, caller),
+    'commit-rows': ({ epoch, ops, needsNewTimestamp, freesSpace = false }, caller) => {
+      const command = { op: 'write', ops, idempotencyKeys: [] } as const
+      this.#region.write({ epoch, command }, { needsNewTimestamp, freesSpace }, caller)
+    },
+    work: ({ busyMs, keys }) => this.#region.addWork(busyMs, keys),
+    'move-host': ({ shard }) => {
+      if (this.#opened === undefined || !this.#shards.includes(shard)) return
+      this.#region.context.mark('durable.host-moved')
+      this.#close(this.#shard)
+      this.#shard = shard
+    },
+  }
+
+  constructor(region: CoprocessedRegion, options: NodeActorOptions, deps: NodeActorDeps) {
+    const shards = userShards(options)
+    this.#region = region
+    this.#deps = deps
+    this.#shards = shards
+    this.#shard = shards[shardOfKey(`${this.#id}`, shards.length) - 1] as number
+    this.#timeoutMs = options.limits.requestTimeoutMs
+    this.#retryTimer = region.context.createTimer(() => this.onReport())
+    // A peer that crashed may have left a host behind.
+    for (const shard of shards) this.#close(shard)
+  }
+
+  get #id() {
+    return this.#region.descriptor().id
+  }
+
+  advance(): void {
+    const serving = this.#region.serving()
+    const { version } = this.#region.descriptor().epoch
+    const opened = this.#opened
+    if (serving === opened?.serving && (opened === undefined || version === opened.version)) return
+    if (serving === undefined) {
+      this.#close(this.#shard)
+      return
+    }
+    this.#opened = { serving, version, token: this.#region.context.random(2 ** 32) }
+    this.onReport()
+  }
+
+  /** Opens the host, unless it is open. */
+  onReport(): void {
+    const opened = this.#opened
+    if (opened === undefined) return
+    const earlier = [...this.#pending]
+    const { token } = opened
+    const request = { kind: 'open', descriptor: this.#region.descriptor(), token } as const
+    const options = { timeoutMs: this.#timeoutMs, now: true }
+    this.#region.context.ask(this.#hostOn(this.#shard), request, options, (result) => {
+      if (opened !== this.#opened) return
+      if (!result.ok) this.#retryTimer.start(RETRY_MS)
+      // A host that was closed has answered by now, so the thread of these has died.
+      else if (result.value) for (const caller of earlier) caller.rejectNow(UNDETERMINED)
+    })
+  }
+
+  #close(shard: number): void {
+    this.#opened = undefined
+    this.#region.context.sendNow(this.#hostOn(shard), { kind: 'close', region: this.#id })
+  }
+
+  #hostOn(shard: number) {
+    return hostActor.ref(this.#region.context.self.node, `${shard}`)
+  }
+
+  /** Answers a request for which the node lacks the code. */
+  #refuse(request: Forwarded, caller: AnyCaller): boolean {
+    const { running = 0, hasFailed = false } = this.#deps.codeStatus?.() ?? {}
+    const calls = request.kind === 'call-actors' ? request.calls : []
+    const isBehind = calls.some(({ deployment = 0 }) => deployment > Math.max(running, 0))
+    if (running >= 0 && !isBehind) return false
+    if (calls.length === 0 || (isBehind && !hasFailed)) {
+      caller.rejectNow(NOT_READY)
+      return true
+    }
+    const { node } = this.#region.context.self
+    const outcomes = calls.map(({ actor, deployment = 0 }): CallOutcome | undefined => {
+      if (deployment > Math.max(running, 0)) {
+        const text = `${node} hosts this actor, but cannot load the deployed code; see its log`
+        return { type: 'rejected', code: 'unavailable', text }
+      }
+      if (running >= 0) return undefined
+      return { type: 'rejected', code: 'not-found', text: unknownKind(actor.kind) }
+    })
+    caller.replyNow(outcomes as never)
+    return true
+  }
+
+  #forward(
+    request: Forwarded,
+    epoch: RegionEpoch,
+    items: readonly { readonly input: string }[],
+    caller: AnyCaller,
+  ): void {
+    const isFull = this.#pendingBytes >= MAX_PENDING_BYTES
+    const error = this.#region.check(epoch) ?? (isFull ? BUSY : undefined)
+    if (error !== undefined) {
+      caller.rejectNow(error)
+      return
+    }
+    if (this.#refuse(request, caller)) return
+    const bytes = items.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
+    const options = { timeoutMs: this.#timeoutMs, now: true }
+    this.#pending.add(caller)
+    this.#pendingBytes += bytes
+    this.#region.context.ask(this.#hostOn(this.#shard), request, options, (result) => {
+      this.#pending.delete(caller)
+      this.#pendingBytes -= bytes
+      if (result.ok) caller.replyNow(result.value as never)
+      else caller.rejectNow(errorOf(result))
+    })
+  }
+}

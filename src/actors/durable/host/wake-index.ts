@@ -1,0 +1,244 @@
+/**
+ * Wakes the actors whose timers or tasks are due, or whose messages need another attempt. It reads the region's
+ * wake-up index, which is sorted by time, and keeps only its position in memory.
+ *
+ * The index is stored at the region's start key. After a split or merge it is therefore rebuilt from the
+ * actors' records; the header names the epoch version for which it is complete.
+ */
+
+import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
+import type { RowWrites } from '../../../core/durable/batch.ts'
+import {
+  afterType,
+  dueOf,
+  headerRow,
+  parseRow,
+  wakeRange,
+  wakeRow,
+} from '../../../core/durable/keys.ts'
+import { actorRecord, numberRecord } from '../../../core/durable/record.ts'
+import { MAX_WAIT_FACTOR } from '../../../core/durable/run-tasks.ts'
+import type { ResultRow } from '../../../core/flaredb/region/types.ts'
+import type { Context, Timer } from '../../../runtime/index.ts'
+import type { Job } from './active-actor.ts'
+import type { HostEnvironment } from './environment.ts'
+import { runBlocked, runWakeUp } from './jobs.ts'
+import type { RegionClient, ScanPage } from './region-client.ts'
+
+/** Cluster time can jump, so a long wait is checked at this interval. */
+const MAX_SLEEP_MS = 5000
+const RETRY_MS = 200
+const MIN_PAGE_ROWS = 4
+/** The keys that one step of a rebuild writes. */
+const REBUILD_BYTES = 128 * 1024
+
+export interface WakeIndexOptions {
+  readonly context: Context
+  readonly region: RegionClient
+  readonly environment: HostEnvironment
+  /** The header's value, or 0 if there is no header. */
+  readonly indexedVersion: number
+  submit(job: Job): void
+}
+
+export class WakeIndex {
+  indexedVersion: number
+  readonly #options: WakeIndexOptions
+  readonly #timer: Timer
+  /** What the timer runs. */
+  #next: () => void = () => {}
+  #isSleeping = false
+  /** No entry below this key is left to handle. Undefined if none is left at all. */
+  #position: KeyText | undefined
+  #pageRows = MIN_PAGE_ROWS
+
+  constructor(options: WakeIndexOptions) {
+    this.#options = options
+    this.indexedVersion = options.indexedVersion
+    this.#position = wakeRange(options.region.from).from
+    this.#timer = options.context.createTimer(() => this.#next())
+  }
+
+  /** Commits first, so that no write of an earlier host can add an entry after the scan has passed. */
+  start(): void {
+    const { region, context } = this.#options
+    this.#write(this.#header(this.indexedVersion), () => {
+      if (this.indexedVersion === region.descriptor.epoch.version) this.#begin()
+      else {
+        context.mark('durable.index-rebuilt')
+        this.#rebuild(region.from)
+      }
+    })
+  }
+
+  /** Call it with the lowest entry that a commit has added. */
+  onAdded(row: KeyText | undefined): void {
+    if (row === undefined || (this.#position !== undefined && this.#position <= row)) return
+    this.#position = row
+    if (this.#isSleeping) this.#sleep()
+  }
+
+  #begin(): void {
+    const { region, environment } = this.#options
+    const { nowMs, limits } = environment
+    const untilMs = nowMs + MAX_WAIT_FACTOR * limits.retryMs
+    this.#sleep()
+    this.#resumeBlocked(wakeRow(region.from, nowMs, ''), wakeRow(region.from, untilMs + 1, ''))
+  }
+
+  /**
+   * Only the previous host knew which actors wait for a place for an effect. Their entries are all in this range.
+   * If it cannot be read, they wait until those are due.
+   */
+  #resumeBlocked(from: KeyText, to: KeyText): void {
+    const { region, environment, submit } = this.#options
+    const run: Job['run'] = (batch, actor) => runBlocked(environment, batch, actor)
+    region.scan({ from, to, limit: environment.limits.pageRows, reverse: false }, (result) => {
+      if (!result.ok) return
+      const { rows, next } = result.value
+      const entries = rows.map(({ key }) => parseRow(key)).filter((row) => row.type === 'wake')
+      let pending = entries.length + 1
+      const done = (): void => {
+        if (--pending === 0 && next !== undefined) this.#resumeBlocked(next, to)
+      }
+      for (const { actor } of entries) submit({ actor, bytes: 0, run, done })
+      done()
+    })
+  }
+
+  #after(delayMs: number, next: () => void): void {
+    this.#next = next
+    this.#timer.start(delayMs)
+  }
+
+  #sleep(): void {
+    const { context, region } = this.#options
+    const from = this.#position
+    this.#isSleeping = true
+    if (from === undefined) return
+    const waitMs = dueOf(region.from, from) - context.wallMs
+    if (waitMs > 0) this.#after(Math.min(waitMs, MAX_SLEEP_MS), () => this.#sleep())
+    else this.#poll(from)
+  }
+
+  #poll(from: KeyText): void {
+    const { region } = this.#options
+    this.#timer.cancel()
+    this.#isSleeping = false
+    this.#position = undefined
+    const end = (isComplete: boolean): void => {
+      if (!isComplete) this.onAdded(from)
+      this.#after(isComplete ? 0 : RETRY_MS, () => this.#sleep())
+    }
+    const { to } = wakeRange(region.from)
+    region.scan({ from, to, limit: this.#pageRows, reverse: false }, (result) => {
+      if (result.ok) this.#wakeDue(result.value, end)
+      else end(false)
+    })
+  }
+
+  #wakeDue({ rows, next }: ScanPage, end: (isComplete: boolean) => void): void {
+    const { environment, submit } = this.#options
+    let pending = 0
+    let isComplete = true
+    const done: Job['done'] = (error) => {
+      isComplete &&= error === undefined
+      if (--pending === 0) end(isComplete)
+    }
+    this.onAdded(next)
+    for (const { key } of rows) {
+      const entry = parseRow(key)
+      if (entry.type !== 'wake' || entry.dueMs > environment.nowMs) {
+        this.onAdded(keyText(key))
+        break
+      }
+      const { actor, dueMs } = entry
+      pending++
+      submit({
+        actor,
+        bytes: 0,
+        run: (batch, loaded) => runWakeUp(environment, batch, loaded, dueMs),
+        done,
+      })
+    }
+    this.#pageRows = Math.min(environment.limits.pageRows, MIN_PAGE_ROWS + 2 * pending)
+    if (pending === 0) end(true)
+  }
+
+  #rebuild(from: KeyText): void {
+    const { region, environment } = this.#options
+    const limit = environment.limits.pageRows
+    region.scan({ from, to: region.to, limit, reverse: false }, (result) => {
+      if (!result.ok) {
+        this.#after(RETRY_MS, () => this.#rebuild(from))
+        return
+      }
+      const writes: RowWrites = new Map()
+      let { next } = result.value
+      let bytes = 0
+      for (const row of result.value.rows) {
+        if (bytes >= REBUILD_BYTES) {
+          next = keyText(row.key)
+          break
+        }
+        bytes += this.#repair(row, writes)
+      }
+      this.#write(writes, () =>
+        next === undefined ? this.#endRebuild() : this.#rebuild(skipRows(next)),
+      )
+    })
+  }
+
+  /** Adds the entry for a record, or deletes what belongs to another range. Returns the key's size. */
+  #repair({ key, value }: ResultRow, writes: RowWrites): number {
+    const { region } = this.#options
+    const row = parseRow(key)
+    if (row.type === 'record') {
+      const { wakeMs } = actorRecord.decode(value)
+      if (wakeMs === undefined) return 0
+      const entry = wakeRow(region.from, wakeMs, row.actor)
+      writes.set(entry, EMPTY)
+      return entry.length
+    }
+    if (!('start' in row)) return 0
+    if (row.start === region.from && (row.type === 'header' || region.contains(row.actor))) return 0
+    writes.set(keyText(key), undefined)
+    return key.length
+  }
+
+  #endRebuild(): void {
+    const { version } = this.#options.region.descriptor.epoch
+    this.#write(this.#header(version), () => {
+      this.indexedVersion = version
+      this.#begin()
+    })
+  }
+
+  #header(version: number): RowWrites {
+    return new Map([[headerRow(this.#options.region.from), numberRecord.encode(version)]])
+  }
+
+  /** Retries until the rows are committed. */
+  #write(writes: RowWrites, next: () => void): void {
+    if (writes.size === 0) {
+      next()
+      return
+    }
+    this.#options.submit({
+      bytes: 0,
+      run(batch) {
+        for (const [row, value] of writes) batch.write(row, value)
+      },
+      done: (error) => {
+        if (error === undefined) next()
+        else this.#after(RETRY_MS, () => this.#write(writes, next))
+      },
+    })
+  }
+}
+
+/** An actor can have very many rows of one type. */
+function skipRows(key: KeyText): KeyText {
+  const row = parseRow(keyBytes(key))
+  return row.type === 'record' || 'start' in row ? key : afterType(key)
+}
