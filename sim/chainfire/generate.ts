@@ -1,6 +1,7 @@
 /** Generates schedules for the `chainfire` and `maintenance` suites. */
 
 import { generateSchedule } from '../engine/faults/generate.ts'
+import { FAULT_WINDOW_US, generateSlowReads } from '../engine/faults/generate-aimed.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import { Randomness } from '../engine/world/random.ts'
 
@@ -17,7 +18,8 @@ export function generateChainfireSchedule(seed: number, operations?: number): Sc
     // The largest values do not fit in the cache.
     valueBytes: random.pick([0, 0, 0, 200, 3072]),
   }
-  return { ...base, workload }
+  const slowReads = generateSlowReads(new Randomness(seed), FAULT_WINDOW_US)
+  return { ...base, workload, timeline: [...slowReads, ...base.timeline] }
 }
 
 const MAINTENANCE_OPERATIONS = 800

@@ -1,6 +1,7 @@
 /** Generates schedules for the `actors` suite: a user's faults, more of them, and small regions. */
 
 import { userShards } from '../../src/runtime/index.ts'
+import { generateSlowReads } from '../engine/faults/generate-aimed.ts'
 import type { FlareSpec, Schedule, Step } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 import {
@@ -24,6 +25,10 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
   const userThreads = isBusy ? 2 : (base.cluster.userThreads ?? 1)
   const threads = userShards({ workers: base.cluster.shards, userThreads })
   const compactEntries = random.pick([20, 60, 1000])
+  const slowReads = generateSlowReads(new Randomness(seed), 2 * FAULT_WINDOW_US).map((step) => ({
+    ...step,
+    on: { mark: WORKLOAD_STARTED, occurrence: 1 },
+  }))
   return {
     ...base,
     cluster: {
@@ -45,7 +50,9 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
       ...(seed % 5 === 2 && { readers: shape.clients - 2 }),
       ...(seed % 3 === 1 && { flareBackups: true }),
     },
-    timeline: [...base.timeline, ...generateSteps(random, threads)].sort((a, b) => a.atUs - b.atUs),
+    timeline: [...slowReads, ...base.timeline, ...generateSteps(random, threads)].sort(
+      (a, b) => a.atUs - b.atUs,
+    ),
   }
 }
 

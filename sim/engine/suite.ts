@@ -43,7 +43,7 @@ export interface HistorySummary extends Pick<Counts, 'indeterminate' | 'totals'>
 /** The methods up to `summary` are called once each, in this order. */
 export interface Suite
   extends ProgramOverrides,
-    Pick<InjectorEvents, 'submitAdminRequest' | 'submitCall' | 'pauseClient'> {
+    Pick<InjectorEvents, 'submitAdminRequest' | 'submitCall' | 'pauseClient' | 'probe'> {
   /** Prepares the cluster. A phase is requested only after the one before it has succeeded. */
   setup?(): Iterable<Phase>
   /** Starts the workloads. */

@@ -4,7 +4,7 @@
  */
 
 import { generateSchedule, generateTimeline, hasMemberChanges } from '../engine/faults/generate.ts'
-import { FAULT_WINDOW_US } from '../engine/faults/generate-aimed.ts'
+import { FAULT_WINDOW_US, generateSlowReads } from '../engine/faults/generate-aimed.ts'
 import { generateMembership } from '../engine/faults/generate-membership.ts'
 import {
   type Fault,
@@ -12,6 +12,7 @@ import {
   REGION_ACTIONS,
   type Schedule,
   type Step,
+  type Target,
   type WorkloadSpec,
 } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
@@ -35,6 +36,8 @@ const WORKLOADS: readonly Partial<WorkloadSpec>[] = [
   { keys: 18, late: late(30, 100, 900), mix: ['transfer', 'transfer', 'scan', 'scan-past', 'put'] },
 ]
 
+const RACES: Fault = { kind: 'probe', node: 'all', calls: 'races', intervalUs: 3 * SECOND }
+
 export function generateFlareSchedule(seed: number, operations = OPERATIONS): Schedule {
   const randomness = new Randomness(seed)
   const random = randomness.stream('flare', '')
@@ -50,7 +53,13 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
   )
   const flareSteps = [
     ...generateRegionActions(randomness),
-    ...(seed % 3 === 1 ? attackLeases(randomness.stream('fault', 'leases'), cluster.nodes) : []),
+    ...generateSlowReads(randomness, FAULT_WINDOW_US).flatMap((step) => [
+      step,
+      { ...step, fault: RACES },
+    ]),
+    ...(seed % 3 === 0 || cluster.nodes === 1
+      ? []
+      : attackLeases(randomness.stream('fault', 'leases'), cluster.nodes)),
     ...(addsStore ? generateStoreActions(random, cluster.nodes) : []),
     ...(cluster.flare.clusterTime
       ? generateClockError(randomness.stream('fault', 'wrong-date'))
@@ -126,30 +135,56 @@ function generateClockError(random: RandomStream): Step[] {
 /** Just within the 20 % that GUARANTEES.md allows. */
 const SLOW_CLOCK_PPM = -199_000
 
-/**
- * A node with a slow clock is cut off, and perhaps paused, while it holds leader leases. The others
- * restart at once, so they forget their promises and campaign early.
- */
+const LEASE_ATTACKS = 2
+const LEASE_ATTACK_US = 2 * SECOND
+
 function attackLeases(random: RandomStream, nodes: number): Step[] {
-  const node = `n${random.between(1, nodes)}`
-  const atUs = SECOND + random.below(FAULT_WINDOW_US / 2)
-  const step = (afterUs: number, forUs: number, fault: Fault) => ({
-    atUs: atUs + afterUs,
-    forUs,
+  const periodUs = FAULT_WINDOW_US / LEASE_ATTACKS
+  return Array.from({ length: LEASE_ATTACKS }, (_, i) => i * periodUs).flatMap((fromUs) => {
+    const atUs = fromUs + random.below(periodUs - LEASE_ATTACK_US)
+    return desertLeader(random, nodes).map((step) => ({ ...step, atUs: atUs + step.atUs }))
+  })
+}
+
+/**
+ * A node with a slow clock loses its followers while it holds leader leases. A minority is cut off
+ * first, and campaigns. The others keep renewing the leases until they too have a reason to vote: they
+ * restart and forget their leader, or its disk stalls and it appears dead. Then only their promises
+ * protect the leases.
+ */
+function desertLeader(random: RandomStream, nodes: number): Step[] {
+  const first = random.below(nodes)
+  const [node = '', ...others] = Array.from(
+    { length: nodes },
+    (_, i) => `n${((first + i) % nodes) + 1}`,
+  )
+  const [early, late] = [others.slice(0, others.length / 2), others.slice(others.length / 2)]
+  const from = (atUs: number, fault: Fault): Step => ({
+    atUs,
+    forUs: LEASE_ATTACK_US - atUs,
     fault,
   })
+  const once = (atUs: number, fault: Fault): Step => ({ atUs, forUs: 0, fault })
   const drift = (driftPpm: number): Fault => ({ kind: 'clock', node, jumpMs: 0, driftPpm })
-  const others = Array.from({ length: nodes }, (_, i) => `n${i + 1}`).filter(
-    (name) => name !== node,
-  )
+  const cut = (to: Target): Fault => ({ kind: 'partition', from: node, to, oneWay: false })
+  const restart = (node: Target): Fault => ({ kind: 'crash', node, point: 'now', restartUs: 1000 })
+  const lateUs = random.pick([0, 1, 1]) * random.between(0.3 * SECOND, 0.8 * SECOND)
+  const restarts = [
+    once(0, restart(early)),
+    from(lateUs, cut(late)),
+    once(lateUs, restart(late)),
+    ...(random.below(2) === 0 ? [from(lateUs + SECOND / 20, { kind: 'pause', node })] : []),
+  ]
   return [
-    step(-SECOND / 2, 0, drift(SLOW_CLOCK_PPM)),
-    step(0, 3 * SECOND, { kind: 'partition', from: node, to: 'rest', oneWay: false }),
-    ...others.map((other) =>
-      step(0, 0, { kind: 'crash', node: other, point: 'now', restartUs: 1000 }),
-    ),
-    ...(random.below(2) === 0 ? [step(SECOND / 20, 2 * SECOND, { kind: 'pause', node })] : []),
-    step(SECOND, 0, drift(0)),
+    once(0, drift(SLOW_CLOCK_PPM)),
+    {
+      atUs: -0.2 * SECOND,
+      forUs: 1.5 * SECOND,
+      fault: { kind: 'probe', node, calls: 'reads', intervalUs: 0.1 * SECOND },
+    },
+    from(0, cut(early)),
+    ...random.pick([restarts, [from(0, { kind: 'stall-disk', node })]]),
+    once(LEASE_ATTACK_US, drift(0)),
   ]
 }
 

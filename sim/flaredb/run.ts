@@ -37,6 +37,7 @@ import { type KeySpace, keySpace } from './workload/keys.ts'
 import { largeRequests } from './workload/large-requests.ts'
 import { ModeChangeWorkload } from './workload/mode-change.ts'
 import { Operator } from './workload/operator.ts'
+import { Probes } from './workload/probes.ts'
 import { RandomRequests } from './workload/random-requests.ts'
 import { Setup } from './workload/setup.ts'
 import { StaleTargets } from './workload/stale.ts'
@@ -57,6 +58,7 @@ export class FlareSuite implements Suite {
   readonly #txnRequests: TxnRequest[] = []
   readonly #clients: FlareClient[] = []
   readonly #operator: Operator
+  readonly #probes: Probes
   readonly #random: RandomStream
   readonly #eventual: EventualWorkload | undefined
   readonly #modeChange: ModeChangeWorkload | undefined
@@ -76,6 +78,7 @@ export class FlareSuite implements Suite {
     const { accounts, lists, registers } = this.#keys
     const splitKeys = () => [...accounts, ...lists, ...registers]
     this.#operator = new Operator(this.#world, splitKeys, () => this.#anyRouter())
+    this.#probes = new Probes(this.#world.scheduler, this.#keys)
     this.#createClients()
     const tombstonesMs = schedule.cluster.flare?.tombstonesMs ?? 0
     const modeChanges = schedule.cluster.flare?.modeChanges === true
@@ -123,6 +126,10 @@ export class FlareSuite implements Suite {
 
   submitAdminRequest(fault: FaultOf<'region' | 'store'>): void {
     this.#operator.submit(fault)
+  }
+
+  probe(node: SimNode, calls: FaultOf<'probe'>['calls']): void {
+    this.#probes.send(node, calls)
   }
 
   *setup(): Iterable<Phase> {
@@ -244,7 +251,7 @@ export class FlareSuite implements Suite {
     // The run was aborted, so the disks may lack writes that the history contains.
     const earlier = this.#sim.violations
     if (this.#world.hasViolation) return []
-    const calls = this.#calls
+    const calls = [...this.#calls, ...this.#probes.calls]
     const txns = calls.filter((call) => call.type === 'txn')
     const violations = [
       ...checkTimestamps(
@@ -320,7 +327,11 @@ export class FlareSuite implements Suite {
     const txns = calls.filter((call) => call.type === 'txn')
     return {
       calls,
-      otherCalls: [...(this.#eventual?.history ?? []), ...(this.#modeChange?.history ?? [])],
+      otherCalls: [
+        ...this.#probes.calls,
+        ...(this.#eventual?.history ?? []),
+        ...(this.#modeChange?.history ?? []),
+      ],
       served: servedCalls(calls),
       indeterminate: calls.filter(
         (call) => (call.type === 'write' || call.type === 'txn') && isIndeterminate(call),

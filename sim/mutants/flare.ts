@@ -124,6 +124,16 @@ export const FLARE = [
     edit('actors/raft-peer/leader-lease.ts', 'forgottenMs + PROMISE_MS', 'forgottenMs'),
   ),
   mutant(
+    'leader-lease-promise-broken',
+    'a follower grants no pre-vote or vote while it has promised not to',
+    edit('actors/raft-peer/leader-lease.ts', 'return !this.hasPromised(nowMs)', 'return true'),
+  ),
+  mutant(
+    'version-cache-filled-late',
+    'a reader does not cache the versions that it read before a write was applied',
+    edit('core/flaredb/region/evaluate/version-cache.ts', 'this.get(key) === before && ', ''),
+  ),
+  mutant(
     'tombstone-ignored',
     'a destroyed peer is never recreated',
     edit(

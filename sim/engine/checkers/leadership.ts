@@ -1,7 +1,8 @@
 /**
  * Checks that leadership reacts to faults within seconds, even in an idle group. A leader must step
  * down if it cannot reach a quorum, or if its disk is stalled and the others form a quorum. Other
- * members must forget an unreachable leader. Applies to the group under test and to every region.
+ * members must forget an unreachable leader. But none may be elected while another holds its lease.
+ * Applies to the group under test and to every region.
  */
 
 import type { RegionInspection } from '../../../src/actors/flaredb/region/status.ts'
@@ -32,6 +33,7 @@ interface Replica {
   readonly group: string
   readonly node: SimNode
   readonly core: RaftCore
+  readonly lease: Member['lease']
 }
 
 export class LeadershipChecker {
@@ -70,15 +72,32 @@ export class LeadershipChecker {
     this.#sinceUs = seen
   }
 
+  /** Called after every election. Clients would have to write and read within milliseconds to notice. */
+  checkLeases(): void {
+    const { scheduler, nodes, violations } = this.#world
+    const leaders = nodes
+      .flatMap((node) => this.#replicasOn(node))
+      .filter(({ core }) => core.role === 'leader')
+    for (const { group, node, core, lease } of leaders) {
+      const next = leaders.find((other) => other.group === group && other.core.term > core.term)
+      if (next === undefined || !lease?.isValid(node.setup.clock.monotonicMs())) continue
+      const message = `${next.node.name} leads ${group} in term ${next.core.term}, while ${node.name} holds the lease of term ${core.term}`
+      violations.push({ invariant: 'raft.lease', message, atUs: scheduler.nowUs })
+    }
+  }
+
   #replicasOn(node: SimNode): readonly Replica[] {
     const world = this.#world
     const member = world.member(node)
-    const regions = world.regionsOn(node).map(({ status, raft }) => ({
+    const regions = world.regionsOn(node).map(({ status, raft, lease }) => ({
       group: `region ${status.descriptor.id}`,
       node,
       core: raft.core,
+      lease,
     }))
-    return member ? [{ group: world.group, node, core: member.raft.core }, ...regions] : regions
+    if (member === undefined) return regions
+    const { raft, lease } = member
+    return [{ group: world.group, node, core: raft.core, lease }, ...regions]
   }
 
   #violation({ group, node, core }: Replica, replicas: readonly Replica[]): string | undefined {

@@ -5,7 +5,14 @@
 
 import type { SimMark } from '../marks.ts'
 import type { Randomness, RandomStream } from '../world/random.ts'
-import { type ClusterSpec, type Fault, nodeNames, PERSIST_POINTS, type Step } from './schedule.ts'
+import {
+  type ClusterSpec,
+  type Delay,
+  type Fault,
+  nodeNames,
+  PERSIST_POINTS,
+  type Step,
+} from './schedule.ts'
 
 const SECOND = 1_000_000
 /** Faults at a time start within this window. All faults are healed when the workload ends. */
@@ -108,6 +115,25 @@ const failOnSlowDisks: Scenario = (random, { flare }) => {
     fault: { kind: 'slow-disk', node: 'all', syncUs },
   } as const
   return [slow, failure(), failure()]
+}
+
+/** From many reads that one write can overtake, to a few that outlast an election. */
+const READ_DELAYS: readonly Delay[] = [
+  { ppm: 500_000, byUs: [2000, 30_000] },
+  { ppm: 150_000, byUs: [10_000, 200_000] },
+  { ppm: 20_000, byUs: [100_000, 2 * SECOND] },
+]
+
+/**
+ * In two of three seeds, reads are slow on all nodes for `forUs`. Whatever a reader caches, or has
+ * checked before, may then be out of date when its read returns.
+ */
+export function generateSlowReads(randomness: Randomness, forUs: number): Step[] {
+  const random = randomness.stream('aimed', 'slow-reads')
+  if (random.below(3) === 0) return []
+  return [
+    { atUs: 0, forUs, fault: { kind: 'slow-reads', node: 'all', ...random.pick(READ_DELAYS) } },
+  ]
 }
 
 /** The keys label random streams, so renaming one changes every seed. */

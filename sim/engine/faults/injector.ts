@@ -20,19 +20,11 @@ import { corrupt } from './corruption.ts'
 import { intrude } from './intruder.ts'
 import { MemberChanges } from './member-changes.ts'
 import { MisconfiguredProcess, runsOnOtherMachine } from './misconfigured.ts'
-import type {
-  Fault,
-  FaultOf,
-  MarkTrigger,
-  PersistPoint,
-  Schedule,
-  Step,
-  Target,
-} from './schedule.ts'
+import type { FaultOf, MarkTrigger, PersistPoint, Schedule, Step, Target } from './schedule.ts'
 import { StepResults } from './step-results.ts'
 import { Targets } from './targets.ts'
 
-type DiskFault = Extract<Fault, { readonly kind: 'slow-disk' | 'stall-disk' | 'full-disk' }>
+type DiskFault = FaultOf<'slow-disk' | 'slow-reads' | 'stall-disk' | 'full-disk'>
 
 /** Starts the fault and returns a function that ends it. */
 function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
@@ -41,6 +33,11 @@ function impairDisk(disk: SimDisk, fault: DiskFault): () => void {
       disk.syncUs = fault.syncUs
       return () => {
         disk.syncUs = DEFAULT_SYNC_US
+      }
+    case 'slow-reads':
+      disk.slowReads = fault
+      return () => {
+        disk.slowReads = undefined
       }
     case 'stall-disk':
       disk.stall(true)
@@ -67,6 +64,8 @@ export interface InjectorEvents {
   submitCall?(step: Step, call: FaultOf<'call'>, resolveNode: () => string): void
   /** Suspends a scripted client, and returns a function that resumes it. */
   pauseClient?(client: string): () => void
+  /** Makes one round of a probe's calls. */
+  probe?(node: SimNode, calls: FaultOf<'probe'>['calls']): void
   /** Pauses or resumes the workload. */
   setIdle(on: boolean): void
 }
@@ -198,6 +197,7 @@ export class Injector {
         this.#forEachTarget(fault.node, (node) => this.#skewClock(node, fault, forUs))
         return
       case 'slow-disk':
+      case 'slow-reads':
       case 'stall-disk':
       case 'full-disk':
         this.#forEachTarget(fault.node, (node) => this.#injectDiskFault(node, fault, forUs))
@@ -223,6 +223,9 @@ export class Injector {
         return
       case 'lose-calls':
         this.#loseCalls(fault, forUs)
+        return
+      case 'probe':
+        this.#forEachTarget(fault.node, (node) => this.#probe(node, fault, forUs))
         return
       case 'idle':
         this.#pauseWorkload(forUs)
@@ -535,6 +538,20 @@ export class Injector {
     this.callLoss = fault
     this.#undoAfter(forUs, '', () => {
       this.callLoss = undefined
+    })
+  }
+
+  #probe(node: SimNode, { calls, intervalUs }: FaultOf<'probe'>, forUs: number): void {
+    this.#results.tookEffect(this.#step)
+    let stopped = false
+    const send = (): void => {
+      if (stopped) return
+      this.#events.probe?.(node, calls)
+      this.#after(intervalUs, node.name, send)
+    }
+    send()
+    this.#undoAfter(forUs, node.name, () => {
+      stopped = true
     })
   }
 

@@ -29,10 +29,12 @@ const LASTING: readonly Fault['kind'][] = [
   'flap',
   'degrade-network',
   'slow-disk',
+  'slow-reads',
   'stall-disk',
   'full-disk',
   'misconfigure',
   'lose-calls',
+  'probe',
   'idle',
   'pause-client',
 ]
@@ -215,6 +217,10 @@ function* checkFault(fault: Fault, schedule: WrittenSchedule): Problems {
     case 'region':
     case 'store':
       if (cluster.flare === undefined) yield problem('needs cluster.flare')
+      return
+    case 'probe':
+      if (cluster.flare === undefined || workload.actors)
+        yield problem('needs cluster.flare, without workload.actors')
       return
     case 'lose-calls':
       if (!workload.actors) yield problem('needs workload.actors')

@@ -114,6 +114,12 @@ export interface FlareSpec {
   readonly subscribers: number
 }
 
+/** Delays a share of some operations, in parts per million, by a time within a range. */
+export interface Delay {
+  readonly ppm: number
+  readonly byUs: readonly [low: number, high: number]
+}
+
 export interface WorkloadSpec {
   readonly clients: number
   readonly watchers: number
@@ -175,7 +181,7 @@ export interface WorkloadSpec {
   /** If set, FlareDB clients choose only among these operations, with equal probability. */
   readonly mix?: readonly FlareOperation[]
   /** If set, FlareDB clients delay this share of their requests by a time within the range. */
-  readonly late?: { readonly ppm: number; readonly byUs: readonly [low: number, high: number] }
+  readonly late?: Delay
   /** If set, the clients of the eventual namespace stop at this time. */
   readonly eventualUntilUs?: number
   /** The clients of the eventual namespace also use TTLs and scans. */
@@ -341,6 +347,8 @@ export type Fault =
       readonly node: Target
       readonly syncUs: readonly [low: number, high: number]
     }
+  /** Background reads return late, with the state at their start. */
+  | ({ readonly kind: 'slow-reads'; readonly node: Target } & Delay)
   | { readonly kind: 'stall-disk'; readonly node: Target }
   | { readonly kind: 'full-disk'; readonly node: Target; readonly freeBytes: number }
   /** Cuts the node's power, and damages durable bytes of its Raft log or of its data rows. */
@@ -362,6 +370,13 @@ export type Fault =
   | { readonly kind: 'misconfigure'; readonly node: Target; readonly mistake: Mistake }
   /** Loses a share of the requests and replies between nodes and the clients of actors. */
   | { readonly kind: 'lose-calls'; readonly requestPpm: number; readonly replyPpm: number }
+  /** Calls FlareDB through a node at a fixed interval, without waiting for answers. */
+  | {
+      readonly kind: 'probe'
+      readonly node: Target
+      readonly calls: 'reads' | 'races'
+      readonly intervalUs: number
+    }
   /** Pauses the workload, so that groups become quiescent. */
   | { readonly kind: 'idle' }
   /**

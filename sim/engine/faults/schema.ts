@@ -29,6 +29,7 @@ import {
   type CallResult,
   type ClusterSpec,
   DAMAGES,
+  type Delay,
   DISK_PARTS,
   END_OF_TIME_US,
   type Expectations,
@@ -175,10 +176,10 @@ const markTrigger = mapping<MarkTrigger>({
   occurrence: optional('occurrence', integer(1, 1000), 'Counted from 1, over all nodes', 1),
 })
 
-const late = mapping<NonNullable<WorkloadSpec['late']>>({
+const DELAY: Fields<Delay> = {
   ppm: optional('share', share, 'Share of the requests', '100%'),
   byUs: required('by', times, 'Delay'),
-})
+}
 
 const workload = mapping<WorkloadSpec>({
   clients: optional('clients', integer(0, 64), 'Clients that make random calls', 6),
@@ -252,7 +253,7 @@ const workload = mapping<WorkloadSpec>({
     'FlareDB clients discard half of the responses to session writes, and retry within this time',
   ),
   mix: optional('mix', list(choice(FLARE_OPERATION_NAMES), 1), 'The operations of FlareDB clients'),
-  late: optional('late', late, 'FlareDB clients delay some requests'),
+  late: optional('late', mapping(DELAY), 'FlareDB clients delay some requests'),
   eventualUntilUs: optional(
     'eventual-until',
     time,
@@ -425,6 +426,7 @@ const FAULTS: Kinds<Fault> = {
     'Slows a disk',
     mapping({ node, syncUs: required('sync', times, 'Duration of a sync') }),
   ],
+  'slow-reads': ['Delays the results of background reads', mapping({ node, ...DELAY })],
   'stall-disk': ['Blocks all syncs', mapping({ node })],
   'full-disk': [
     'Fills a disk',
@@ -457,6 +459,19 @@ const FAULTS: Kinds<Fault> = {
     mapping({
       requestPpm: optional('requests', share, 'Share of the requests that are lost', '0%'),
       replyPpm: optional('replies', share, 'Share of the replies that are lost', '0%'),
+    }),
+  ],
+  probe: [
+    'Keeps calling FlareDB through a node, without waiting for answers',
+    mapping({
+      node,
+      calls: optional(
+        'calls',
+        choice(['reads', 'races']),
+        'Reads of most regions, or a read and a write of a new key',
+        'reads',
+      ),
+      intervalUs: optional('interval', period, 'Time between calls', '100ms'),
     }),
   ],
   idle: ['Pauses the workload, so that groups become quiescent', mapping({})],

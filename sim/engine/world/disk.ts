@@ -6,6 +6,9 @@
  * get their callbacks in random order. A crash keeps every synced batch and a random, usually
  * empty, prefix of the batches being synced.
  *
+ * A background read returns the state at its end. A slow one returns the state at its start, as
+ * LevelDB's snapshots do, so that writes and other reads overtake it.
+ *
  * Each shard runs the real `ShardStore` on top of it. Appends to segment files are synced
  * independently of LevelDB's batches, and a crash can tear them (see files.ts).
  */
@@ -30,6 +33,7 @@ import type {
   StoreStats,
 } from '../../../src/storage/store.ts'
 import { decodePointer } from '../../../src/storage/values/pointer.ts'
+import type { Delay } from '../faults/schedule.ts'
 import { type Append, SimFiles } from './files.ts'
 import { OrderedRows } from './ordered-rows.ts'
 import type { RandomStream } from './random.ts'
@@ -90,6 +94,7 @@ export class SimDisk {
   syncs = 0
   /** Range from which the duration of each sync is chosen. */
   syncUs = DEFAULT_SYNC_US
+  slowReads: Delay | undefined
   freeBytes = DEFAULT_FREE_BYTES
   /** Set from the injection of damage until the disk is wiped. */
   corrupted = false
@@ -161,7 +166,13 @@ export class SimDisk {
         } catch (error) {
           result = [error as Error]
         }
-        this.completeLater(session, 'disk.read', 400, () => done(...result))
+        this.readLater(
+          session,
+          'disk.read',
+          400,
+          () => result,
+          (late) => done(...late),
+        )
       },
       truncate: (segment, length) => files.truncate(segment, length),
       append: (segment, offset, bytes, callback) => {
@@ -239,8 +250,27 @@ export class SimDisk {
 
   /** Runs `task` after a random latency, unless its process has exited by then. */
   completeLater(session: Session, kind: string, highUs: number, task: () => void): void {
-    const delay = this.#random.longTailed(20, highUs)
-    this.#scheduler.after(delay, { node: this.#node, kind }, () => {
+    this.#runAfter(this.#random.longTailed(20, highUs), session, kind, task)
+  }
+
+  readLater<T>(
+    session: Session,
+    kind: string,
+    highUs: number,
+    read: () => T,
+    done: (result: T) => void,
+  ): void {
+    const slow = this.slowReads
+    if (slow === undefined || !this.#random.perMillion(slow.ppm)) {
+      this.completeLater(session, kind, highUs, () => done(read()))
+      return
+    }
+    const result = read()
+    this.#runAfter(this.#random.between(...slow.byUs), session, kind, () => done(result))
+  }
+
+  #runAfter(delayUs: number, session: Session, kind: string, task: () => void): void {
+    this.#scheduler.after(delayUs, { node: this.#node, kind }, () => {
       if (session.open) session.run(task)
     })
   }
@@ -382,18 +412,13 @@ class OpenStore implements SizedStore {
 
   getMany(keys: readonly Bytes[], done: Callback<readonly (Bytes | undefined)[]>): void {
     const kept = keys.map(exactBytes)
-    this.#disk.completeLater(this.#session, 'disk.get', 400, () =>
-      done(
-        undefined,
-        kept.map((key) => this.#disk.rows.get(key)),
-      ),
-    )
+    const read = () => kept.map((key) => this.#disk.rows.get(key))
+    this.#disk.readLater(this.#session, 'disk.get', 400, read, (values) => done(undefined, values))
   }
 
   scan(range: KeyRange, limit: PageLimit, done: Callback<Page>): void {
-    this.#disk.completeLater(this.#session, 'disk.scan', 1500, () =>
-      done(undefined, this.#disk.rows.page(range, limit)),
-    )
+    const read = () => this.#disk.rows.page(range, limit)
+    this.#disk.readLater(this.#session, 'disk.scan', 1500, read, (page) => done(undefined, page))
   }
 
   compact(_range: KeyRange, done: Callback<void>): void {

@@ -34,13 +34,15 @@ export interface Member {
   readonly raft: RaftMachine
   /** The role that it reports to clients. */
   readonly role?: string
+  readonly lease?: GroupInspection['lease']
   readonly kv: { readonly appliedIndex: number; stateHash(): number; lease?(id: bigint): unknown }
 }
 
 export function memberOn(shard: Shard, group: string): Member | undefined {
   const inspection = shard.inspectActor(groupActor, group) as GroupInspection | undefined
   if (!(inspection?.raft instanceof RaftMachine) || inspection.kv === undefined) return undefined
-  return { raft: inspection.raft, kv: inspection.kv, role: inspection.status.role }
+  const { raft, kv, status, lease } = inspection
+  return { raft, kv, role: status.role, lease }
 }
 
 /** Whether the region has an actor on this shard, even one that is starting or destroying its peer. */

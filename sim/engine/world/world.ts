@@ -145,9 +145,13 @@ export class World {
     )
     this.group = schedule.cluster.flare === undefined ? GROUP : SYSTEM
     this.observer = this.#observerOf(this.group)
+    const onSituation = (name: SimMark, node: string): void => {
+      if (name === 'raft.elected') this.#leadership.checkLeases()
+      events.mark(name, node)
+    }
     this.groups = new RaftChecker(
       (node, group) => this.#observerOf(group).lastEntryOn(node),
-      events.mark,
+      onSituation,
     )
     this.systemObserver.logs.onEntry = (entry) => {
       const key = unfencedWrite(entry)
@@ -163,7 +167,7 @@ export class World {
     }
     const { flare } = schedule.cluster
     this.#options = flare === undefined ? options : flareOptions(flare, schedule.cluster)
-    this.flare = flare && new FlareInvariants((name) => this.#wallMs(name), events.mark)
+    this.flare = flare && new FlareInvariants((name) => this.#wallMs(name), onSituation)
     this.randomness = new Randomness(schedule.seed)
     this.scheduler = new Scheduler(this.randomness.stream('sched', ''))
     this.recorder = record && new Recorder(this.scheduler, record)

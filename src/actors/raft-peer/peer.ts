@@ -210,6 +210,10 @@ export class RaftPeer<Header> {
     return this.#leader
   }
 
+  get lease(): Pick<LeaderLease, 'isValid'> | undefined {
+    return this.#lease
+  }
+
   /** False while a snapshot is being installed, and after `stop`. The rows must not be read then. */
   get intact(): boolean {
     return !this.#installing && !this.#stopped

@@ -24,10 +24,12 @@ const MIN_REGION_BYTES = 1 << 20
 
 const UNSUPPORTED = {
   'lose-calls': 'only simulated clients lose their calls',
+  probe: 'only simulated clients probe a node',
   clock: 'all nodes use the clock of this machine',
   'degrade-network': 'a link can only be open or blocked',
   disconnect: 'a link can only be open or blocked',
   'corrupt-disk': 'only the simulated disk can be damaged',
+  'slow-reads': 'only the simulated disk can delay reads',
   misconfigure: 'only the simulator starts misconfigured processes',
   install: 'all nodes run this release',
   finalize: 'all nodes run this release',

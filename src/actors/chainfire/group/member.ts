@@ -46,6 +46,7 @@ export interface GroupInspection {
   readonly status: GroupStatus
   readonly raft: RaftMachine | undefined
   readonly kv: KvMachine | undefined
+  readonly lease?: Replica['raftPeer']['lease']
 }
 
 const HOUSEKEEPING_TICKS = 10
@@ -131,7 +132,8 @@ export class Member implements StateMachine, Snapshots<SnapshotHeader> {
   }
 
   inspect(): GroupInspection {
-    return { status: this.#status(), raft: this.#replica.raftPeer.raft, kv: this.#replica.kv }
+    const { raftPeer, kv } = this.#replica
+    return { status: this.#status(), raft: raftPeer.raft, kv, lease: raftPeer.lease }
   }
 
   #status(): GroupStatus {

@@ -53,15 +53,17 @@ export function regionStatus(sources: StatusSources): RegionStatus {
 export interface RegionInspection extends Pick<Replica, 'raft' | 'state' | 'changeBuffer'> {
   readonly leads: boolean
   readonly serving: boolean
+  readonly lease: Replica['raftPeer']['lease']
   /** Computed on access, because a node may have thousands of regions. */
   readonly status: RegionStatus
 }
 
 export function inspectRegion(sources: StatusSources): RegionInspection {
-  const { isLeader, raft, state, changeBuffer } = sources.replica
+  const { isLeader, raft, raftPeer, state, changeBuffer } = sources.replica
   return {
     leads: isLeader,
     serving: sources.leadership.evaluator !== undefined,
+    lease: raftPeer.lease,
     raft,
     state,
     changeBuffer,
