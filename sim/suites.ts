@@ -12,6 +12,7 @@ import {
   generateModeSchedule,
   generateRequestsSchedule,
 } from './flaredb/generate.ts'
+import { withLeaseAttacks } from './flaredb/generate-leases.ts'
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
@@ -34,7 +35,7 @@ export type Suite = (typeof SUITES)[number]
 
 const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => Schedule>> = {
   chainfire: generateChainfireSchedule,
-  flare: generateFlareSchedule,
+  flare: (seed, operations) => withLeaseAttacks(generateFlareSchedule(seed, operations)),
   merge: generateMergeSchedule,
   eventual: generateEventualSchedule,
   mode: generateModeSchedule,

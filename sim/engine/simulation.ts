@@ -76,9 +76,7 @@ export class Simulation {
       submitAdminRequest: (fault) => suite().submitAdminRequest?.(fault),
       submitCall: (step, call, resolveNode) => suite().submitCall?.(step, call, resolveNode),
       pauseClient: (client) => suite().pauseClient?.(client) ?? (() => {}),
-      probe: (node, calls) => {
-        if (!this.#idle) suite().probe?.(node, calls)
-      },
+      probe: (node, calls) => suite().probe?.(node, calls),
       setIdle: (idle) => {
         this.#idle = idle
       },

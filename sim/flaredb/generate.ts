@@ -12,14 +12,13 @@ import {
   REGION_ACTIONS,
   type Schedule,
   type Step,
-  type Target,
   type WorkloadSpec,
 } from '../engine/faults/schedule.ts'
 import { Randomness, type RandomStream } from '../engine/world/random.ts'
 
 const SECOND = 1_000_000
 /** Faults start after the default namespace has been created. */
-const FAULTS_START_US = 5 * SECOND
+export const FAULTS_START_US = 5 * SECOND
 const OPERATIONS = 1200
 const DAY_MS = 24 * 60 * 60_000
 const NEVER_DEAD_MS = 30 * 60_000
@@ -36,6 +35,7 @@ const WORKLOADS: readonly Partial<WorkloadSpec>[] = [
   { keys: 18, late: late(30, 100, 900), mix: ['transfer', 'transfer', 'scan', 'scan-past', 'put'] },
 ]
 
+/** Accompanies slow reads, so that writes overtake some of those that fill a cache. */
 const RACES: Fault = { kind: 'probe', node: 'all', calls: 'races', intervalUs: 3 * SECOND }
 
 export function generateFlareSchedule(seed: number, operations = OPERATIONS): Schedule {
@@ -57,9 +57,6 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
       step,
       { ...step, fault: RACES },
     ]),
-    ...(seed % 3 === 0 || cluster.nodes === 1
-      ? []
-      : attackLeases(randomness.stream('fault', 'leases'), cluster.nodes)),
     ...(addsStore ? generateStoreActions(random, cluster.nodes) : []),
     ...(cluster.flare.clusterTime
       ? generateClockError(randomness.stream('fault', 'wrong-date'))
@@ -129,62 +126,6 @@ function generateClockError(random: RandomStream): Step[] {
   } as const
   return [
     { atUs: random.below(FAULT_WINDOW_US / 2), forUs: random.between(SECOND, 10 * SECOND), fault },
-  ]
-}
-
-/** Just within the 20 % that GUARANTEES.md allows. */
-const SLOW_CLOCK_PPM = -199_000
-
-const LEASE_ATTACKS = 2
-const LEASE_ATTACK_US = 2 * SECOND
-
-function attackLeases(random: RandomStream, nodes: number): Step[] {
-  const periodUs = FAULT_WINDOW_US / LEASE_ATTACKS
-  return Array.from({ length: LEASE_ATTACKS }, (_, i) => i * periodUs).flatMap((fromUs) => {
-    const atUs = fromUs + random.below(periodUs - LEASE_ATTACK_US)
-    return desertLeader(random, nodes).map((step) => ({ ...step, atUs: atUs + step.atUs }))
-  })
-}
-
-/**
- * A node with a slow clock loses its followers while it holds leader leases. A minority is cut off
- * first, and campaigns. The others keep renewing the leases until they too have a reason to vote: they
- * restart and forget their leader, or its disk stalls and it appears dead. Then only their promises
- * protect the leases.
- */
-function desertLeader(random: RandomStream, nodes: number): Step[] {
-  const first = random.below(nodes)
-  const [node = '', ...others] = Array.from(
-    { length: nodes },
-    (_, i) => `n${((first + i) % nodes) + 1}`,
-  )
-  const [early, late] = [others.slice(0, others.length / 2), others.slice(others.length / 2)]
-  const from = (atUs: number, fault: Fault): Step => ({
-    atUs,
-    forUs: LEASE_ATTACK_US - atUs,
-    fault,
-  })
-  const once = (atUs: number, fault: Fault): Step => ({ atUs, forUs: 0, fault })
-  const drift = (driftPpm: number): Fault => ({ kind: 'clock', node, jumpMs: 0, driftPpm })
-  const cut = (to: Target): Fault => ({ kind: 'partition', from: node, to, oneWay: false })
-  const restart = (node: Target): Fault => ({ kind: 'crash', node, point: 'now', restartUs: 1000 })
-  const lateUs = random.pick([0, 1, 1]) * random.between(0.3 * SECOND, 0.8 * SECOND)
-  const restarts = [
-    once(0, restart(early)),
-    from(lateUs, cut(late)),
-    once(lateUs, restart(late)),
-    ...(random.below(2) === 0 ? [from(lateUs + SECOND / 20, { kind: 'pause', node })] : []),
-  ]
-  return [
-    once(0, drift(SLOW_CLOCK_PPM)),
-    {
-      atUs: -0.2 * SECOND,
-      forUs: 1.5 * SECOND,
-      fault: { kind: 'probe', node, calls: 'reads', intervalUs: 0.1 * SECOND },
-    },
-    from(0, cut(early)),
-    ...random.pick([restarts, [from(0, { kind: 'stall-disk', node })]]),
-    once(LEASE_ATTACK_US, drift(0)),
   ]
 }
 

@@ -16,6 +16,7 @@ const UNANNOUNCED = [
   'region',
   'store',
   'idle',
+  'probe',
   'join',
   'promote',
   'remove',
