@@ -415,6 +415,15 @@ export const CHAINFIRE = [
     'deleting a role takes it from its users',
     edit('core/chainfire/auth/changes.ts', 'without(user.roles, role.name)', 'user.roles'),
   ),
+  mutant(
+    'header-taken-after-read',
+    'a get that misses the value cache reports the revision at which it began',
+    edit(
+      'actors/chainfire/group/lookups.ts',
+      '{ header, pairs }',
+      '{ header: this.#replica.header(), pairs }',
+    ),
+  ),
 ]
 
 export const MAINTENANCE = [

@@ -62,6 +62,15 @@ export const DURABLE = [
     ),
   ),
   mutant(
+    'timestamp-lease-never-ends',
+    'a region uses a block of timestamps only until its lease ends',
+    edit(
+      'actors/flaredb/region/timestamp-lease.ts',
+      'elapsedMs >= leaseMs * USABLE_FRACTION || ',
+      '',
+    ),
+  ),
+  mutant(
     'actor-receipt-leased',
     'a message is not received at a lower timestamp than it was sent',
     edit(

@@ -48,6 +48,15 @@ export const EVENTUAL = [
       'if (order > 0 || (order < 0 && cached !== undefined)) this.#accept',
     ),
   ),
+  mutant(
+    'row-merged-after-late-read',
+    'a received row does not replace one that was written while the old row was being read',
+    edit(
+      'actors/flaredb/region/eventual/row-store.ts',
+      'if (cached !== undefined && compareTimestamps(row.timestamp, cached) < 0) return',
+      '',
+    ),
+  ),
 ]
 
 export const MODE = [

@@ -129,6 +129,11 @@ export const FLARE = [
     edit('actors/raft-peer/leader-lease.ts', 'return !this.hasPromised(nowMs)', 'return true'),
   ),
   mutant(
+    'leader-lease-outlasts-promise',
+    'a lease ends before the promises on which it rests',
+    edit('actors/raft-peer/leader-lease.ts', '0.75 * PROMISE_MS', '1.5 * PROMISE_MS'),
+  ),
+  mutant(
     'version-cache-filled-late',
     'a reader does not cache the versions that it read before a write was applied',
     edit('core/flaredb/region/evaluate/version-cache.ts', 'this.get(key) === before && ', ''),

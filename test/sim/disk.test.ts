@@ -63,6 +63,20 @@ const put = (key: string, value: string): StoreOp => ({
 const has = (disk: SimDisk, key: string): boolean =>
   disk.rows.get(new TextEncoder().encode(key)) !== undefined
 
+it('a slow read returns the state at its start, after later writes', () => {
+  const { scheduler, disk } = world(1)
+  const { store } = disk.open()
+  const write = put('k', 'v')
+  const range = { from: write.key, to: Uint8Array.of(255) }
+  const events: unknown[] = []
+  disk.slowReads = { ppm: 1_000_000, byUs: [50_000, 60_000] }
+  store.getMany([write.key], (_, values) => events.push(values?.[0]))
+  store.scan(range, { rows: 1, bytes: 100 }, (_, page) => events.push(page?.rows[0]))
+  store.commit([write], () => events.push('written'))
+  while (scheduler.step(Number.MAX_SAFE_INTEGER));
+  assert.deepEqual(events, ['written', undefined, undefined])
+})
+
 it('a crash keeps all durable batches and a prefix of the others', () => {
   const survivorCounts = new Set<string>()
   for (let seed = 0; seed < 200; seed++) {
