@@ -1,0 +1,9 @@
+# A restarted replica must read the rows that others send, and clients write them meanwhile.
+schedule: 1
+name: a write overtakes the read of a merge
+seed: 1
+cluster: { flare: { split-size: 1MiB, keep-tombstones: 24h } }
+workload: { clients: 0, eventual-until: 9s }
+timeline:
+  - { at: 2s, for: 7s, slow-reads: { node: all, by: 100ms..300ms, share: 30% } }
+  - { at: 3s, every: 2s, until: 7s, crash: { node: random, restart: 500ms } }
