@@ -4,7 +4,7 @@
  */
 
 import { generateSchedule, generateTimeline, hasMemberChanges } from '../engine/faults/generate.ts'
-import { FAULT_WINDOW_US } from '../engine/faults/generate-aimed.ts'
+import { FAULT_WINDOW_US, generateSlowReads } from '../engine/faults/generate-aimed.ts'
 import { generateMembership } from '../engine/faults/generate-membership.ts'
 import {
   type Fault,
@@ -18,7 +18,7 @@ import { Randomness, type RandomStream } from '../engine/world/random.ts'
 
 const SECOND = 1_000_000
 /** Faults start after the default namespace has been created. */
-const FAULTS_START_US = 5 * SECOND
+export const FAULTS_START_US = 5 * SECOND
 const OPERATIONS = 1200
 const DAY_MS = 24 * 60 * 60_000
 const NEVER_DEAD_MS = 30 * 60_000
@@ -35,6 +35,9 @@ const WORKLOADS: readonly Partial<WorkloadSpec>[] = [
   { keys: 18, late: late(30, 100, 900), mix: ['transfer', 'transfer', 'scan', 'scan-past', 'put'] },
 ]
 
+/** Accompanies slow reads, so that writes overtake some of those that fill a cache. */
+const RACES: Fault = { kind: 'probe', node: 'all', calls: 'races', intervalUs: 3 * SECOND }
+
 export function generateFlareSchedule(seed: number, operations = OPERATIONS): Schedule {
   const randomness = new Randomness(seed)
   const random = randomness.stream('flare', '')
@@ -50,7 +53,10 @@ export function generateFlareSchedule(seed: number, operations = OPERATIONS): Sc
   )
   const flareSteps = [
     ...generateRegionActions(randomness),
-    ...(seed % 3 === 1 ? attackLeases(randomness.stream('fault', 'leases'), cluster.nodes) : []),
+    ...generateSlowReads(randomness, FAULT_WINDOW_US).flatMap((step) => [
+      step,
+      { ...step, fault: RACES },
+    ]),
     ...(addsStore ? generateStoreActions(random, cluster.nodes) : []),
     ...(cluster.flare.clusterTime
       ? generateClockError(randomness.stream('fault', 'wrong-date'))
@@ -120,36 +126,6 @@ function generateClockError(random: RandomStream): Step[] {
   } as const
   return [
     { atUs: random.below(FAULT_WINDOW_US / 2), forUs: random.between(SECOND, 10 * SECOND), fault },
-  ]
-}
-
-/** Just within the 20 % that GUARANTEES.md allows. */
-const SLOW_CLOCK_PPM = -199_000
-
-/**
- * A node with a slow clock is cut off, and perhaps paused, while it holds leader leases. The others
- * restart at once, so they forget their promises and campaign early.
- */
-function attackLeases(random: RandomStream, nodes: number): Step[] {
-  const node = `n${random.between(1, nodes)}`
-  const atUs = SECOND + random.below(FAULT_WINDOW_US / 2)
-  const step = (afterUs: number, forUs: number, fault: Fault) => ({
-    atUs: atUs + afterUs,
-    forUs,
-    fault,
-  })
-  const drift = (driftPpm: number): Fault => ({ kind: 'clock', node, jumpMs: 0, driftPpm })
-  const others = Array.from({ length: nodes }, (_, i) => `n${i + 1}`).filter(
-    (name) => name !== node,
-  )
-  return [
-    step(-SECOND / 2, 0, drift(SLOW_CLOCK_PPM)),
-    step(0, 3 * SECOND, { kind: 'partition', from: node, to: 'rest', oneWay: false }),
-    ...others.map((other) =>
-      step(0, 0, { kind: 'crash', node: other, point: 'now', restartUs: 1000 }),
-    ),
-    ...(random.below(2) === 0 ? [step(SECOND / 20, 2 * SECOND, { kind: 'pause', node })] : []),
-    step(SECOND, 0, drift(0)),
   ]
 }
 
