@@ -76,6 +76,7 @@ export class Simulation {
       submitAdminRequest: (fault) => suite().submitAdminRequest?.(fault),
       submitCall: (step, call, resolveNode) => suite().submitCall?.(step, call, resolveNode),
       pauseClient: (client) => suite().pauseClient?.(client) ?? (() => {}),
+      probe: (node, calls) => suite().probe?.(node, calls),
       setIdle: (idle) => {
         this.#idle = idle
       },
