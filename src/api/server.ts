@@ -39,6 +39,7 @@ import type { Chainfire } from './chainfire/router/chainfire.ts'
 import { watchService } from './chainfire/watch-service.ts'
 import { deployService } from './deploy/service.ts'
 import { DeploymentStore } from './deploy/store.ts'
+import { BATCH_PATH, CallBatch } from './durable/call-batch.ts'
 import { type ActorServiceDeps, actorService, ProjectAccess } from './durable/service.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
@@ -151,7 +152,11 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const options = { ...TRANSPORT_DEFAULTS, maxConcurrentStreams: limits.maxConcurrentStreams }
   const gateways = [etcdJsonGateway(server, grpcOptions), actorGateway(server, deps)]
   const gatewayOf = (path = '') => gateways.find((each) => each.handles(path))
-  const open: StreamHandler = (stream) => (gatewayOf(stream.fields[':path']) ?? server).open(stream)
+  const open: StreamHandler = (stream) => {
+    const path = stream.fields[':path']
+    if (path === BATCH_PATH) return new CallBatch(server, stream)
+    return (gatewayOf(path) ?? server).open(stream)
+  }
   const transport = new deps.Transport(options, open)
   const gateway = { handles: (path: string) => gatewayOf(path) !== undefined, open }
   const listener = await Listener.open({ ...deps, transport, gateway, slots })

@@ -43,6 +43,7 @@ const TEST_TIMEOUT_MS = 2_000
 const TEST_PATH = '/plasma.v1.Connection/Test'
 
 interface OpenCall {
+  /** Whether it has no deadline, and so may never end. */
   readonly isStream: boolean
   /** Whether it is repeatable, and has no answer yet. */
   mayAbandon: boolean
@@ -135,7 +136,7 @@ export class Connection {
         inner.cancelWithStatus(code, details)
         finish({ code, details, metadata: new Metadata() })
       }
-      const isStream = options.method_definition.responseStream
+      const isStream = options.method_definition.responseStream && !Number.isFinite(deadline)
       const call: OpenCall = { isStream, mayAbandon: repeatable, end }
       const timer = setInterval(() => {
         if (Date.now() > deadline) end(status.DEADLINE_EXCEEDED, 'Deadline exceeded')

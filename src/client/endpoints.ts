@@ -131,7 +131,7 @@ export async function* responsesOf<Response>(
   }
 }
 
-/** A credential, or a function that returns the current one. It is called before every call and stream. */
+/** A credential, or a function that returns the current one. It is called before every request, which concurrent calls to actors may share. */
 export type TokenSource = string | (() => Promise<string>)
 
 export interface EndpointsOptions {
@@ -295,7 +295,7 @@ export class Endpoints {
    * Sends a request once, for a caller with its own retries. Rejects with `CallFailed`. Later
    * requests go to another endpoint, unless this one rejected the request itself.
    */
-  async attempt<Request, Response>(
+  attempt<Request, Response>(
     service: string,
     method: UnaryMethod<Request, Response>,
     request: Request,
@@ -303,18 +303,39 @@ export class Endpoints {
   ): Promise<Response> {
     const call = { path: pathOf(service, method), method, request, repeatable: false, options: {} }
     const deadline = Date.now() + timeoutMs
-    const connection = this.current()
-    if (this.#isClosed) {
-      throw new CallFailed(connection.endpoint, status.CANCELLED, 'the client is closed', 'refused')
-    }
-    try {
-      await connection.ready(deadline)
-      return await this.#unary(connection, call, deadline, false)
-    } catch (error) {
-      const isRejection = error instanceof CallFailed && error.outcome === 'refused'
-      if (!isRejection && connection === this.current()) this.rotate()
-      throw error
-    }
+    return this.#once(deadline, (connection) => this.#unary(connection, call, deadline, false))
+  }
+
+  /** Like `attempt`, for a method that streams its responses. Resolves after the last one. */
+  attemptStream<Request, Response>(
+    service: string,
+    method: UnaryMethod<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+    onResponse: (response: Response, endpoint: string) => void,
+  ): Promise<void> {
+    const deadline = Date.now() + timeoutMs
+    return this.#once(deadline, (connection) => {
+      const { endpoint } = connection
+      const { client, interceptors } = this.#prepare(connection, false)
+      const stream = client.makeServerStreamRequest(
+        pathOf(service, method),
+        (bytes: Buffer) => bytes,
+        (bytes: Buffer) => method.responseType.decode(bytes),
+        encodeRequest(connection, method, request),
+        { deadline, interceptors },
+      )
+      stream.on('data', (response: Response) => onResponse(response, endpoint))
+      return new Promise((resolve, reject) => {
+        stream.on('error', (error: ServiceError) => reject(failureOf(endpoint, error)))
+        stream.on('end', resolve)
+      })
+    })
+  }
+
+  /** Moves later requests to another endpoint, unless this one rejected the request itself. */
+  failOverAfter({ outcome, endpoint }: CallFailed): void {
+    if (outcome !== 'refused' && endpoint === this.current().endpoint) this.rotate()
   }
 
   /** Closing a connection does not end its streams. Returns a function that removes the listener. */
@@ -327,6 +348,20 @@ export class Endpoints {
     this.#isClosed = true
     for (const listener of this.#closeListeners) listener()
     for (const connection of this.#clients) connection.close()
+  }
+
+  async #once<T>(deadline: number, send: (connection: Connection) => Promise<T>): Promise<T> {
+    const connection = this.current()
+    if (this.#isClosed) {
+      throw new CallFailed(connection.endpoint, status.CANCELLED, 'the client is closed', 'refused')
+    }
+    try {
+      await connection.ready(deadline)
+      return await send(connection)
+    } catch (error) {
+      if (error instanceof CallFailed) this.failOverAfter(error)
+      throw error
+    }
   }
 
   async #callWithRetries<Request, Response>(

@@ -51,7 +51,10 @@ const AMBIGUOUS_CODES = new Set<number>([
 /** etcd errors which guarantee that nothing was proposed. */
 const NOT_APPLIED_MESSAGES = new Set(['etcdserver: no leader', 'etcdserver: too many requests'])
 
-export function failureOf(endpoint: string, error: ServiceError): CallFailed {
+export function failureOf(
+  endpoint: string,
+  error: Pick<ServiceError, 'code' | 'details' | 'message'>,
+): CallFailed {
   const text = error.details || error.message
   return new CallFailed(endpoint, error.code, text, outcomeOf(error.code, text))
 }

@@ -25,6 +25,12 @@ export const isTokenError = (message: string): boolean => TOKEN_ERROR.test(messa
 const needsLogin = (token: string, error: string): boolean =>
   isTokenError(error) || (token === '' && DENIED.test(error))
 
+/** A watch, and a call in a batch, are rejected with a message. */
+interface Rejections {
+  readonly cancelReason?: string
+  readonly callResults?: readonly { readonly details: string }[]
+}
+
 /** `fields` are the metadata of the call. */
 type Authenticate = (
   fields: Readonly<Record<string, string>>,
@@ -60,9 +66,9 @@ export class PasswordLogin {
             this.#discard(current)
           }
           start(metadata, {
-            // A watch is rejected with a message.
-            onReceiveMessage: (message: { readonly cancelReason?: string } | null, forward) => {
+            onReceiveMessage: (message: Rejections | null, forward) => {
               if (message?.cancelReason) check(message.cancelReason)
+              for (const { details } of message?.callResults ?? []) check(details)
               forward(message)
             },
             onReceiveStatus: (result, forward) => {

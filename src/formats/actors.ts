@@ -7,6 +7,10 @@ export const SESSION_ID_BYTES = 8
 /** A session on the wire: a timestamp of 8 bytes, and a MAC of 16. */
 export const SESSION_BYTES = 24
 
+/** The limits of a request of `ActorBatches.Call`. */
+export const MAX_BATCH_CALLS = 64
+export const MAX_BATCH_BYTES = 64 * 1024
+
 export const responseOf = (result: CallResult): CallActorResponse =>
   result.type === 'returned'
     ? { reply: result.reply, exception: undefined }

@@ -316,6 +316,10 @@ export const SEEDS: Readonly<Record<string, readonly Seed[]>> = {
     async (target, unique) => ({ ...(await deposit(target)), idempotency_key: `key-${unique}` }),
     async (target) => ({ ...(await deposit(target)), handler: '$replay', input: '1' }),
   ),
+  'plasma.v1.ActorBatches/Call': writes('actors/', async (target) => {
+    const { input } = METHODS.get('plasma.v1.Actors/Call') as DescMethod
+    return { calls: [encode(input, await deposit(target)), encode(input, ACCOUNT)] }
+  }),
   'plasma.v1.Actors/Subscribe': reads({ ...ACCOUNT, after: 0 }),
   'plasma.v1.Actors/CallLocal': [{ rejected: 'node-local actors were removed' }],
   'plasma.v1.Actors/Inspect': reads(

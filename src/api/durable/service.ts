@@ -2,6 +2,7 @@
 
 import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'node:crypto'
 import type { Bytes } from '../../base/bytes.ts'
+import { GenerationCache } from '../../base/generation-cache.ts'
 import type { Meter } from '../../base/ports.ts'
 import {
   actionOf,
@@ -187,6 +188,9 @@ export function actorService(
   })
 }
 
+/** Per generation. A principal's name has at most 2 KiB. */
+const VERIFIED_SESSIONS = 1024
+
 /**
  * Binds sessions to principals. A session's ID is a timestamp, which anyone could guess in order to
  * read its stored replies, suppress its next calls, or evict it with a greater ID. Clients therefore
@@ -195,6 +199,8 @@ export function actorService(
 export class SessionSigner {
   /** A MAC takes a fifth of the time with a key object. */
   readonly #keys: readonly KeyObject[]
+  /** The valid MACs by session ID and principal. The MAC is not in the key, so that it is compared in constant time. */
+  readonly #verified = new GenerationCache<Bytes>(VERIFIED_SESSIONS)
 
   /** Signs with the first of the cluster secrets, and accepts all. */
   constructor(secrets: readonly string[]) {
@@ -214,8 +220,14 @@ export class SessionSigner {
     if (signed.length !== SESSION_BYTES) return undefined
     const id = signed.subarray(0, SESSION_ID_BYTES)
     const mac = signed.subarray(SESSION_ID_BYTES)
+    const session = timestamp(new DataView(id.buffer, id.byteOffset).getBigUint64(0))
+    const name = `${session} ${principal}`
+    const known = this.#verified.get(name)
+    if (known !== undefined && timingSafeEqual(mac, known)) return session
     if (!this.#keys.some((key) => timingSafeEqual(mac, macOf(key, id, principal)))) return undefined
-    return timestamp(new DataView(id.buffer, id.byteOffset).getBigUint64(0))
+    // A view would keep the request's buffer.
+    this.#verified.set(name, Uint8Array.from(mac))
+    return session
   }
 }
 

@@ -14,6 +14,7 @@ import { resultOf, SESSION_BYTES, snapshotOf } from '../../formats/actors.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import { type Endpoints, responsesOf, StreamSilent, type UnaryMethod } from '../endpoints.ts'
 import { CallFailed } from '../failure.ts'
+import { CallSender } from './call-sender.ts'
 import { ActorClient, notApplied, withRetries } from './client.ts'
 import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
 
@@ -54,9 +55,11 @@ const CLOSED = { ok: false, problem: { code: 'invalid', text: 'the client is clo
 /** The session that the client sees is the signed session of the server, as one number. */
 class GrpcActorTransport implements ActorTransport {
   readonly #endpoints: Endpoints
+  readonly #calls: CallSender
 
   constructor(endpoints: Endpoints) {
     this.#endpoints = endpoints
+    this.#calls = new CallSender(endpoints)
   }
 
   openSession(timeoutMs: number) {
@@ -69,7 +72,7 @@ class GrpcActorTransport implements ActorTransport {
     const session = Buffer.from(id.session.toString(16).padStart(2 * SESSION_BYTES, '0'), 'hex')
     const numbers = { sequence: BigInt(id.sequence), ackedBelow: BigInt(id.ackedBelow) }
     const request = { ...actor, handler, input, session, idempotencyKey, ...numbers }
-    return this.#attempt(methods.call, request, timeoutMs, resultOf)
+    return outcomeOf(this.#calls.send(request, timeoutMs), resultOf)
   }
 
   inspect({ kind, key, rows }: InspectRequest, timeoutMs: number) {
@@ -131,19 +134,25 @@ class GrpcActorTransport implements ActorTransport {
     return sleep(ms)
   }
 
-  async #attempt<Request, Response, T>(
+  #attempt<Request, Response, T>(
     method: UnaryMethod<Request, Response>,
     request: Request,
     timeoutMs: number,
     convert: (response: Response) => T,
   ): Promise<TransportOutcome<T>> {
-    try {
-      const response = await this.#endpoints.attempt(fullName, method, request, timeoutMs)
-      return { ok: true, value: convert(response) }
-    } catch (error) {
-      if (!(error instanceof CallFailed)) throw error
-      return { ok: false, problem: problemOf(error) }
-    }
+    return outcomeOf(this.#endpoints.attempt(fullName, method, request, timeoutMs), convert)
+  }
+}
+
+async function outcomeOf<Response, T>(
+  response: Promise<Response>,
+  convert: (response: Response) => T,
+): Promise<TransportOutcome<T>> {
+  try {
+    return { ok: true, value: convert(await response) }
+  } catch (error) {
+    if (!(error instanceof CallFailed)) throw error
+    return { ok: false, problem: problemOf(error) }
   }
 }
 

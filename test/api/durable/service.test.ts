@@ -1,9 +1,28 @@
 /** The actor service behind the IAM gate, through the typed client and through raw requests. */
 
 import assert from 'node:assert/strict'
-import { after, before, describe, it } from 'node:test'
+import { after, before, describe, it, type TestContext } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import { Client, credentials } from '@grpc/grpc-js'
+import type { Gate } from '../../../src/api/access/gate.ts'
+import { BATCH_PATH, CallBatch } from '../../../src/api/durable/call-batch.ts'
+import { EMPTY } from '../../../src/base/bytes.ts'
 import { connect } from '../../../src/client/index.ts'
-import { ActorsDefinition } from '../../../src/rpc/proto/plasma/v1/actors.ts'
+import { PasswordLogin } from '../../../src/client/password-login.ts'
+import { MAX_BATCH_BYTES, MAX_BATCH_CALLS } from '../../../src/formats/actors.ts'
+import type { GrpcServer } from '../../../src/rpc/grpc/server.ts'
+import { Code, OK_TRAILERS, Status } from '../../../src/rpc/grpc/status.ts'
+import { Http2Transport } from '../../../src/rpc/h2/transport.ts'
+import {
+  ActorBatchesDefinition,
+  ActorsDefinition,
+} from '../../../src/rpc/proto/plasma/v1/actors.ts'
+import type {
+  StreamHandler,
+  TransportOptions,
+  TransportStream,
+} from '../../../src/rpc/transport.ts'
+import { DISCARD } from '../../../src/rpc/transport.ts'
 import { bankAccount } from '../../support/bank-actors.ts'
 import { startServer } from '../../support/client-server.ts'
 import { collect } from '../../support/collect.ts'
@@ -95,7 +114,142 @@ describe('the actor service', { timeout: 120_000 }, () => {
       await assert.rejects(deposit('teller', session), /session-expired/)
     }
     assert.deepEqual([await deposit('teller', tellers), await deposit('root', roots)], ['2', '1'])
+    // The node now remembers the session.
+    await assert.rejects(deposit('root', forged), /session-expired/)
   })
+
+  /** A client of another port, which records its batches. One that `isOld` does not know them. */
+  async function observe(t: TestContext, token: string, gate: Gate = node.gate, isOld = false) {
+    const batches: TransportStream[] = []
+    class Transport extends Http2Transport {
+      constructor(options: TransportOptions, open: StreamHandler) {
+        super(options, (stream) => {
+          if (stream.fields[':path'] !== BATCH_PATH) return open(stream)
+          batches.push(stream)
+          if (isOld) Object.assign(stream.fields, { ':path': '/plasma.v1.Unknown/Call' })
+          return open(stream)
+        })
+      }
+    }
+    const client = connect({ endpoints: [await node.listen({ gate, Transport })], token })
+    t.after(() => client.close())
+    const deposit = (key: string) => client.actor(bankAccount, key).deposit({ amount: 1 })
+    return { client, batches, deposit }
+  }
+
+  it('concurrent calls share requests, and the gate decides each', async (t) => {
+    const admit = t.mock.method(node.gate, 'admit')
+    const { client, batches, deposit } = await observe(t, 'shop-member')
+    await deposit('shop-alone')
+    assert.equal(batches.length, 0)
+    admit.mock.resetCalls()
+    const keys = Array.from({ length: MAX_BATCH_CALLS }, (_, i) => `shop-many-${i}`)
+    const [replies] = await Promise.all([
+      Promise.all(keys.map(deposit)),
+      assert.rejects(deposit('bank-1'), { ...DENIED, message: /actor\/account\/bank-1/ }),
+      assert.rejects(client.actors.call('account', 'shop-1', 'dépôt'), { message: /dépôt/ }),
+      assert.rejects(client.actors.call('account', 'shop-1', '\ud800'), { code: 'invalid' }),
+    ])
+    assert.deepEqual([new Set(replies), batches.length], [new Set([1]), 2])
+    const admitted = admit.mock.calls.map(({ arguments: [call, request] }) =>
+      call.method.name === 'Call' ? (request as { key: string }).key : call.method.name,
+    )
+    assert.deepEqual(new Set(admitted), new Set([...keys, 'bank-1', 'shop-1']))
+  })
+
+  it('large calls are spread over requests', async (t) => {
+    const { client } = await observe(t, 'root')
+    const inputs = [0.4, 0.4, 0.4, 0.999].map((share) => 'x'.repeat(share * MAX_BATCH_BYTES))
+    const calls = inputs.map((input) => client.actors.call('account', 'large', 'absent', input))
+    await Promise.all(calls.map((call) => assert.rejects(call, { code: 'not-found' })))
+  })
+
+  it('a slow call delays no other in its request, and outlasts closing the client', async (t) => {
+    const slow = Promise.withResolvers<void>()
+    const { client, batches, deposit } = await observe(t, 'root', {
+      admit(call, request) {
+        const admit = () => node.gate.admit(call, request)
+        return (request as { key?: string }).key === 'slow' ? slow.promise.then(admit) : admit()
+      },
+    })
+    const pending = deposit('slow')
+    assert.equal(await deposit('quick'), 1)
+    client.close()
+    slow.resolve()
+    assert.deepEqual([await pending, batches.length], [1, 1])
+  })
+
+  it('a lost request leaves only its unanswered calls to retry, which apply once', async (t) => {
+    const seen: unknown[] = []
+    const { batches, deposit } = await observe(t, 'root', {
+      admit(call, request) {
+        const { key } = request as { key?: string }
+        const isFirst = !seen.includes(key)
+        seen.push(key)
+        const rejection = node.gate.admit(call, request)
+        return key === 'lost' && isFirst ? new Promise(() => {}) : rejection
+      },
+    })
+    const pending = deposit('lost')
+    await deposit('answered')
+    batches[0]?.reset('cancel')
+    assert.deepEqual([await pending, seen], [1, [undefined, 'lost', 'answered', 'lost']])
+  })
+
+  it('a node that does not know batches gets single calls', async (t) => {
+    const { batches, deposit } = await observe(t, 'root', node.gate, true)
+    for (const balance of [1, 2]) {
+      assert.deepEqual(await Promise.all(['old-a', 'old-b'].map(deposit)), [balance, balance])
+    }
+    assert.equal(batches.length, 1)
+  })
+
+  it('a token that is rejected in a batch is replaced by a new login', async () => {
+    let logins = 0
+    const login = new PasswordLogin(async () => ({ token: `${++logins}` }))
+    const rejected = new Status(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token')
+    const endpoint = await node.listen({ gate: { admit: () => rejected } })
+    const client = new Client(endpoint, credentials.createInsecure())
+    const { requestType, responseType } = ActorBatchesDefinition.methods.call
+    const request = Buffer.from(requestType.encode({ calls: [EMPTY] }).finish())
+    const options = { interceptors: [login.interceptor] }
+    for (const expected of [1, 2]) {
+      const decode = (bytes: Buffer) => responseType.decode(bytes)
+      await collect(client.makeServerStreamRequest(BATCH_PATH, () => request, decode, {}, options))
+      assert.equal(logins, expected)
+    }
+    client.close()
+  })
+
+  it('a batch is bounded, and has no rights of its own', async () => {
+    const { fullName, methods } = ActorBatchesDefinition
+    const send = (...calls: Uint8Array[]) => grpc.call(fullName, methods.call, { calls })
+    const { callResults } = await send(EMPTY)
+    assert.equal(callResults[0]?.code, Code.UNAUTHENTICATED)
+    const tooMany = Array.from({ length: MAX_BATCH_CALLS + 1 }, () => EMPTY)
+    await assert.rejects(send(...tooMany), { code: Code.INVALID_ARGUMENT })
+    await assert.rejects(send(), { code: Code.INVALID_ARGUMENT })
+    await assert.rejects(send(Buffer.alloc(MAX_BATCH_BYTES)), { code: Code.RESOURCE_EXHAUSTED })
+  })
+})
+
+it('a batch is charged for its calls, and for results that are not read', async () => {
+  const streams: TransportStream[] = []
+  const server = {
+    identify() {},
+    open: (stream: TransportStream) => streams.push(stream) && DISCARD,
+  }
+  const stream = { fields: {}, peer: {}, sendHeaders() {}, sendData: () => false }
+  const batch = new CallBatch(server as unknown as GrpcServer, stream as unknown as TransportStream)
+  // Two empty calls.
+  batch.data(Buffer.from('00000000040a000a00', 'hex'))
+  batch.end()
+  assert.ok(batch.heldBytes > 2 * 16_000)
+  streams[0]?.sendResponse({}, Buffer.alloc(60_000), OK_TRAILERS)
+  await setImmediate()
+  assert.ok(batch.heldBytes > 16_000 + 60_000)
+  batch.drained()
+  assert.ok(batch.heldBytes < 2 * 16_000)
 })
 
 it('closing a client ends its retries', async () => {

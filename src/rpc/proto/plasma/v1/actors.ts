@@ -9,6 +9,25 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
  * empty text stands for no value. Status messages have the form `actor: CODE: text`.
  */
 
+export interface CallBatchRequest {
+  /** Each is an encoded `CallActorRequest`. */
+  readonly calls: readonly Uint8Array[];
+}
+
+export interface CallBatchResponse {
+  readonly callResults: readonly CallBatchResult[];
+}
+
+export interface CallBatchResult {
+  /** The position of the call in the request. */
+  readonly index: number;
+  /** The call's gRPC status code and message. */
+  readonly code: number;
+  readonly details: string;
+  /** An encoded `CallActorResponse`, if the code is 0. */
+  readonly response: Uint8Array;
+}
+
 export interface OpenActorSessionRequest {
 }
 
@@ -183,6 +202,177 @@ export interface ActorKind {
   readonly durable: boolean;
   readonly handlers: readonly string[];
 }
+
+function createBaseCallBatchRequest(): CallBatchRequest {
+  return { calls: [] };
+}
+
+export const CallBatchRequest: MessageFns<CallBatchRequest> = {
+  encode(message: CallBatchRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.calls) {
+      writer.uint32(10).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CallBatchRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCallBatchRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.calls.push(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCallBatchResponse(): CallBatchResponse {
+  return { callResults: [] };
+}
+
+export const CallBatchResponse: MessageFns<CallBatchResponse> = {
+  encode(message: CallBatchResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.callResults) {
+      CallBatchResult.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CallBatchResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCallBatchResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.callResults.push(CallBatchResult.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCallBatchResult(): CallBatchResult {
+  return { index: 0, code: 0, details: "", response: NO_BYTES };
+}
+
+export const CallBatchResult: MessageFns<CallBatchResult> = {
+  encode(message: CallBatchResult, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint32(message.index);
+    }
+    if (message.code !== 0) {
+      writer.uint32(16).uint32(message.code);
+    }
+    if (message.details !== "") {
+      writer.uint32(26).string(message.details);
+    }
+    if (message.response.length !== 0) {
+      writer.uint32(34).bytes(message.response);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CallBatchResult {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCallBatchResult() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.code = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.details = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.response = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
 
 function createBaseOpenActorSessionRequest(): OpenActorSessionRequest {
   return {};
@@ -1833,6 +2023,27 @@ export const ActorsDefinition = {
       requestStream: false,
       responseType: ListActorKindsResponse as typeof ListActorKindsResponse,
       responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+
+/** Since 0.3. A client saves CPU time by sending concurrent calls in one request. */
+export type ActorBatchesDefinition = typeof ActorBatchesDefinition;
+export const ActorBatchesDefinition = {
+  name: "ActorBatches",
+  fullName: "plasma.v1.ActorBatches",
+  methods: {
+    /**
+     * Runs each call as a separate `Actors.Call` with the metadata and deadline of this request, and streams the
+     * results as they become ready. It takes 1 to 64 calls, in a message of at most 64 KiB.
+     */
+    call: {
+      name: "Call",
+      requestType: CallBatchRequest as typeof CallBatchRequest,
+      requestStream: false,
+      responseType: CallBatchResponse as typeof CallBatchResponse,
+      responseStream: true,
       options: {},
     },
   },
