@@ -75,6 +75,8 @@ export interface NodeActorDeps {
   /** Wraps all code of users' actors. By default it only calls `run`. */
   readonly runUserCode?: RunUserCode
   /** Why a handler, timer or effect must not run for now. Default: all may. */
+  /** For how long earlier processes of this shard have had the same code. */
+  readonly codeAgeMs?: number
   readonly suspensionOf?: UserCode['suspensionOf']
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */
   readonly stackOf?: (error: unknown) => string

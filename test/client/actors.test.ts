@@ -176,7 +176,7 @@ describe('the actor client', () => {
       [{ at: new Date() }, /^input\.at is an instance of Date/],
       [new Map(), /^input is an instance of Map/],
       [1n, /^input is a bigint/],
-      [{ toJSON: () => 1 }, /^input\.toJSON is a function/],
+      [{ toJSON: () => 1 }, /^input is an object with toJSON/],
       [circular, /^input is circular/],
     ]
     for (const [input, message] of cases) {

@@ -8,6 +8,7 @@ import type { AddressInfo } from 'node:net'
 import { getPriority } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { deflateSync } from 'node:zlib'
 import { connect, type PlasmaClient } from '../../src/client/index.ts'
 import { chainfireOf, TestCluster, until } from '../support/cluster.ts'
@@ -93,6 +94,20 @@ test('what actor code prints or throws later is logged, at a bounded rate', asyn
   await call('a', 'stray')
   await eventually('a promise is named', () => isLogged(/"handler":"stray".*from a promise/))
   await eventually('a timer is named', () => isLogged(/"handler":"stray".*from a timer/))
+  await eventually('errors are dropped', async () => {
+    await Promise.all(Array.from({ length: 400 }, () => call('a', 'stray')))
+    return isLogged(/"stream":"log".*actor output dropped/)
+  })
+})
+
+test('a gradual leak replaces the process, and no call is blamed', async () => {
+  for (let calls = 0; !isLogged(/actor code leaks memory/); calls++) {
+    assert.ok(calls < 100)
+    await call('a', 'keep')
+    await sleep(50)
+  }
+  await call('a', 'keep')
+  assert.ok(!isLogged(/actor code ended its process/))
 })
 
 test('code that ends its process is named, causes no election, and ends no watch', async () => {

@@ -58,6 +58,7 @@ export const faulty = defineDurableActor({
     fetched: resultHandler(work, (state, result) =>
       state.results.push(result.ok ? result.value : result.error.message),
     ),
+    keep: handler(z.void(), () => void leaked.push(Buffer.alloc(2 ** 24, 1))),
     results: query(z.void(), (state) => state.results),
     describe: query(z.void(), () => ({ pid: process.pid, environment: { ...process.env } })),
     print: query(z.int(), (_, lines) => {

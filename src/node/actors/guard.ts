@@ -57,9 +57,11 @@ export class UserCodeGuard {
     return runAs({ kind, key, handler, site }, code)
   }
 
-  readonly suspensionOf = (code: Handler): string | undefined => {
-    const { suspended } = this.#verdicts()
-    const reason = suspended.size > 0 ? suspended.get(handlerOf(code)) : undefined
+  /** A site that is stuck need not wait, because `run` refuses it. */
+  readonly suspensionOf = (code: UserCodeLabel): string | undefined => {
+    const { suspended, stuck } = this.#verdicts()
+    if (suspended.size === 0 || stuck.has(siteOf(code))) return undefined
+    const reason = suspended.get(handlerOf(code))
     return (
       reason &&
       `${code.kind}.${code.handler} is suspended for a while, because it has repeatedly ${reason}`
@@ -117,6 +119,8 @@ export function stackOf(error: unknown): string {
 
 type Origin = (UserCodeLabel & { readonly site: string }) | { readonly file: string }
 
+const MAX_LOGGED_STACK_LENGTH = 4096
+
 const origins = new AsyncLocalStorage<Origin | undefined>()
 
 /** Attributes the asynchronous work that `code` starts to `origin`. */
@@ -139,7 +143,10 @@ export function logStrayErrors(log: Log, meter: Meter): void {
     }
     const fields =
       'file' in origin ? origin : { kind: origin.kind, key: origin.key, handler: origin.handler }
-    const stack = error instanceof Error ? error.stack : String(error)
+    const stack = abbreviate(
+      String(error instanceof Error ? error.stack : error),
+      MAX_LOGGED_STACK_LENGTH,
+    )
     log.error({ ...fields, stack }, 'actor code threw outside a handler')
     meter.count('plasma_actor_stray_errors_total')
   })

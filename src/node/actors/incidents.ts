@@ -6,6 +6,7 @@
 
 import type { Log, Meter } from '../../base/ports.ts'
 import type { Death } from '../../runtime/threads/actor-process.ts'
+import { LEAKED } from '../../runtime/threads/protocol.ts'
 import { handlerOf, parseActivity, type Verdicts } from './guard.ts'
 
 interface Incident {
@@ -49,9 +50,13 @@ export class IncidentLog {
     }
   }
 
-  /** Returns false if no users' code was running. */
+  /** Returns false if the cause is unknown. */
   report({ activity, reason: cause }: Death, shard: number): boolean {
     const { node, log, meter } = this.#deps
+    if (cause === LEAKED) {
+      log.error({ shard, reason: cause }, 'actor code leaks memory')
+      return true
+    }
     const running = parseActivity(activity)
     if (running === undefined) return false
     const { site, ...label } = running

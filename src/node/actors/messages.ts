@@ -20,5 +20,6 @@ export interface UserThreadConfig {
   readonly tree: Omit<NodeActorOptions, 'audit'>
   readonly compressLinks: boolean
   readonly code: Code
+  readonly codeAgeMs: number
   readonly news: News
 }

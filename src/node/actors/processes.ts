@@ -34,6 +34,7 @@ export interface ActorProcessesDeps {
 export class ActorProcesses implements UserShardDeps {
   /** What the next process runs besides the config's files. */
   #deployed: DeployedCode | undefined
+  #switchedMs = performance.now()
   readonly #deps: ActorProcessesDeps
   readonly #incidents: IncidentLog
   /** It has loaded the config's files. */
@@ -115,6 +116,7 @@ export class ActorProcesses implements UserShardDeps {
     loaded: readonly ActorProcess[],
   ): Promise<void> {
     this.#deployed = deployed
+    this.#switchedMs = performance.now()
     this.#incidents.clear()
     await this.#node?.shards.replaceUserThreads(loaded)
   }
@@ -151,7 +153,14 @@ export class ActorProcesses implements UserShardDeps {
     // The audit log's options have the node's key.
     const { audit: _, ...tree } = spec.tree
     const { compressLinks } = spec
-    return { tree, compressLinks, code: this.#code(this.#deployed), news: this.#news(spec) }
+    const codeAgeMs = Math.floor(performance.now() - this.#switchedMs)
+    return {
+      tree,
+      compressLinks,
+      code: this.#code(this.#deployed),
+      codeAgeMs,
+      news: this.#news(spec),
+    }
   }
 
   onDeath(death: Death, shard: number): boolean {

@@ -66,6 +66,7 @@ async function createDeps(
     codeStatus: () => news.status,
     durableActors: [...configured, ...deployed],
     runUserCode: guard.run,
+    codeAgeMs: config.codeAgeMs,
     suspensionOf: guard.suspensionOf,
     stackOf,
     startAttempt: attemptStarter({

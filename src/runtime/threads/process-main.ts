@@ -5,10 +5,12 @@
 
 import { writeFileSync, writeSync } from 'node:fs'
 import { Socket } from 'node:net'
+import { ActivityFile } from './activity-file.ts'
 import { startPool, type WorkerModule } from './pool.ts'
-import { PROCESS_FDS } from './protocol.ts'
+import { LEAKED, PROCESS_FDS } from './protocol.ts'
 
 const MEMORY_CHECK_MS = 100
+const SUDDEN_SHARE = 1 / 4
 const MIB = 1024 * 1024
 
 function end(reason: string): void {
@@ -19,6 +21,21 @@ function end(reason: string): void {
   }
   // An exit would wait for a thread that is in a system call.
   process.kill(process.platform === 'win32' ? process.pid : -process.pid, 'SIGKILL')
+}
+
+/** What runs when the limit is reached may be innocent, so it counts as the cause only if it has added much. */
+function watchMemory(): void {
+  const file = new ActivityFile(PROCESS_FDS.activity)
+  let last = { activity: '', bytes: 0 }
+  let startBytes = 0
+  setInterval(() => {
+    const now = { activity: file.read(), bytes: process.memoryUsage.rss() }
+    if (now.activity === '' || now.activity !== last.activity) startBytes = last.bytes
+    last = now
+    if (now.bytes <= memoryBytes) return
+    const isSudden = now.bytes - startBytes > SUDDEN_SHARE * memoryBytes
+    end(isSudden ? `it used over ${Math.round(memoryBytes / MIB)} MiB of memory` : LEAKED)
+  }, MEMORY_CHECK_MS)
 }
 
 const { module, memoryBytes } = JSON.parse(process.argv[2] ?? '') as {
@@ -38,12 +55,9 @@ try {
 } catch {
   // Only Linux can be told to kill this process before the node.
 }
-setInterval(() => {
-  if (process.memoryUsage.rss() > memoryBytes)
-    end(`it used over ${memoryBytes / MIB} MiB of memory`)
-}, MEMORY_CHECK_MS)
+watchMemory()
 
-const resourceLimits = { maxOldGenerationSizeMb: memoryBytes / MIB }
+const resourceLimits = { maxOldGenerationSizeMb: Math.round(memoryBytes / MIB) }
 startPool({ ...module, resourceLimits })
   .pool.run(undefined)
   .then(

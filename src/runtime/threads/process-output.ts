@@ -1,4 +1,4 @@
-/** Copies what an actor process prints to the node's log, at a bounded rate. */
+/** Copies what an actor process prints or logs to the node's log, at a bounded rate. */
 
 import type { Readable } from 'node:stream'
 import type { Log } from '../../base/ports.ts'
@@ -11,31 +11,55 @@ const MAX_LINE_LENGTH = 8192
 /** Beyond the rate, the output is read only this often, so that discarding it is cheap too. */
 const PAUSE_MS = 5
 
-export function logOutput(stream: Readable, name: 'stdout' | 'stderr', log: Log): void {
-  let partial = ''
-  let freeBytes = 0
-  let droppedBytes = 0
-  let windowEndMs = 0
-  const reportDropped = (): void => {
-    if (droppedBytes > 0) log.warn({ stream: name, bytes: droppedBytes }, 'actor output dropped')
-    droppedBytes = 0
+/** The share of the log that one stream has. */
+export class LogBudget {
+  readonly #stream: string
+  readonly #log: Pick<Log, 'warn'>
+  #freeBytes = 0
+  #droppedBytes = 0
+  #windowEndMs = 0
+
+  constructor(stream: string, log: Pick<Log, 'warn'>) {
+    this.#stream = stream
+    this.#log = log
   }
-  const write = (line: string): void => {
-    if (freeBytes <= 0) droppedBytes += line.length + 1
-    else if (line !== '') {
-      const text = line.slice(0, MAX_LINE_LENGTH)
-      freeBytes -= LINE_BYTES + text.length
-      log[name === 'stdout' ? 'info' : 'warn']({ text }, 'actor output')
+
+  get isSpent(): boolean {
+    return this.#freeBytes <= 0 && performance.now() < this.#windowEndMs
+  }
+
+  /** Returns false if a line of this size must be dropped. */
+  take(bytes: number): boolean {
+    if (this.isSpent) {
+      this.#droppedBytes += bytes
+      return false
     }
+    if (performance.now() >= this.#windowEndMs) {
+      this.reportDropped()
+      this.#freeBytes = WINDOW_BYTES
+      this.#windowEndMs = performance.now() + WINDOW_MS
+    }
+    this.#freeBytes -= LINE_BYTES + bytes
+    return true
+  }
+
+  reportDropped(): void {
+    const bytes = this.#droppedBytes
+    this.#droppedBytes = 0
+    if (bytes > 0) this.#log.warn({ stream: this.#stream, bytes }, 'actor output dropped')
+  }
+}
+
+export function logOutput(stream: Readable, name: 'stdout' | 'stderr', log: Log): void {
+  const budget = new LogBudget(name, log)
+  let partial = ''
+  const write = (line: string): void => {
+    const text = line.slice(0, MAX_LINE_LENGTH)
+    if (text !== '' && budget.take(text.length))
+      log[name === 'stdout' ? 'info' : 'warn']({ text }, 'actor output')
   }
   stream.setEncoding('utf8').on('data', (chunk: string) => {
-    if (performance.now() >= windowEndMs) {
-      reportDropped()
-      freeBytes = WINDOW_BYTES
-      windowEndMs = performance.now() + WINDOW_MS
-    }
-    if (freeBytes <= 0) {
-      droppedBytes += chunk.length
+    if (budget.isSpent && !budget.take(chunk.length)) {
       stream.pause()
       setTimeout(() => stream.resume(), PAUSE_MS)
       return
@@ -46,7 +70,7 @@ export function logOutput(stream: Readable, name: 'stdout' | 'stderr', log: Log)
   })
   stream.on('error', () => {})
   stream.on('close', () => {
-    if (partial !== '') write(partial)
-    reportDropped()
+    write(partial)
+    budget.reportDropped()
   })
 }

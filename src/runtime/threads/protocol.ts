@@ -187,3 +187,7 @@ export function serveCrash(control: ControlServer): void {
     setImmediate(() => process.exit(CRASH_EXIT))
   })
 }
+
+/** Why an actor process has ended, if no single activity is to blame. */
+export const LEAKED =
+  'its memory grew gradually to the limit; look for a module variable, timer or listener that keeps data'

@@ -43,6 +43,7 @@ export class UserShard {
   readonly #retired = new Set<ActorProcess>()
   #process: ActorProcess | undefined
   #backoff: NodeJS.Timeout | undefined
+  #isFinishing = false
   #isStopped = false
 
   constructor(options: UserShardOptions) {
@@ -68,7 +69,7 @@ export class UserShard {
     if (old !== undefined) {
       this.#retired.add(old)
       await Promise.race([old.request(HAND_OVER), sleep(HAND_OVER_MS, undefined, { ref: false })])
-      void old.request(FINISH).then(() => old.kill())
+      void this.#retire(old)
     }
     if (this.#isStopped) next?.kill()
     else await this.#start(next)
@@ -76,6 +77,7 @@ export class UserShard {
 
   /** Resolves once the work of all its processes has finished. They start no more. */
   async finish(): Promise<void> {
+    this.#isFinishing = true
     const retired = [...this.#retired].map(({ ended }) => ended)
     await Promise.all([this.request(FINISH, undefined), ...retired])
   }
@@ -86,6 +88,14 @@ export class UserShard {
     const all = [...this.#retired, ...(this.#process ? [this.#process] : [])]
     for (const process of all) process.kill()
     await Promise.all(all.map(({ ended }) => ended))
+  }
+
+  async #retire(process: ActorProcess): Promise<void> {
+    const { shard, log } = this.#options
+    const response = await process.request(FINISH)
+    process.kill()
+    if (!response.ok && !this.#isStopped)
+      log.error({ shard, reason: response.reason }, 'effects of earlier code were interrupted')
   }
 
   async #start(given: ActorProcess | undefined): Promise<void> {
@@ -114,6 +124,7 @@ export class UserShard {
       if (!this.#retired.delete(process) && !this.#isStopped) this.#restart(death)
     })
     await ready.promise.finally(() => clearTimeout(timer))
+    if (this.#isFinishing) void process.request(FINISH)
   }
 
   #restart(death: Death): void {

@@ -4,6 +4,7 @@ import { Socket } from 'node:net'
 import type { Log, LogLevel } from '../../base/ports.ts'
 import type { Store } from '../../storage/store.ts'
 import type { ShardDeps } from './deps.ts'
+import { LogBudget } from './process-output.ts'
 import {
   type ControlHandler,
   ControlServer,
@@ -31,9 +32,7 @@ const NO_STORE = new Proxy({} as Store, {
 export async function runUserThread(create: (log: Log) => UserThread): Promise<void> {
   const socket = new Socket({ fd: PROCESS_FDS.messages })
   const main = new SocketPort<ToWorker, ToMain>(socket)
-  const logAt = (level: LogLevel) => (fields: object, text: string) =>
-    main.postMessage({ type: 'log', level, fields, text })
-  const log = { debug() {}, info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
+  const log = createLog(main)
   const { calls, createDeps } = create(log)
   const control = new ControlServer()
   for (const [name, handler] of Object.entries(calls)) control.serve(name, handler)
@@ -50,4 +49,15 @@ export async function runUserThread(create: (log: Log) => UserThread): Promise<v
     ...(await createDeps(task)),
     openStore,
   }))
+}
+
+function createLog(main: SocketPort<ToWorker, ToMain>): Log {
+  const post = (level: LogLevel, fields: object, text: string): void =>
+    main.postMessage({ type: 'log', level, fields, text })
+  const budget = new LogBudget('log', { warn: (fields, text) => post('warn', fields, text) })
+  const logAt = (level: LogLevel) => (fields: object, text: string) => {
+    const texts = Object.values(fields).filter((each) => typeof each === 'string')
+    if (budget.take(texts.join('').length)) post(level, fields, text)
+  }
+  return { debug() {}, info: logAt('info'), warn: logAt('warn'), error: logAt('error') }
 }

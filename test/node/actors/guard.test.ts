@@ -45,6 +45,7 @@ test('a handler that ends the process for many actors is suspended, for longer e
     t.mock.timers.tick(forMs - 1)
     assert.match(guard.suspensionOf(CALL) ?? '', /account.pay is suspended/)
     assert.equal(guard.suspensionOf({ ...CALL, handler: 'other' }), undefined)
+    assert.equal(guard.suspensionOf({ ...CALL, key: `${forMs}` }), undefined)
     t.mock.timers.tick(1)
     assert.equal(guard.suspensionOf(CALL), undefined)
   }

@@ -7,7 +7,7 @@ import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/
 import { abbreviate, MAX_REPLY_BYTES } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
 import type { Invocation, InvocationResult, Rejected } from '../../../core/durable/run.ts'
-import type { ActorErrorCode, RunUserCode } from '../../../core/durable/types.ts'
+import type { ActorErrorCode, RunUserCode, UserCodeLabel } from '../../../core/durable/types.ts'
 import type { DurableActor } from '../definition.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
 import { exceptionOf } from './exception.ts'
@@ -22,7 +22,7 @@ export interface UserCode {
   readonly run: RunUserCode
   /** Returns the frames of users' code, in at most `MAX_STACK_BYTES`. */
   stackOf(error: unknown): string
-  suspensionOf?: ((code: { kind: string; handler: string }) => string | undefined) | undefined
+  suspensionOf?: ((code: UserCodeLabel) => string | undefined) | undefined
   readonly intercept?: Intercept | undefined
 }
 

@@ -89,7 +89,7 @@ class HostActor implements Actor<HostProtocol> {
   constructor(context: Context, options: NodeActorOptions, deps: NodeActorDeps) {
     const { durableActors = [], runUserCode = (_, run) => run(), stackOf = () => '' } = deps
     const { intercept, suspensionOf } = deps
-    const startMs = context.nowMs
+    const startMs = context.nowMs - (deps.codeAgeMs ?? 0)
     const { node, workers, durable: limits = DURABLE_LIMITS } = options
     const { requestTimeoutMs } = options.limits
     const kinds = new Map(durableActors.map((actor) => [actor.kind, actor]))

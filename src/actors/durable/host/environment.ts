@@ -201,7 +201,11 @@ export class HostEnvironment implements Environment {
     const effect = this.#code.kinds.get(kind)?.handlers[task.handler]?.effect
     if (effect === undefined)
       return { missing: `${kind} has no result handler ${task.handler} for an effect` }
-    const suspension = this.#code.suspensionOf?.({ kind, handler: effect.name })
+    const suspension = this.#code.suspensionOf?.({
+      ...actor,
+      handler: effect.name,
+      input: task.input,
+    })
     if (suspension !== undefined) return { missing: suspension }
     const claim = this.#claims.claim(effect, actor, task)
     this.#running.batch.needsSpace ||= claim === 'claimed'
