@@ -55,7 +55,6 @@ export const MARKS = [
   'eventual.push-lost',
   'eventual.repaired',
   'eventual.synced',
-  'eventual.too-stale-for-handoff',
   'group.incarnation-rejected',
   'history.auto-compacted',
   'kv.entry-paused',

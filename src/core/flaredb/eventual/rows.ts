@@ -48,8 +48,17 @@ export function purgeHorizon(
 }
 
 /**
- * Whether a departing replica was repaired recently enough that its rows cannot resurrect deleted
- * keys.
+ * Whether a removed replica can hand off a row without resurrecting a deleted key. The others no
+ * longer keep tombstones for it beyond the retention time. So unless it was repaired recently, a value
+ * is safe only while every later tombstone is still retained, with a margin for clocks and delays.
  */
-export const canHandOff = (nowMs: number, retentionMs: number, repairedAtMs: number): boolean =>
-  nowMs - repairedAtMs < retentionMs / 4
+export function canHandOff(
+  { kind, timestamp }: RowLifetime,
+  nowMs: number,
+  retentionMs: number,
+  repairedAtMs: number,
+): boolean {
+  const marginMs = retentionMs / 4
+  if (kind === 'tombstone' || nowMs - repairedAtMs < marginMs) return true
+  return nowMs - timestamp.ms < retentionMs - marginMs
+}

@@ -176,7 +176,16 @@ describe('the purge horizon', () => {
     assert.equal(purgeHorizon(10_000, 1000, [4000, 9800]), 4000)
     assert.equal(purgeHorizon(10_000, 1000, [0, 9800]), 0, 'one replica was never repaired')
     assert.equal(purgeHorizon(500, 1000, []), 0)
-    assert.ok(canHandOff(10_000, 4000, 9100))
-    assert.ok(!canHandOff(10_000, 4000, 9000))
+  })
+
+  it('limits a handoff to the rows that no purged tombstone can have superseded', () => {
+    const handsOff = (kind: 'put' | 'tombstone', ms: number, repairedAtMs: number): boolean => {
+      const timestamp = { ms, counter: 0, writer: 1 }
+      return canHandOff({ kind, timestamp, expiryMs: 0 }, 10_000, 4000, repairedAtMs)
+    }
+    assert.ok(handsOff('put', 1, 9001), 'the replica was repaired recently')
+    assert.ok(handsOff('put', 7001, 0), 'the row is recent')
+    assert.ok(handsOff('tombstone', 1, 0))
+    assert.ok(!handsOff('put', 7000, 9000))
   })
 })

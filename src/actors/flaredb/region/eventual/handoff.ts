@@ -9,6 +9,7 @@ import { intersect, type Range } from '../../../../core/flaredb/region/descripto
 import type { RegionDescriptor } from '../../../../core/flaredb/region/types.ts'
 import type { Context, Timer } from '../../../../runtime/index.ts'
 import { ScopedContext } from '../../../../runtime/index.ts'
+import type { Row } from '../../../../storage/store.ts'
 import { SYSTEM } from '../../../chainfire/system/group.ts'
 import { deleteRanges } from '../../../raft-peer/io.ts'
 import { driverActor } from '../../placement-driver/protocol.ts'
@@ -24,6 +25,8 @@ export interface HandoffOptions {
   readonly ranges: readonly Range[]
   /** Deletes the local rows of each range once it has been handed off. */
   readonly deleteRows: boolean
+  /** Selects the rows to hand off; by default, all. */
+  readonly filter?: (row: Row) => boolean
   onDone(): void
 }
 
@@ -89,6 +92,7 @@ export class Handoff {
       target: regionActor.ref(receiver.store, String(owner.id)),
       range,
       handoff: true,
+      filter: this.#options.filter,
       onBegin: (remote) => remote.synced,
       onEnd: (outcome) => {
         if (outcome !== 'completed') this.#retryLater()

@@ -34,6 +34,8 @@ export interface RepairSessionOptions {
   readonly range: Range
   /** Only pushes rows, and makes the target responsible for replicating them. */
   readonly handoff: boolean
+  /** Selects the local rows to compare; by default, all. */
+  readonly filter?: ((row: Row) => boolean) | undefined
   /** Checked after each reply and page. The session fails once it returns false. */
   isValid?(): boolean
   /** Receives the target's summary. Returns false to skip the comparison. */
@@ -110,7 +112,8 @@ export class RepairSession {
     recent.pin()
     this.#context.scan(range, { rows: COMPARE_ROWS, bytes: COMPARE_BYTES }, ({ rows, more }) => {
       if (!this.#checkActive()) return
-      const listing = listRows(rows, this.#horizonMs)
+      const { filter } = this.#options
+      const listing = listRows(filter ? rows.filter(filter) : rows, this.#horizonMs)
       this.#options.onPage?.(rows)
       this.#releaseRecent()
       this.#perform(this.#comparison.page(listing, lastKeyOf(rows), more))

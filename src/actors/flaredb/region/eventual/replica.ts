@@ -23,7 +23,7 @@ import {
 } from '../../../../runtime/index.ts'
 import type { Row, StoreOp } from '../../../../storage/store.ts'
 import { regionKeys } from '../../peer-bootstrap.ts'
-import { putEventualState, readEventualState } from '../../rows/eventual.ts'
+import { putEventualState, readEventualRow, readEventualState } from '../../rows/eventual.ts'
 import { eventualStateKey } from '../../rows/keyspace.ts'
 import type { Admission } from '../admission.ts'
 import type { Replica } from '../replica.ts'
@@ -143,17 +143,16 @@ export class EventualReplica {
   }
 
   /**
-   * Hands off all rows before this replica is destroyed. Returns false, and never calls `onDone`, if
-   * it was never synced or has been out of contact so long that it could resurrect deleted rows.
+   * Hands off the rows before this replica is destroyed, except those that could resurrect deleted
+   * keys. Returns false, and never calls `onDone`, if it was never synced.
    */
   handOffAll(onDone: () => void): boolean {
     const { synced, repairedAtMs } = this.rows.state
     if (!synced) return false
-    if (!canHandOff(this.#context.wallMs, this.#replica.flare.region.tombstoneMs, repairedAtMs)) {
-      this.#context.mark('eventual.too-stale-for-handoff')
-      return false
-    }
-    return this.#handOff({ ranges: [this.#replica.descriptor], deleteRows: false, onDone })
+    const { tombstoneMs } = this.#replica.flare.region
+    const filter = (row: Row): boolean =>
+      canHandOff(readEventualRow(row), this.#context.wallMs, tombstoneMs, repairedAtMs)
+    return this.#handOff({ ranges: [this.#replica.descriptor], deleteRows: false, filter, onDone })
   }
 
   /**

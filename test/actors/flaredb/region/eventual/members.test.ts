@@ -10,14 +10,16 @@ import { type NodeName, nodeName, peerId } from '../../../../../src/base/ids.ts'
 import type { OperatorStep } from '../../../../../src/core/flaredb/region/types.ts'
 import { type ActorDefinition, defineActor, handleAll } from '../../../../../src/runtime/index.ts'
 import { EVENTUAL, EventualCluster } from '../../../../support/eventual-cluster.ts'
-import { rejectionOf } from '../../../../support/region-cluster.ts'
+import { type RegionClusterOptions, rejectionOf } from '../../../../support/region-cluster.ts'
 
 const n4 = nodeName('n4')
 const NEW_PEER = peerId(13)
 const rows = Array.from({ length: 700 }, (_, i) => [`key ${1000 + i}`, `value ${i}`] as const)
 
 /** The placement driver is replaced by one that only answers routing requests. */
-async function startWithThreeReplicas(): Promise<EventualCluster> {
+async function startWithThreeReplicas(
+  options: Partial<RegionClusterOptions> = {},
+): Promise<EventualCluster> {
   const { create } = defineActor({
     ...driverActor,
     create: () => ({
@@ -33,7 +35,7 @@ async function startWithThreeReplicas(): Promise<EventualCluster> {
   })
   const wrapActor = (definition: ActorDefinition): ActorDefinition =>
     definition.kind === driverActor.kind ? { ...definition, create } : definition
-  const cluster = new EventualCluster({ nodes: 4, wrapActor })
+  const cluster = new EventualCluster({ nodes: 4, wrapActor, ...options })
   await cluster.bootstrap(cluster.names.slice(0, 3), EVENTUAL)
   await cluster.waitForServing()
   await cluster.writeAt(cluster.names[0] as NodeName, rows)
@@ -74,6 +76,30 @@ test('a new replica serves and counts as caught up only after it has received al
   assert.equal(await cluster.readAt(n1, 'at n4'), 'x')
 })
 
+/** Replaces the replica on n1, which must be partitioned from the others, with the one on n4. */
+async function removeFirstReplica(cluster: EventualCluster): Promise<void> {
+  const findLeader = () => cluster.names.slice(1).find((name) => cluster.peer(name)?.status.serving)
+  await cluster.until(() => findLeader() !== undefined, 'another node leads')
+  const order = async (step: OperatorStep) => {
+    const leader = findLeader() as NodeName
+    const epoch = cluster.epochAt(leader)
+    await cluster.askReplica(leader, { kind: 'order', driverEpoch: 1, epoch, order: step })
+    await cluster.world.advance(2000)
+  }
+  await order({ type: 'switch', promote: [NEW_PEER], demote: [peerId(10)] })
+  await order({ type: 'remove', peer: peerId(10) })
+}
+
+/** Ends the partition of n1, and waits until its replica is destroyed and the others agree. */
+async function reconnectFirstReplica(cluster: EventualCluster): Promise<void> {
+  const [n1, ...others] = cluster.names as [NodeName, ...NodeName[]]
+  for (const other of others) cluster.world.partition(n1, other, false)
+  await cluster.until(() => cluster.peer(n1) === undefined, 'the peer is destroyed')
+  await cluster.world.advance(2000)
+  assert.deepEqual(await cluster.disk(n1), [])
+  await cluster.converge(others)
+}
+
 test('a replica that is removed during a partition hands off its writes before it deletes its rows', async () => {
   const cluster = await startWithThreeReplicas()
   const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName]
@@ -83,28 +109,27 @@ test('a replica that is removed during a partition hands off its writes before i
     ['only n1', 'acknowledged'],
     ['key 1005', undefined],
   ])
-  await cluster.until(
-    () => [n2, n3, n4].some((name) => cluster.peer(name)?.status.serving),
-    'another node leads',
-  )
-  const order = async (step: OperatorStep) => {
-    const leader = [n2, n3, n4].find((name) => cluster.peer(name)?.status.serving) as NodeName
-    const epoch = cluster.epochAt(leader)
-    await cluster.askReplica(leader, { kind: 'order', driverEpoch: 1, epoch, order: step })
-    await cluster.world.advance(2000)
-  }
-  await order({ type: 'switch', promote: [NEW_PEER], demote: [peerId(10)] })
-  await order({ type: 'remove', peer: peerId(10) })
-  for (const other of [n2, n3, n4]) cluster.world.partition(n1, other, false)
-  await cluster.until(
-    () => (cluster.marks.get('eventual.handoff-completed') ?? 0) > 0,
-    'the handoff completes',
-  )
-  await cluster.until(() => cluster.peer(n1) === undefined, 'the peer is destroyed')
-  await cluster.world.advance(2000)
-  assert.deepEqual(await cluster.disk(n1), [])
-  await cluster.converge([n2, n3, n4])
+  await removeFirstReplica(cluster)
+  await reconnectFirstReplica(cluster)
   assert.equal(await cluster.readAt(n2, 'only n1'), 'acknowledged')
   assert.equal(await cluster.readAt(n3, 'key 1005'), undefined)
   assert.equal(await cluster.readAt(n4, 'key 1006'), 'value 6')
+})
+
+test('a removed replica that was away for long hands off its recent writes, and revives no deleted key', async () => {
+  const cluster = await startWithThreeReplicas({ region: { tombstoneMs: 60_000 } })
+  const [n1, n2, n3] = cluster.names as [NodeName, NodeName, NodeName]
+  await addReplica(cluster)
+  for (const other of [n2, n3, n4]) cluster.world.partition(n1, other)
+  await removeFirstReplica(cluster)
+  await cluster.writeAt(n2, [['key 1005', undefined]])
+  await cluster.world.advance(1_500_000)
+  assert.ok(!(await cluster.disk(n2)).includes('key 1005-'), 'the tombstone is purged')
+  // Until a restart, the cache of recent timestamps would reject the old value.
+  for (const name of [n2, n3, n4]) cluster.crash(name)
+  for (const name of [n2, n3, n4]) cluster.start(name)
+  await cluster.writeAt(n1, [['only n1', 'acknowledged']])
+  await reconnectFirstReplica(cluster)
+  assert.equal(await cluster.readAt(n2, 'only n1'), 'acknowledged')
+  assert.equal(await cluster.readAt(n3, 'key 1005'), undefined)
 })
