@@ -33,6 +33,8 @@ export interface Leadership {
   readonly progress: Map<PeerId, Progress>
   readonly reads: ReadRounds
   transferee: PeerId | undefined
+  /** The transfer also waits until this leader has applied its whole log. */
+  transfersAfterApply: boolean
   uncommittedBytes: number
   /** The commit index must be recomputed at the end of the turn. */
   commitDirty: boolean

@@ -42,6 +42,7 @@ export function becomeLeader(core: RaftCore): void {
     progress: new Map(),
     reads: new ReadRounds(),
     transferee: undefined,
+    transfersAfterApply: false,
     uncommittedBytes: uncommittedBytes(core),
     commitDirty: false,
   }
@@ -270,7 +271,7 @@ function promotesLaggingLearner(
  * date and makes it campaign. It aborts after an election timeout, or when the transferee goes
  * down.
  */
-export function transferTo(core: RaftCore, to: PeerId): TransferOutcome {
+export function transferTo(core: RaftCore, to: PeerId, afterApply: boolean): TransferOutcome {
   const { leadership, leader } = core
   if (!leadership) return { ok: false, reason: 'not-leader', leader }
   if (to === core.self) return { ok: false, reason: 'already-leader', leader }
@@ -278,6 +279,7 @@ export function transferTo(core: RaftCore, to: PeerId): TransferOutcome {
   if (core.down.has(to)) return { ok: false, reason: 'unreachable', leader }
   if (isBehind(core, leadership, to)) return { ok: false, reason: 'behind', leader }
   leadership.transferee = to
+  leadership.transfersAfterApply = afterApply
   core.electionElapsed = 0
   maybeSendTimeoutNow(core, leadership)
   return { ok: true }
@@ -296,9 +298,10 @@ function isBehind(core: RaftCore, { progress }: Leadership, to: PeerId): boolean
  * Sends TimeoutNow if the transferee is up to date. It is repeated on each accepted append, in case
  * it was lost.
  */
-function maybeSendTimeoutNow(core: RaftCore, leadership: Leadership): void {
+export function maybeSendTimeoutNow(core: RaftCore, leadership: Leadership): void {
   const { transferee } = leadership
   if (transferee === undefined) return
+  if (leadership.transfersAfterApply && core.applied < core.log.lastIndex) return
   if (leadership.progress.get(transferee)?.match === core.log.lastIndex) {
     core.send(transferee, { kind: 'timeout-now' })
   }

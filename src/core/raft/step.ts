@@ -25,6 +25,7 @@ import {
   tickFollower,
 } from './follower.ts'
 import {
+  maybeSendTimeoutNow,
   onAppendResponse,
   onHeartbeatResponse,
   onLogLost,
@@ -237,6 +238,7 @@ function onApplied(core: RaftCore, index: number): void {
   core.applied = index
   core.log.evict(index, core.config.tailBytes)
   core.log.evict(fullyReplicatedIndex(core), core.config.tailBytes / REPLICATED_CACHE_DIVISOR)
+  if (core.leadership?.transfersAfterApply) maybeSendTimeoutNow(core, core.leadership)
 }
 
 /**

@@ -155,3 +155,26 @@ test('a stopping node transfers leadership faster than an election timeout', asy
   await cluster.until(() => ![undefined, leader].includes(servingNode()), 'another node serves')
   assert.ok(cluster.world.clock.monotonicMs() - startMs < 500)
 })
+
+for (const [nodes, slow] of [
+  [3, 'the leader'],
+  [5, 'a majority'],
+] as const) {
+  test(`a transfer leaves no write undetermined if the disk of ${slow} is slow`, async () => {
+    const cluster = new RegionCluster({ nodes })
+    await cluster.bootstrap()
+    await cluster.put('a', '1')
+    const leader = await cluster.waitForServing()
+    const followers = cluster.names.filter((name) => name !== leader)
+    const stalled = slow === 'the leader' ? [leader] : followers.slice(1)
+    const resumes = stalled.map((name) => cluster.stallDisk(name))
+    const written = cluster.tryWrite(leader, write(put('a', '2')))
+    await cluster.world.advance(20)
+    cluster.send(regionActor.ref(leader, String(FIRST)), { kind: 'hand-over' })
+    await cluster.world.advance(20)
+    for (const resume of resumes) resume()
+    assert.equal(rejectionOf(await written), undefined)
+    const hasMoved = () => followers.some((name) => cluster.peer(name)?.status.serving)
+    await cluster.until(hasMoved, 'a follower serves', 500)
+  })
+}
