@@ -3,7 +3,9 @@
  * of the node's user threads, passes requests on to it, and reads and writes for it.
  */
 
+import { keyBytes } from '../../base/bytes.ts'
 import { unknownKind } from '../../core/durable/iam.ts'
+import { actorRow } from '../../core/durable/keys.ts'
 import type { CallOutcome } from '../../core/durable/run.ts'
 import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
 import type { RegionEpoch, RegionWriteError } from '../../core/flaredb/region/types.ts'
@@ -177,6 +179,8 @@ class RegionLink implements AttachedCoprocessor {
       return
     }
     if (this.#refuse(request, caller)) return
+    if (request.kind === 'call-actors')
+      for (const { actor } of request.calls) this.#region.addRequest(keyBytes(actorRow(actor)))
     const bytes = items.reduce((sum, { input }) => sum + ITEM_BYTES + input.length, 0)
     const options = { timeoutMs: this.#timeoutMs, now: true }
     this.#pending.add(caller)

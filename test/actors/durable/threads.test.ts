@@ -181,3 +181,19 @@ test('one slow job, as in a garbage collection, does not put its actor behind al
   await world.sendAll(await callsOf(world, [['a', 50], ['a', 1], ...busy]))
   assert.ok(runs.lastIndexOf('a') < 100, `it ran after ${runs.lastIndexOf('a')} others`)
 })
+
+test('a region splits by its rate of calls, although they share commits', async () => {
+  const { world } = createWorld({ region: { splitOps: 50 } })
+  const keys = [...'abcdefghijklmnopqrst']
+  await world.call('worker/a', 'work', 0)
+  for (let round = 0; round < 60; round++) {
+    await world.sendAll(
+      await callsOf(
+        world,
+        keys.map((each) => [each, 0]),
+      ),
+    )
+    await world.cluster.world.advance(200)
+  }
+  await world.regions(2)
+})

@@ -57,6 +57,8 @@ export interface CoprocessedRegion {
     options: WriteOptions,
     caller: CommandCaller,
   ): void
+  /** Counts one request that it serves itself, so that a hot region splits. */
+  addRequest(key: Bytes): void
   /** Counts as the region's load. See `RegionLoad.addWork`. */
   addWork(busyMs: number, keys: readonly Bytes[]): void
 }

@@ -117,6 +117,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       check: (epoch) => this.#reads.check(epoch),
       read: (request, linearizable, caller) => this.#reads.onRead(request, caller, linearizable),
       write: commands.onLeasedWrite.bind(commands),
+      addRequest: (key) => replica.load.sampleKey(key),
       addWork: (busyMs, keys) => replica.load.addWork(busyMs, keys),
     })
     const added = this.#coprocessor?.handlers ?? absentHandlers(coprocessor, { reason: 'not-here' })
