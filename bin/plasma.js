@@ -7,7 +7,7 @@
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import module, { createRequire } from 'node:module'
-import { homedir } from 'node:os'
+import { availableParallelism, homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import './imports.js'
@@ -22,6 +22,8 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const source = join(root, 'main.ts')
 const main = existsSync(source) ? source : join(root, 'dist/main.js')
 
+// Every sync and every read of every shard occupies a thread of libuv's pool, which has four by default.
+process.env.UV_THREADPOOL_SIZE ??= `${Math.max(4, Math.min(16, 2 * availableParallelism()))}`
 const isPrepared = setNodeOptions()
 if (process.versions.node.localeCompare(MIN_NODE_VERSION, 'en', { numeric: true }) >= 0) {
   if (!isPrepared && process.argv[2] === 'node') reexec()

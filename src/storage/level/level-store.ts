@@ -23,9 +23,12 @@ import type {
 
 /** Tuned on the put benchmark. */
 const TUNING = {
+  // A compaction rewrites at least four buffers, which must fit in the disk's reserve (`minFreeBytes`).
   writeBufferSize: 16 * 1024 * 1024,
   // Each compaction also rewrites the file that holds the often changed rows, so files stay small.
   maxFileSize: 2 * 1024 * 1024,
+  // Enough for 8 GB. An open table keeps its index in memory; see file-limit.ts for its descriptor.
+  maxOpenFiles: 4096,
   cacheSize: 32 * 1024 * 1024,
   // A random read decompresses a whole block. Blocks of 16 KiB would save 10% of a flush's work.
   blockSize: 4 * 1024,
