@@ -4,8 +4,8 @@
  */
 
 import { keyBytes } from '../../../base/bytes.ts'
-import { actorRow } from '../../../core/durable/keys.ts'
 import { unknownKind } from '../../../core/durable/iam.ts'
+import { actorRow } from '../../../core/durable/keys.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
 import type { RegionEpoch, RegionWriteError } from '../../../core/flaredb/region/types.ts'
