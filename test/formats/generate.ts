@@ -31,6 +31,9 @@ const EXEMPT = [
   // Protobuf, whose field numbers are in `proto`.
   'putVarint(target, offset + 1,',
   'putVarint64(target, offset + 1,',
+  // gRPC's framing.
+  'frame.writeUInt8(0)',
+  'frame.writeUInt32BE(message.length, 1)',
   // Files that are for the operator, or last for one run.
   'writeAtomically(tempFile,',
   'JSON.stringify(ready)',

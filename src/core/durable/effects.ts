@@ -1,16 +1,34 @@
 /** Begins the attempts of effects. A commit leases each attempt, which starts once that commit has succeeded. */
 
 import { VERSION_0_3 } from '../../base/versions.ts'
+import type { DurableLimits } from './limits.ts'
 import type { ActorRecord, Task } from './record.ts'
-import type { Environment } from './run.ts'
-import { findQueue, readTask, replaceTask } from './tasks.ts'
+import { findQueue, readTask, replaceTask, type TaskRows } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
 /** Leases end at multiples of this part of their duration, so that one commit finds many that have ended. */
 const LEASE_STEPS = 10
 
+export interface EffectEnvironment {
+  /** Cluster time in Unix milliseconds. */
+  readonly nowMs: number
+  readonly limits: DurableLimits
+  readonly rows: TaskRows
+  /** Whether the formats of this cluster version may be written. */
+  hasClusterVersion(version: number): boolean
+  /**
+   * Reserves the next attempt of an effect, which starts after the commit. `blocked`: it cannot start now.
+   * `running`: this thread still has the last one. `exhausted`: too many attempts were lost. `missing`: why the
+   * code cannot run it.
+   */
+  claim(
+    actor: ActorId,
+    task: Task,
+  ): 'claimed' | 'blocked' | 'running' | 'exhausted' | { missing: string }
+}
+
 /** The task with its next attempt. If the process is lost, the end of the lease starts another. */
-export function leased(task: Task, environment: Environment): Task {
+export function leased(task: Task, environment: EffectEnvironment): Task {
   const { nowMs, limits } = environment
   const { attempts } = task
   const endMs = nowMs + limits.leaseMs
@@ -26,7 +44,7 @@ export function startEffects(
   before: ActorRecord,
   { kind, key }: ActorId,
   ids: readonly number[],
-  environment: Environment,
+  environment: EffectEnvironment,
 ): ActorRecord {
   const { rows, nowMs } = environment
   let record = before

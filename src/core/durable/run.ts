@@ -4,23 +4,16 @@ import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
 import { deleteState, endLife } from './deletion.ts'
-import { startEffects } from './effects.ts'
+import { type EffectEnvironment, startEffects } from './effects.ts'
 import { writeEvents } from './events.ts'
 import type { CallAccess } from './iam.ts'
 import { actorRow } from './keys.ts'
 import { abbreviate, type DurableLimits, MAX_FAILURES } from './limits.ts'
 import { addOverflow, canRefuseRequest, enqueue, newSend, placeSends } from './outbox.ts'
-import type { ActorRecord, PendingTimer, Send, Task } from './record.ts'
+import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import type { RowCache } from './row-cache.ts'
 import { outcomeOf, type TaskRows } from './tasks.ts'
-import type {
-  ActorCall,
-  ActorId,
-  ActorProblem,
-  CallResult,
-  DurableCaller,
-  UserCodeLabel,
-} from './types.ts'
+import type { ActorCall, ActorProblem, CallResult, DurableCaller, UserCodeLabel } from './types.ts'
 
 /** One run of a handler or timer. */
 export interface Invocation extends UserCodeLabel {
@@ -64,12 +57,7 @@ export type InvocationResult =
   | ((Threw | Rejected) & { readonly stack?: string })
   | Missed
 
-export interface Environment {
-  /** Cluster time in Unix milliseconds. */
-  readonly nowMs: number
-  readonly limits: DurableLimits
-  /** Whether the formats of this cluster version may be written. */
-  hasClusterVersion(version: number): boolean
+export interface Environment extends EffectEnvironment {
   /** For how long this thread has had its code. 0 if that is known to be out of date. */
   codeAgeMs(): number
   /** As in the region's descriptor. */
@@ -91,15 +79,6 @@ export interface Environment {
   retryDelayMs(kind: string, attempts: number): number | undefined
   /** When a repeating timer runs next. Undefined if its schedule has ended. */
   nextDueMs(timer: PendingTimer): number | undefined
-  /**
-   * Reserves the next attempt of an effect, which starts after the commit. `blocked`: it cannot start now.
-   * `running`: this thread still has the last one. `exhausted`: too many attempts were lost. `missing`: why the
-   * code cannot run it.
-   */
-  claim(
-    actor: ActorId,
-    task: Task,
-  ): 'claimed' | 'blocked' | 'running' | 'exhausted' | { missing: string }
   /** Reports what became of a handler that no client waits for. */
   observe(invocation: Invocation, outcome: Observed): void
   mark(name: Mark): void
