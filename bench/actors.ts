@@ -1,7 +1,7 @@
 /** The actors that the nodes of the benchmark load. They use only `plasma-cluster/actors`. */
 
 import { z } from 'zod'
-import { collection, defineDurableActor, handler, query } from '../src/actors/index.ts'
+import { collection, type DurableActor, defineDurableActor, defineEffect, handler, query, resultHandler } from '../src/actors/index.ts'
 
 /** A fixed amount of work, because a handler that waited for the clock would need no core. */
 const COMPUTE_STEPS = 5_000_000
@@ -30,6 +30,49 @@ export const counter = defineDurableActor({
       z.number(),
       (state, amount) => (state.count += amount * Math.sign(xorshift(COMPUTE_STEPS))),
     ),
+  },
+})
+
+const items = Array.from({ length: 1000 }, (_, id) => ({ id, name: `item number ${id}`, price: id * 7 }))
+
+/** A counter in a state of 50 kB. */
+export const large = defineDurableActor({
+  kind: 'large',
+  state: z.object({
+    count: z.number().default(0),
+    items: z.array(z.object({ id: z.int(), name: z.string(), price: z.int() })).default(items),
+  }),
+  handlers: {
+    add: handler(z.number(), (state, amount) => (state.count += amount)),
+    get: query(z.void(), (state) => state.count),
+  },
+})
+
+const progress = z.object({ done: z.int(), steps: z.int(), origin: z.string() })
+
+const step = defineEffect({
+  name: 'step',
+  input: progress,
+  output: progress,
+  run: async (before) => ({ ...before, done: before.done + 1 }),
+})
+
+export const chain: DurableActor = defineDurableActor({
+  kind: 'chain',
+  state: z.object({}),
+  events: { finished: z.int() },
+  handlers: {
+    effects: handler(progress, (_, input, { run }) => void run(step, input, { onResult: 'next' })),
+    next: resultHandler(step, (_, result, { run, emit }) => {
+      if (!result.ok) throw new Error(result.error.message)
+      if (result.value.done < result.value.steps) run(step, result.value, { onResult: 'next' })
+      else emit('finished', result.value.done)
+    }),
+    // Two actors take turns, so an even number of messages ends at the first.
+    messages: handler(progress, (_, { done, steps, origin }, { send, emit }) => {
+      if (done === steps) emit('finished', done)
+      else send(chain, done % 2 === 0 ? `peer of ${origin}` : origin).messages?.({ done: done + 1, steps, origin })
+    }),
   },
 })
 

@@ -11,6 +11,7 @@ import { HttpClient } from './clients/http-client.ts'
 import { LightClient } from './clients/light-client.ts'
 import { ETCD } from './clients/methods.ts'
 import { etcdArguments, NodeProcess } from './node-process.ts'
+import { deployDbos } from './peers/dbos.ts'
 import { type Deployment, isPeer } from './peers/peer.ts'
 import { deployRestate } from './peers/restate.ts'
 import { deployWorkerd } from './peers/workerd.ts'
@@ -216,6 +217,7 @@ async function deploy(
 ): Promise<Deployment> {
   if (system === 'restate') return deployRestate(local)
   if (system === 'workerd') return deployWorkerd(local)
+  if (system === 'dbos') return deployDbos(local)
   const isEtcd = system === 'etcd'
   const sets = [
     system,

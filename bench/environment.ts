@@ -5,6 +5,7 @@ import { statfsSync } from 'node:fs'
 import { availableParallelism, cpus, tmpdir } from 'node:os'
 import { versionOfPackage } from '../src/node/config/own-files.ts'
 import type { Options } from './options.ts'
+import { postgresDirectory } from './peers/dbos.ts'
 import { install } from './peers/packages.ts'
 
 export interface Environment {
@@ -12,6 +13,7 @@ export interface Environment {
   readonly etcd: string | undefined
   readonly restate?: string
   readonly workerd?: string
+  readonly dbos?: string
   readonly node: string
   readonly cpu: string
   readonly cores: number
@@ -47,6 +49,7 @@ export function describeEnvironment(options: Options, hasNamespace: boolean): En
   if (process.platform !== 'linux') throw new Error('the benchmark needs Linux, for /proc')
   const { scale, sets, systems } = options
   const etcd = systems.includes('etcd') ? etcdVersion(options.etcd) : undefined
+  if (systems.includes('dbos')) postgresDirectory()
   const warnings: string[] = []
   if (etcd !== undefined && etcd.localeCompare('3.5', 'en', { numeric: true }) < 0) {
     warnings.push(`etcd ${etcd} is older than 3.5; ${GET_ETCD}`)
@@ -67,6 +70,7 @@ export function describeEnvironment(options: Options, hasNamespace: boolean): En
     etcd,
     ...(systems.includes('restate') && { restate: install('restate') }),
     ...(systems.includes('workerd') && { workerd: install('workerd') }),
+    ...(systems.includes('dbos') && { dbos: install('dbos') }),
     node: process.versions.node,
     cpu: cpus()[0]?.model ?? 'unknown',
     cores: availableParallelism(),

@@ -1,9 +1,9 @@
-/** A server process, and its resource use according to /proc. */
+/** A server process with its children, and their resource use according to /proc. */
 
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { globSync, writeFileSync } from 'node:fs'
 import { LOOPBACK, type LocalCluster, type LocalNode } from '../src/local/cluster.ts'
 import { LocalProcess } from '../src/local/process.ts'
-import { diskBytes, memoryBytes } from '../src/local/usage.ts'
+import { diskBytes, memoryBytes, processTree, procFile } from '../src/local/usage.ts'
 
 const TICKS_PER_SECOND = 100
 /** Writing this to `clear_refs` sets the peak resident memory to the current one. See proc(5). */
@@ -56,32 +56,25 @@ export class NodeProcess {
     await child?.stop('SIGKILL')
   }
 
-  /** User and system time of all threads. */
+  /** User and system time of all threads, and of all children, including those that have exited. */
   cpuSeconds(): number {
-    if (!this.isRunning) return 0
-    const stat = readFileSync(this.#procFile('stat'), 'utf8')
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND
+    const times = this.#read('stat').flatMap((stat) => stat.slice(stat.lastIndexOf(')') + 2).split(' ').slice(11, 15))
+    return sum(times) / TICKS_PER_SECOND
   }
 
   /** The CPU time of each thread, by its ID. */
   threadMicros(): Map<string, number> {
     const micros = new Map<string, number>()
-    for (const id of this.isRunning ? readdirSync(this.#procFile('task')) : []) {
-      try {
-        const nanos = readFileSync(this.#procFile(`task/${id}/schedstat`), 'utf8').split(' ')[0]
-        micros.set(id, Number(nanos) / 1000)
-      } catch {
-        // The thread has exited.
-      }
+    for (const pid of this.#pids) {
+      for (const task of globSync('task/*', { cwd: `/proc/${pid}` }))
+        micros.set(task, Number(procFile(pid, `${task}/schedstat`).split(' ')[0]) / 1000)
     }
     return micros
   }
 
   /** Bytes sent to the disk, in whole pages. */
   writtenBytes(): number {
-    const io = this.isRunning ? readFileSync(this.#procFile('io'), 'utf8') : ''
-    return Number(/^write_bytes: (\d+)/m.exec(io)?.[1] ?? 0)
+    return sum(this.#read('io').map((io) => /^write_bytes: (\d+)/m.exec(io)?.[1] ?? '0'))
   }
 
   /** In bytes. Resident memory includes mapped files, which most systems use. Anonymous memory does not. */
@@ -93,7 +86,13 @@ export class NodeProcess {
 
   /** Returns the resident bytes, from which the peak now starts. */
   resetPeakMemory(): number {
-    if (this.isRunning) writeFileSync(this.#procFile('clear_refs'), RESET_PEAK)
+    for (const pid of this.#pids) {
+      try {
+        writeFileSync(`/proc/${pid}/clear_refs`, RESET_PEAK)
+      } catch {
+        // It has exited.
+      }
+    }
     return this.memory().resident
   }
 
@@ -101,10 +100,16 @@ export class NodeProcess {
     return diskBytes(this.#node.data)
   }
 
-  #procFile(name: string): string {
-    return `/proc/${this.#child?.pid}/${name}`
+  get #pids(): number[] {
+    return this.#child?.isRunning ? processTree(this.#child.pid) : []
+  }
+
+  #read(name: string): string[] {
+    return this.#pids.map((pid) => procFile(pid, name))
   }
 }
+
+const sum = (numbers: readonly string[]): number => numbers.reduce((total, each) => total + Number(each), 0)
 
 /** Runs etcd in the place of a node. */
 export function etcdArguments(node: LocalNode, members: readonly LocalNode[]): string[] {

@@ -5,6 +5,7 @@ import type { ClusterOptions } from './cluster.ts'
 import { isPeer, PEERS } from './peers/peer.ts'
 import { ACTOR_ROWS } from './rows/actors.ts'
 import { BACKUP_ROWS } from './rows/backup.ts'
+import { CHAIN_ROWS } from './rows/chains.ts'
 import { CONTENTION_ROWS } from './rows/contention.ts'
 import { COMPUTE_ROWS, COUNTER_ROWS } from './rows/counters.ts'
 import { FLAREDB_GROWTH_ROWS } from './rows/flaredb-growth.ts'
@@ -33,6 +34,7 @@ export const DEFAULT_ROWS: readonly Row[] = [
   ...CONTENTION_ROWS,
   ...GROWTH_ROWS,
   ...COUNTER_ROWS,
+  ...CHAIN_ROWS,
   ...LEADERBOARD_ROWS,
   ...COMPUTE_ROWS,
   ...SUBSCRIBER_ROWS,
@@ -67,7 +69,7 @@ const DEFAULT_SYSTEMS = `${PEERS},shards=0,shards=2`
 
 export const USAGE = `Usage: plasma bench [ROW...] [options]
 
-Compares Plasma with etcd 3.5, and its durable actors with Restate and workerd, on local nodes. Installs those two
+Compares Plasma with etcd 3.5, and its durable actors with Restate, workerd and DBOS, on local nodes. Installs those
 from npm into ~/.cache/plasma-bench if a row needs them. A terminal gets tables, and a pipe JSON.
 
   --rows LIST      rows to run, like ROW; the first word of a name, such as ycsb, selects all that share it

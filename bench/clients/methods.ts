@@ -9,7 +9,6 @@ import {
   type WatchRequest,
 } from '../../src/rpc/proto/etcdserverpb/watch.ts'
 import { KvDefinition } from '../../src/rpc/proto/flaredb/v1/flaredb.ts'
-import { ActorsDefinition } from '../../src/rpc/proto/plasma/v1/actors.ts'
 
 export interface Method<Request, Response> {
   readonly path: string
@@ -64,11 +63,6 @@ export const FLAREDB = {
   get: defineMethod(KvDefinition, KvDefinition.methods.get),
   put: defineMethod(KvDefinition, KvDefinition.methods.put),
   scan: defineMethod(KvDefinition, KvDefinition.methods.scan),
-}
-
-export const ACTORS = {
-  openSession: defineMethod(ActorsDefinition, ActorsDefinition.methods.openSession),
-  call: defineMethod(ActorsDefinition, ActorsDefinition.methods.call),
 }
 
 export function createWatch(request: Partial<WatchCreateRequest>): WatchRequest {

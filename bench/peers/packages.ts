@@ -1,4 +1,4 @@
-/** Installs Restate and workerd from npm, into a cache directory that only the benchmark uses. */
+/** Installs Restate, workerd and DBOS from npm, into a cache directory that only the benchmark uses. */
 
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
@@ -6,20 +6,23 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { makeDirectory } from '../../src/node/os/directories.ts'
 
-const VERSIONS = { restate: '1.8.1', restateSdk: '1.17.2', workerd: '1.20261211.1' } as const
+const VERSIONS = { restate: '1.8.1', restateSdk: '1.17.2', workerd: '1.20261211.1', dbos: '5.3.0' } as const
 
-/** The first package of each peer has an optional dependency that contains the executable. */
+/** The first package of each server has an optional dependency that contains the executable. */
 const PACKAGES = {
   restate: [
     `@restatedev/restate-server@${VERSIONS.restate}`,
     `@restatedev/restate-sdk@${VERSIONS.restateSdk}`,
   ],
   workerd: [`workerd@${VERSIONS.workerd}`],
+  dbos: [`@dbos-inc/dbos-sdk@${VERSIONS.dbos}`],
 }
 
 const EXECUTABLES = {
   restate: `@restatedev/restate-server-linux-${process.arch}/bin/restate-server`,
   workerd: `@cloudflare/workerd-linux-${process.arch.replace('x', '')}/bin/workerd`,
+  // A library, so any file shows that it is installed.
+  dbos: '@dbos-inc/dbos-sdk/package.json',
 }
 
 export type ActorPeerName = keyof typeof PACKAGES

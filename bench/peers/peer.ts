@@ -3,7 +3,7 @@
 import type { LocalCluster } from '../../src/local/cluster.ts'
 import type { NodeProcess } from '../node-process.ts'
 
-export const PEERS = ['etcd', 'restate', 'workerd'] as const
+export const PEERS = ['etcd', 'restate', 'workerd', 'dbos'] as const
 
 export type Peer = (typeof PEERS)[number]
 
@@ -11,7 +11,7 @@ export const isPeer = (system: string): system is Peer => PEERS.some((peer) => p
 
 /**
  * The processes of another runtime for durable actors, not yet started. Its nodes serve the counter of
- * `bench/actors.ts` as `POST /counter/KEY/HANDLER`, with JSON as the input and the reply.
+ * `bench/actors.ts` as `POST /counter/KEY/HANDLER`, or empty steps as `POST /steps/run`, with JSON as the input and the reply.
  */
 export interface Deployment {
   readonly nodes: readonly NodeProcess[]

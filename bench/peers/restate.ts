@@ -21,7 +21,17 @@ const counter = restate.object({
     get: restate.handlers.object.shared(async (context) => (await context.get('count')) ?? 0),
   },
 })
-const handler = restate.createEndpointHandler({ services: [counter] })
+const steps = restate.service({
+  name: 'steps',
+  handlers: {
+    async run(context, count) {
+      let done = 0
+      while (done < count) done = await context.run('step', async () => done + 1)
+      return done
+    },
+  },
+})
+const handler = restate.createEndpointHandler({ services: [counter, steps] })
 require('node:http2').createServer(handler).listen(Number(port), host)
 `
 

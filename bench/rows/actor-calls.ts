@@ -1,13 +1,13 @@
 /** Calls to durable actors, in the same form for Plasma and for its peers. */
 
+import { connect } from '../../src/client/connect.ts'
 import { packageFile } from '../../src/node/config/own-files.ts'
-import { ACTORS } from '../clients/methods.ts'
 import { type Cluster, retry } from '../cluster.ts'
 import { cycle } from './row.ts'
 
 export const ACTOR_FILES = [packageFile('bench/actors.ts')]
 
-const READY_SECONDS = 60
+export const READY_SECONDS = 60
 
 /**
  * The input and the reply are JSON, or empty for no value. An actor may have one call at a time, and so may an
@@ -20,7 +20,7 @@ export type Call = (
   input: string,
 ) => Promise<string>
 
-/** Opens connections, spread evenly over the nodes, and waits until every node serves calls. */
+/** Connects through the shipped client, or opens HTTP connections, spread evenly over the nodes, and waits until every node serves calls. */
 export async function connectActors(
   cluster: Cluster,
   connections: number,
@@ -28,7 +28,7 @@ export async function connectActors(
   usesHttp = !cluster.isPlasma,
 ) {
   const count = Math.max(connections, cluster.nodes.length)
-  const callTo = await (usesHttp ? overHttp : overGrpc)(cluster, count)
+  const callTo = usesHttp ? overHttp(cluster, count) : withClient(cluster)
   // In Plasma, the first call creates the namespace.
   for (const node of cluster.nodes.keys()) {
     await retry(READY_SECONDS, () => callTo('counter')(node, 'first', 'add', '0'))
@@ -36,22 +36,20 @@ export async function connectActors(
   return callTo(kind)
 }
 
-async function overGrpc(cluster: Cluster, count: number) {
-  const clients = cluster.lightClients(count)
-  const open = () => cycle(clients, 0).call(ACTORS.openSession, {})
-  const { session } = await retry(READY_SECONDS, open)
-  let sequence = 0n
+/** One shipped client for each node. */
+export const actorClients = (cluster: Cluster) =>
+  cluster.endpoints.map((each) => cluster.closeAfterRow(connect({ endpoints: [each] })).actors)
+
+function withClient(cluster: Cluster) {
+  const clients = actorClients(cluster)
   return (kind: string): Call =>
     async (connection, key, handler, input) => {
-      sequence++
-      const request = { kind, key, handler, input, session, sequence, ackedBelow: sequence }
-      const { reply, exception } = await cycle(clients, connection).call(ACTORS.call, request)
-      if (exception !== undefined) throw new Error(`${handler} threw: ${exception.message}`)
-      return reply
+      const value = input === '' ? undefined : JSON.parse(input)
+      return JSON.stringify(await cycle(clients, connection).call(kind, key, handler, value)) ?? ''
     }
 }
 
-async function overHttp(cluster: Cluster, count: number) {
+function overHttp(cluster: Cluster, count: number) {
   const clients = cluster.httpClients(count)
   const prefix = cluster.isPlasma ? '/v1/actors' : ''
   return (kind: string): Call =>

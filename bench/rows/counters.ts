@@ -1,5 +1,6 @@
 /** Durable counters: beside Restate and workerd, as queries, and with handlers that compute. */
 
+import { connect } from '../../src/client/connect.ts'
 import type { Cluster } from '../cluster.ts'
 import { ACTOR_FILES, connectActors } from './actor-calls.ts'
 import { closedLoop, expectCount, type Row, randomBelow, scaled, type Workload } from './row.ts'
@@ -15,6 +16,10 @@ interface Load {
   readonly callers: number
   /** Where a call takes long, the start and the end would distort a short round. */
   readonly roundSeconds?: number
+  /** Default: `counter`. */
+  readonly kind?: string
+  /** The short-lived clients that have called each counter before. There are then fewer counters. */
+  readonly visitors?: number
 }
 
 const INCREMENTS: Load = { handler: 'add', callers: IN_FLIGHT }
@@ -22,8 +27,14 @@ const COMPUTING: Load = { handler: 'compute', callers: 50, roundSeconds: 4 }
 
 /** Every reply must be the number of increments that its counter has had. */
 async function counters(cluster: Cluster, scale: number, load: Load, usesHttp?: boolean) {
-  const call = await connectActors(cluster, IN_FLIGHT, 'counter', usesHttp)
-  const counts = new Uint32Array(IN_FLIGHT * scaled(KEYS / IN_FLIGHT, scale))
+  const { kind = 'counter', visitors = 0 } = load
+  const call = await connectActors(cluster, IN_FLIGHT, kind, usesHttp)
+  const counts = new Uint32Array(IN_FLIGHT * (visitors > 0 ? 1 : scaled(KEYS / IN_FLIGHT, scale)))
+  for (let i = 0; i < visitors * scale; i++) {
+    const client = connect({ endpoints: cluster.endpoints })
+    await Promise.all(Array.from(counts, (_, key) => client.actors.call(kind, `${key}`, 'add', 0)))
+    client.close()
+  }
   const forEachKey = async (visit: (connection: number, key: number) => Promise<void>) => {
     let next = 0
     const operations = counts.length
@@ -72,13 +83,16 @@ const counterRow = (setup: Setup, name: string, title: string, load: Load): Row 
 
 const THREE: Setup = { cluster: 'three nodes', peers: ['restate'] }
 const ONE: Setup = { ...THREE, cluster: 'one node', nodes: 1, peers: ['workerd', 'restate'] }
-const HTTP: Setup = { ...ONE, peers: [], usesHttp: true }
+const ALONE: Setup = { ...ONE, peers: [] }
+const HTTP: Setup = { ...ALONE, usesHttp: true }
 const QUERIES: Setup = { ...THREE, peers: [] }
 
 export const COUNTER_ROWS: readonly Row[] = [
   counterRow(ONE, 'one-100', 'Counters on one node', INCREMENTS),
   counterRow(ONE, 'one-single', 'Counters on one node', { handler: 'add', callers: 1 }),
   counterRow(HTTP, 'http-100', 'Counters on one node over HTTP', INCREMENTS),
+  counterRow(ALONE, 'aged-100', 'Counters that 300 clients have called', { ...INCREMENTS, visitors: 300 }),
+  counterRow(ALONE, 'large-100', 'Counters in states of 50 kB', { ...INCREMENTS, kind: 'large' }),
   counterRow(THREE, 'three-100', 'Counters on three nodes', INCREMENTS),
   counterRow(THREE, 'three-single', 'Counters on three nodes', { handler: 'add', callers: 1 }),
   counterRow(QUERIES, 'query-100', 'Queries', { handler: 'get', callers: IN_FLIGHT }),

@@ -5,10 +5,27 @@ import { join } from 'node:path'
 
 const BLOCK_BYTES = 512
 
-/** A field of the process's status in /proc. Throws if there is no such process. */
+/** A file of a process in /proc. Empty if it has exited. */
+export function procFile(pid: number, name: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, 'utf8')
+  } catch {
+    return ''
+  }
+}
+
+/** The process and its descendants, such as a node's actor processes. */
+export function processTree(pid: number): number[] {
+  const children = procFile(pid, `task/${pid}/children`).match(/\d+/g) ?? []
+  return [pid, ...children.flatMap((child) => processTree(Number(child)))]
+}
+
+/** The sum of a field of the status in /proc over the process's tree. Throws if there is no such process. */
 export function memoryBytes(pid: number, field: string): number {
-  const status = readFileSync(`/proc/${pid}/status`, 'utf8')
-  return Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)?.[1] ?? 0) * 1024
+  statSync(`/proc/${pid}`)
+  const pattern = new RegExp(`^${field}:\\s+(\\d+)`, 'm')
+  const kibOf = (each: number): number => Number(pattern.exec(procFile(each, 'status'))?.[1] ?? 0)
+  return processTree(pid).reduce((sum, each) => sum + kibOf(each) * 1024, 0)
 }
 
 /** Allocated bytes, which include preallocated log files. */
