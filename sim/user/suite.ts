@@ -45,7 +45,7 @@ const SLOW_HANDLERS = 50
 const ANSWERS = ['threw', 'invalid', 'not-found', 'incompatible']
 /** In place of a timer's result, these make the host try again later. The actor's other timers pass a paused one. */
 const DELAYED: Rejected = { type: 'rejected', code: 'overloaded', text: 'a fault has delayed it' }
-const PAUSED: Rejected = { type: 'rejected', code: 'unavailable', text: 'the run is settling' }
+const PAUSED: Rejected = { type: 'rejected', code: 'no-space', text: 'the run is settling' }
 
 const STAGE_LIMIT_MS = 60_000
 /** A fault on nodes delays something by at most this share of a stage's limit. */

@@ -17,6 +17,8 @@ const SHARED = ['src/core', 'src/actors', 'src/storage', 'src/runtime']
 const REPLACED = [
   'src/storage/level/',
   'src/runtime/threads/',
+  // Only a deployment calls it.
+  'src/actors/durable/code/check.ts',
   // Only IAM's request handlers call these.
   'src/core/iam/reverse.ts',
   'src/core/iam/disclosure.ts',

@@ -34,8 +34,8 @@ import type { Scheduler } from '../../engine/world/scheduler.ts'
 import { ModelContext } from './context.ts'
 
 const YEAR_MS = 365 * 86_400_000
-/** No thread is lost, so renewing leases would only cost time. */
-const LIMITS = { ...DURABLE_LIMITS, leaseMs: YEAR_MS }
+/** No process is lost, so renewing leases would only cost time. A fault may pause a client for days before its retry. */
+const LIMITS = { ...DURABLE_LIMITS, leaseMs: YEAR_MS, resultsMs: YEAR_MS }
 const ONE_HANDLER_PER_JOB = { fits: () => false, countHandler() {} }
 
 /** What the actors of a model share. */

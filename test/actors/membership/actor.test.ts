@@ -8,6 +8,7 @@ import { membershipActor } from '../../../src/actors/membership/protocol.ts'
 import { type GroupId, type NodeName, nodeName, peerId } from '../../../src/base/ids.ts'
 import { askAsync } from '../../../src/runtime/index.ts'
 import { CHAINFIRE, InlineCluster } from '../../support/inline-cluster.ts'
+import { MemoryStore } from '../../support/memory-store.ts'
 import { rejectionOf, replyOf } from '../../support/region-cluster.ts'
 import { ChangingCluster } from './changing-cluster.ts'
 
@@ -181,10 +182,15 @@ test('a change that a deposed leader forwards late is not left unnoticed', async
   }
 })
 
-test('a change that the disk of the leader has no room for says so on every node', async () => {
-  const limits = { minFreeBytes: Number.POSITIVE_INFINITY }
-  const cluster = new InlineCluster({ nodes: 3, workers: 0, limits })
+test('a change that the disk of the leader has no room for says so on every node', async (t) => {
+  const cluster = new InlineCluster({ nodes: 3, workers: 0 })
   await cluster.leader(20_000, SYSTEM)
+  t.mock.method(MemoryStore.prototype, 'stats', () => ({
+    diskBytes: 0,
+    levelZeroFiles: 0,
+    freeBytes: 0,
+  }))
+  await cluster.world.advance(1000)
   for (const name of cluster.names) {
     assert.match(rejectionOf(await cluster.change(name, RESERVATION))?.message ?? '', /disk space/)
   }

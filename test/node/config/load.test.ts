@@ -69,7 +69,8 @@ describe('a valid config', () => {
   })
   it('has the same default limits as the Raft groups and the API', () => {
     const { limits: all, raft } = load(VALID)
-    const { handlerTimeoutMs: _, keepSeconds, corruptCheckSeconds, ...rest } = all
+    const { handlerTimeoutMs: _, actorMemoryBytes: __, stopEffectsMs: ___, ...others } = all
+    const { keepSeconds, corruptCheckSeconds, ...rest } = others
     const limits = {
       ...rest,
       keepMs: keepSeconds * 1000,
