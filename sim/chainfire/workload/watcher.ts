@@ -75,9 +75,14 @@ export class Watcher {
     return record === undefined ? 0 : watchedUpTo(record)
   }
 
-  /** Requests a progress notification. */
+  /** Requests a progress notification. As in etcd, a watcher that starts in the future would prevent it. */
   requestProgress(): void {
     this.#context.requestDrain()
+    for (const [id, { create, responses }] of this.#records.entries()) {
+      const last = responses.at(-1)?.response
+      if (id > 0 && last && !last.canceled && create.startRevision > last.header.revision)
+        this.#stream?.cancel(id)
+    }
     this.#stream?.progress()
   }
 
