@@ -344,6 +344,9 @@ test('a node that disables deployed code stops deployments, and hands its actors
 })
 
 test('a store that joins gets the code', async () => {
+  // It copies `deploy.enabled` from whichever member redeems its ticket.
+  await cluster.child(2).stop()
+  await cluster.startNode(2)
   await catchesUp(await cluster.join({ role: 'store' }), 7)
 })
 
