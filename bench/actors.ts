@@ -1,7 +1,15 @@
 /** The actors that the nodes of the benchmark load. They use only `plasma-cluster/actors`. */
 
 import { z } from 'zod'
-import { collection, type DurableActor, defineDurableActor, defineEffect, handler, query, resultHandler } from '../src/actors/index.ts'
+import {
+  collection,
+  type DurableActor,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  query,
+  resultHandler,
+} from '../src/actors/index.ts'
 
 /** A fixed amount of work, because a handler that waited for the clock would need no core. */
 const COMPUTE_STEPS = 5_000_000
@@ -33,7 +41,11 @@ export const counter = defineDurableActor({
   },
 })
 
-const items = Array.from({ length: 1000 }, (_, id) => ({ id, name: `item number ${id}`, price: id * 7 }))
+const items = Array.from({ length: 1000 }, (_, id) => ({
+  id,
+  name: `item number ${id}`,
+  price: id * 7,
+}))
 
 /** A counter in a state of 50 kB. */
 export const large = defineDurableActor({
@@ -71,7 +83,12 @@ export const chain: DurableActor = defineDurableActor({
     // Two actors take turns, so an even number of messages ends at the first.
     messages: handler(progress, (_, { done, steps, origin }, { send, emit }) => {
       if (done === steps) emit('finished', done)
-      else send(chain, done % 2 === 0 ? `peer of ${origin}` : origin).messages?.({ done: done + 1, steps, origin })
+      else
+        send(chain, done % 2 === 0 ? `peer of ${origin}` : origin).messages?.({
+          done: done + 1,
+          steps,
+          origin,
+        })
     }),
   },
 })

@@ -58,7 +58,12 @@ export class NodeProcess {
 
   /** User and system time of all threads, and of all children, including those that have exited. */
   cpuSeconds(): number {
-    const times = this.#read('stat').flatMap((stat) => stat.slice(stat.lastIndexOf(')') + 2).split(' ').slice(11, 15))
+    const times = this.#read('stat').flatMap((stat) =>
+      stat
+        .slice(stat.lastIndexOf(')') + 2)
+        .split(' ')
+        .slice(11, 15),
+    )
     return sum(times) / TICKS_PER_SECOND
   }
 
@@ -109,7 +114,8 @@ export class NodeProcess {
   }
 }
 
-const sum = (numbers: readonly string[]): number => numbers.reduce((total, each) => total + Number(each), 0)
+const sum = (numbers: readonly string[]): number =>
+  numbers.reduce((total, each) => total + Number(each), 0)
 
 /** Runs etcd in the place of a node. */
 export function etcdArguments(node: LocalNode, members: readonly LocalNode[]): string[] {

@@ -37,28 +37,56 @@ awaitDatabase()
 export function postgresDirectory(): string {
   const directory = globSync('/usr/lib/postgresql/*/bin').sort().at(-1)
   if (directory !== undefined) return directory
-  throw new Error("DBOS needs PostgreSQL; install Debian's postgresql, or leave dbos out of --systems")
+  throw new Error(
+    "DBOS needs PostgreSQL; install Debian's postgresql, or leave dbos out of --systems",
+  )
 }
 
 /** PostgreSQL refuses to run as root. By default, it syncs each commit. */
 function postgresCommand(program: string, ...args: string[]): string[] {
-  const asUser = process.getuid?.() === 0 ? ['unshare', '--user', '--map-user=1', '--map-group=1'] : []
+  const asUser =
+    process.getuid?.() === 0 ? ['unshare', '--user', '--map-user=1', '--map-group=1'] : []
   return [...asUser, join(postgresDirectory(), program), ...args]
 }
 
 export const deployDbos: Deploy = async (local) => {
   const node = local.nodes[0] as LocalNode
   const database = await local.addNode()
-  const [initdb = '', ...args] = postgresCommand('initdb', '-D', node.data, '-U', 'bench', '-A', 'trust')
+  const [initdb = '', ...args] = postgresCommand(
+    'initdb',
+    '-D',
+    node.data,
+    '-U',
+    'bench',
+    '-A',
+    'trust',
+  )
   execFileSync(initdb, args, { stdio: 'pipe' })
   const address = ['-h', LOOPBACK, '-p', `${portOf(database.endpoint)}`, '-k', '']
   // Otherwise a killed server leaves files in /dev/shm.
-  const server = postgresCommand('postgres', '-D', node.data, ...address, '-c', 'dynamic_shared_memory_type=mmap')
+  const server = postgresCommand(
+    'postgres',
+    '-D',
+    node.data,
+    ...address,
+    '-c',
+    'dynamic_shared_memory_type=mmap',
+  )
   const file = join(local.directory, 'steps.cjs')
   writeFileSync(file, SERVICE)
   const sdk = join(directoryOf('dbos'), 'node_modules/@dbos-inc/dbos-sdk')
   const url = `postgresql://bench:bench@${database.endpoint}/dbos`
-  const service = ['env', '-u', 'NODE_OPTIONS', process.execPath, file, sdk, url, LOOPBACK, `${portOf(node.endpoint)}`]
+  const service = [
+    'env',
+    '-u',
+    'NODE_OPTIONS',
+    process.execPath,
+    file,
+    sdk,
+    url,
+    LOOPBACK,
+    `${portOf(node.endpoint)}`,
+  ]
   return {
     nodes: [new NodeProcess(local, node, service)],
     services: [new NodeProcess(local, database, server)],

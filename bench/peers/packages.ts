@@ -6,7 +6,12 @@ import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { makeDirectory } from '../../src/node/os/directories.ts'
 
-const VERSIONS = { restate: '1.8.1', restateSdk: '1.17.2', workerd: '1.20261211.1', dbos: '5.3.0' } as const
+const VERSIONS = {
+  restate: '1.8.1',
+  restateSdk: '1.17.2',
+  workerd: '1.20261211.1',
+  dbos: '5.3.0',
+} as const
 
 /** The first package of each server has an optional dependency that contains the executable. */
 const PACKAGES = {

@@ -28,7 +28,8 @@ function onPlasma(cluster: Cluster, handler: Handler): Run {
 
 function onPeer(cluster: Cluster): Run {
   const clients = cluster.httpClients(IN_FLIGHT)
-  return async (connection) => Number(await cycle(clients, connection).post('/steps/run', `${STEPS}`))
+  return async (connection) =>
+    Number(await cycle(clients, connection).post('/steps/run', `${STEPS}`))
 }
 
 async function chains(cluster: Cluster, handler: Handler, callers: number): Promise<Workload> {

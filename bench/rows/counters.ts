@@ -91,7 +91,10 @@ export const COUNTER_ROWS: readonly Row[] = [
   counterRow(ONE, 'one-100', 'Counters on one node', INCREMENTS),
   counterRow(ONE, 'one-single', 'Counters on one node', { handler: 'add', callers: 1 }),
   counterRow(HTTP, 'http-100', 'Counters on one node over HTTP', INCREMENTS),
-  counterRow(ALONE, 'aged-100', 'Counters that 300 clients have called', { ...INCREMENTS, visitors: 300 }),
+  counterRow(ALONE, 'aged-100', 'Counters that 300 clients have called', {
+    ...INCREMENTS,
+    visitors: 300,
+  }),
   counterRow(ALONE, 'large-100', 'Counters in states of 50 kB', { ...INCREMENTS, kind: 'large' }),
   counterRow(THREE, 'three-100', 'Counters on three nodes', INCREMENTS),
   counterRow(THREE, 'three-single', 'Counters on three nodes', { handler: 'add', callers: 1 }),
