@@ -54,6 +54,7 @@ export {
   type RequestOptions,
   type Requests,
   type Result,
+  type ResultHandler,
   type ResultOptions,
   type ResultSource,
   resultHandler,

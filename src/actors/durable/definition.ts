@@ -1,8 +1,8 @@
 /** Definitions of durable actors: one instance per kind and key in the whole cluster. */
 
-import type { z } from 'zod'
+import { z } from 'zod'
 import { checkDeclaration, checkDefinition } from '../../core/durable/check-definition.ts'
-import type { ActorIam, RetryOptions } from '../../core/durable/types.ts'
+import type { ActorIam, HandlerRole, RetryOptions } from '../../core/durable/types.ts'
 import type { CollectionDefinitions, Immutable } from './collection.ts'
 import type {
   Arguments,
@@ -12,8 +12,10 @@ import type {
   None,
   QueryContext,
   ReplyOf,
+  ResultHandler,
   Schemas,
 } from './handler.ts'
+import { resultHandler } from './handler.ts'
 
 // biome-ignore lint/suspicious/noExplicitAny: a bound that every handler satisfies
 type Any = any
@@ -22,7 +24,34 @@ type AnyHandlers<
   Timer extends string = Any,
   C extends CollectionDefinitions = Any,
   E extends Schemas = Any,
-> = Record<string, Handler<State, Timer, unknown, unknown, C, E>>
+  R = Any,
+> = Record<string, Handler<State, Timer, unknown, unknown, C, E, HandlerRole, R>>
+
+/**
+ * Plain objects, because TypeScript can infer their `of` and `data` before it types any function's context. It
+ * cannot do so for the arguments of a nested call.
+ */
+type ResultHandlers<State, Context, Sources, Data> = {
+  readonly [Name in keyof Sources]: { readonly of: Sources[Name] } & ResultHandler<State, Context, NoInfer<Sources[Name]>, NoInfer<Data[Name & keyof Data]>>
+} & { readonly [Name in keyof Data]: { readonly data?: Data[Name] } }
+
+/** The `R` of an actor's context. Without `results`, any of its handlers might be a `resultHandler`. */
+type ResultsOf<Sources, Data, HandlerName extends string> = [keyof Sources] extends [never]
+  ? { [Name in HandlerName]: { effect: unknown; options: { onResult: Name; data?: unknown } } }
+  : {
+      [Name in keyof Sources]: {
+        effect: EffectNameOf<Sources[Name]>
+        options: OptionsOf<Name, Data[Name & keyof Data]>
+      }
+    }
+
+type EffectNameOf<Source> = Source extends { isEffect: true; name: infer Name } ? Name : null
+
+type OptionsOf<Name, Schema> = Schema extends z.ZodType
+  ? undefined extends z.input<Schema>
+    ? { onResult: Name; data?: z.input<Schema> }
+    : { onResult: Name; data: z.input<Schema> }
+  : { onResult: Name; data?: undefined }
 
 export interface DurableActorOptions<
   Schema extends z.ZodType,
@@ -30,6 +59,10 @@ export interface DurableActorOptions<
   Handlers,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  Sources = None,
+  Data = None,
+  HandlerName extends string = string,
+  R = ResultsOf<Sources, Data, HandlerName>,
 > {
   /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
   readonly kind: string
@@ -58,11 +91,14 @@ export interface DurableActorOptions<
     readonly [Name in Timer]: (
       state: z.output<Schema>,
       id: string,
-      context: DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>>,
+      context: DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>,
     ) => Ignored
   }
-  readonly handlers: Handlers &
-    AnyHandlers<z.output<Schema>, NoInfer<Timer>, NoInfer<C>, NoInfer<E>>
+  /** What clients and actors can call, by name. Create each with `handler`, `internalHandler` or `query`. */
+  readonly handlers: Handlers & Record<HandlerName, unknown> &
+    AnyHandlers<z.output<Schema>, NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>
+  /** What `onResult` can name: a `ResultHandler` by name. The names are stored, and must differ from those of `handlers`. */
+  readonly results?: ResultHandlers<z.output<Schema>, DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>, Sources, Data>
   /**
    * For a message, timer or result whose handler throws. It then becomes a dead letter. Default: 5 attempts, with
    * delays from 1000 to 60 000 ms.
@@ -113,14 +149,17 @@ export function defineDurableActor<
   Timer extends string = never,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  Sources = None,
+  Data = None,
+  HandlerName extends string = string,
 >(
-  options: DurableActorOptions<Schema, Timer, Handlers, C, E>,
+  options: DurableActorOptions<Schema, Timer, Handlers, C, E, Sources, Data, HandlerName>,
 ): DurableActor<z.output<Schema>, Handlers, NoInfer<E>> {
   const { version = 1, migrations = {}, timers = {}, collections = {}, events = {} } = options
   const retry = { attempts: 5, backoffMs: 1000, maxBackoffMs: 60_000, ...options.retry }
-  const { reverseMigrations = {} } = options
+  const { reverseMigrations = {}, results = {}, ...others } = options
   const definition = {
-    ...options,
+    ...others,
     version,
     migrations,
     reverseMigrations,
@@ -129,9 +168,13 @@ export function defineDurableActor<
     events,
     retry,
   }
-  const error = checkDefinition(definition)
+  const error = checkDefinition({ ...definition, results })
   if (error !== undefined) throw new TypeError(`actor ${definition.kind}: ${error}`)
-  return { ...definition, durable: true } as never
+  const handlers: AnyHandlers = { ...options.handlers }
+  for (const [name, each] of Object.entries<ResultHandler<unknown>>(results)) {
+    handlers[name] = resultHandler(each.of, each.data ?? z.void(), each.run)
+  }
+  return { ...definition, handlers, durable: true } as never
 }
 
 /** The result of `declareDurableActor`. */

@@ -21,9 +21,10 @@ export interface EffectOptions<
   Input extends z.ZodType,
   Output extends z.ZodType,
   Secret extends string,
+  Name extends string = string,
 > {
   /** Shown in logs and metrics, and names its fake in a simulation. */
-  readonly name: string
+  readonly name: Name
   readonly input: Input
   /** Only what this schema returns is stored, up to 64 KiB. Otherwise the result has the reason `invalid-output`. */
   readonly output: Output
@@ -40,8 +41,8 @@ export interface EffectOptions<
 }
 
 /** The result of `defineEffect`. */
-export interface Effect<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType>
-  extends Required<Omit<EffectOptions<Input, Output, string>, 'retry'>> {
+export interface Effect<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType, Name extends string = string>
+  extends Required<Omit<EffectOptions<Input, Output, string, Name>, 'retry'>> {
   readonly isEffect: true
   readonly retry: Required<RetryOptions>
 }
@@ -51,7 +52,8 @@ export function defineEffect<
   Input extends z.ZodType,
   Output extends z.ZodType,
   Secret extends string = never,
->(options: EffectOptions<Input, Output, Secret>): Effect<Input, Output> {
+  Name extends string = string,
+>(options: EffectOptions<Input, Output, Secret, Name>): Effect<Input, Output, Name> {
   const { timeoutMs = 30_000, concurrency = 100, secrets = [] } = options
   const retry = { attempts: 8, backoffMs: 500, maxBackoffMs: 60_000, ...options.retry }
   const effect = { ...options, timeoutMs, concurrency, secrets, retry }

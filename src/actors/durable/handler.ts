@@ -29,9 +29,9 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
 
 /** Names the handler that gets the result of an effect or a request. */
 export interface ResultOptions {
-  /** One of this actor's handlers, declared with `resultHandler`. */
+  /** One of this actor's `results`, which must be for that effect, or for a reply. */
   readonly onResult: string
-  /** A JSON value of up to 16 KiB, which that handler gets with the result. */
+  /** A JSON value of up to 16 KiB that matches that handler's `data`. It gets it with the result. */
   readonly data?: unknown
 }
 
@@ -39,6 +39,23 @@ export interface RequestOptions extends ResultOptions {
   /** Default: the request waits for its reply however long that takes. */
   readonly timeoutMs?: number
 }
+
+/** The default of `R`, an actor's result handlers. It allows any name, and every context is assignable to it. */
+// biome-ignore lint/suspicious/noExplicitAny: no other type is assignable in both directions
+type Unchecked = any
+
+/** The `ResultOptions` that fit an effect's name, or `null` for a reply. `R` has `{ effect, options }` by name. */
+type ResultOptionsFor<R, EffectName> = string extends keyof R
+  ? ResultOptions
+  : [Fitting<R[keyof R], EffectName>] extends [never]
+    ? { onResult: { error: `results has no handler for ${EffectName extends string ? EffectName : 'a reply'}` }; data?: unknown }
+    : Fitting<R[keyof R], EffectName>
+
+type Fitting<Each, EffectName> = Each extends { effect: infer Name; options: infer Options }
+  ? [Name & EffectName] extends [never]
+    ? never
+    : Options
+  : never
 
 /** A timer that runs until it is cancelled. Runs that were missed are not made up. */
 export type Repeat =
@@ -51,6 +68,7 @@ export interface DurableContext<
   Timer extends string = string,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 > extends Omit<QueryContext, 'collections'> {
   /** Short for `caller.actor`. */
   readonly sender: ActorId | undefined
@@ -63,12 +81,12 @@ export interface DurableContext<
   /**
    * Like `send`, but a result handler gets the reply or the exception. Each method returns the ID of its request.
    */
-  request<A extends Receiver>(actor: A, key: string, options: RequestOptions): Requests<A>
+  request<A extends Receiver>(actor: A, key: string, options: ResultOptionsFor<R, null> & Pick<RequestOptions, 'timeoutMs'>): Requests<A>
   /** Starts an effect after the commit, and returns its ID. */
-  run<Input extends z.ZodType>(
-    effect: Effect<Input>,
+  run<Input extends z.ZodType, Name extends string>(
+    effect: Effect<Input, z.ZodType, Name>,
     input: z.input<Input>,
-    options: ResultOptions,
+    options: ResultOptionsFor<R, Name>,
   ): number
   /**
    * Stops an effect, or stops waiting for a reply. Its result handler then gets the reason `cancelled`. Does
@@ -100,8 +118,9 @@ export interface Handler<
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
   Role extends HandlerRole = HandlerRole,
+  R = Unchecked,
 > {
-  (state: State, input: never, context: DurableContext<Timer, C, E>): Reply
+  (state: State, input: never, context: DurableContext<Timer, C, E, R>): Reply
   readonly input: z.ZodType<unknown, Input>
   readonly role: Role
   /** Of a result handler. */
@@ -124,14 +143,15 @@ export type DeclareHandler<Role extends HandlerRole> = <
   Reply,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 >(
   input: Input,
   run: (
     state: State,
     input: z.output<Input>,
-    context: DurableContext<Timer, C, E>,
+    context: DurableContext<Timer, C, E, R>,
   ) => Synchronous<Reply>,
-) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role>
+) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role, R>
 
 /**
  * Declares a handler. `run` is synchronous, changes `state` in place, and returns a JSON value or
@@ -171,7 +191,6 @@ export type Result<Value, Data = undefined> = { readonly id: number; readonly da
   | { readonly ok: false; readonly error: ResultError }
 )
 
-/** An effect, another actor's handler such as `stock.handlers.reserve`, or the schema of a reply. */
 export type ResultSource = Effect | z.ZodType | ((...args: never) => unknown)
 
 type ValueOf<Source> = Source extends Effect
@@ -180,21 +199,33 @@ type ValueOf<Source> = Source extends Effect
     ? z.output<Source>
     : ReplyOf<Source>
 
-/** Declares a handler that runs once for each effect or request that names it in `onResult`. Nothing else can run it. */
+/** An entry of `results`. It runs once for each effect or request that names it in `onResult`. Nothing else can run it. */
+export interface ResultHandler<State, Context = DurableContext, Source = ResultSource, Data = z.ZodType> {
+  /** An effect, another actor's handler such as `stock.handlers.reserve`, or the schema of a reply. */
+  readonly of: ResultSource
+  /** The schema of the `data` that is passed with `onResult`. Default: there is none. */
+  readonly data?: z.ZodType
+  readonly run: (state: State, result: Result<ValueOf<Source>, DataOf<Data>>, context: Context) => Ignored
+}
+
+type DataOf<Schema> = Schema extends z.ZodType ? z.output<Schema> : undefined
+
+/** Declares a result handler among `handlers`. Prefer `results`, whose effects and `data` the compiler checks. */
 export function resultHandler<
   State,
   Timer extends string,
   Source extends ResultSource,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 >(
   source: Source,
   run: (
     state: State,
     result: Result<ValueOf<Source>>,
-    context: DurableContext<Timer, C, E>,
+    context: DurableContext<Timer, C, E, R>,
   ) => Ignored,
-): Handler<State, Timer, unknown, unknown, C, E, 'result'>
+): Handler<State, Timer, unknown, unknown, C, E, 'result', R>
 /** The same, with the schema of the `data` that is attached. */
 export function resultHandler<
   State,
@@ -203,15 +234,16 @@ export function resultHandler<
   Data extends z.ZodType,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 >(
   source: Source,
   data: Data,
   run: (
     state: State,
     result: Result<ValueOf<Source>, z.output<Data>>,
-    context: DurableContext<Timer, C, E>,
+    context: DurableContext<Timer, C, E, R>,
   ) => Ignored,
-): Handler<State, Timer, unknown, unknown, C, E, 'result'>
+): Handler<State, Timer, unknown, unknown, C, E, 'result', R>
 export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown {
   const [data, run] = (rest.length > 1 ? rest : [z.void(), ...rest]) as [z.ZodType, Run]
   const effect = (source as Effect | undefined)?.isEffect ? (source as Effect) : undefined

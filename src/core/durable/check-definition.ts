@@ -25,6 +25,7 @@ const OPTIONS = [
   'reverseMigrations',
   'timers',
   'handlers',
+  'results',
   'retry',
   'iam',
   'check',
@@ -43,6 +44,8 @@ const EFFECT_OPTIONS = [
 ]
 const DAY_MS = 24 * 60 * 60 * 1000
 const RETRY_LIMITS = { attempts: Infinity, backoffMs: 30 * DAY_MS, maxBackoffMs: 30 * DAY_MS }
+
+const IS_ASYNC = 'is async, but must be synchronous; move that work to an effect'
 
 const NAME = /^[A-Za-z][\w-]*$/
 /** JavaScript calls these methods of a client's actor object by itself. */
@@ -68,6 +71,7 @@ export function checkDefinition(options: Options): string | undefined {
     checkRetry(options.retry as object) ??
     checkFunctions('timers', options.timers) ??
     checkFunctions('handlers', options.handlers) ??
+    checkResults(options.results, options.handlers as object) ??
     checkIam(options.iam, options.kind, options.handlers as KindAccess['handlers'])
   )
 }
@@ -205,10 +209,34 @@ function checkFunctions(option: 'timers' | 'handlers', functions: unknown): stri
     }
     if (typeof run !== 'function') return `timers.${name} must be a function`
     if (('isAsync' in run && run.isAsync) || run.constructor.name === 'AsyncFunction') {
-      return `${option}.${name} is async, but must be synchronous; move that work to an effect`
+      return `${option}.${name} ${IS_ASYNC}`
     }
   }
   return undefined
+}
+
+function checkResults(results: unknown, handlers: object): string | undefined {
+  if (!isObject(results)) return 'results must be an object, like { charged: { of: charge, run } }'
+  for (const [name, each] of Object.entries(results)) {
+    if (Object.hasOwn(handlers, name)) return `${name} is in both handlers and results; rename one`
+    const error = checkName('results', name) ?? checkResult(`results.${name}`, each)
+    if (error !== undefined) return error
+  }
+  return undefined
+}
+
+function checkResult(path: string, result: unknown): string | undefined {
+  if (!isObject(result) || typeof result.run !== 'function') {
+    return `${path} must be like { of: effect, run(state, result, context) { … } }`
+  }
+  const { of, data, run } = result
+  const isEffect = isObject(of) && of.isEffect === true
+  if (!isEffect && !isSchema(of) && typeof of !== 'function') {
+    return `${path}.of must be an effect, another actor's handler or the schema of a reply`
+  }
+  if (data !== undefined && !isSchema(data)) return `${path}.data must be a schema, like z.string()`
+  if (run.constructor.name === 'AsyncFunction') return `${path}.run ${IS_ASYNC}`
+  return checkKnown(result, ['of', 'data', 'run'], `${path}.`)
 }
 
 function checkName(option: string, name: string): string | undefined {
