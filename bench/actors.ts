@@ -8,7 +8,6 @@ import {
   defineEffect,
   handler,
   query,
-  resultHandler,
 } from '../src/actors/index.ts'
 
 /** A fixed amount of work, because a handler that waited for the clock would need no core. */
@@ -75,11 +74,6 @@ export const chain: DurableActor = defineDurableActor({
   events: { finished: z.int() },
   handlers: {
     effects: handler(progress, (_, input, { run }) => void run(step, input, { onResult: 'next' })),
-    next: resultHandler(step, (_, result, { run, emit }) => {
-      if (!result.ok) throw new Error(result.error.message)
-      if (result.value.done < result.value.steps) run(step, result.value, { onResult: 'next' })
-      else emit('finished', result.value.done)
-    }),
     // Two actors take turns, so an even number of messages ends at the first.
     messages: handler(progress, (_, { done, steps, origin }, { send, emit }) => {
       if (done === steps) emit('finished', done)
@@ -90,6 +84,16 @@ export const chain: DurableActor = defineDurableActor({
           origin,
         })
     }),
+  },
+  results: {
+    next: {
+      of: step,
+      run(_, result, { run, emit }) {
+        if (!result.ok) throw new Error(result.error.message)
+        if (result.value.done < result.value.steps) run(step, result.value, { onResult: 'next' })
+        else emit('finished', result.value.done)
+      },
+    },
   },
 })
 

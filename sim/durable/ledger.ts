@@ -14,7 +14,6 @@ import {
   query,
   type Result,
   type ResultError,
-  resultHandler,
   z,
 } from '../../src/actors/index.ts'
 import { EFFECTS } from './effects.ts'
@@ -263,9 +262,11 @@ function defineLedger<State extends z.ZodType>(
           begin(current, id, context).push(['once', id, variant]) - 1,
       ),
       flaky: internalHandler(job, flaky),
-      narrow: resultHandler(EFFECTS.narrow, job, onResult),
-      wide: resultHandler(EFFECTS.wide, job, onResult),
-      replied: resultHandler(z.number(), job, onResult),
+    },
+    results: {
+      narrow: { of: EFFECTS.narrow, data: job, run: onResult },
+      wide: { of: EFFECTS.wide, data: job, run: onResult },
+      replied: { of: z.number(), data: job, run: onResult },
     },
   })
 }

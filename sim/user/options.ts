@@ -116,7 +116,7 @@ export function checkOptions<T extends Options>(given: T): T {
   if (options.level === 'actor' && reason) throw invalidOptions(`${reason} needs level: 'cluster'`)
   const effects = [...new Set(effectNames([...options.actors, ...(options.upgrade?.from ?? [])]))]
   for (const name of Object.keys(options.effects ?? {}).filter((each) => !effects.includes(each))) {
-    const advice = effects.length > 0 ? suggest(name, effects) : 'no resultHandler names an effect'
+    const advice = effects.length > 0 ? suggest(name, effects) : 'no result handler names an effect'
     throw invalidOptions(`unknown effect ${name}; ${advice}`)
   }
   return options

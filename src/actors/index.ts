@@ -42,7 +42,6 @@ export {
   type EffectOptions,
 } from './durable/effect.ts'
 export {
-  type DeclareHandler,
   type DurableContext,
   type Handler,
   handler,

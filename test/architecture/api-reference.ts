@@ -11,6 +11,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import manifest from '../../package.json' with { type: 'json' }
+import { OMITTED, OUTLINE, simplify } from './api-actors.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 /** The documented exports, each with the page that explains it. */
@@ -120,8 +121,7 @@ function typesUsedBy(declarations: readonly Declaration[]): Declaration[] {
 
 function section(title: string, declarations: readonly Declaration[], intro = ''): string[] {
   if (declarations.length === 0) return []
-  const sorted = declarations.toSorted((a, b) => a.name.localeCompare(b.name, 'en'))
-  const entries = sorted.flatMap(({ name, comment, code }) => [
+  const entries = declarations.flatMap(({ name, comment, code }) => [
     `### ${name}`,
     comment,
     `\`\`\`ts\n${code}\n\`\`\``,
@@ -129,19 +129,51 @@ function section(title: string, declarations: readonly Declaration[], intro = ''
   return [`## ${title}`, intro, ...entries]
 }
 
+function byAlphabet(exported: readonly Declaration[]): string[] {
+  const byName = (a: Declaration, b: Declaration): number => a.name.localeCompare(b.name, 'en')
+  const sorted = exported.toSorted(byName)
+  const types = sorted.filter(({ code }) => /^(interface|type) /.test(code))
+  const values = sorted.filter((declaration) => !types.includes(declaration))
+  const related = typesUsedBy(exported).sort(byName)
+  return [
+    ...section('Values', values),
+    ...section('Types', types),
+    ...section('Related types', related, 'These appear above, but are not exported.'),
+  ]
+}
+
+function byTopic(exported: readonly Declaration[]): string[] {
+  const placed = [...Object.values(OUTLINE).flat(), ...OMITTED]
+  for (const { name, comment } of exported) {
+    if (placed.includes(name) || comment.startsWith('@deprecated')) continue
+    throw new Error(`api-actors.ts: add the export ${name} to OUTLINE or OMITTED`)
+  }
+  const known = [...exported, ...typesUsedBy(exported)]
+  function entry(name: string): Declaration {
+    const found = known.find((declaration) => declaration.name === name)
+    if (found === undefined) throw new Error(`api-actors.ts: remove ${name} from OUTLINE`)
+    return { ...found, code: simplify(asFunction(found, known)) }
+  }
+  return [
+    'The signatures are simplified. TypeScript infers types such as `State` and `Input` from your schemas.',
+    ...Object.entries(OUTLINE).flatMap(([title, names]) => section(title, names.map(entry))),
+  ]
+}
+
+/** Spells out a constant whose type is the alias of a generic function. */
+function asFunction({ name, code }: Declaration, known: readonly Declaration[]): string {
+  const [, type] = /^const \w+: (\w+)/.exec(code) ?? []
+  const alias = known.find((declaration) => declaration.name === type)
+  return alias?.code.replace(/^.*? = (<.*) => /, `function ${name}$1: `) ?? code
+}
+
 function page(name: keyof typeof PAGES, directory: string): string {
   const entry = manifest.exports[`./${name}`].types.replace('./dist', directory)
   const exported = exportsOf(entry)
-  const isType = ({ code }: Declaration): boolean => /^(interface|type) /.test(code)
   const blocks = [
     `# plasma-cluster/${name}`,
     `Generated from the type declarations by \`npm run api\`. For an explanation, see [${basename(PAGES[name])}](../${PAGES[name]}).`,
-    ...section(
-      'Values',
-      exported.filter((declaration) => !isType(declaration)),
-    ),
-    ...section('Types', exported.filter(isType)),
-    ...section('Related types', typesUsedBy(exported), 'These appear above, but are not exported.'),
+    ...(name === 'actors' ? byTopic(exported) : byAlphabet(exported)),
   ]
   return `${blocks.filter((block) => block !== '').join('\n\n')}\n`
 }

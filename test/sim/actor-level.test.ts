@@ -22,7 +22,6 @@ import {
   defineEffect,
   handler,
   query,
-  resultHandler,
   z,
 } from '../../src/actors/index.ts'
 
@@ -77,12 +76,14 @@ const diary = defineDurableActor({
     start: handler(z.void(), (_state, _, context) =>
       context.run(ping, undefined, { onResult: 'ended' }),
     ),
-    ended: resultHandler(ping, (state, { ok }) => state.log.push(ok ? 'done' : 'failed')),
     refuse: handler(z.void(), () => {
       throw new ApplicationError('closed')
     }),
     annoy: handler(z.void(), (_state, _, { send }) => send(peers, 'b').refuse()),
     crash: query(z.void(), ({ log }) => (log[9] as string).length),
+  },
+  results: {
+    ended: { of: ping, run: (state, { ok }) => state.log.push(ok ? 'done' : 'failed') },
   },
 })
 

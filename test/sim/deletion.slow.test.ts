@@ -13,7 +13,6 @@ import {
   handler,
   internalHandler,
   query,
-  resultHandler,
   z,
 } from 'plasma-cluster/actors'
 import { defineSimulation, retrying, simulate } from 'plasma-cluster/sim'
@@ -47,8 +46,10 @@ const job = defineDurableActor({
     count: query(z.void(), (_, __, { collections }) => collections.files.count()),
     ping: internalHandler(z.void(), () => {}),
     remind: internalHandler(life, receive),
-    worked: resultHandler(work, life, (current, { data }) => receive(current, data)),
-    answered: resultHandler(z.void(), life, (current, { data }) => receive(current, data)),
+  },
+  results: {
+    worked: { of: work, data: life, run: (current, { data }) => receive(current, data) },
+    answered: { of: z.void(), data: life, run: (current, { data }) => receive(current, data) },
   },
 })
 

@@ -6,13 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, it } from 'node:test'
 import { simulate } from '../../sim/index.ts'
-import {
-  defineDurableActor,
-  defineEffect,
-  handler,
-  resultHandler,
-  z,
-} from '../../src/actors/index.ts'
+import { defineDurableActor, defineEffect, handler, z } from '../../src/actors/index.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'plasma-fakes-'))
 after(() => rmSync(directory, { recursive: true }))
@@ -46,10 +40,15 @@ const pinger = defineDurableActor({
     repeat: handler(z.void(), (_state, _, context) =>
       context.setTimer('tick', { cron: '* * * * * *', timeZone: 'Europe/Paris' }),
     ),
-    ended: resultHandler(ping, (state, result, context) => {
-      state.results.push(result.ok ? result.value : result.error.reason)
-      context.emit('ended')
-    }),
+  },
+  results: {
+    ended: {
+      of: ping,
+      run(state, result, context) {
+        state.results.push(result.ok ? result.value : result.error.reason)
+        context.emit('ended')
+      },
+    },
   },
 })
 

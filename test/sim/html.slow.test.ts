@@ -10,13 +10,7 @@ import { type Browser, chromium, type Page } from 'playwright-core'
 import { renderHtml } from '../../sim/engine/html/render.ts'
 import type { Trace, TraceEvent } from '../../sim/engine/trace/types.ts'
 import { retrying, SimulationFailure, simulate } from '../../sim/index.ts'
-import {
-  defineDurableActor,
-  defineEffect,
-  handler,
-  resultHandler,
-  z,
-} from '../../src/actors/index.ts'
+import { defineDurableActor, defineEffect, handler, z } from '../../src/actors/index.ts'
 import { unlessInstalled } from '../support/etcd.ts'
 
 const CHROMIUM = '/usr/bin/chromium'
@@ -89,7 +83,9 @@ const lease = defineDurableActor({
       context.run(mail, text, { onResult: 'mailed' })
       context.setTimer('expire', 30 * 86_400_000)
     }),
-    mailed: resultHandler(mail, () => {}),
+  },
+  results: {
+    mailed: { of: mail, run() {} },
   },
 })
 

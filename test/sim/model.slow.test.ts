@@ -10,7 +10,6 @@ import {
   handler,
   internalHandler,
   query,
-  resultHandler,
   z,
 } from '../../src/actors/index.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
@@ -113,7 +112,9 @@ const box = defineDurableActor({
       if (n === 0) throw new Error('a bug')
       if (!state.isOpen) throw new ApplicationError('closed')
     }),
-    answered: resultHandler(z.int(), () => {}),
+  },
+  results: {
+    answered: { of: z.int(), run() {} },
   },
 })
 

@@ -1,13 +1,6 @@
 /** An actor with something in every part of the inspector. */
 
-import {
-  collection,
-  defineDurableActor,
-  defineEffect,
-  handler,
-  resultHandler,
-  z,
-} from '../../src/actors/index.ts'
+import { collection, defineDurableActor, defineEffect, handler, z } from '../../src/actors/index.ts'
 
 const notify = defineEffect({
   name: 'notify',
@@ -47,9 +40,11 @@ export const desk = defineDurableActor({
       context.setTimer('answer', 0)
       return tickets.count()
     }),
-    notified: resultHandler(notify, () => {}),
     staff: handler(z.void(), (state) => {
       state.isStaffed = true
     }),
+  },
+  results: {
+    notified: { of: notify, run() {} },
   },
 })

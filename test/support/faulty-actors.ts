@@ -2,14 +2,7 @@
 
 import { execSync } from 'node:child_process'
 import { writeSync } from 'node:fs'
-import {
-  defineDurableActor,
-  defineEffect,
-  handler,
-  query,
-  resultHandler,
-  z,
-} from '../../src/actors/index.ts'
+import { defineDurableActor, defineEffect, handler, query, z } from '../../src/actors/index.ts'
 
 const leaked: Buffer[] = []
 
@@ -55,9 +48,6 @@ export const faulty = defineDurableActor({
     ...Object.fromEntries(names.map((name) => [name, handler(z.void(), MISTAKES[name])])),
     later: handler(z.void(), (_, __, { setTimer }) => setTimer('ring', 0)),
     fetch: handler(z.string(), (_, url, { run }) => void run(work, url, { onResult: 'fetched' })),
-    fetched: resultHandler(work, (state, result) =>
-      state.results.push(result.ok ? result.value : result.error.message),
-    ),
     keep: handler(z.void(), () => void leaked.push(Buffer.alloc(2 ** 24, 1))),
     results: query(z.void(), (state) => state.results),
     describe: query(z.void(), () => ({ pid: process.pid, environment: { ...process.env } })),
@@ -70,5 +60,11 @@ export const faulty = defineDurableActor({
         throw new Error('from a timer')
       })
     }),
+  },
+  results: {
+    fetched: {
+      of: work,
+      run: (state, result) => state.results.push(result.ok ? result.value : result.error.message),
+    },
   },
 })

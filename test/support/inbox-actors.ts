@@ -7,7 +7,6 @@ import {
   defineEffect,
   handler,
   query,
-  resultHandler,
   z,
 } from '../../src/actors/index.ts'
 
@@ -31,7 +30,6 @@ export const inbox = defineDurableActor({
       context.setTimer('sweep', { everyMs: 600_000 })
       context.run(notify, undefined, { onResult: 'notified' })
     }),
-    notified: resultHandler(notify, () => {}),
     post: handler(z.array(z.string()), (_, texts, context) => post(context, texts)),
     receive: handler(z.string(), (state, text, context) => {
       if (!state.isOpen) throw new ApplicationError('closed', `cannot take ${text}`, { text })
@@ -40,6 +38,9 @@ export const inbox = defineDurableActor({
     crash: handler(z.void(), () => {
       throw new Error('a \x1b[2J bug')
     }),
+  },
+  results: {
+    notified: { of: notify, run() {} },
   },
 })
 

@@ -27,16 +27,26 @@ type AnyHandlers<
   R = Any,
 > = Record<string, Handler<State, Timer, unknown, unknown, C, E, HandlerRole, R>>
 
+/** The names are inferred before the handlers, so their contexts can use them. */
+type NamedHandlers<Handlers, Name extends string, Bound> = Handlers & Record<Name, unknown> & Bound
+
 /**
  * Plain objects, because TypeScript can infer their `of` and `data` before it types any function's context. It
  * cannot do so for the arguments of a nested call.
  */
 type ResultHandlers<State, Context, Sources, Data> = {
-  readonly [Name in keyof Sources]: { readonly of: Sources[Name] } & ResultHandler<State, Context, NoInfer<Sources[Name]>, NoInfer<Data[Name & keyof Data]>>
+  readonly [Name in keyof Sources]: { readonly of: Sources[Name] } & ResultHandler<
+    State,
+    Context,
+    NoInfer<Sources[Name]>,
+    NoInfer<Data[Name & keyof Data]>
+  >
 } & { readonly [Name in keyof Data]: { readonly data?: Data[Name] } }
 
 /** The `R` of an actor's context. Without `results`, any of its handlers might be a `resultHandler`. */
-type ResultsOf<Sources, Data, HandlerName extends string> = [keyof Sources] extends [never]
+type ResultsOf<Sources, Data, HandlerName extends string> = [Sources] extends [
+  Record<string, never>,
+]
   ? { [Name in HandlerName]: { effect: unknown; options: { onResult: Name; data?: unknown } } }
   : {
       [Name in keyof Sources]: {
@@ -95,10 +105,18 @@ export interface DurableActorOptions<
     ) => Ignored
   }
   /** What clients and actors can call, by name. Create each with `handler`, `internalHandler` or `query`. */
-  readonly handlers: Handlers & Record<HandlerName, unknown> &
+  readonly handlers: NamedHandlers<
+    Handlers,
+    HandlerName,
     AnyHandlers<z.output<Schema>, NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>
-  /** What `onResult` can name: a `ResultHandler` by name. The names are stored, and must differ from those of `handlers`. */
-  readonly results?: ResultHandlers<z.output<Schema>, DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>, Sources, Data>
+  >
+  /** What `onResult` can name. The names are stored, and must differ from those of `handlers`. */
+  readonly results?: ResultHandlers<
+    z.output<Schema>,
+    DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>,
+    Sources,
+    Data
+  >
   /**
    * For a message, timer or result whose handler throws. It then becomes a dead letter. Default: 5 attempts, with
    * delays from 1000 to 60 000 ms.

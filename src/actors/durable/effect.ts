@@ -41,8 +41,11 @@ export interface EffectOptions<
 }
 
 /** The result of `defineEffect`. */
-export interface Effect<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType, Name extends string = string>
-  extends Required<Omit<EffectOptions<Input, Output, string, Name>, 'retry'>> {
+export interface Effect<
+  Input extends z.ZodType = z.ZodType,
+  Output extends z.ZodType = z.ZodType,
+  Name extends string = string,
+> extends Required<Omit<EffectOptions<Input, Output, string, Name>, 'retry'>> {
   readonly isEffect: true
   readonly retry: Required<RetryOptions>
 }

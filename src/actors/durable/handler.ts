@@ -48,7 +48,12 @@ type Unchecked = any
 type ResultOptionsFor<R, EffectName> = string extends keyof R
   ? ResultOptions
   : [Fitting<R[keyof R], EffectName>] extends [never]
-    ? { onResult: { error: `results has no handler for ${EffectName extends string ? EffectName : 'a reply'}` }; data?: unknown }
+    ? {
+        onResult: {
+          error: `results has no handler for ${EffectName extends string ? EffectName : 'a reply'}`
+        }
+        data?: unknown
+      }
     : Fitting<R[keyof R], EffectName>
 
 type Fitting<Each, EffectName> = Each extends { effect: infer Name; options: infer Options }
@@ -63,7 +68,10 @@ export type Repeat =
   /** Five fields, or six with seconds first. `timeZone` is an IANA name. Default: UTC. */
   | { readonly cron: string; readonly timeZone?: string }
 
-/** What a handler may use besides its state. Everything that it does is committed together with the state. */
+/**
+ * What a handler may use besides its state. Everything that it does is committed together with the state. A helper
+ * function can take a `DurableContext<TimerName, typeof collections, typeof events>`, or a `DurableContext<never>`.
+ */
 export interface DurableContext<
   Timer extends string = string,
   C extends CollectionDefinitions = None,
@@ -81,7 +89,11 @@ export interface DurableContext<
   /**
    * Like `send`, but a result handler gets the reply or the exception. Each method returns the ID of its request.
    */
-  request<A extends Receiver>(actor: A, key: string, options: ResultOptionsFor<R, null> & Pick<RequestOptions, 'timeoutMs'>): Requests<A>
+  request<A extends Receiver>(
+    actor: A,
+    key: string,
+    options: ResultOptionsFor<R, null> & Pick<RequestOptions, 'timeoutMs'>,
+  ): Requests<A>
   /** Starts an effect after the commit, and returns its ID. */
   run<Input extends z.ZodType, Name extends string>(
     effect: Effect<Input, z.ZodType, Name>,
@@ -136,7 +148,7 @@ type Synchronous<Reply> =
 export type Ignored = void | null | string | number | boolean | (object & { then?: never })
 
 /** The type of `handler` and `internalHandler`. */
-export type DeclareHandler<Role extends HandlerRole> = <
+type DeclareHandler<Role extends HandlerRole> = <
   State,
   Timer extends string,
   Input extends z.ZodType,
@@ -200,12 +212,21 @@ type ValueOf<Source> = Source extends Effect
     : ReplyOf<Source>
 
 /** An entry of `results`. It runs once for each effect or request that names it in `onResult`. Nothing else can run it. */
-export interface ResultHandler<State, Context = DurableContext, Source = ResultSource, Data = z.ZodType> {
+export interface ResultHandler<
+  State,
+  Context = DurableContext,
+  Source = ResultSource,
+  Data = z.ZodType,
+> {
   /** An effect, another actor's handler such as `stock.handlers.reserve`, or the schema of a reply. */
   readonly of: ResultSource
   /** The schema of the `data` that is passed with `onResult`. Default: there is none. */
   readonly data?: z.ZodType
-  readonly run: (state: State, result: Result<ValueOf<Source>, DataOf<Data>>, context: Context) => Ignored
+  readonly run: (
+    state: State,
+    result: Result<ValueOf<Source>, DataOf<Data>>,
+    context: Context,
+  ) => Ignored
 }
 
 type DataOf<Schema> = Schema extends z.ZodType ? z.output<Schema> : undefined

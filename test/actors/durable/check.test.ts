@@ -10,7 +10,6 @@ import {
   defineEffect,
   handler,
   query,
-  resultHandler,
   z,
 } from '../../../src/actors/index.ts'
 import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
@@ -48,7 +47,9 @@ const define = (options = {}): DurableActor =>
     handlers: {
       add: handler(z.number(), () => {}),
       get: query(z.number(), () => {}),
-      paid: resultHandler(pay, z.number(), () => {}),
+    },
+    results: {
+      paid: { of: pay, data: z.number(), run() {} },
     },
     ...options,
   })

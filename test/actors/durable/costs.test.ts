@@ -11,7 +11,6 @@ import {
   defineEffect,
   handler,
   query,
-  resultHandler,
   z,
 } from '../../../src/actors/index.ts'
 import type { RowWrites } from '../../../src/core/durable/batch.ts'
@@ -43,17 +42,22 @@ const subject: DurableActor = defineDurableActor({
     request: handler(z.void(), (_, __, { request, self }) => {
       request(subject, `${self.key}'s peer`, { onResult: 'answered' }).call?.()
     }),
-    answered: resultHandler(z.int(), (state) => void state.count++),
     effect: handler(z.void(), (_, __, { run }) => void run(step, 1, { onResult: 'next' })),
     chain: handler(z.void(), (_, __, { run }) => void run(step, 10, { onResult: 'next' })),
-    next: resultHandler(step, (state, result, { run }) => {
-      if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
-      else state.count++
-    }),
     fill: handler(z.void(), (state, _, { collections }) => {
       collections.rows.put(`${state.count++}`, 1)
       return 'a long reply'.repeat(1000)
     }),
+  },
+  results: {
+    answered: { of: z.int(), run: (state) => void state.count++ },
+    next: {
+      of: step,
+      run(state, result, { run }) {
+        if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
+        else state.count++
+      },
+    },
   },
 })
 

@@ -11,7 +11,6 @@ import {
   defineEffect,
   handler,
   query,
-  resultHandler,
   z,
 } from '../../../src/actors/index.ts'
 import { DurableWorld, type DurableWorldOptions } from '../../support/durable-world.ts'
@@ -68,8 +67,10 @@ function setUp(options: Partial<DurableWorldOptions> = {}) {
       expireIn: handler(z.int(), (_, ms, { setTimer }) => setTimer('expire', ms)),
       close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
       count: query(z.void(), (_, __, { collections }) => collections.files.count()),
-      ended: resultHandler(api, (state) => state.notes.push('result')),
-      answered: resultHandler(z.void(), (state) => state.notes.push('reply')),
+    },
+    results: {
+      ended: { of: api, run: (state) => state.notes.push('result') },
+      answered: { of: z.void(), run: (state) => state.notes.push('reply') },
     },
   })
   const world = new DurableWorld({ nodes: 1, actors: [job], ...options })

@@ -50,12 +50,19 @@ function setUp(options: Partial<EffectOptions<z.ZodString, z.ZodAny, string>> = 
         return ids
       }),
       startOther: handler(z.void(), (_, __, { run }) => run(other, 'other', { onResult: 'also' })),
+      // @ts-expect-error: done is for another effect
       misdirect: handler(z.void(), (_, __, { run }) => run(other, '', { onResult: 'done' })),
       cancel: handler(z.number(), (_, id, { cancel }) => cancel(id)),
-      done: resultHandler(api, z.string(), (state, { id: _, ...result }) => {
-        state.results.push(result)
-      }),
-      also: resultHandler(other, () => {}),
+    },
+    results: {
+      done: {
+        of: api,
+        data: z.string(),
+        run(state, { id: _, ...result }) {
+          state.results.push(result)
+        },
+      },
+      also: { of: other, run() {} },
     },
   })
   const environment = { PIN: '873412', TOKEN: 's3cret/key', PEM: 's3cret\nkey' }
@@ -296,7 +303,7 @@ test('effects that wait for places do not spin while the quota is full', async (
 test('only its own effect reaches a result handler', async () => {
   const { world } = setUp()
   const result = unwrap(await world.send(await world.newCall('worker/a', 'misdirect')))
-  assert.match(JSON.stringify(result), /must name a resultHandler for other; worker has: also/)
+  assert.match(JSON.stringify(result), /must name a result handler for other; worker has: also/)
   const forged = await world.send(await world.newCall('worker/a', 'also', { ok: true, id: 1 }))
   assert.equal(!forged.ok && forged.problem.code, 'not-found')
 })
@@ -323,9 +330,14 @@ const buyer = defineDurableActor({
       request(absent, 'x', { onResult: 'answered', timeoutMs: 1000 }).ping()
       return [take(1), take(5), left()]
     }),
-    answered: resultHandler(z.unknown(), (state, result, { caller }) => {
-      state.results.push([caller.actor?.kind, result.ok ? result.value : result.error])
-    }),
+  },
+  results: {
+    answered: {
+      of: z.unknown(),
+      run(state, result, { caller }) {
+        state.results.push([caller.actor?.kind, result.ok ? result.value : result.error])
+      },
+    },
   },
 })
 
@@ -367,8 +379,10 @@ test('tasks that a getter starts have their own IDs', async () => {
         ids.push(run(echo, value, { onResult: 'echoed' }), request(absent, 'x', value).ping())
         return ids.length - new Set(ids).size
       }),
-      echoed: resultHandler(echo, () => {}),
-      answered: resultHandler(z.void(), () => {}),
+    },
+    results: {
+      echoed: { of: echo, run() {} },
+      answered: { of: z.void(), run() {} },
     },
   })
   const world = new DurableWorld({ nodes: 1, actors: [nested] })

@@ -2,12 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { z } from 'zod'
 import { hostActor } from '../../../src/actors/durable/protocol.ts'
-import {
-  type DurableActor,
-  defineDurableActor,
-  handler,
-  resultHandler,
-} from '../../../src/actors/index.ts'
+import { type DurableActor, defineDurableActor, handler } from '../../../src/actors/index.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
 import type { ActorOutcome, ActorPage } from '../../../src/core/durable/types.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../src/core/flaredb/region/actors-namespace.ts'
@@ -285,7 +280,9 @@ test('a cycle of requests that fills the overflow rows ends with a result for ea
         for (let n = 0; n < 40; n++) request(asker, to, { onResult: 'answered' }).ask?.()
       }),
       ask: handler(z.void(), () => 'x'.repeat(30_000)),
-      answered: resultHandler(z.string(), (state, { ok }) => state.results.push(ok)),
+    },
+    results: {
+      answered: { of: z.string(), run: (state, { ok }) => state.results.push(ok) },
     },
   })
   const durable = { overflowBytes: 100_000, retryMs: 100 }

@@ -8,7 +8,6 @@ import {
   defineDurableActor,
   defineEffect,
   handler,
-  resultHandler,
   z,
 } from '../../../src/actors/index.ts'
 import { DurableWorld } from '../../support/durable-world.ts'
@@ -45,10 +44,15 @@ async function strandWork(next: readonly DurableActor[]) {
         setTimer('ring', 2000)
         for (const input of ['result', 'effect']) run(api, input, { onResult: 'done' })
       }),
-      done: resultHandler(api, ({ items }, result) => {
-        if (!isUp || !result.ok) throw new Error('not now')
-        items.push(result.value)
-      }),
+    },
+    results: {
+      done: {
+        of: api,
+        run({ items }, result) {
+          if (!isUp || !result.ok) throw new Error('not now')
+          items.push(result.value)
+        },
+      },
     },
   })
   let deployed: readonly DurableActor[] = [box]

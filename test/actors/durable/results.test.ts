@@ -2,7 +2,18 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type Calls, collection, type DurableContext, defineDurableActor, defineEffect, handler, query, type ResultHandler, resultHandler, z } from '../../../src/actors/index.ts'
+import {
+  type Calls,
+  collection,
+  type DurableContext,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  query,
+  type ResultHandler,
+  resultHandler,
+  z,
+} from '../../../src/actors/index.ts'
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
 
@@ -38,7 +49,9 @@ const order = defineDurableActor({
     },
   },
   handlers: {
-    pay: handler(z.int(), (_, cents, { run }) => run(charge, cents, { onResult: 'charged', data: { sku: 'a' } })),
+    pay: handler(z.int(), (_, cents, { run }) =>
+      run(charge, cents, { onResult: 'charged', data: { sku: 'a' } }),
+    ),
     get: query(z.void(), ({ count }) => count),
     delegate: handler(z.string(), (_, name, context) => start(context, name) + ask(context, name)),
     err: handler(z.void(), (_, __, { run, request }) => {
@@ -96,8 +109,13 @@ const order = defineDurableActor({
 test('results become handlers of the same names, which clients cannot call', () => {
   true satisfies Same<keyof Calls<typeof order>, 'pay' | 'get' | 'delegate' | 'err'>
   true satisfies Same<ReturnType<Calls<typeof order>['pay']>, Promise<number>>
-  const results = Object.entries<{ role: string }>(order.handlers).filter(([, { role }]) => role === 'result')
-  assert.deepEqual(results.map(([name]) => name), ['charged', 'refunded', 'reserved', 'counted'])
+  const results = Object.entries<{ role: string }>(order.handlers).filter(
+    ([, { role }]) => role === 'result',
+  )
+  assert.deepEqual(
+    results.map(([name]) => name),
+    ['charged', 'refunded', 'reserved', 'counted'],
+  )
 })
 
 // Results whose names are computed allow any name.
@@ -105,7 +123,9 @@ const computed: Record<string, ResultHandler<{ count: number }, DurableContext<n
 defineDurableActor({
   kind: 'computed',
   state,
-  handlers: { go: handler(z.string(), (_, onResult, { run }) => run(charge, 1, { onResult, data: 1 })) },
+  handlers: {
+    go: handler(z.string(), (_, onResult, { run }) => run(charge, 1, { onResult, data: 1 })),
+  },
   results: computed,
 })
 

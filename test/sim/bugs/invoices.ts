@@ -9,7 +9,6 @@ import {
   defineDurableActor,
   defineEffect,
   handler,
-  resultHandler,
   z,
 } from 'plasma-cluster/actors'
 import { defineSimulation } from 'plasma-cluster/sim'
@@ -39,14 +38,19 @@ export function invoices(isFixed: boolean) {
         state.status = 'open'
         context.setTimer('collect', 0)
       }),
-      charged: resultHandler(charge, (state, result, context) => {
-        if (result.ok) state.status = 'paid'
-        else if (++state.failures === 3) state.status = 'overdue'
-        else {
-          if (!isFixed || !result.error.isUndetermined) state.serial++
-          context.setTimer('collect', DAY_MS)
-        }
-      }),
+    },
+    results: {
+      charged: {
+        of: charge,
+        run(state, result, context) {
+          if (result.ok) state.status = 'paid'
+          else if (++state.failures === 3) state.status = 'overdue'
+          else {
+            if (!isFixed || !result.error.isUndetermined) state.serial++
+            context.setTimer('collect', DAY_MS)
+          }
+        },
+      },
     },
     timers: {
       collect(state, _, context) {

@@ -10,7 +10,6 @@ import {
   defineDurableActor,
   handler,
   internalHandler,
-  resultHandler,
   z,
 } from 'plasma-cluster/actors'
 import { defineSimulation } from 'plasma-cluster/sim'
@@ -48,23 +47,29 @@ export function trips(isFixed: boolean) {
           .request(supplier, 'flight', { onResult: 'reserved', data: 'flight', timeoutMs })
           .reserve(context.self.key)
       }),
-      reserved: resultHandler(supplier.handlers.reserve, step, (state, result, context) => {
-        const { key } = context.self
-        if (result.ok || (isFixed && result.error.isUndetermined)) state.held.push(result.data)
-        if (!result.ok || state.status === 'ended') {
-          state.status = 'ended'
-          for (const name of state.held.splice(0)) context.send(supplier, name).release(key)
-        } else if (result.data === 'hotel') state.status = 'booked'
-        else
-          context
-            .request(supplier, 'hotel', { onResult: 'reserved', data: 'hotel', timeoutMs })
-            .reserve(key)
-      }),
       cancel: handler(z.void(), (state, _, context) => {
         state.status = 'ended'
         for (const name of state.held.splice(0))
           context.send(supplier, name).release(context.self.key)
       }),
+    },
+    results: {
+      reserved: {
+        of: supplier.handlers.reserve,
+        data: step,
+        run(state, result, context) {
+          const { key } = context.self
+          if (result.ok || (isFixed && result.error.isUndetermined)) state.held.push(result.data)
+          if (!result.ok || state.status === 'ended') {
+            state.status = 'ended'
+            for (const name of state.held.splice(0)) context.send(supplier, name).release(key)
+          } else if (result.data === 'hotel') state.status = 'booked'
+          else
+            context
+              .request(supplier, 'hotel', { onResult: 'reserved', data: 'hotel', timeoutMs })
+              .reserve(key)
+        },
+      },
     },
   })
   return defineSimulation({

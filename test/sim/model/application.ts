@@ -10,7 +10,6 @@ import {
   handler,
   internalHandler,
   query,
-  resultHandler,
   z,
 } from '../../../src/actors/index.ts'
 
@@ -107,11 +106,17 @@ export const actor = defineDurableActor({
       failFor(n)
       return note(state, n)
     }),
-    answered: resultHandler(z.int(), (state, result) => note(state, result)),
-    charged: resultHandler(charge, z.int(), (state, result) => {
-      note(state, result)
-      failFor(result.data)
-    }),
+  },
+  results: {
+    answered: { of: z.int(), run: (state, result) => note(state, result) },
+    charged: {
+      of: charge,
+      data: z.int(),
+      run(state, result) {
+        note(state, result)
+        failFor(result.data)
+      },
+    },
   },
 })
 

@@ -215,7 +215,7 @@ function taskTrials({ id, record }: StoredActor, task: Task): Trial[] {
   const run = (definition: DurableActor): void => {
     const effect = definition.handlers[handler]?.effect
     if (effect === undefined)
-      throw new Error(`${id.kind} has no resultHandler ${handler} for an effect`)
+      throw new Error(`${id.kind} has no result handler ${handler} for an effect`)
     checkInput(effect.name, effect.input, task.input)
     // The effects of a former life still run.
     if (!isDropped) handlerTrial(id, 'result', handler, input).run(definition)

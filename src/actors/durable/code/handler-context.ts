@@ -263,7 +263,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     if (!fitting.includes(handler)) {
       const what = effect?.name ?? 'a reply'
       throw new TypeError(
-        `onResult is ${handler}, but must name a resultHandler for ${what}; ${kind} has: ${fitting.join(', ') || 'none'}`,
+        `onResult is ${handler}, but must name a result handler for ${what}; ${kind} has: ${fitting.join(', ') || 'none'}`,
       )
     }
     const { data: schema } = handlers[handler] as unknown as { data: z.ZodType }
