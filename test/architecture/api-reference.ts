@@ -3,7 +3,8 @@
  * `--check` fails if the pages are out of date.
  *
  * TypeDoc needs a compiler API that TypeScript 7 does not have. The compiler's output is regular
- * enough to split without a parser: only top-level statements begin in the first column.
+ * enough to split without a parser: only top-level statements begin in the first column,
+ * and comments on the members of a union.
  */
 
 import { execFileSync } from 'node:child_process'
@@ -42,7 +43,8 @@ interface Module {
   readonly exported: string[]
 }
 
-const STATEMENT = /^(?:\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\n)?(\w.*(?:\n[ }\])>].*)*)/gm
+const STATEMENT =
+  /^(?:\/\*\*((?:(?!\*\/)[\s\S])*)\*\/\n)?(\w.*(?:\n[ }\])>].*|\n\/\*\*.*(?:\n \*.*)*(?=\n \|))*)/gm
 const DECLARATION =
   /^(export )?(?:declare )?(?:abstract )?(?:function|const|class|interface|type) (\w+)/
 const REFERENCES = /^(import|export) (?:type )?(?:\{(.*)\}|\* as (\w+)) from ['"](.+)['"]/

@@ -371,7 +371,7 @@ test('tasks that a getter starts have their own IDs', async () => {
       start: handler(z.void(), (_, __, { run, request }) => {
         const ids: number[] = []
         const value = {
-          onResult: 'answered',
+          onResult: 'answered' as const,
           get timeoutMs() {
             return ids.push(run(echo, 0, { onResult: 'echoed' }))
           },
