@@ -47,6 +47,14 @@ export class LinkAwareCaller {
     this.#scheduleCheck()
   }
 
+  askAsync<P extends Protocol, K extends RequestKind<P>>(
+    to: ActorRef<P>,
+    message: MessageOf<NoInfer<P>, K>,
+    timeoutMs: number,
+  ): Promise<ResultOf<P, K>> {
+    return new Promise((resolve) => this.ask<P, K>(to, message, timeoutMs, resolve))
+  }
+
   #scheduleCheck(): void {
     if (this.#checkScheduled || this.#pending.size === 0) return
     this.#checkScheduled = this.#external.after(CHECK_INTERVAL_MS, () => {

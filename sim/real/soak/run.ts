@@ -85,6 +85,9 @@ async function play(playing: Playing, durationUs: number, out: string) {
       fail('actors.messages', message),
     )
   }
+  // In a short run, every attempt of a chore may have met a fault. Without one, it must work.
+  for (const [kind, chore] of Object.entries(chores))
+    if (!injector.faults.has(kind)) await injector.perform(kind, chore)
   client.close()
   const steps = schedule.timeline.map(({ fault }) => fault.kind)
   for (const kind of new Set([...steps, ...Object.keys(chores)]))

@@ -19,12 +19,12 @@ import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.
 import type { Timestamp } from '../../core/flaredb/region/types.ts'
 import { failure, type Outcome, type ProblemReason, success } from '../../core/iam/outcome.ts'
 import type { CheckReport } from '../../rpc/proto/plasma/v1/deploy.ts'
-import { askAsync } from '../../runtime/index.ts'
 import { Backoff } from '../backoff.ts'
 import { type Clients, createClients } from '../flaredb/router/clients.ts'
 import type { Done, Outcome as FlareOutcome } from '../flaredb/router/outcome.ts'
 import { Reader, type ScanPage } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import { LinkAwareCaller } from '../link-aware-caller.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
 
 export interface CheckOptions {
@@ -76,6 +76,7 @@ class Check {
   readonly #deps: Deps
   readonly #options: CheckOptions
   readonly #clients: Clients
+  readonly #caller: LinkAwareCaller
   readonly #untilMs: number
   /** What is left of each kind. The kinds take turns, and so do the ranges of one. */
   readonly #ranges = new Map<string, RowRange[]>()
@@ -88,6 +89,7 @@ class Check {
     this.#deps = deps
     this.#options = options
     this.#clients = createClients(deps.external, deps.node)
+    this.#caller = new LinkAwareCaller(deps.external)
     this.#untilMs = options.isQuick ? deps.external.nowMs() + QUICK_MS : Infinity
   }
 
@@ -188,18 +190,18 @@ class Check {
 
   #askNodes(): Promise<(CheckOutput | undefined)[]> {
     this.#keepLoadedMs = this.#deps.external.nowMs() + KEEP_LOADED_MS
-    const nodes = this.#options.nodes.filter((node) => this.#deps.external.isConnected(node))
-    return Promise.all(nodes.map((node) => this.#ask(node, undefined)))
+    return Promise.all(this.#options.nodes.map((node) => this.#ask(node, undefined)))
   }
 
   async #ask(node: NodeName, input: CheckInput | undefined): Promise<CheckOutput | undefined> {
     const request = { kind: 'check', hash: this.#options.hash, input } as const
-    const result = await askAsync(
-      this.#deps.external,
+    const result = await this.#caller.askAsync(
       deployerActor.ref(node, ''),
       request,
       STEP_TIMEOUT_MS,
     )
+    // As in the other steps of a deployment, a node that is down holds up nothing.
+    if (!result.ok && !this.#deps.external.isConnected(node)) return undefined
     if (!result.ok) throw new Refusal('unavailable', `${node}: no reply (${result.reason})`)
     const { error, checked } = result.value
     if (error === undefined) return checked

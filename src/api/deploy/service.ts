@@ -20,7 +20,6 @@ import {
   type DeployRequest,
   type DeployResponse,
 } from '../../rpc/proto/plasma/v1/deploy.ts'
-import type { AskResult } from '../../runtime/index.ts'
 import { auditInfoOf, CODES } from '../iam/handler-support.ts'
 import { LinkAwareCaller } from '../link-aware-caller.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
@@ -196,9 +195,7 @@ async function askAll(
   const reports = new Map<NodeName, NodeReport>()
   const caller = new LinkAwareCaller(external)
   const ask = async (node: NodeName): Promise<void> => {
-    const result = await new Promise<AskResult<NodeReport, unknown>>((done) =>
-      caller.ask(deployerActor.ref(node, ''), step, STEP_TIMEOUT_MS, done),
-    )
+    const result = await caller.askAsync(deployerActor.ref(node, ''), step, STEP_TIMEOUT_MS)
     if (result.ok) reports.set(node, result.value)
     else if (external.isConnected(node)) {
       reports.set(node, { error: `no reply (${result.reason})`, manifest: undefined })
