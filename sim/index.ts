@@ -5,6 +5,7 @@ import { installGuards } from './user/guards.ts'
 export { ActorError } from '../src/client/actors/error.ts'
 export { type DefinedSimulation, defineSimulation } from './user/define.ts'
 export { retrying } from './user/retrying.ts'
+export { scenario } from './user/scenario.ts'
 export { SimulationFailure, simulate } from './user/simulate.ts'
 export type {
   CheckContext,
@@ -12,6 +13,8 @@ export type {
   FakeContext,
   FaultKind,
   InvariantContext,
+  ScenarioContext,
+  ScenarioOptions,
   SeedOptions,
   SimulatedRandom,
   SimulatedServices,

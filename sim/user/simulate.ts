@@ -15,7 +15,7 @@ import { asCustom } from './generate.ts'
 import { hasNodes, invalidOptions } from './options.ts'
 import { identifyCall, REPLAY_VARIABLE } from './replay.ts'
 import type { SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
-import { userFile, userFrames } from './user-stack.ts'
+import { atCallSite, userFile, withStackOf } from './user-stack.ts'
 import { Vacuity } from './vacuity.ts'
 
 const ACTOR_LEVEL = { seeds: 1000, shrinkMs: 5000 }
@@ -146,19 +146,6 @@ class Totals extends Vacuity {
     this.#faults.merge(report.faults)
     this.#hashes.push(report.hash)
   }
-}
-
-function atCallSite<T>(site: Error, run: () => T): T {
-  try {
-    return run()
-  } catch (error) {
-    throw error instanceof Error ? withStackOf(site, error) : error
-  }
-}
-
-function withStackOf(site: Error, error: Error): Error {
-  error.stack = [`${error.name}: ${error.message}`, ...userFrames(site)].join('\n    ')
-  return error
 }
 
 const quote = (word: string): string =>

@@ -50,8 +50,8 @@ const PAUSED: Rejected = { type: 'rejected', code: 'no-space', text: 'the run is
 const STAGE_LIMIT_MS = 60_000
 /** A fault on nodes delays something by at most this share of a stage's limit. */
 const DELAY_SHARE = 1 / 16
-/** Without `stageLimitMs`, the model has 150 years, and so many events without a new operation. */
-const [END_OF_MODEL_US, MAX_EVENTS] = [150 * 365 * 86_400e6, 10_000]
+/** Without `stageLimitMs`, the model has 150 years. */
+const END_OF_MODEL_US = 150 * 365 * 86_400e6
 /** Nodes wait for the timers that are due this soon. For later ones their clocks are set ahead, so many times. */
 const [NEAR_MS, MAX_JUMPS] = [10_000, 40]
 
@@ -60,6 +60,12 @@ export class UserSuite<Shared> implements Suite {
   readonly boundsWork: boolean = false
   protected readonly sim: Simulation
   protected readonly clients: Clients
+  protected readonly checks: Checks<Shared>
+  /** Without `stageLimitMs`, the model has so many events without a new operation. */
+  protected readonly eventLimit = {
+    events: 10_000,
+    advice: 'limit the time instead with stageLimitMs',
+  }
   protected readonly committed: CommittedStates = new CommittedStates({
     onRecord: (...commit) => this.#runs.onRecord(...commit),
     onChange: (actors) => {
@@ -78,7 +84,6 @@ export class UserSuite<Shared> implements Suite {
   readonly #faults: Faults
   readonly #runs: Runs
   readonly #fakes: Fakes<Shared>
-  readonly #checks: Checks<Shared>
   readonly #upgrade: Upgrade
   readonly #timers = new FinalTimers(this.committed)
   readonly #code: Omit<UserCode, 'kinds'>
@@ -136,7 +141,7 @@ export class UserSuite<Shared> implements Suite {
     this.#fakes = fakes
     this.#code = code
     this.#level = hasNodes ? clusterLevel(parts, this.#transports) : actorLevel(parts)
-    this.#checks = new Checks(options, upgrade.definitions, committed, tasks)
+    this.checks = new Checks(options, upgrade.definitions, committed, tasks)
     this.clients = new Clients({ ...services, connect: this.#level.connect })
     this.#handlerTimes = world.randomness.stream('run', 'handlers')
     this.#random = world.randomness.stream('run', '')
@@ -183,7 +188,7 @@ export class UserSuite<Shared> implements Suite {
 
   *setup(): Iterable<Phase> {
     this.#tasks.start({ invariant: 'setup', name: 'the start of the cluster' }, this.#level.start)
-    yield this.#returned()
+    yield this.returned()
     const elapsedMs = Math.floor(this.sim.world.scheduler.nowUs / 1000)
     if (this.#isCustom) this.#epochMs = this.#level.dateMs() - elapsedMs
     const [context] = this.clients.create('setup', this.#limitMs ?? STAGE_LIMIT_MS, 0)
@@ -193,7 +198,7 @@ export class UserSuite<Shared> implements Suite {
       this.#journal.endSetup(this.#setup.shared)
       this.#fakes.open(this.#setup.shared)
     })
-    yield this.#returned()
+    yield this.returned()
   }
 
   start(): void {
@@ -253,7 +258,7 @@ export class UserSuite<Shared> implements Suite {
       const { scheduler } = this.sim.world
       // What the last operations have started is as exposed to faults as the rest, if there is time.
       this.#faults.untilUs = scheduler.nowUs + 4 * this.#faults.maxUs
-      yield this.#returned()
+      yield this.returned()
       yield* this.beforeSettling()
       yield* this.#settle()
       this.#faults.untilUs = 0
@@ -264,7 +269,7 @@ export class UserSuite<Shared> implements Suite {
       const read = new Set<DurableActor>()
       const evidence = () => ({
         calls: this.clients.suspects(),
-        details: note + this.#checks.describe(read),
+        details: note + this.checks.describe(read),
       })
       const step = { invariant: 'check', name: 'check', evidence }
       // The paused timers resume only if the check waits.
@@ -275,7 +280,7 @@ export class UserSuite<Shared> implements Suite {
       }
       const checkContext = {
         ...context,
-        ...this.#checks.view(shared, read),
+        ...this.checks.view(shared, read),
         ...(this.#isCustom && { sleep }),
       }
       this.#progress = scheduler.events
@@ -284,7 +289,7 @@ export class UserSuite<Shared> implements Suite {
         const result = await this.#options.check?.(checkContext)
         if (result === false) this.#tasks.report(step, 'returned false')
       })
-      yield this.#returned()
+      yield this.returned()
     } finally {
       this.#started = false
       this.#tasks.close()
@@ -356,7 +361,7 @@ export class UserSuite<Shared> implements Suite {
       totals: {
         actors: this.committed.names().length,
         ...workloadTotals(ofWorkload, isWrite, lateFaults.length),
-        ...sometimesTotals(Object.keys(this.#options.sometimes ?? {}), this.#checks.reached),
+        ...sometimesTotals(Object.keys(this.#options.sometimes ?? {}), this.checks.reached),
       },
       ...(this.#isCustom && {
         choices: [...this.clients.choices, ...this.#faults.choices],
@@ -447,7 +452,8 @@ export class UserSuite<Shared> implements Suite {
 
   get #isEndless(): boolean {
     return (
-      this.#limitMs === undefined && this.sim.world.scheduler.events - this.#progress > MAX_EVENTS
+      this.#limitMs === undefined &&
+      this.sim.world.scheduler.events - this.#progress > this.eventLimit.events
     )
   }
 
@@ -460,8 +466,8 @@ export class UserSuite<Shared> implements Suite {
     const { scheduler } = this.sim.world
     const isOver = (): boolean => isHopeless() || this.#isEndless
     const limit = (): string => {
-      if (this.#isEndless)
-        return ` after ${MAX_EVENTS} events; look for an endless loop, or limit the time instead with stageLimitMs`
+      const { events, advice } = this.eventLimit
+      if (this.#isEndless) return ` after ${events} events; look for an endless loop, or ${advice}`
       return this.#limitMs === undefined ? '' : ` after ${this.#limitMs} ms (stageLimitMs)`
     }
     return {
@@ -485,7 +491,7 @@ export class UserSuite<Shared> implements Suite {
   }
 
   /** Waits for all tasks. */
-  #returned(): Phase {
+  protected returned(): Phase {
     const tasks = this.#tasks
     const describe = (name: string): string =>
       tasks.isIdle
@@ -500,6 +506,6 @@ export class UserSuite<Shared> implements Suite {
   #checkInvariants(changed: readonly string[]): void {
     if (!this.#started || this.#setup === undefined || this.sim.world.hasViolation) return
     this.#journal.noteShared()
-    this.#checks.run(this.#setup.shared, changed)
+    this.checks.run(this.#setup.shared, changed)
   }
 }

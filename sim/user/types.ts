@@ -143,6 +143,13 @@ export interface SimulationOptions<Shared = unknown> {
   check?(context: CheckContext<NoInfer<Shared>>): unknown
 }
 
+export type ScenarioOptions = Pick<SimulationOptions<undefined>, 'actors' | 'effects' | 'allow'>
+
+export interface ScenarioContext extends Omit<CheckContext<undefined>, 'shared'> {
+  /** Advances the time. It then waits up to about a second for due timers, and the messages and effects in flight. */
+  sleep(ms: number): Promise<void>
+}
+
 /** Which runs to make. Set at most one of `seeds`, `seed` and `schedule`. */
 export interface SeedOptions {
   /** Runs the seeds from 1 to this number. Default: 1000 at the actor level, and 20 at the cluster level. */

@@ -41,3 +41,16 @@ export const describeThrown = (error: unknown): string =>
   error instanceof Error
     ? `${error.name}: ${error.message.replace(/\n\s*\n/g, '\n')}`
     : inspect(error)
+
+export function atCallSite<T>(site: Error, run: () => T): T {
+  try {
+    return run()
+  } catch (error) {
+    throw error instanceof Error ? withStackOf(site, error) : error
+  }
+}
+
+export function withStackOf(site: Error, error: Error): Error {
+  error.stack = [`${error.name}: ${error.message}`, ...userFrames(site)].join('\n    ')
+  return error
+}

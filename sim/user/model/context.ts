@@ -12,8 +12,10 @@ import type { ScheduledEvent, Scheduler } from '../../engine/world/scheduler.ts'
 const SELF = hostActor.ref(nodeName('model'), '')
 const JOB = { node: '', kind: 'model.job' }
 
+export const MAX_LATENCY_US = 5000
+
 /** The time that one hop or commit takes without faults. */
-export const latencyUs = (random: RandomStream): number => random.between(200, 5000)
+export const latencyUs = (random: RandomStream): number => random.between(200, MAX_LATENCY_US)
 
 /** A run that reaches midnight is then still shorter than the life of an idempotency key. */
 export const NOON_MS = EPOCH_MS + 12 * 3_600_000

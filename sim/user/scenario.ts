@@ -1,0 +1,83 @@
+/** A unit test of actors: one run on the model, with one client and no faults. */
+
+import { runSuite } from '../engine/run.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import type { Phase } from '../engine/suite.ts'
+import type { Scheduler } from '../engine/world/scheduler.ts'
+import { withGuards } from './guards.ts'
+import { MAX_LATENCY_US } from './model/context.ts'
+import { checkOptions, invalidOptions, schedulesOf } from './options.ts'
+import { UserSuite } from './suite.ts'
+import type { ClientContext, ScenarioContext, ScenarioOptions, SimulationOptions } from './types.ts'
+import { atCallSite, withStackOf } from './user-stack.ts'
+import { watched } from './watchdog.ts'
+
+const OPTIONS = ['actors', 'effects', 'allow']
+/** Actors may keep each other busy for ever. */
+const MAX_HOPS = 200
+
+/**
+ * Runs `steps` once, without faults, and rejects with what it throws. It also rejects if a handler or a fake fails as
+ * it would in `simulate`. Work that is pending when `steps` returns is dropped.
+ */
+export async function scenario(
+  options: ScenarioOptions,
+  steps: (context: ScenarioContext) => unknown,
+): Promise<void> {
+  const site = new Error()
+  const thrown: unknown[] = []
+  let suite: ScenarioSuite
+  const workload: SimulationOptions['workload'] = async (context) => {
+    try {
+      await steps(suite.contextOf(context))
+    } catch (error) {
+      thrown.push(error)
+    }
+  }
+  const simulation = atCallSite(site, () => simulationOf(options, workload))
+  const base = schedulesOf(simulation)(1)
+  const schedule = { ...base, workload: { ...base.workload, thinkTimeUs: 0 } }
+  const createSuite = (sim: Simulation) => (suite = new ScenarioSuite(sim, simulation))
+  // Only in a recorded run does the error of a call have the caller's line.
+  const { violations } = await withGuards(() =>
+    runSuite(createSuite, schedule, { watch: watched, record: {} }),
+  )
+  if (violations[0]) throw withStackOf(site, new Error(violations[0].message))
+  if (thrown.length > 0) throw thrown[0]
+}
+
+function simulationOf(
+  options: ScenarioOptions,
+  workload: SimulationOptions['workload'],
+): SimulationOptions<undefined> {
+  const other = Object.keys(options).find((key) => !OPTIONS.includes(key))
+  if (other) throw invalidOptions(`scenario has no option ${other}, only ${OPTIONS.join(', ')}`)
+  return checkOptions({ ...options, workload, clients: 1, faults: [] })
+}
+
+class ScenarioSuite extends UserSuite<undefined> {
+  /** There is only one run, so it can afford a frequent timer during a long sleep. */
+  protected override readonly eventLimit = { events: 200_000, advice: 'sleep for less' }
+
+  contextOf({ cluster, random, nowMs, sleep }: ClientContext): ScenarioContext {
+    const { states, rows } = this.checks.view(undefined, new Set())
+    const sleepAndCatchUp = async (ms: number): Promise<void> => {
+      await sleep(ms)
+      await catchUp(this.sim.world.scheduler, sleep)
+    }
+    return { cluster, random, nowMs, states, rows, sleep: sleepAndCatchUp }
+  }
+
+  override *recovery(): Iterable<Phase> {
+    yield this.returned()
+  }
+}
+
+/** Waits for the timers that are due, and for the messages and effects that follow at once. */
+async function catchUp(scheduler: Scheduler, sleep: ClientContext['sleep']): Promise<void> {
+  for (let hop = 0; hop < MAX_HOPS; hop++) {
+    const { events } = scheduler
+    await sleep(MAX_LATENCY_US / 1000 + 1)
+    if (scheduler.events === events + 1) return
+  }
+}
