@@ -46,6 +46,8 @@ export class Simulation {
   readonly schedule: Schedule
   /** Called after events, if virtual time has advanced. */
   onAdvance: (() => void) | undefined
+  /** No wait times out before this virtual time. A suite raises it to extend the current one. */
+  minDeadlineUs = 0
   readonly #suite: () => Suite
   readonly #marks = new Counters()
   readonly #faults = new Counters()
@@ -126,7 +128,7 @@ export class Simulation {
     // Without nodes, the next event may be days away.
     const eventsPerPoll = this.schedule.cluster.nodes === 0 ? 1 : EVENTS_PER_POLL
     if (eventsPerPoll === 1 && (this.world.hasViolation || done())) return
-    while (scheduler.step(limitUs)) {
+    while (scheduler.step(Math.max(limitUs, this.minDeadlineUs))) {
       if (scheduler.nowUs > lastUs) this.onAdvance?.()
       lastUs = scheduler.nowUs
       if (microtasks.drainRequested) await microtasks.drain()

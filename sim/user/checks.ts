@@ -65,6 +65,17 @@ export class Checks<Shared> {
     }
   }
 
+  /** Returns the actors whose keys are in the first line of a failure's message. */
+  actorsNamedIn(problem: string): string[] {
+    const wordsOf = (text = ''): string => ` ${text.match(/[\p{L}\p{N}_-]+/gu)?.join(' ')} `
+    const message = wordsOf(problem.split('\n')[0])
+    return this.#committed.names().filter((name) => {
+      const key = name.slice(name.indexOf('/') + 1)
+      // A letter or a number may mean anything, unless it follows the kind.
+      return message.includes(wordsOf(/^(.|\d+)$/.test(key) ? name : key))
+    })
+  }
+
   describe(kinds: Set<DurableActor>): string {
     const lines = [...kinds].flatMap((actor) =>
       [...this.#committed.statesOf(actor)].map(
@@ -82,7 +93,10 @@ export class Checks<Shared> {
     changed: readonly string[],
   ): unknown {
     const read = new Set<DurableActor>()
-    const evidence = () => ({ keys: changed, details: this.describe(read) })
+    const evidence = (problem: string) => ({
+      keys: [...new Set([...changed, ...this.actorsNamedIn(problem)])],
+      details: this.describe(read),
+    })
     const step = { invariant: `${type}.${key}`, name: `${type} ${key}`, evidence }
     try {
       const result = this.#tasks.guard(step.name, () => condition(this.view(shared, read)))

@@ -61,6 +61,7 @@ export class RecordingClient extends ActorClient {
   readonly subscriptions = new Set<{ readonly actor: string; last: number | undefined }>()
   readonly #setup: ClientSetup
   #calls = 0
+  #sleeps = 0
   #activeUs = 0
   #thinking = Promise.resolve()
   /** The operation of the latest call, if that has succeeded. */
@@ -78,24 +79,33 @@ export class RecordingClient extends ActorClient {
 
   get isListening(): boolean {
     const quietUs = this.#setup.scheduler.nowUs - this.#activeUs
-    return this.subscriptions.size > 0 && !this.isBusy && quietUs >= LISTENING_US
+    return (
+      this.subscriptions.size > 0 && this.#calls + this.#sleeps === 0 && quietUs >= LISTENING_US
+    )
   }
 
-  stayActive(untilUs: number): void {
-    this.#activeUs = Math.max(this.#activeUs, untilUs)
+  async sleep(us: number): Promise<void> {
+    this.#sleeps++
+    await this.#setup.calendar.sleep(this.#setup.name, us)
+    this.#sleeps--
+    this.#noteActivity()
+  }
+
+  #noteActivity(): void {
+    this.#activeUs = this.#setup.scheduler.nowUs
     // The model may have no other event at that time.
     if (this.subscriptions.size > 0 && this.#setup.transport.node === '')
       this.#setup.scheduler.at(this.#activeUs + LISTENING_US, QUIET, () => {}, 0)
   }
 
   override async *subscribe(of: DurableActor | string, key: string, options?: SubscribeOptions) {
-    const { name: lane, scheduler, journal } = this.#setup
+    const { name: lane, journal } = this.#setup
     const kind = typeof of === 'string' ? of : of.kind
     const open = { actor: `${kind}/${key}`, last: options?.after }
     const after = open.last === undefined ? '' : ` after event ${open.last}`
     if (this.#hasCrashed) await forever()
     this.subscriptions.add(open)
-    this.stayActive(scheduler.nowUs)
+    this.#noteActivity()
     journal.add(() => ({
       lane,
       type: 'invoke',
@@ -238,7 +248,7 @@ export class RecordingClient extends ActorClient {
         return { lane: client, type: 'return', name: handler, detail, cause, invoke, isMinor }
       })
       this.#calls--
-      this.stayActive(scheduler.nowUs)
+      this.#noteActivity()
     }
   }
 

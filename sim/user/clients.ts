@@ -38,7 +38,7 @@ export class Clients {
   }
 
   create(name: string, timeoutMs: number, thinkTimeUs: number): [ClientContext, Operations] {
-    const { sim, tasks, connect } = this.#options
+    const { sim, tasks, connect, calendar } = this.#options
     const { scheduler } = sim.world
     const operations = new Operations(sim, name)
     const connection = connect(name, () => operations.current.timing)
@@ -50,11 +50,8 @@ export class Clients {
       onCrash: () => tasks.abandon(workloadOf(name)),
     })
     this.#clients.push({ name, client, operations })
-    const sleep = (us: number): Promise<void> => {
-      client.stayActive(scheduler.nowUs + us)
-      return tasks.sleep(us, 'sleep')
-    }
-    const services = simulatedServices(this.#options.nowMs, () => operations.current.random, sleep)
+    const sleep = (us: number): Promise<void> => client.sleep(us)
+    const services = simulatedServices(calendar.nowMs, () => operations.current.random, sleep)
     return [{ cluster: client, ...services }, operations]
   }
 

@@ -210,7 +210,7 @@ export class Fakes<Shared> {
       onEnd()
     }
     try {
-      const services = simulatedServices(this.#options.nowMs, () => random, sleep)
+      const services = simulatedServices(this.#options.calendar.nowMs, () => random, sleep)
       const output = await fakes[name]?.(input, {
         ...context,
         ...services,

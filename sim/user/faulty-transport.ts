@@ -2,6 +2,7 @@
 
 import type { ActorTransport, TransportOutcome } from '../../src/client/actors/transport.ts'
 import type { ActorCall, CallResult, SubscribeRequest } from '../../src/core/durable/types.ts'
+import type { Calendar } from './calendar.ts'
 import type { Faults } from './faults.ts'
 import type { CallOrigin, Runs } from './runs.ts'
 import { nameOf } from './states.ts'
@@ -40,8 +41,7 @@ export interface FaultyServices {
   readonly faults: Faults
   readonly journal: Journal
   readonly runs: Runs
-  /** See `SimulatedServices`. */
-  nowMs(): number
+  readonly calendar: Calendar
   /** Whether some nodes still lack the new code. */
   isUpgrading(): boolean
 }
@@ -69,7 +69,8 @@ export class FaultyTransport implements ActorTransport {
     this.#inner.openSession(...args)
   readonly inspect: ActorTransport['inspect'] = (...args) => this.#inner.inspect(...args)
   readonly list: ActorTransport['list'] = (...args) => this.#inner.list(...args)
-  readonly nowMs = (): number => this.#inner.nowMs()
+  /** A client must notice that its session has become old. */
+  readonly nowMs = (): number => this.#inner.nowMs() + this.#services.calendar.skippedMs
   readonly sleep = (ms: number): Promise<void> => this.#inner.sleep(ms)
 
   async call(call: ActorCall, timeoutMs: number): Promise<TransportOutcome<CallResult>> {

@@ -1,5 +1,5 @@
 /**
- * Reports the use of real clocks, randomness, timers and I/O in user code.
+ * Reports the use of real clocks, randomness, timers and I/O in user code, and seeds crypto's random functions.
  *
  * The functions are replaced by proxies for the life of the process, so that the copies that modules
  * make are proxies too. Outside guarded code they call the originals, so the test runner and other
@@ -11,6 +11,8 @@ import crypto from 'node:crypto'
 import { syncBuiltinESMExports } from 'node:module'
 import timers from 'node:timers'
 import timerPromises from 'node:timers/promises'
+import type { RandomStream } from '../engine/world/random.ts'
+import { RESEED, type Reseed } from './seeded-crypto.ts'
 import { withUserFrames } from './user-stack.ts'
 
 type Source = 'clock' | 'random' | 'timer' | 'microtask' | 'io'
@@ -37,6 +39,8 @@ export interface GuardedCode {
   /** As in `handler deposit of account/ada`. */
   readonly name: string
   report(message: string): void
+  /** Returns the source of crypto's random values for the code of that name. */
+  entropyOf(name: string): RandomStream
 }
 
 const guarded = new AsyncLocalStorage<GuardedCode | undefined>()
@@ -82,8 +86,6 @@ const FUNCTIONS: readonly [Source, prefix: string, owner: () => object, keys: st
   ['clock', 'process.hrtime.', () => process.hrtime, ['bigint']],
   ['clock', 'process.', () => process, ['hrtime', 'uptime']],
   ['random', 'Math.', () => Math, ['random']],
-  ['random', 'crypto.', () => globalThis.crypto, ['randomUUID', 'getRandomValues']],
-  ['random', 'crypto.', () => crypto, ['randomUUID', 'randomBytes', 'randomInt', 'randomFillSync']],
   ['timer', '', () => globalThis, TIMERS],
   ['timer', '', () => timers, TIMERS],
   ['timer', '', () => timerPromises, TIMERS],
@@ -101,6 +103,17 @@ const forbidCalls = (source: Source, name: string): ProxyHandler<Callable> => ({
   apply(target, self, args) {
     forbid(source, name)
     return Reflect.apply(target, self, args)
+  },
+})
+
+/** Libraries make their IDs with these functions, and cannot be given another source. */
+const seedCalls = (name: string, reseed: Reseed): ProxyHandler<Callable> => ({
+  apply(target, self, args) {
+    const code = runs > 0 ? guarded.getStore() : undefined
+    if (code === undefined) return Reflect.apply(target, self, args)
+    if (typeof args.at(-1) === 'function') forbid('random', `crypto.${name}() with a callback`)
+    const result = guarded.run(undefined, () => Reflect.apply(target, self, args))
+    return reseed(code.entropyOf(code.name), result, args)
   },
 })
 
@@ -128,6 +141,10 @@ const resources = createHook({
 export function installGuards(): void {
   for (const [source, prefix, owner, keys] of FUNCTIONS) {
     for (const key of keys) intercept(owner(), key, forbidCalls(source, `${prefix}${key}()`))
+  }
+  for (const [key, reseed] of Object.entries(RESEED)) {
+    const owners = [crypto, globalThis.crypto].filter((owner) => key in owner)
+    for (const owner of owners) intercept(owner, key, seedCalls(key, reseed))
   }
   intercept(globalThis, 'Date', DATE_TRAPS)
   // Libraries recognize a date by `value.constructor === Date`.

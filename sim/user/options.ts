@@ -122,7 +122,7 @@ export function checkOptions<T extends Options>(given: T): T {
   return options
 }
 
-const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''
+export const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''
 
 /** Names an option that the model cannot serve. */
 function needsNodes({ nodes, faults = [] }: Options): string | undefined {

@@ -262,6 +262,11 @@ export class Runs {
     ]
     // The place is part of the name, so that shrinking keeps to the same failure.
     const place = frameLine(frames[0]) ?? `${invocation.kind}.${invocation.handler}`
-    world.reportViolation(`${invariant} (${place})`, lines.join('\n'))
+    world.violations.push({
+      invariant: `${invariant} (${place})`,
+      message: lines.join('\n'),
+      atUs: world.scheduler.nowUs,
+      keys: [nameOf(invocation)],
+    })
   }
 }

@@ -6,20 +6,22 @@ import { basename, relative, sep } from 'node:path'
 import { Counters } from '../engine/coverage.ts'
 import { explainFailure } from '../engine/failure/explain.ts'
 import { confirmRun } from '../engine/failure/repeat.ts'
+import { formatSize } from '../engine/failure/shrink.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import type { RunReport } from '../engine/report.ts'
 import { runForDebugger } from './debugger.ts'
 import { defineSimulation } from './define.ts'
 import { asCustom } from './generate.ts'
-import { hasNodes, invalidOptions } from './options.ts'
+import { hasNodes, invalidOptions, nameOf } from './options.ts'
+import { Progress } from './progress.ts'
 import { identifyCall, REPLAY_VARIABLE } from './replay.ts'
 import type { SeedOptions, SimulationOptions, SimulationResult } from './types.ts'
 import { atCallSite, userFile, withStackOf } from './user-stack.ts'
 import { Vacuity } from './vacuity.ts'
 
-const ACTOR_LEVEL = { seeds: 1000, shrinkMs: 5000 }
-const CLUSTER_LEVEL = { seeds: 20, shrinkMs: 30_000 }
+const SEEDS = { actor: 1000, cluster: 20 }
+const SHRINK_MS = 30_000
 
 /** A run that failed. The message explains the failure, and how to replay it. */
 export class SimulationFailure extends Error {
@@ -57,15 +59,16 @@ export async function simulate<Shared = undefined>(
   if (requested && call.skipUnlessNeededBy(requested)) return totals.result
   const replayed = requested && call.owns(requested) ? requested : undefined
   const written = replayed ?? read(options.schedule)
-  const defaults = hasNodes(options) ? CLUSTER_LEVEL : ACTOR_LEVEL
   const {
     seed,
-    seeds = defaults.seeds,
+    seeds = hasNodes(options) ? SEEDS.cluster : SEEDS.actor,
     directory = '.plasma/sim',
-    shrinkMs = defaults.shrinkMs,
+    shrinkMs = SHRINK_MS,
   } = options
   const isSingle = written !== undefined || seed !== undefined
-  for (let i = 1; i <= (isSingle ? 1 : seeds); i++) {
+  const runs = isSingle ? 1 : seeds
+  const progress = new Progress(nameOf(options))
+  for (let i = 1; i <= runs; i++) {
     const base = written ?? scheduleForSeed(seed ?? i)
     const schedule = { ...base, workload: { ...base.workload, test: call.id } }
     let report = await (replayed ? runForDebugger(options, schedule) : run(schedule))
@@ -73,6 +76,7 @@ export async function simulate<Shared = undefined>(
     if (i === 1 && !isSingle && report.verdict === 'pass')
       report = await confirmRun(run, schedule, report)
     totals.add(report)
+    progress.showRuns(i, runs)
     if (report.verdict === 'pass') continue
     const test = userFile(site) ?? relative('', process.argv[1] ?? '')
     const replay = (path: string): string =>
@@ -80,11 +84,14 @@ export async function simulate<Shared = undefined>(
     const budget = replayed || shrinkMs === 0 ? { attempts: 0 } : { ms: shrinkMs }
     // Simulations that fail in the same way must not overwrite each other's files.
     const suffix = hash('sha256', `${basename(test)} ${call.id}`).slice(0, 6)
+    const shrinking = new Progress(nameOf(options))
     const explained = await explainFailure(run, schedule, report, {
       budget,
       directory,
       replay,
       suffix,
+      onProgress: (_, size) =>
+        shrinking.show(`a run has failed; shrunk to ${formatSize(size)} so far`),
     })
     const fields = {
       violation: explained.report.violations[0]?.invariant,

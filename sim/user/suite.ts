@@ -14,10 +14,10 @@ import { describeStep } from '../engine/faults/step-results.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
-import { formatTime } from '../engine/trace/event-log.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { Operator } from '../flaredb/workload/operator.ts'
+import { Calendar, NEAR_MS } from './calendar.ts'
 import { Checks } from './checks.ts'
 import type { RecordedCall } from './client.ts'
 import { Clients, workloadOf } from './clients.ts'
@@ -25,7 +25,6 @@ import { Fakes } from './fakes.ts'
 import { Faults } from './faults.ts'
 import { FinalTimers } from './final-timers.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
-import { runGuarded } from './guards.ts'
 import { actorLevel, clusterLevel, describeDelayed, type Level } from './levels.ts'
 import { Runs, type WatchRun } from './runs.ts'
 import { CommittedStates, nameOf } from './states.ts'
@@ -52,8 +51,8 @@ const STAGE_LIMIT_MS = 60_000
 const DELAY_SHARE = 1 / 16
 /** Without `stageLimitMs`, the model has 150 years. */
 const END_OF_MODEL_US = 150 * 365 * 86_400e6
-/** Nodes wait for the timers that are due this soon. For later ones their clocks are set ahead, so many times. */
-const [NEAR_MS, MAX_JUMPS] = [10_000, 40]
+/** While a run settles, the nodes' clocks are set ahead to so many distant timers. */
+const MAX_JUMPS = 40
 
 export class UserSuite<Shared> implements Suite {
   /** A user's states and messages may be larger than the simulator's tiny slices. */
@@ -81,6 +80,8 @@ export class UserSuite<Shared> implements Suite {
   readonly #transports: SimulatedTransport[] = []
   readonly #tasks: Tasks
   readonly #journal: Journal
+  readonly #calendar: Calendar
+  readonly #canJump: boolean
   readonly #faults: Faults
   readonly #runs: Runs
   readonly #fakes: Fakes<Shared>
@@ -94,8 +95,6 @@ export class UserSuite<Shared> implements Suite {
   readonly #handlerTimes: RandomStream
   /** Set once the setup has returned. */
   #setup: { readonly shared: Shared } | undefined
-  /** The date at the virtual time 0. The clocks of clients and fakes neither drift nor go back. */
-  #epochMs = 0
   #started = false
   /** When the latest workload returned. */
   #returnedUs = 0
@@ -124,8 +123,13 @@ export class UserSuite<Shared> implements Suite {
       definitionOf: (kind) => upgrade.merged.find((actor) => actor.kind === kind),
       postpone: (invocation, origin) => this.#postpone(invocation, origin),
     })
-    const nowMs = (): number => this.#epochMs + Math.floor(world.scheduler.nowUs / 1000)
-    const services = { sim, tasks, journal, faults, runs, isUpgrading, nowMs }
+    this.#canJump = schedule.workload.custom === true && hasNodes && !options.stageLimitMs
+    const calendar = new Calendar({
+      ...{ sim, tasks, journal, committed, canJump: this.#canJump, limitMs: STAGE_LIMIT_MS },
+      dateMs: () => this.#level.dateMs(),
+      inFlight: () => this.#inFlight(),
+    })
+    const services = { sim, tasks, journal, faults, runs, isUpgrading, calendar }
     const onEnd = (): void => this.#checkInvariants([])
     const fakes = new Fakes<Shared>({ ...services, fakes: options.effects ?? {}, onEnd })
     const code = { run: this.#runUserCode, intercept: runs.intercept, stackOf: this.#stackOf }
@@ -135,6 +139,7 @@ export class UserSuite<Shared> implements Suite {
     this.#isCustom = schedule.workload.custom === true
     this.#tasks = tasks
     this.#journal = journal
+    this.#calendar = calendar
     this.#upgrade = upgrade
     this.#faults = faults
     this.#runs = runs
@@ -189,8 +194,7 @@ export class UserSuite<Shared> implements Suite {
   *setup(): Iterable<Phase> {
     this.#tasks.start({ invariant: 'setup', name: 'the start of the cluster' }, this.#level.start)
     yield this.returned()
-    const elapsedMs = Math.floor(this.sim.world.scheduler.nowUs / 1000)
-    if (this.#isCustom) this.#epochMs = this.#level.dateMs() - elapsedMs
+    if (this.#isCustom) this.#calendar.adoptClusterTime()
     const [context] = this.clients.create('setup', this.#limitMs ?? STAGE_LIMIT_MS, 0)
     const evidence = () => ({ calls: this.clients.suspects('setup') })
     this.#tasks.start({ invariant: 'setup', name: 'setup', evidence }, async () => {
@@ -208,7 +212,7 @@ export class UserSuite<Shared> implements Suite {
     const { scheduler } = sim.world
     const { workload, timeoutMs = 2000 } = this.#options
     this.#started = true
-    this.#progress = scheduler.events
+    this.#noteProgress()
     this.#faults.untilUs = Infinity
     this.#checkInvariants([])
     this.#upgrade.start(this.#journal, this.#level.wakeStalled)
@@ -226,11 +230,14 @@ export class UserSuite<Shared> implements Suite {
         const { nowUs } = scheduler
         if (nowUs > instant.atUs) Object.assign(instant, { atUs: nowUs, operations: 0 })
         if (++instant.operations > MAX_OPERATIONS_AT_ONCE || !operations.take()) return false
-        this.#progress = scheduler.events
+        this.#noteProgress()
         this.#faults.activityAtOperation = this.#journal.activity
         return true
       }
-      const evidence = () => ({ calls: this.clients.suspects(name) })
+      const evidence = (problem: string) => ({
+        calls: this.clients.suspects(name),
+        keys: this.checks.actorsNamedIn(problem),
+      })
       this.#tasks.start({ invariant: 'workload', name: workloadOf(name), evidence }, async () => {
         await workload({ ...context, client, shared, running })
         this.#returnedUs = scheduler.nowUs
@@ -267,8 +274,9 @@ export class UserSuite<Shared> implements Suite {
       const { shared } = this.#setup
       const [context] = this.clients.create('check', this.#limitMs ?? STAGE_LIMIT_MS, 0)
       const read = new Set<DurableActor>()
-      const evidence = () => ({
+      const evidence = (problem: string) => ({
         calls: this.clients.suspects(),
+        keys: this.checks.actorsNamedIn(problem),
         details: note + this.checks.describe(read),
       })
       const step = { invariant: 'check', name: 'check', evidence }
@@ -283,7 +291,7 @@ export class UserSuite<Shared> implements Suite {
         ...this.checks.view(shared, read),
         ...(this.#isCustom && { sleep }),
       }
-      this.#progress = scheduler.events
+      this.#noteProgress()
       this.#tasks.start(step, async () => {
         this.#checkInvariants([])
         const result = await this.#options.check?.(checkContext)
@@ -312,10 +320,16 @@ export class UserSuite<Shared> implements Suite {
 
   /** Returns what the check waits for, but only up to the limit. */
   protected unsettled(): string[] {
-    const { committed } = this
-    const waiting = committed.names('tasks').slice(0, 5)
+    const waiting = this.committed.names('tasks').slice(0, 5)
     return [
       ...waiting.map((name) => `${name} still waited for an effect, a reply or a retry`),
+      ...this.#delayed(),
+    ]
+  }
+
+  #delayed(): string[] {
+    const { committed } = this
+    return [
       ...(this.#fakes.isSleeping ? ['a fake was still sleeping'] : []),
       ...(this.#faults.delays > 0 || this.#upgrade.isPending ? ['a fault had not ended'] : []),
       ...this.clients.behind((actor) => committed.get(actor)?.record.lastEvent ?? 0),
@@ -391,11 +405,8 @@ export class UserSuite<Shared> implements Suite {
     this.sim.world.reportViolation('expect.step', message)
   }
 
-  readonly #runUserCode: RunUserCode = ({ kind, key, handler }, run) => {
-    const report = (message: string): void => this.sim.world.reportViolation('determinism', message)
-    const name = `handler ${handler} of ${kind}/${key}`
-    return runGuarded({ type: 'durable', name, report }, run)
-  }
+  readonly #runUserCode: RunUserCode = ({ kind, key, handler }, run) =>
+    this.#tasks.guard(`handler ${handler} of ${kind}/${key}`, run, 'durable')
 
   /** Formatting a stack is slow, and that of an `ApplicationError` is rarely needed. */
   readonly #stackOf = (error: unknown): string => {
@@ -425,29 +436,33 @@ export class UserSuite<Shared> implements Suite {
 
   /** Waits until nothing is left to do, or until the limit: an effect may be retried for ever, which is no failure. */
   *#settle(): Iterable<Phase> {
-    const { world } = this.sim
     const timers = this.#timers
     const { stageLimitMs } = this.#options
-    const canJump = this.#isCustom && world.nodes.length > 0 && stageLimitMs === undefined
-    const reachMs = canJump ? NEAR_MS : (stageLimitMs ?? Number.MAX_SAFE_INTEGER) / 2
+    const reachMs = this.#canJump ? NEAR_MS : (stageLimitMs ?? Number.MAX_SAFE_INTEGER) / 2
     const remaining = (): string[] => {
       const others = [...this.unsettled(), ...this.unmet(), ...this.#unreturned()]
       return others.length === 0 && timers.nextMs <= (timers.horizonMs ?? 0) ? ['timers'] : others
     }
     for (let fromMs = this.#level.dateMs(), jumps = 0; ; jumps++) {
       if (this.#isCustom) timers.horizonMs = fromMs + reachMs
-      this.#progress = world.scheduler.events
+      this.#noteProgress()
       yield this.#phase(() => this.unmet())
       yield Object.assign(this.#phase(remaining), { violations: () => [] })
       fromMs = timers.nextMs
-      if (!canJump || fromMs === Infinity || jumps === MAX_JUMPS) return
+      if (!this.#canJump || fromMs === Infinity || jumps === MAX_JUMPS) return
       const aheadMs = fromMs - this.#level.dateMs()
-      if (aheadMs <= NEAR_MS) continue
-      for (const { setup } of world.nodes) setup.clock.jump(aheadMs)
-      this.#epochMs += aheadMs
-      const detail = ` ahead by ${formatTime(aheadMs * 1000, 0)}, to the next timer`
-      this.#journal.add(() => ({ lane: 'clocks', type: 'start', name: 'jump', detail }))
+      if (aheadMs > NEAR_MS) this.#calendar.jump(aheadMs, 'the next timer')
     }
+  }
+
+  #inFlight(): string[] {
+    const isSettling = this.#timers.horizonMs !== undefined
+    return isSettling ? ['the run is settling'] : [...this.unmet(), ...this.#delayed()]
+  }
+
+  #noteProgress(): void {
+    this.#progress = this.sim.world.scheduler.events
+    this.#calendar.jumps = 0
   }
 
   get #isEndless(): boolean {
@@ -478,7 +493,7 @@ export class UserSuite<Shared> implements Suite {
       violations: () =>
         unmet().map((message) => ({
           invariant: 'liveness',
-          message: isHopeless() ? message : `${message}${limit()}`,
+          message: isHopeless() ? message : `${message}${limit()}${this.#calendar.describeSleep()}`,
           atUs: scheduler.nowUs,
         })),
     }

@@ -2,8 +2,9 @@
 
 import { ActorError } from '../../src/client/actors/error.ts'
 import type { Violation } from '../engine/violation.ts'
+import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
-import { NonDeterministicCall, runGuarded } from './guards.ts'
+import { type GuardedCode, NonDeterministicCall, runGuarded } from './guards.ts'
 import { describeThrown, userLine, withUserFrames } from './user-stack.ts'
 
 /** The codes with which faults make calls fail. */
@@ -16,7 +17,7 @@ export interface UserStep {
   /** As in `the workload of c1`. */
   readonly name: string
   /** Returns what the report shows if it fails. `details` ends the message. */
-  evidence?(): Pick<Violation, 'calls' | 'keys'> & { readonly details?: string }
+  evidence?(problem: string): Pick<Violation, 'calls' | 'keys'> & { readonly details?: string }
 }
 
 /** It is part of a violation's name, so that shrinking keeps to the same failure. */
@@ -30,6 +31,7 @@ function placeOf(error: unknown): string | undefined {
 export class Tasks {
   readonly #world: World
   readonly #unfinished = new Set<string>()
+  readonly #entropy = new Map<string, RandomStream>()
   #waits = 0
   #closed = false
 
@@ -65,9 +67,18 @@ export class Tasks {
     this.#unfinished.delete(name)
   }
 
-  guard<T>(name: string, run: () => T): T {
-    const report = (message: string): void => this.#world.reportViolation('determinism', message)
-    return runGuarded({ type: 'client', name, report }, run)
+  guard<T>(name: string, run: () => T, type: GuardedCode['type'] = 'client'): T {
+    return runGuarded({ type, name, report: this.#reportUse, entropyOf: this.#entropyOf }, run)
+  }
+
+  readonly #reportUse = (message: string): void =>
+    this.#world.reportViolation('determinism', message)
+
+  /** Code that runs again continues its stream, and so gets other values, as in production. */
+  readonly #entropyOf = (name: string): RandomStream => {
+    const stream = this.#entropy.get(name) ?? this.#world.randomness.stream('crypto', name)
+    this.#entropy.set(name, stream)
+    return stream
   }
 
   reportThrown(step: UserStep, error: unknown): void {
@@ -85,7 +96,7 @@ export class Tasks {
 
   /** `problem` completes a sentence about the step. */
   report({ invariant, name, evidence }: UserStep, problem: string): void {
-    const { details = '', ...rest } = evidence?.() ?? {}
+    const { details = '', ...rest } = evidence?.(problem) ?? {}
     const message = `${name} ${problem}${details}`
     this.#world.violations.push({ invariant, message, atUs: this.#world.scheduler.nowUs, ...rest })
   }

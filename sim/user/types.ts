@@ -112,7 +112,8 @@ export interface SimulationOptions<Shared = unknown> {
   readonly timeoutMs?: number
   /**
    * The limit for each stage: `setup`, the workloads, the remaining messages, the other remaining work, and `check`.
-   * If it is set, `check` waits only for timers that are due within half of it. Default: 60 000 at the cluster level.
+   * If it is set, `check` waits only for timers that are due within half of it, and clocks are never set ahead.
+   * Default: 60 000 at the cluster level.
    * At the actor level, a stage has any time, but at most 10 000 events without a new operation.
    */
   readonly stageLimitMs?: number
@@ -163,7 +164,7 @@ export interface SeedOptions {
   readonly schedule?: string
   /** Where the schedule and the page of a failure are written. Default: `.plasma/sim`. */
   readonly directory?: string
-  /** The limit for shrinking a failure, in real milliseconds. Default: 5000, and 30 000 at the cluster level. */
+  /** The limit for shrinking a failure, in real milliseconds. Default: 30 000. */
   readonly shrinkMs?: number
 }
 

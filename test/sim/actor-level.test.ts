@@ -297,6 +297,40 @@ describe('checks', () => {
   })
 })
 
+describe('a workload that sleeps for days', () => {
+  for (const level of ['actor', 'cluster'] as const) {
+    it(`meets the timers in order at the ${level} level`, async () => {
+      await simulate({
+        ...{ ...base, level, seed: 1 },
+        async workload(context) {
+          const startMs = context.nowMs()
+          for (let i = 0; i < 6; i++) {
+            await a(context).arm(2 * DAY_MS)
+            await context.sleep(DAY_MS)
+            await a(context).note('before')
+            await context.sleep(2 * DAY_MS)
+          }
+          assert.ok(Math.abs(context.nowMs() - startMs - 18 * DAY_MS) < 120_000)
+        },
+        check: ({ states }) =>
+          assert.match(`${states(diary).get('a')?.log}`, /^(before,(ring|late),?){6}$/),
+      })
+    })
+  }
+
+  it('is named with its line if the nodes cannot skip the time', async () => {
+    const { message } = await failureOf({
+      ...{ nodes: 1, seed: 1, shrinkMs: 0 },
+      async workload(context) {
+        await a(context).loop()
+        await context.sleep(3 * DAY_MS)
+      },
+    })
+    assert.match(message, /c0 is in a sleep\(\) of 3d\n +at .*actor-level\.test\.ts:\d+/)
+    assert.match(message, /because the timer again of diary\/a is too near/)
+  })
+})
+
 describe('upgrades', () => {
   const version1 = defineDurableActor({
     kind: 'tally',

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { randomUUID } from 'node:crypto'
+import nodeCrypto, { randomUUID } from 'node:crypto'
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -212,8 +212,7 @@ it('names the source of non-determinism in a handler, although the error is caug
     'performance.now()': () => performance.now(),
     'process.hrtime()': () => process.hrtime(),
     'process.hrtime.bigint()': () => process.hrtime.bigint(),
-    'crypto.randomUUID()': () => randomUUID(),
-    'crypto.getRandomValues()': () => crypto.getRandomValues(new Uint8Array(1)),
+    'crypto.randomBytes() with a callback': () => nodeCrypto.randomBytes(1, nothing),
     'setTimeout()': () => setTimeout(nothing),
     'setInterval()': () => setInterval(nothing).unref(),
     'setImmediate()': () => setImmediate(nothing),
@@ -234,6 +233,34 @@ it('names the source of non-determinism in a handler, although the error is caug
   assert.equal(await probe(), 'none')
 })
 
+it('seeds the random functions of crypto, and never repeats a value within a run', async (t) => {
+  t.after(() => (inHandler = () => undefined))
+  const draw = (): string[] => [
+    randomUUID(),
+    crypto.randomUUID(),
+    crypto.getRandomValues(new Uint32Array(2)).join(),
+    nodeCrypto.getRandomValues(new BigInt64Array(1)).join(),
+    nodeCrypto.randomBytes(8).toString('hex'),
+    nodeCrypto.randomFillSync(new Uint32Array(4), 1, 2).join(),
+    `${nodeCrypto.randomInt(-(2 ** 47), 0)}`,
+  ]
+  const valuesOf = async (seed: number): Promise<string[]> => {
+    const values: string[] = []
+    inHandler = () => values.push(...draw())
+    const workload: SimulationOptions['workload'] = ({ cluster }) => {
+      values.push(...draw())
+      return cluster.actor(account, 'ada').probe()
+    }
+    await simulate({ actors: [account], directory, seed, faults: [], workload })
+    return values
+  }
+  const values = await valuesOf(1)
+  assert.deepEqual(await valuesOf(1), values)
+  assert.equal(new Set([...values, ...(await valuesOf(2))]).size, 2 * 6 * draw().length)
+  z.uuidv4().parse(values[0])
+  assert.match(values.slice(5, 7).join(' '), /^0,\d+,\d+,0 -\d+$/)
+})
+
 it('reports a workload that throws, hangs or leaves the simulation', async () => {
   const cases: [RegExp, SimulationOptions['workload']][] = [
     [/c0 threw ActorError.*\n +at .*simulate\.test/, ({ cluster }) => cluster.call('x', 'y', 'z')],
@@ -241,7 +268,10 @@ it('reports a workload that throws, hangs or leaves the simulation', async () =>
     [/c0 started real I\/O/, () => readFile(import.meta.filename)],
     [/c0 called fetch\(\)/, () => fetch('http://127.0.0.1:1')],
     [/c0 called setTimeout\(\).*use sleep/, ({ sleep }) => sleep(5).then(() => delay(60_000))],
-    [/c0 has not returned after 10000 ms/, ({ sleep }) => sleep(60_000)],
+    [
+      /c0 has not returned after 10000 ms.*sleep\(\) of 60s.*because stageLimitMs is set/s,
+      ({ sleep }) => sleep(60_000),
+    ],
   ]
   for (const [expected, workload] of cases) {
     assert.match(await violationOf({ workload, stageLimitMs: 10_000 }), expected)

@@ -48,7 +48,9 @@ export async function explainFailure(
     schedule,
     report: isRepeatable(failed) ? await confirmRun(run, schedule, failed) : failed,
   }
-  const smallest = isRepeatable(original.report) ? await shrink(run, original, options) : original
+  const smallest = isRepeatable(original.report)
+    ? await shrink(run, original, options)
+    : { ...original, isCutShort: false }
   const name = `${smallest.report.violations[0]?.invariant}-${schedule.name}-${options.suffix ?? ''}`
   const file = await saveSchedule(options.directory, name, smallest.schedule)
   const saved = parseSchedule(file, await readFile(file, 'utf8'))
@@ -58,9 +60,10 @@ export async function explainFailure(
   const html = report.trace && file.replace(/\.yaml$/, '.html')
   if (html && report.trace) await writeFile(html, renderHtml(report.trace))
   const [before, after] = [sizeOf(original), sizeOf(smallest)]
+  const unfinished = smallest.isCutShort ? ', when the limit for shrinking was reached' : ''
   const text = [
     `${schedule.name}: ${report.verdict}`,
-    ...(html ? [`shrunk to ${formatSize(after)} (from ${formatSize(before)})`] : []),
+    ...(html ? [`shrunk to ${formatSize(after)} (from ${formatSize(before)})${unfinished}`] : []),
     formatFailure(report),
     html ? `diagram: ${html}` : `replay: ${options.replay(file)}`,
   ].join('\n')

@@ -87,18 +87,37 @@ export const withChoices = (schedule: Schedule, only: readonly string[]): Schedu
 
 export const isOperation = (choice: string): boolean => choice.includes('@')
 
-/** The lists to try: without one kind of fault or one client, and then without ever smaller parts. */
-export function* subsetsOfChoices(choices: readonly string[]): Generator<readonly string[]> {
-  const groups = Map.groupBy(choices, (choice) => choice.split(/[.:]/)[0])
-  yield choices.filter(isOperation)
-  for (const group of groups.values()) yield choices.filter((choice) => !group.includes(choice))
-  for (let size = choices.length >> 1; size > 0; size >>= 1) {
-    for (let end = choices.length; end > 0; end -= size)
-      yield choices.toSpliced(Math.max(0, end - size), Math.min(size, end))
+/**
+ * The choices to leave out: all faults, one kind of fault or one client, and then ever smaller parts. `current`
+ * returns those that are left, so that a search goes on after a success, instead of starting again.
+ */
+export function* partsOfChoices(current: () => readonly string[]): Generator<readonly string[]> {
+  const timeOf = (operation: string): number => Number(operation.split('@')[1])
+  const faults = () => current().filter((choice) => !isOperation(choice))
+  const operations = () =>
+    current()
+      .filter(isOperation)
+      .sort((a, b) => timeOf(a) - timeOf(b))
+  yield faults()
+  yield* Map.groupBy(current(), (choice) => choice.split(/[.:]/)[0]).values()
+  // An operation takes its faults with it.
+  yield* slicesOf(operations)
+  yield* slicesOf(faults)
+}
+
+/** From the end, because nothing depends on what comes last. */
+function* slicesOf(current: () => readonly string[]): Generator<readonly string[]> {
+  for (let size = Math.ceil(current().length / 2); size > 0; size >>= 1) {
+    for (let end = current().length; end > 0; end -= size)
+      yield current().slice(Math.max(0, end - size), end)
   }
-  // Two operations may cancel each other, as a deposit and a withdrawal do.
-  for (let i = 0; i < choices.length && choices.length <= MAX_PAIRED_CHOICES; i++) {
-    for (let j = 0; j < i; j++) yield choices.toSpliced(i, 1).toSpliced(j, 1)
+}
+
+/** Two operations may cancel each other, as a deposit and a withdrawal do. */
+export function* pairsOfChoices(choices: readonly string[]): Generator<readonly string[]> {
+  if (choices.length > MAX_PAIRED_CHOICES) return
+  for (const [i, second] of choices.entries()) {
+    for (const first of choices.slice(0, i)) yield [first, second]
   }
 }
 

@@ -10,8 +10,9 @@ import {
   type Failing,
   isOperation,
   OTHER_REDUCTIONS,
+  pairsOfChoices,
+  partsOfChoices,
   subsetsOf,
-  subsetsOfChoices,
   variant,
   withChoices,
   withoutExpectations,
@@ -39,6 +40,12 @@ export interface ShrinkOptions {
   onProgress?(attempts: number, size: Size): void
 }
 
+export interface Shrunk extends Failing {
+  readonly attempts: number
+  /** Whether the budget has ended a search that had begun. */
+  readonly isCutShort: boolean
+}
+
 /** A `RunSchedule` throws this if it had to give up a run that hung or ended its thread. */
 export class RunAborted extends Error {
   override readonly name = 'RunAborted'
@@ -51,8 +58,10 @@ const FAILS_WHEN_EMPTY = ['expect.mark', 'expect.step', 'expect.call']
 /** Above this, the budget goes to the faults alone. */
 const FEW_FAULTS = 5
 
-/** The other seeds that are tried for a shorter way to the same failure of a user's actors. */
-const OTHER_SEEDS = 200
+/** The runs that go to other seeds, in search of a shorter way to the same failure of a user's actors. */
+const OTHER_SEED_ATTEMPTS = 400
+/** Their operations, relative to those of the shortest way so far. */
+const OPERATION_SHARES = [2, 0.5, 1]
 const FEW_CHOICES = 3
 
 export function sizeOf({ schedule, report }: Failing): Size {
@@ -91,14 +100,15 @@ export async function shrink(
   run: RunSchedule,
   failing: Failing,
   options: ShrinkOptions,
-): Promise<Failing & { readonly attempts: number }> {
+): Promise<Shrunk> {
   if (FAILS_WHEN_EMPTY.includes(failureKind(failing.report) ?? ''))
-    return { ...failing, attempts: 0 }
+    return { ...failing, attempts: 0, isCutShort: false }
   const search = new Search(run, failing, options)
   if (failing.schedule.cluster.nodes === 0) {
     await search.removeChoices()
     await search.tryOtherSeeds(failing.schedule)
-    return { ...search.best, attempts: search.attempts }
+    await search.removePairs()
+    return search.result
   }
   await search.cut()
   // Few failures of a user's actors need faults of nodes, and without those the other choices are independent.
@@ -112,7 +122,8 @@ export async function shrink(
   }
   await search.cut()
   await search.removeChoices()
-  return { ...search.best, attempts: search.attempts }
+  await search.removePairs()
+  return search.result
 }
 
 class Search {
@@ -131,6 +142,11 @@ class Search {
     this.best = failing
   }
 
+  get result(): Shrunk {
+    const { best, attempts } = this
+    return { ...best, attempts, isCutShort: attempts > 0 && this.#isOverBudget() }
+  }
+
   /** It nearly always succeeds, so it runs even if the time is over. */
   async cut(): Promise<void> {
     if (this.attempts === this.#options.budget.attempts) return
@@ -142,39 +158,52 @@ class Search {
     const { schedule, report } = this.best
     if (report.choices === undefined || this.#isOverBudget()) return
     if (!schedule.workload.only && !(await this.#run(withChoices(schedule, report.choices)))) return
-    for (let hasShrunk = true; hasShrunk; ) {
-      const { schedule, report } = this.best
-      hasShrunk = false
-      for (const only of subsetsOfChoices(report.choices ?? [])) {
-        // A check may fail for another reason if nothing has happened.
-        const isEmpty = !only.some(isOperation) && report.choices?.some(isOperation)
-        if (isEmpty || only.length === report.choices?.length || this.#isOverBudget()) continue
-        hasShrunk = await this.#run(withChoices(schedule, only))
-        if (hasShrunk) break
-      }
-    }
-    this.best = {
-      ...this.best,
-      schedule: withChoices(this.best.schedule, this.best.report.choices ?? []),
-    }
+    while (await this.#leaveOut(partsOfChoices(() => this.#choices)));
   }
 
-  /** Leaving out operations cannot change their inputs, but another seed has other inputs. */
+  /** It takes many runs and rarely succeeds, so it comes last. */
+  async removePairs(): Promise<void> {
+    if (!this.best.schedule.workload.only) return
+    while (await this.#leaveOut(pairsOfChoices(this.#choices))) await this.removeChoices()
+  }
+
+  /**
+   * Leaving out operations cannot change their inputs, and fails if they depend on each other, as when the workload
+   * numbers its keys. Another seed may get to the failure sooner.
+   */
   async tryOtherSeeds(original: Schedule): Promise<void> {
-    const lengthOf = ({ report }: Failing): number => report.choices?.length ?? 0
-    for (
-      let i = 1;
-      i <= OTHER_SEEDS && lengthOf(this.best) > FEW_CHOICES && !this.#isOverBudget();
-      i++
-    ) {
+    const { only: _, ...workload } = original.workload
+    const lastAttempt = this.attempts + OTHER_SEED_ATTEMPTS
+    for (let i = 1; this.attempts < lastAttempt && !this.#isOverBudget(); i++) {
       const { best } = this
-      const { only: _, ...workload } = original.workload
-      const operations = Math.min(workload.operations, 2 * sizeOf(best).operations)
+      const { length } = this.#choices
+      if (length <= FEW_CHOICES) return
+      const share = OPERATION_SHARES[i % OPERATION_SHARES.length] as number
+      const operations = Math.min(workload.operations, Math.ceil(share * sizeOf(best).operations))
       if (!(await this.#run(withSeed({ ...original, workload }, original.seed + i, operations))))
         continue
       await this.removeChoices()
-      if (lengthOf(this.best) >= lengthOf(best)) this.best = best
+      if (this.#choices.length >= length) this.best = best
     }
+  }
+
+  get #choices(): readonly string[] {
+    return this.best.report.choices ?? []
+  }
+
+  /** Tries each part in turn. Returns whether there are fewer choices afterwards. */
+  async #leaveOut(parts: Iterable<readonly string[]>): Promise<boolean> {
+    const { length } = this.#choices
+    for (const part of parts) {
+      if (this.#isOverBudget()) break
+      const only = this.#choices.filter((choice) => !part.includes(choice))
+      // A check may fail for another reason if nothing has happened.
+      const isEmpty = !only.some(isOperation) && this.#choices.some(isOperation)
+      if (isEmpty || only.length === this.#choices.length) continue
+      await this.#run(withChoices(this.best.schedule, only))
+    }
+    this.best = { ...this.best, schedule: withChoices(this.best.schedule, this.#choices) }
+    return this.#choices.length < length
   }
 
   removeFaults(variants: readonly number[]): Promise<boolean> {

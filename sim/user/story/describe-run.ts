@@ -13,10 +13,9 @@ import {
   taskRecord,
 } from '../../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../../src/core/durable/run.ts'
-import { formatTime } from '../../engine/trace/event-log.ts'
 import { nameOf } from '../states.ts'
 import type { Entry } from './journal.ts'
-import { show, showChanges, showJson } from './values.ts'
+import { show, showChanges, showDuration, showJson } from './values.ts'
 
 const MAX_NOTES = 12
 const MAX_FRAMES = 3
@@ -121,7 +120,7 @@ function* timerNotes({ record: { timers: before }, nowMs }: Run, { record: { tim
     if (!timers.some((each) => label(each) === label(timer))) yield `cancels ${label(timer)}`
   }
   for (const timer of timers.filter((each) => !before.includes(each))) {
-    const delay = formatTime((timer.dueMs - nowMs) * 1000, 3).replace(/ 0\.000s$|\.000(?=s)/, '')
+    const delay = showDuration(timer.dueMs - nowMs)
     yield `sets ${label(timer)} to run in ${delay}${timer.repeat && ', and to repeat'}`
   }
 }

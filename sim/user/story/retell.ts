@@ -4,12 +4,9 @@ import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { formatTime } from '../../engine/trace/event-log.ts'
 import type { Trace, TraceEvent } from '../../engine/trace/types.ts'
 import { type Entry, SHARED } from './journal.ts'
+import { selectEvents, sortOf } from './select.ts'
 import { showChanges } from './values.ts'
 
-/** Of a longer story, the text has the beginning and the end. */
-const [FIRST_ENTRIES, LAST_ENTRIES] = [10, 15]
-/** Of a timer that runs again and again. */
-const MAX_REPETITIONS = 3
 /** The lane of the nodes' faults. */
 const NODES = 'nodes'
 
@@ -79,43 +76,37 @@ export function retell(
         ? []
         : [
             `what happened${hasStarted && told.length < events.length ? ' after the setup' : ''} (${runs} handler ${runs === 1 ? 'run' : 'runs'}):`,
-            ...linesOf(major),
+            ...linesOf(major, selectEvents(events, major, nodes.violations[0]?.keys ?? [])),
           ],
     ...(nodes.nodes.length > 0 && { internals: nodes }),
   }
 }
 
-function linesOf(events: readonly TraceEvent[]): string[] {
-  const keyOf = ({ process, name, detail }: TraceEvent): string => `${process} ${name}${detail}`
-  const ticks = Map.groupBy(
-    events.filter(({ type }) => type === 'timer'),
-    keyOf,
-  )
-  const isShown = (event: TraceEvent): boolean => {
-    const same = event.type === 'timer' ? (ticks.get(keyOf(event)) ?? []) : []
-    return (
-      same.length <= MAX_REPETITIONS + 1 ||
-      same.indexOf(event) < MAX_REPETITIONS - 1 ||
-      same.at(-1) === event
-    )
-  }
-  const shown = events.filter(isShown)
-  shown.splice(FIRST_ENTRIES, Math.max(0, shown.length - FIRST_ENTRIES - LAST_ENTRIES))
-  const width = Math.max(...shown.map(({ atUs }) => formatTime(atUs, 3).length))
-  const indent = ' '.repeat(width + 6)
-  return shown.flatMap((event, i) => {
+function linesOf(events: readonly TraceEvent[], shown: ReadonlySet<TraceEvent>): string[] {
+  const width = Math.max(...[...shown].map(({ atUs }) => formatTime(atUs, 3).length))
+  const indent = ' '.repeat(width + 4)
+  const lines: string[] = []
+  const omitted: TraceEvent[] = []
+  for (const event of events) {
+    if (!shown.has(event)) {
+      omitted.push(event)
+      continue
+    }
+    if (omitted.length > 0) lines.push(indent + describeOmitted(omitted.splice(0)))
     const { atUs, notes = [] } = event
-    const omitted = events.indexOf(event) - events.indexOf(shown[i - 1] as TraceEvent) - 1
     const [headline, ...rest] =
       event.process === SHARED
         ? notes.map((note) => `shared ${note}`)
-        : [headlineOf(event), ...notes]
-    return [
-      ...(omitted > 0 ? [`${indent.slice(2)}… ${omitted} more, which the page shows`] : []),
-      `  ${formatTime(atUs, 3).padStart(width)}  ${headline}`,
-      ...rest.map((line) => (event.process === SHARED ? indent.slice(2) : indent) + line),
-    ]
-  })
+        : [headlineOf(event), ...notes.map((note) => `  ${note}`)]
+    lines.push(`  ${formatTime(atUs, 3).padStart(width)}  ${headline}`)
+    lines.push(...rest.map((line) => indent + line))
+  }
+  return lines
+}
+
+function describeOmitted(events: readonly TraceEvent[]): string {
+  const counts = [...Map.groupBy(events, sortOf)].map(([sort, { length }]) => `${length} × ${sort}`)
+  return `… more like those above: ${counts.join(', ')}`
 }
 
 function headlineOf({ process, type, name, detail }: TraceEvent): string {

@@ -2,6 +2,7 @@
 
 import { inspect } from 'node:util'
 import { clip } from '../../engine/trace/describe.ts'
+import { formatTime } from '../../engine/trace/event-log.ts'
 
 const MAX_VALUE = 160
 const MAX_CHANGES = 8
@@ -12,6 +13,9 @@ const MAX_SNAPSHOT_DEPTH = 6
 
 export const show = (value: unknown): string =>
   clip(inspect(value, { breakLength: Infinity, compact: true, depth: 4 }), MAX_VALUE)
+
+export const showDuration = (ms: number): string =>
+  formatTime(ms * 1000, 3).replace(/ 0\.000s$|\.000(?=s)/, '')
 
 /** Empty text stands for no value. */
 export const showJson = (json: string): string => json && show(JSON.parse(json))

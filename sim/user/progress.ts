@@ -1,0 +1,30 @@
+/**
+ * Tells how far a long simulation is. `node --test` passes on only whole lines, and does not say whether they go to a
+ * terminal. So the lines are plain, and ever further apart.
+ */
+
+const FIRST_MS = 3000
+const GROWTH = 2.5
+
+export class Progress {
+  readonly #name: string
+  readonly #startMs = performance.now()
+  #nextMs = FIRST_MS
+
+  constructor(name: string) {
+    this.#name = name
+  }
+
+  showRuns(done: number, total: number): void {
+    const leftMs = ((performance.now() - this.#startMs) / done) * (total - done)
+    if (done < total)
+      this.show(`${done} of ${total} runs, about ${Math.ceil(leftMs / 1000)} s left`)
+  }
+
+  show(text: string): void {
+    const elapsedMs = performance.now() - this.#startMs
+    if (elapsedMs < this.#nextMs) return
+    this.#nextMs = GROWTH * elapsedMs
+    process.stderr.write(`simulating ${this.#name}: ${text}\n`)
+  }
+}
