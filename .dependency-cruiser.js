@@ -30,7 +30,8 @@ const LAYERS = {
   'src/net': ['src/base', 'src/core/membership'],
   'src/runtime': ['src/base', 'src/storage', 'src/net'],
   'src/actors': ['src/base', 'src/core', 'src/storage', RUNTIME_API],
-  'src/actors/index.ts': ['src/core/durable', 'src/actors'],
+  'src/actors/index.ts': ['src/base/json.ts', 'src/core/durable', 'src/actors'],
+  'src/workflows': ['src/actors/index.ts'],
   'src/rpc': ['src/base'],
   'src/formats': ['src/base', 'src/core', GENERATED],
   'src/api': ['src/base', 'src/core', 'src/rpc', 'src/formats', RUNTIME_API, ...PROTOCOLS],
@@ -40,6 +41,8 @@ const LAYERS = {
     'src/core/flaredb',
     'src/core/iam',
     'src/actors/**/definition.ts',
+    'src/workflows/status.ts',
+    'src/workflows/types.ts',
     'src/rpc',
     'src/formats',
   ],
@@ -90,6 +93,7 @@ const LAYERS = {
     'src/node/actors/effects.ts',
     'src/node/os/directories.ts',
     'src/client/actors',
+    'src/workflows/journal.ts',
   ],
   bench: [
     'src/base',
@@ -115,6 +119,7 @@ const ORDERS = {
     'net',
     'runtime',
     'actors',
+    'workflows',
     'rpc',
     'formats',
     'api',
@@ -192,7 +197,7 @@ const PACKAGES = {
 }
 
 /** Code that also runs in the simulator and must not use Node's built-in modules. */
-const WITHOUT_NODE = ['src/base', 'src/core', 'src/actors']
+const WITHOUT_NODE = ['src/base', 'src/core', 'src/actors', 'src/workflows']
 
 /** Hashes and signatures are deterministic, so they may use `node:crypto`. */
 const CRYPTO = 'src/base/crypto.ts'
@@ -277,7 +282,7 @@ export default {
     forbid(
       'client-only',
       select(CLIENT_ONLY),
-      select(['src'], ['src/client', 'src/actors/index.ts']),
+      select(['src'], ['src/client', 'src/actors/index.ts', 'src/workflows/index.ts']),
     ),
     // An import by the package's name is not `local`.
     forbid('apps-use-package-exports', select(['apps']), {

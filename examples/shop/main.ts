@@ -11,23 +11,22 @@ import { order, stock } from './shop.ts'
 
 const api = await startPaymentApi(4242, 'test', 0.7)
 const client = connect({ endpoints })
+const items = ['tea', 'cup'].map((sku) => ({ sku, count: 1 }))
 
 async function buy(cents: number): Promise<void> {
   const key = randomUUID()
-  await client.actor(order, key).place({ sku: 'tea', count: 1, cents })
-  for await (const { data: status } of client.actors.subscribe(order, key, { after: 0 })) {
-    let line = `${cents} cents: ${status}, charged ${api.charges.get(key) ?? 0} times`
-    if (status === 'paid') {
-      const webhook = client.actors.actor(order, key, { idempotencyKey: 'notice-1' })
-      await webhook.shipped({})
-      line += `, ${await webhook.shipped({})} parcel after two equal notices`
-    }
-    console.log(line)
-    return
-  }
+  const run = client.workflow(order, key)
+  await run.start({ items, cents })
+  if (cents >= 100_000) await run.approve(true)
+  const outcome = await run.result().then(
+    () => 'paid',
+    (error) => `failed (${error.thrown?.code ?? error.message})`,
+  )
+  const steps = await run.steps()
+  console.log(`${cents} cents: ${outcome} after ${steps.map(({ id }) => id).join(', ')}`)
 }
 
-await client.actor(stock, 'tea').add(10)
-await Promise.all(Array.from({ length: 12 }, (_, i) => buy(510 + i)))
+for (const { sku } of items) await client.actor(stock, sku).add(10)
+await Promise.all([buy(150_000), ...Array.from({ length: 11 }, (_, i) => buy(510 + i))])
 client.close()
 api.close()

@@ -15,11 +15,9 @@ const createWorld = () => ({
   /** The order of each charge that was not refunded. */
   charges: [] as string[],
   refunded: new Set<string>(),
-  /** The orders whose webhook was acknowledged. */
-  shipped: new Set<string>(),
 })
 
-test('every order ends, and is charged exactly if it is paid', async () => {
+test('every order ends, and has its items and its charge exactly if it completes', async () => {
   await simulate({
     actors: [order, stock],
     async setup({ cluster }) {
@@ -42,44 +40,43 @@ test('every order ends, and is charged exactly if it is paid', async () => {
         shared.charges = shared.charges.filter((key) => key !== order)
       },
     },
-    async workload({ cluster, client, random, running, shared }) {
+    async workload({ cluster, client, random, running }) {
       for (let i = 0; running(); i++) {
-        const item = { sku: random.pick(SKUS), count: random.between(1, 3), cents: 100 }
-        await retrying(() => cluster.actor(order, `${client}-${i}`).place(item))
-        // The carrier reports the only parcel of an earlier order, and repeats its notices.
-        const earlier = `${random.below(3)}-${random.below(i + 1)}`
-        const { status } = await retrying(() => cluster.actor(order, earlier).get())
-        if (status !== 'paid') continue
-        await retrying(() =>
-          cluster.actor(order, earlier, { idempotencyKey: 'notice-1' }).shipped({}),
-        )
-        shared.shipped.add(earlier)
+        const run = cluster.workflow(order, `${client}-${i}`)
+        const items = SKUS.slice(random.below(2)).map((sku) => ({
+          sku,
+          count: random.between(1, 3),
+        }))
+        const cents = random.pick([500, 200_000])
+        await retrying(() => run.start({ items, cents }))
+        if (cents > 500 && random() < 0.7) await retrying(() => run.approve(random() < 0.8))
+        if (random() < 0.2) await retrying(() => run.cancel())
       }
     },
     sometimes: {
-      refunded: ({ states }) =>
-        [...states(order).values()].some(({ status }) => status === 'refunded'),
+      cancelledWhileCharging: ({ states }) =>
+        [...states(order).values()].some(
+          ({ status, error }) => status === 'cancelled' && error?.step === 'charge',
+        ),
       soldOut: ({ states }) => states(stock).get('pear')?.left === 0,
     },
     invariants: {
       chargedOnce: ({ shared: { charges } }) => new Set(charges).size === charges.length,
-      shippedOnce: ({ states }) => [...states(order).values()].every(({ parcels }) => parcels <= 1),
     },
     check({ states, shared }) {
-      const orders = states(order)
-      for (const [key, { status }] of orders) {
-        assert.match(status, /^(paid|refunded|rejected)$/, `order ${key} is ${status}`)
-      }
-      const paid = [...orders].filter(([, { status }]) => status === 'paid')
-      assert.deepEqual(shared.charges.toSorted(), paid.map(([key]) => key).sort())
-      for (const sku of SKUS) {
-        const sold = paid.reduce(
-          (sum, [, { item }]) => sum + (item?.sku === sku ? item.count : 0),
-          0,
+      for (const [key, { status, endedMs }] of states(order)) {
+        assert.ok(endedMs, `order ${key} is ${status}`)
+        assert.equal(
+          shared.charges.includes(key),
+          status === 'completed',
+          `order ${key} is ${status}`,
         )
-        assert.equal(states(stock).get(sku)?.left, IN_STOCK - sold)
       }
-      for (const key of shared.shipped) assert.equal(orders.get(key)?.parcels, 1)
+      const sold = [...states(order).values()].flatMap(({ value }) => value?.items ?? [])
+      for (const sku of SKUS) {
+        const count = sold.reduce((sum, item) => sum + (item.sku === sku ? item.count : 0), 0)
+        assert.equal(states(stock).get(sku)?.left, IN_STOCK - count)
+      }
     },
   })
 })

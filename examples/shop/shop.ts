@@ -1,15 +1,16 @@
-/** A shop. An order reserves its stock and is charged. If that fails, it is refunded and returns the stock. */
+/** A shop. An order reserves its items, waits for an approval if it is large, and is charged. A failure undoes all that. */
 
 import {
   ApplicationError,
   defineDurableActor,
   handler,
   internalHandler,
-  query,
-  resultHandler,
   z,
 } from 'plasma-cluster/actors'
+import { defineWorkflow } from 'plasma-cluster/workflows'
 import { charge, refund } from './payments.ts'
+
+const DAY = 24 * 60 * 60 * 1000
 
 export const stock = defineDurableActor({
   kind: 'stock',
@@ -23,55 +24,31 @@ export const stock = defineDurableActor({
   },
 })
 
-const item = z.object({
-  sku: z.string().min(1),
-  count: z.int().positive(),
-  cents: z.int().positive(),
-})
-const status = z.enum(['new', 'reserving', 'charging', 'paid', 'refunding', 'refunded', 'rejected'])
+const item = z.object({ sku: z.string().min(1), count: z.int().positive() })
 
-export const order = defineDurableActor({
+export const order = defineWorkflow({
   kind: 'order',
-  state: z.object({
-    status: status.default('new'),
-    item: item.optional(),
-    parcels: z.int().default(0),
-  }),
-  events: { ended: status },
-  handlers: {
-    place: handler(item, (state, item, context) => {
-      if (state.status !== 'new') throw new ApplicationError('placed', 'the order exists')
-      Object.assign(state, { status: 'reserving', item })
-      context.request(stock, item.sku, { onResult: 'reserved', data: item }).reserve(item.count)
-    }),
-    reserved: resultHandler(stock.handlers.reserve, item, (state, { ok, data }, context) => {
-      state.status = ok ? 'charging' : 'rejected'
-      const payment = { order: context.self.key, cents: data.cents }
-      if (ok) context.run(charge, payment, { onResult: 'charged', data })
-      else context.emit('ended', state.status)
-    }),
-    charged: resultHandler(charge, item, (state, result, context) => {
-      if (!result.ok) context.send(stock, result.data.sku).add(result.data.count)
-      // After a timeout, the card may have been charged.
-      if (!result.ok && result.error.isUndetermined) {
-        state.status = 'refunding'
-        context.run(refund, { order: context.self.key }, { onResult: 'refunded' })
-        return
-      }
-      state.status = result.ok ? 'paid' : 'rejected'
-      context.emit('ended', state.status)
-    }),
-    refunded: resultHandler(refund, (state, result, context) => {
-      // This becomes a dead letter, for an operator.
-      if (!result.ok) throw new ApplicationError('not-refunded', result.error.message)
-      state.status = 'refunded'
-      context.emit('ended', state.status)
-    }),
-    /** The carrier's webhook. It passes the ID of each notice as the idempotency key, so a repeat does not count. */
-    shipped: handler(z.object({}), (state) => {
-      if (state.status !== 'paid') throw new ApplicationError('not-paid', `it is ${state.status}`)
-      return ++state.parcels
-    }),
-    get: query(z.void(), (state, _, { lastEvent }) => ({ ...state, lastEvent })),
+  input: z.object({ items: z.array(item), cents: z.int().positive() }),
+  signals: { approve: z.boolean() },
+  effects: [charge, refund],
+  *run({ items, cents }, flow) {
+    const reservations = items.map(function* ({ sku, count }) {
+      yield* flow.request('reserve', stock, sku).reserve(count)
+      flow.onFailure(flow.send('release', stock, sku).add(count))
+    })
+    yield* flow.all('items', reservations, { concurrency: 4 })
+
+    if (cents >= 100_000) {
+      const { answer } = yield* flow.race('approval', {
+        answer: flow.signal('approve'),
+        late: flow.sleep(2 * DAY),
+      })
+      if (!answer) throw new ApplicationError('not-approved')
+    }
+
+    // Before the charge, because one that times out or is cancelled may have taken place.
+    flow.onFailure(flow.run('refund', refund, { order: flow.key }))
+    yield* flow.run('charge', charge, { order: flow.key, cents })
+    return { items, paidMs: yield* flow.now() }
   },
 })

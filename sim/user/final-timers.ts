@@ -26,6 +26,11 @@ export class FinalTimers {
     return true
   }
 
+  /** Forgets the runs so far. */
+  reset(actor: string, name: string): void {
+    this.#runs.delete(`${name} ${actor}`)
+  }
+
   /** When the next timer is due that has runs left, or infinity. */
   get nextMs(): number {
     let nextMs = Infinity

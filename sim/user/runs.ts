@@ -11,7 +11,7 @@ import { unknownKind } from '../../src/core/durable/iam.ts'
 import { actorOfRow, taskRow } from '../../src/core/durable/keys.ts'
 import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult, Rejected } from '../../src/core/durable/run.ts'
-import type { ActorCall, ActorId } from '../../src/core/durable/types.ts'
+import type { ActorCall, ActorId, Exception } from '../../src/core/durable/types.ts'
 import {
   type ActorDefinition,
   type Context,
@@ -24,6 +24,7 @@ import { describeRun } from './story/describe-run.ts'
 import { childId, type Entry, type Journal, type Origin } from './story/journal.ts'
 import type { SimulationOptions } from './types.ts'
 import { frameLine } from './user-stack.ts'
+import { isWorkflow } from './workflows.ts'
 
 /** A handler's run that may yet be committed. */
 interface Run {
@@ -52,6 +53,12 @@ export interface RunsOptions {
   definitionOf(kind: string): DurableActor | undefined
   /** Returns a reason if the handler may not run yet. */
   postpone(invocation: Invocation, origin: Origin): Rejected | undefined
+  /** Runs the handler. */
+  invoke(
+    run: Parameters<Intercept>[0],
+    origin: Origin,
+    invoke: () => InvocationResult,
+  ): InvocationResult
   /** Whether a handler that is missing or cannot load its state may still get other code. */
   isUpgrading(): boolean
   readonly watch: WatchRun | undefined
@@ -65,6 +72,10 @@ const messageKey = (
   from: ActorId,
   { to, handler, input }: Pick<Send, 'to' | 'handler' | 'input'>,
 ) => `${nameOf(to)}\0m${nameOf(from)}\0${handler} ${input}`
+
+/** A reply has no handler. */
+const sendKey = (from: ActorId, send: Send) =>
+  send.handler === '' ? taskKey(send.to, send.task) : messageKey(from, send)
 
 function keyOf(invocation: Invocation): string {
   const { source, id, task, caller, handler, input } = invocation
@@ -96,7 +107,7 @@ export class Runs {
     const postponed = postpone(invocation, origin)
     if (postponed !== undefined) return postponed
     this.mayBeDeadLetter = invocation.source !== 'call' && invocation.source !== 'request'
-    const result = invoke()
+    const result = this.#options.invoke(run, origin, invoke)
     if (result.type === 'missed') return result
     const isCall = invocation.source === 'call'
     // The caller gets these. An input from another actor that is invalid counts as an exception.
@@ -112,7 +123,7 @@ export class Runs {
         if (!record.timers.includes(timer))
           keys.push([timerKey(invocation, timer.name, timer.id), timer.name])
       }
-      for (const send of result.sends) keys.push([messageKey(invocation, send), send.handler])
+      for (const send of result.sends) keys.push([sendKey(invocation, send), send.handler])
       const tasks = taskRow(actor.row, 0).replace(/0+$/, '')
       for (const [row, old, value] of result.record.lastSequence > record.lastSequence
         ? actor.rows.changes()
@@ -184,8 +195,7 @@ export class Runs {
   }
 
   originOfMessage(from: ActorId, message: Send): Origin {
-    const isReply = message.handler === ''
-    return this.#originOf(isReply ? taskKey(message.to, message.task) : messageKey(from, message))
+    return this.#originOf(sendKey(from, message))
   }
 
   #originOf(key: string): Origin {
@@ -239,32 +249,54 @@ export class Runs {
 
   #check(run: Run): void {
     const { result } = run
+    if (this.#options.allowed.includes('exceptions')) return
+    if (result.type === 'returned' && result.reported) this.#reportCaught(run, result.reported)
     const isUnexpected =
       result.type === 'rejected' || (result.type === 'threw' && result.code === undefined)
-    if (!isUnexpected || this.#options.allowed.includes('exceptions')) return
+    if (!isUnexpected) return
     const advice =
       result.type === 'threw' ? 'To refuse an input on purpose, throw an ApplicationError.' : ''
     this.#report('exception', run, advice, 'exceptions')
   }
 
+  #reportCaught(
+    { invocation }: Run,
+    { name, message, stack }: Exception & { stack: string },
+  ): void {
+    const isParked = isWorkflow(this.#options.definitionOf(invocation.kind))
+    const problem = `${nameOf(invocation)} ${isParked ? 'is parked by' : 'reported'} ${name}: ${message}`
+    const advice = "If this is intended, set allow: ['exceptions']."
+    this.#addViolation(isParked ? 'parked' : 'exception', invocation, { problem, stack, advice })
+  }
+
   #report(invariant: string, { invocation, result }: Run, advice: string, option: string): void {
-    const { world } = this.#options
-    if (world.hasViolation || (result.type !== 'threw' && result.type !== 'rejected')) return
-    const frames = result.stack?.split('\n').filter(Boolean) ?? []
+    if (result.type !== 'threw' && result.type !== 'rejected') return
     const problem =
       result.type === 'threw'
         ? `threw ${result.name}: ${result.message}`
         : `cannot run: ${result.text.replace(unknownKind(invocation.kind), `${invocation.kind} is not listed in actors`)}`
-    const lines = [
-      `handler ${invocation.handler} of ${nameOf(invocation)} ${problem}`,
-      ...frames.map((frame) => `  ${frame}`),
-      `${advice} If this is intended, set allow: ['${option}'].`.trim(),
-    ]
+    this.#addViolation(invariant, invocation, {
+      problem: `handler ${invocation.handler} of ${nameOf(invocation)} ${problem}`,
+      stack: result.stack ?? '',
+      advice: `${advice} If this is intended, set allow: ['${option}'].`.trim(),
+    })
+  }
+
+  #addViolation(
+    invariant: string,
+    invocation: Invocation,
+    { problem, stack, advice }: Record<'problem' | 'stack' | 'advice', string>,
+  ): void {
+    const { world, definitionOf } = this.#options
+    const { kind, handler } = invocation
+    if (world.hasViolation) return
+    const frames = stack.split('\n').filter(Boolean)
     // The place is part of the name, so that shrinking keeps to the same failure.
-    const place = frameLine(frames[0]) ?? `${invocation.kind}.${invocation.handler}`
+    const place =
+      frameLine(frames[0]) ?? (isWorkflow(definitionOf(kind)) ? kind : `${kind}.${handler}`)
     world.violations.push({
       invariant: `${invariant} (${place})`,
-      message: lines.join('\n'),
+      message: [problem, ...frames.map((frame) => `  ${frame}`), advice].join('\n'),
       atUs: world.scheduler.nowUs,
       keys: [nameOf(invocation)],
     })

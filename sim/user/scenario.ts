@@ -58,6 +58,7 @@ function simulationOf(
 class ScenarioSuite extends UserSuite<undefined> {
   /** There is only one run, so it can afford a frequent timer during a long sleep. */
   protected override readonly eventLimit = { events: 200_000, advice: 'sleep for less' }
+  protected override readonly expiresRuns = true
 
   contextOf({ cluster, random, nowMs, sleep }: ClientContext): ScenarioContext {
     const { states, rows } = this.checks.view(undefined, new Set())

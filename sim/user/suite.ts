@@ -1,6 +1,7 @@
 /** Runs a user's actors, workload, invariants and check as a suite of the engine. */
 
 import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
+import { emptyMemory } from '../../src/actors/durable/code/live-state.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
 import { defineActors } from '../../src/actors/tree.ts'
@@ -26,7 +27,7 @@ import { Faults } from './faults.ts'
 import { FinalTimers } from './final-timers.ts'
 import { WORKLOAD_STARTED } from './generate.ts'
 import { actorLevel, clusterLevel, describeDelayed, type Level } from './levels.ts'
-import { Runs, type WatchRun } from './runs.ts'
+import { Runs, type RunsOptions, type WatchRun } from './runs.ts'
 import { CommittedStates, nameOf } from './states.ts'
 import { Journal, type Origin } from './story/journal.ts'
 import { retell } from './story/retell.ts'
@@ -36,6 +37,7 @@ import type { SimulationOptions } from './types.ts'
 import { Upgrade } from './upgrade.ts'
 import { userFrames } from './user-stack.ts'
 import { sometimesTotals, workloadTotals } from './vacuity.ts'
+import { isContinuation, isWorkflow, withoutExpiry } from './workflows.ts'
 
 const MAX_OPERATIONS_AT_ONCE = 1_000_000
 /** One in so many handlers takes so many times as long, which is half of all their time. */
@@ -65,6 +67,8 @@ export class UserSuite<Shared> implements Suite {
     events: 10_000,
     advice: 'limit the time instead with stageLimitMs',
   }
+  /** Faults and the end of a run skip any amount of time, but its checks must see every run of a workflow. */
+  protected readonly expiresRuns: boolean = false
   protected readonly committed: CommittedStates = new CommittedStates({
     onRecord: (...commit) => this.#runs.onRecord(...commit),
     onChange: (actors) => {
@@ -121,6 +125,7 @@ export class UserSuite<Shared> implements Suite {
     const runs = new Runs({
       ...{ world, journal, isUpgrading, watch, allowed: options.allow ?? [] },
       definitionOf: (kind) => upgrade.merged.find((actor) => actor.kind === kind),
+      invoke: (...run) => this.#invoke(...run),
       postpone: (invocation, origin) => this.#postpone(invocation, origin),
     })
     this.#canJump = schedule.workload.custom === true && hasNodes && !options.stageLimitMs
@@ -413,6 +418,25 @@ export class UserSuite<Shared> implements Suite {
     const { isApplicationError } = Object(error)
     const isNeeded = !isApplicationError || this.#journal.isRecording || this.#runs.mayBeDeadLetter
     return isNeeded ? abbreviate(userFrames(error).join('\n'), MAX_STACK_BYTES / 3) : ''
+  }
+
+  #invoke(...[{ invocation, actor }, origin, invoke]: Parameters<RunsOptions['invoke']>) {
+    const name = nameOf(invocation)
+    const isRun = isWorkflow(this.#upgrade.merged.find(({ kind }) => kind === invocation.kind))
+    // A replay in slices would never end if it were evicted so often.
+    const mayEvict =
+      actor.state?.memory.value !== undefined && !(isRun && isContinuation(invocation))
+    if (actor.state && mayEvict && this.#faults.strike('evict-actors', origin.id)) {
+      actor.state.memory = emptyMemory()
+      const describe = () => `${name} leaves memory${isRun ? ', so its journal is replayed' : ''}`
+      this.#journal.addFault(name, 'evict-actors', describe)
+    }
+    const result = invoke()
+    if (result.type !== 'returned') return result
+    // A timer that answers requests, as a limiter's does, ends when none is left.
+    if (result.sends.some(({ handler }) => handler === ''))
+      this.#timers.reset(name, invocation.handler)
+    return isRun && !this.expiresRuns ? withoutExpiry(result) : result
   }
 
   #postpone(invocation: Invocation, origin: Origin): Rejected | undefined {

@@ -6,6 +6,7 @@
  */
 
 export { z } from 'zod'
+export { strictJson } from '../base/json.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
 export type {
@@ -42,6 +43,7 @@ export {
   type EffectOptions,
 } from './durable/effect.ts'
 export {
+  type ActorMemory,
   type DurableContext,
   type Handler,
   handler,
@@ -50,6 +52,7 @@ export {
   type QueryContext,
   query,
   type Repeat,
+  type Requester,
   type RequestOptions,
   type Requests,
   type Result,

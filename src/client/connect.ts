@@ -1,8 +1,10 @@
 /** The client for actors, Chainfire and IAM. */
 
 import type { Calls, DurableActor } from '../actors/durable/definition.ts'
+import type { Workflow } from '../workflows/types.ts'
 import { Actors } from './actors/actors.ts'
 import type { CallOptions } from './actors/client.ts'
+import type { WorkflowRun } from './actors/workflow-run.ts'
 import { type BackupChunk, type BackupOptions, downloadBackup } from './backup.ts'
 import { Cluster } from './chainfire/cluster.ts'
 import { Kv } from './chainfire/kv.ts'
@@ -64,6 +66,15 @@ export class PlasmaClient {
     options?: Pick<CallOptions, 'idempotencyKey'>,
   ): Calls<A> {
     return this.actors.actor(definition, key, options)
+  }
+
+  /** Returns the methods of a workflow's run, which reject with `ActorError`. */
+  workflow<W extends Workflow>(
+    definition: W,
+    key: string,
+    options?: Pick<CallOptions, 'idempotencyKey'>,
+  ): WorkflowRun<W> {
+    return this.actors.workflow(definition, key, options)
   }
 
   /** Watches a key or range until `signal` aborts or the caller stops iterating. */

@@ -18,6 +18,7 @@ const ROOT = join(import.meta.dirname, '../..')
 /** The documented exports, each with the page that explains it. */
 const PAGES = {
   actors: 'actors.md',
+  workflows: '../guides/workflows.md',
   sim: 'simulator.md',
   client: 'actors.md',
   browser: '../guides/http.md',

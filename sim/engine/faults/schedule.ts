@@ -202,6 +202,7 @@ export const ACTOR_FAULTS = [
   'repeat-effects',
   'lose-results',
   'reconnect-subscribers',
+  'evict-actors',
 ] as const
 export type ActorFault = (typeof ACTOR_FAULTS)[number]
 

@@ -14,6 +14,8 @@ import {
 } from '../../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../../src/core/durable/run.ts'
 import { nameOf } from '../states.ts'
+import { isWorkflow } from '../workflows.ts'
+import { describeSteps } from './describe-steps.ts'
 import type { Entry } from './journal.ts'
 import { show, showChanges, showDuration, showJson } from './values.ts'
 
@@ -36,7 +38,14 @@ export function describeRun(
   const sender = caller.actor
     ? nameOf(caller.actor)
     : (client ?? (effect && `effect ${effect.name}`))
-  const notes = [...notesOf(run, result, definition)]
+  const steps =
+    isWorkflow(definition) && result.type === 'returned' ? describeSteps(run, result) : undefined
+  const isLimiter = definition !== undefined && 'isLimiter' in definition
+  const notes = steps?.notes ?? [
+    ...(isLimiter && result.type === 'returned'
+      ? sendNotes(result)
+      : notesOf(run, result, definition)),
+  ]
   const more = notes.length - MAX_NOTES
   const isDeleted = result.type === 'returned' && result.record.stateVersion === 0
   return {
@@ -44,8 +53,11 @@ export function describeRun(
     type: source === 'timer' ? 'timer' : 'message',
     name: handler,
     detail: `(${showInput(invocation)}) ${source === 'timer' ? 'from its timer' : `from ${sender}`}`,
+    ...steps?.heading,
     notes: more > 1 ? [...notes.slice(0, MAX_NOTES), `and ${more} more`] : notes,
     state: isDeleted ? '' : result.type === 'returned' ? actor.state?.text : undefined,
+    // The states of the library's actors mean nothing to their users.
+    ...((steps || isLimiter) && { state: undefined }),
     isRun: true,
   }
 }
@@ -77,14 +89,20 @@ function* notesOf(run: Run, result: InvocationResult, definition: DurableActor |
     if (version === 0) yield 'deletes itself'
     yield* rowNotes(run, result.record, definition)
     yield* timerNotes(run, result)
-    for (const { to, handler, input, task } of result.sends) {
-      yield `${task ? 'requests' : 'sends'} ${handler}(${showJson(input)}) ${task ? 'from' : 'to'} ${nameOf(to)}`
-    }
+    yield* sendNotes(result)
     for (const { name, data } of result.events.map(eventRecord.decode)) {
       yield `emits ${name}(${showJson(data)})`
     }
   }
   if ('reply' in result && result.reply !== '') yield `returns ${showJson(result.reply)}`
+}
+
+function* sendNotes({ sends }: Returned) {
+  for (const { to, handler, input, task } of sends) {
+    if (handler === '') yield `replies to ${nameOf(to)}`
+    else if (task === 0) yield `sends ${handler}(${showJson(input)}) to ${nameOf(to)}`
+    else yield `requests ${handler}(${showJson(input)}) from ${nameOf(to)}`
+  }
 }
 
 function* rowNotes(

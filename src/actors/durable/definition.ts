@@ -126,11 +126,12 @@ export interface DurableActorOptions<
   readonly iam?: ActorIam<NoInfer<keyof Handlers & string>>
   /**
    * Runs for each stored actor before this code is deployed, and throws to refuse the deployment. It is synchronous,
-   * gets the migrated state, and can read as much as a query. It may run several times.
+   * gets the migrated state, and can read as much as a query. It may run several times. To read more,
+   * it keeps its position in `memory`, and continues from there in its next run.
    */
   readonly check?: (
     state: Immutable<z.output<Schema>>,
-    context: Pick<QueryContext<NoInfer<C>>, 'self' | 'collections'>,
+    context: Pick<QueryContext<NoInfer<C>>, 'self' | 'collections' | 'memory'>,
   ) => Ignored
 }
 

@@ -13,6 +13,21 @@ import type { Effect } from './effect.ts'
 export type None = Record<never, never>
 export type Schemas = Readonly<Record<string, z.ZodType>>
 
+/**
+ * A cache for what a handler can derive from stored data. It may be emptied at any time, and is not undone with a
+ * handler, so keep a counter in it and in the state to tell whether it is current.
+ */
+export interface ActorMemory {
+  value: unknown
+  /** Your estimate of its size, which counts towards the thread's cache of actors. */
+  bytes: number
+}
+
+/** An actor that waits for a deferred reply, and the ID of its request. It is JSON, so you can store it. */
+export interface Requester extends ActorId {
+  readonly id: number
+}
+
 /** What a query may use besides its state. */
 export interface QueryContext<C extends CollectionDefinitions = None> {
   /** The actor that runs the handler. */
@@ -25,6 +40,9 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly collections: ReadonlyCollections<C>
   /** The number of the actor's last event, or 0. Return it, so that the caller can subscribe after it. */
   readonly lastEvent: number
+  readonly memory: ActorMemory
+  /** This run has read a row that is not loaded. It will be discarded and repeated, so it may as well return. */
+  readonly hasMissedRows: boolean
 }
 
 /** Names the handler that gets the result of an effect or a request. */
@@ -94,6 +112,12 @@ export interface DurableContext<
     key: string,
     options: ResultOptionsFor<R, null> & Pick<RequestOptions, 'timeoutMs'>,
   ): Requests<A>
+  /** Leaves the request that this handler serves unanswered, whatever the handler returns. Throws unless an actor has requested it. */
+  defer(): Requester
+  /** Answers a deferred request. Only the first reply counts. */
+  reply(to: Requester, value: unknown): void
+  /** Like `request`, but runs no code there. The reply is false if that actor has been deleted since its request. */
+  probe(requester: Requester, options: ResultOptionsFor<R, null>): number
   /** Starts an effect after the commit, and returns its ID. */
   run<Input extends z.ZodType, Name extends string>(
     effect: Effect<Input, z.ZodType, Name>,
@@ -119,6 +143,8 @@ export interface DurableContext<
    * effects and events still take place, but their results are dropped. The next call or message starts a new actor.
    */
   deleteSelf(): void
+  /** Logs and counts an unexpected exception that the handler has caught, and fails a simulation. The handler still commits. */
+  reportError(error: unknown): void
 }
 
 /** A function with the schema of its input. */

@@ -144,14 +144,19 @@ class Check {
     const [actor = '', rest] = range.from.split('\0', 2)
     const page = await scan(range, PAGE_ROWS)
     const context = rest === undefined ? [] : [await scan({ from: actor, to: `${actor}\0` }, 1)]
-    for (let runs = 1; this.#mayContinue; runs++) {
+    const missCounts = new Map<string, number>()
+    for (let runs = 1, ahead = 2 * READ_AHEAD_ROWS; this.#mayContinue; runs++, ahead *= 2) {
       const output = await this.#ask(this.#deps.node, { page, context })
       if (output === undefined) throw new Refusal('conflict', REPLACED)
       this.#add(output)
       this.#keepInTouch()
       // An actor that has missed rows begins the next page, which most likely has them.
       if (output.stoppedAt !== page.from) return output.stoppedAt ?? page.to
-      const ahead = READ_AHEAD_ROWS * 2 ** runs
+      const missed = JSON.stringify(output.misses)
+      const count = (missCounts.get(missed) ?? 0) + 1
+      missCounts.set(missed, count)
+      // A check that moves on may read any amount. The new and the current code each miss a row once.
+      if (output.keepsPosition && count <= 2) [context.length, runs] = [0, 0]
       const loads = output.misses.map((each) => scan(each, each.limit + ahead, each.reverse))
       context.push(...(await Promise.all(loads)))
       const bytes = context.reduce(

@@ -17,8 +17,10 @@ import type {
   ListOptions,
 } from '../../core/durable/types.ts'
 import { type IdempotencyKey, type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
+import type { Workflow } from '../../workflows/types.ts'
 import { ActorError } from './error.ts'
 import type { ActorTransport, TransportOutcome, TransportProblem } from './transport.ts'
+import { runOf, type WorkflowRun } from './workflow-run.ts'
 
 export interface ActorClientOptions {
   /** The timeout per request, including retries. Default: 10 000. */
@@ -117,6 +119,22 @@ export class ActorClient {
       const isQuery = definition.handlers[handler]?.role === 'query'
       return this.call(definition.kind, key, handler, input, { ...options, isQuery })
     }) as Calls<A>
+  }
+
+  /** Returns the methods of a workflow's run, without a request. */
+  workflow<W extends Workflow>(
+    of: W | string,
+    key: string,
+    options?: Pick<CallOptions, 'idempotencyKey'>,
+  ): WorkflowRun<W> {
+    const kind = kindOf(of)
+    return runOf({
+      name: `${kind}/${key}`,
+      call: (handler, input, isQuery) =>
+        this.call(kind, key, handler, input, { ...options, isQuery }),
+      subscribe: (position) => this.subscribe(kind, key, position),
+      error: (code, message, thrown) => new ActorError(code, message, thrown && { thrown }),
+    })
   }
 
   /** Calls a handler by name, and returns its reply. Retries never apply the call twice. */

@@ -5,7 +5,9 @@
 
 import type { Calls, DurableActor, EventOf } from '../../actors/durable/definition.ts'
 import { strictJson } from '../../base/json.ts'
+import type { Workflow } from '../../workflows/types.ts'
 import type { ActorFailureCode, ActorError as NodeError } from '../actors/error.ts'
+import { runOf, type WorkflowRun } from '../actors/workflow-run.ts'
 
 export interface BrowserOptions {
   /** The URLs of the nodes' client ports, such as `http://127.0.0.1:2379`. After a failure, the next one is used. */
@@ -78,6 +80,21 @@ export class BrowserClient {
     const get = (_: object, name: string | symbol) =>
       typeof name === 'string' && name !== 'then' ? method(name) : undefined
     return new Proxy({}, { get }) as Calls<A>
+  }
+
+  /** Returns the methods of a workflow's run, which reject with `ActorError`. */
+  workflow<W extends Workflow>(
+    kind: string,
+    key: string,
+    { idempotencyKey }: { readonly idempotencyKey?: string | undefined } = {},
+  ): WorkflowRun<W> {
+    return runOf({
+      name: `${kind}/${key}`,
+      call: async (handler, input) =>
+        this.#call(pathOf(kind, key, handler), encodeInput(input), idempotencyKey ?? randomKey()),
+      subscribe: (position) => this.subscribe(kind, key, position),
+      error: (code, detail, thrown) => new ActorError({ code, detail, thrown }),
+    })
   }
 
   /**

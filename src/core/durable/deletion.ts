@@ -9,6 +9,9 @@ import { dropCollections } from './collections.ts'
 import { deadLetterRow } from './keys.ts'
 import type { ActorRecord } from './record.ts'
 
+/** A request that every actor answers without its code: whether the life that made a task still lasts. */
+export const PROBE = '$probe'
+
 /** Keeps the sessions and the outbox, so that calls and messages are still applied once. */
 export const deleteState = (actor: KeyText, record: ActorRecord, evictMs: number): ActorRecord => ({
   ...record,

@@ -51,6 +51,8 @@ export const checkOutputSchema = struct({
   stoppedAt: optional(keySchema),
   /** What the `check` of the actor at `stoppedAt` needs. */
   misses: list(struct({ from: keySchema, to: keySchema, reverse: bool, limit: count }), MAX_MISSES),
+  /** That `check` uses its memory, so it should not need its earlier rows again. */
+  keepsPosition: bool,
 })
 
 export const NOTHING_CHECKED: CheckOutput = {
@@ -59,6 +61,7 @@ export const NOTHING_CHECKED: CheckOutput = {
   rows: 0,
   stoppedAt: undefined,
   misses: [],
+  keepsPosition: false,
 }
 
 /** Merges `next` with the finding of the same subject. Further subjects are dropped once the list is full. */

@@ -3,7 +3,7 @@
 import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
-import { deleteState, endLife } from './deletion.ts'
+import { deleteState, endLife, isFormer, PROBE } from './deletion.ts'
 import { type EffectEnvironment, startEffects } from './effects.ts'
 import { writeEvents } from './events.ts'
 import type { CallAccess } from './iam.ts'
@@ -13,7 +13,14 @@ import { addOverflow, canRefuseRequest, enqueue, newSend, placeSends } from './o
 import type { ActorRecord, PendingTimer, Send } from './record.ts'
 import type { RowCache } from './row-cache.ts'
 import { outcomeOf, type TaskRows } from './tasks.ts'
-import type { ActorCall, ActorProblem, CallResult, DurableCaller, UserCodeLabel } from './types.ts'
+import type {
+  ActorCall,
+  ActorProblem,
+  CallResult,
+  DurableCaller,
+  Exception,
+  UserCodeLabel,
+} from './types.ts'
 
 /** One run of a handler or timer. */
 export interface Invocation extends UserCodeLabel {
@@ -52,6 +59,10 @@ export type InvocationResult =
       readonly events: readonly Bytes[]
       /** The IDs of its new effects, which are in no queue yet. */
       readonly effects: readonly number[]
+      /** A later handler replies to the request. */
+      readonly isDeferred?: boolean
+      /** An unexpected exception that it has caught. */
+      readonly reported?: (Exception & { readonly stack: string }) | undefined
     }
   | { readonly type: 'answered'; readonly reply: string }
   | ((Threw | Rejected) & { readonly stack?: string })
@@ -120,6 +131,10 @@ function invoke(
   invocation: Invocation,
   environment: Environment,
 ): InvocationResult {
+  if (invocation.source === 'request' && invocation.handler === PROBE) {
+    const isAlive = record.stateVersion > 0 && !isFormer(record, Number(invocation.input))
+    return { type: 'answered', reply: `${isAlive}` }
+  }
   const result = environment.invoke(invocation, record)
   const { handler, sinceMs = invocation.dueMs } = invocation
   if (result.type !== 'rejected' || sinceMs === undefined || !CODE_PROBLEMS.includes(result.code))
@@ -152,7 +167,8 @@ export function run(
     return { record: before, outcome }
   }
   const sends = result.type === 'returned' ? [...result.sends] : []
-  if (source === 'request') sends.push(replyTo(invocation, outcome))
+  const isDeferred = result.type === 'returned' && result.isDeferred
+  if (source === 'request' && !isDeferred) sends.push(replyTo(invocation, outcome))
   // A task can wait without keeping its sender's later messages out.
   const isIncoming = source === 'request' || (source === 'message' && task === undefined)
   const place = placeSends(before, sends, isIncoming, environment)

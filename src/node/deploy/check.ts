@@ -1,6 +1,6 @@
 /** The steps of a deployment's check that run in the staged code. Only user threads may call this. */
 
-import { checkRows } from '../../actors/durable/code/check.ts'
+import { checkRows, type Memories } from '../../actors/durable/code/check.ts'
 import type { DurableActor } from '../../actors/durable/definition.ts'
 import {
   addFinding,
@@ -24,6 +24,8 @@ export interface CheckTask {
 }
 
 let begun: (CheckTask & { readonly kinds: Map<string, DurableActor> }) | undefined
+
+const memories: Memories = new Map()
 
 const loadKinds = async (code: DeployedCode) =>
   new Map((await loadDeployed(code)).map((each) => [each.kind, each]))
@@ -57,11 +59,15 @@ export async function checkPage(
   // Another deployment has staged the same bundle since.
   if (begun === undefined) return undefined
   const { kinds, current: currentCode } = begun
-  const output = checkRows({ kinds, run, hasTime: startSlice() }, input)
+  // A new page is a new snapshot.
+  if (input.context.length === 0) memories.clear()
+  const output = checkRows({ kinds, run, memories, hasTime: startSlice() }, input)
   if (output.findings.length === 0 || currentCode === undefined) return output
   // Its top level runs on this thread, so it is loaded only when it matters.
   const current = await loadKinds(currentCode).catch(() => undefined)
-  return current ? checkRows({ kinds, current, run, hasTime: startSlice() }, input) : output
+  return current
+    ? checkRows({ kinds, current, run, memories, hasTime: startSlice() }, input)
+    : output
 }
 
 function startSlice(): () => boolean {

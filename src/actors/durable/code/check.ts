@@ -1,13 +1,14 @@
 /** Tries stored rows on code that is about to be deployed, with the functions that a host uses. It changes nothing. */
 
 import { type Bytes, type KeyText, keyText } from '../../../base/bytes.ts'
-import { isFormer } from '../../../core/durable/deletion.ts'
+import { isFormer, PROBE } from '../../../core/durable/deletion.ts'
 import {
   addFinding,
   type CheckInput,
   type CheckOutput,
   type Finding,
   MAX_MISSED,
+  NOTHING_CHECKED,
   type RowPage,
 } from '../../../core/durable/findings.ts'
 import { roleOf } from '../../../core/durable/iam.ts'
@@ -33,18 +34,24 @@ import { awaitsOutcome, resultOf } from '../../../core/durable/tasks.ts'
 import type { ActorId, RunUserCode } from '../../../core/durable/types.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
 import type { DurableActor } from '../definition.ts'
+import type { ActorMemory } from '../handler.ts'
 import { exceptionOf } from './exception.ts'
 import { checkHandler, checkVersion, loadState } from './invoke.ts'
+import { emptyMemory } from './live-state.ts'
 import { describeRowError, loadRow, RowAccess } from './row-access.ts'
 import { parseInput, rejectPromise } from './values.ts'
 
 type Kinds = ReadonlyMap<string, DurableActor>
+
+export type Memories = Map<DurableActor['check'], ActorMemory>
 
 export interface CheckedCode {
   readonly kinds: Kinds
   /** The code that runs now. Without it, no finding is old. */
   readonly current?: Kinds
   readonly run?: RunUserCode
+  /** For the `check` of the page's first actor, by code. Pass the same while that misses rows. */
+  readonly memories?: Memories
   /** Is asked after each row. */
   hasTime(): boolean
 }
@@ -53,6 +60,7 @@ interface StoredActor {
   readonly id: ActorId
   readonly row: KeyText
   readonly record: ActorRecord
+  readonly memories: Memories
 }
 
 /** One thing that the code of a kind must accept. `run` throws if it does not. */
@@ -67,14 +75,14 @@ const KEEP = 'keep accepting them until none is pending, and change that in a la
 const REVISE = 'change the code so that these actors pass its check'
 /** Stands for any outcome, so that only the result handler and its `data` are tried. */
 const ANY_OUTCOME = '{"ok":false,"error":{}}'
-const MAX_PROBLEM_LENGTH = 300
+const MAX_PROBLEM_LENGTH = 400
 
 const rowsOf = ({ rows }: RowPage) => unpackRows({ count: 0, parts: [rows] })
 
 /** Checks the rows of `page` in order. It stops early when time is up, or when a kind's `check` misses rows. */
 export function checkRows(code: CheckedCode, { page, context }: CheckInput): CheckOutput {
   const findings: Finding[] = []
-  const output = { findings, actors: 0, rows: 0, stoppedAt: undefined, misses: [] }
+  const output = { ...NOTHING_CHECKED, findings }
   const hasOwnCheck = code.kinds.get(page.from.split('/', 1)[0] ?? '')?.check !== undefined
   const cache = cacheOf(hasOwnCheck ? [page, ...context] : context)
   let actor = continuedActor(page.from, cache)
@@ -82,7 +90,8 @@ export function checkRows(code: CheckedCode, { page, context }: CheckInput): Che
     const row = keyText(key)
     if (index > 0 && !code.hasTime()) return { ...output, stoppedAt: row }
     const parsed = parseRow(key)
-    if (parsed.type === 'record') actor = storedActor(row, value)
+    if (parsed.type === 'record')
+      actor = storedActor(row, value, row === page.from ? code.memories : undefined)
     if (!('actor' in parsed) || parsed.actor !== actor?.row) continue
     const trials = trialsOf(actor, parsed.type, row, value, cache)
     const judgeAll = () => trials.flatMap((trial) => judge(code, trial))
@@ -91,7 +100,8 @@ export function checkRows(code: CheckedCode, { page, context }: CheckInput): Che
     if (missed !== undefined) {
       const gets = [...missed.rows].slice(0, MAX_MISSED.rows).map(scanOfRow)
       const misses = [...gets, ...missed.scans.slice(0, MAX_MISSED.scans)]
-      return { ...output, stoppedAt: row, misses }
+      const keepsPosition = [...actor.memories.values()].some(({ value }) => value !== undefined)
+      return { ...output, stoppedAt: row, misses, keepsPosition }
     }
     for (const finding of found) addFinding(findings, finding)
     if (parsed.type === 'record' && actor.record.state !== '') output.actors++
@@ -111,8 +121,8 @@ function cacheOf(pages: readonly RowPage[]): RowCache {
   return cache
 }
 
-function storedActor(row: KeyText, value: Bytes): StoredActor {
-  return { id: actorOfRow(row), row, record: actorRecord.decode(value) }
+function storedActor(row: KeyText, value: Bytes, memories: Memories = new Map()): StoredActor {
+  return { id: actorOfRow(row), row, record: actorRecord.decode(value), memories }
 }
 
 /** The actor among whose rows a page begins. */
@@ -170,7 +180,10 @@ function recordTrials(actor: StoredActor, cache: RowCache): Trial[] {
 }
 
 /** Like a query, it is run again if it misses rows. */
-function runOwnCheck(definition: DurableActor, { id, row, record }: StoredActor, rows: RowCache) {
+function runOwnCheck(definition: DurableActor, actor: StoredActor, rows: RowCache) {
+  const { id, row, record, memories } = actor
+  const memory = memories.get(definition.check) ?? emptyMemory()
+  memories.set(definition.check, memory)
   const access = new RowAccess({
     definition,
     actor: { row, rows },
@@ -178,7 +191,7 @@ function runOwnCheck(definition: DurableActor, { id, row, record }: StoredActor,
     check: (isWrite) => refuse(isWrite ? 'a check can only read' : undefined),
   })
   const state = loadState(definition, record).begin(true)
-  const context = { self: { ...id }, collections: access.collections }
+  const context = { self: { ...id }, collections: access.collections, memory }
   rejectPromise('check', definition.check?.(state as never, context as never))
   refuse(access.incompatibility ?? access.excess?.message)
 }
@@ -203,7 +216,7 @@ function rowTrials({ id, row: actor, record }: StoredActor, row: KeyText, value:
 function sendTrials({ row }: StoredActor, send: Send, isOfFormerLife: boolean): Trial[] {
   const { to, handler, input, task } = send
   // A reply goes to the result handler of a task, which is tried with that task.
-  if (handler === '' || (isOfFormerLife && actorRow(to) === row)) return []
+  if (handler === '' || handler === PROBE || (isOfFormerLife && actorRow(to) === row)) return []
   return [handlerTrial(to, task === 0 ? 'message' : 'request', handler, input)]
 }
 

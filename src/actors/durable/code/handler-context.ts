@@ -1,10 +1,12 @@
 /** The context of one handler. It validates what the handler does, and collects it for the commit. */
 
 import type { z } from 'zod'
+import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
-import { checkActorKey, eventRow, queueRow } from '../../../core/durable/keys.ts'
+import { checkActorKey, checkKind, eventRow, queueRow } from '../../../core/durable/keys.ts'
 import {
   checkSize,
   MAX_DATA_BYTES,
@@ -32,6 +34,7 @@ import {
   awaitsOutcome,
   failedOutcome,
   NEW_TASK,
+  outcomeOf,
   readTask,
   replaceTask,
   resultOf,
@@ -40,9 +43,11 @@ import type { ActorId, DurableCaller, HandlerRole } from '../../../core/durable/
 import type { DurableActor, DurableDeclaration } from '../definition.ts'
 import type { Effect } from '../effect.ts'
 import type {
+  ActorMemory,
   DurableContext,
   Receiver,
   Repeat,
+  Requester,
   RequestOptions,
   ResultOptions,
   Schemas,
@@ -72,6 +77,9 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   readonly sender: ActorId | undefined
   readonly nowMs: number
   readonly collections: RowAccess['collections']
+  readonly memory: ActorMemory
+  readonly #active: ActiveActor
+  readonly #requester: Requester | undefined
   readonly #rows: RowAccess
   readonly #isQuery: boolean
   readonly #actor: DurableActor
@@ -87,11 +95,13 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   /** With the handler's timers and tasks. */
   #record: ActorRecord
   #isDeleted = false
+  #isDeferred = false
+  #caught: { readonly error: unknown } | undefined
   #closed = false
 
   constructor(
     actor: DurableActor,
-    { kind, key, caller, source }: Invocation,
+    { kind, key, caller, source, task = 0 }: Invocation,
     { record, active, isQuery }: { record: ActorRecord; active: ActiveActor; isQuery: boolean },
     services: HandlerServices,
     kinds: ReadonlyMap<string, DurableActor>,
@@ -113,11 +123,18 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     this.#kinds = kinds
     this.#services = services
     this.#record = record
+    this.#active = active
+    this.memory = must(active.state, 'a handler has a state').memory
+    if (source === 'request') this.#requester = caller.actor && { ...caller.actor, id: task }
     if (source === 'request') [this.#sendCount, this.#sendBytes] = [1, REPLY_BYTES]
   }
 
   get lastEvent(): number {
     return lastEventAfter(this.#record, this.#events.length, this.#services.recoveredMs)
+  }
+
+  get hasMissedRows(): boolean {
+    return this.#active.usedRows?.hasMissed === true
   }
 
   /** Returns what the handler has done. From now on, the other methods throw. */
@@ -127,7 +144,14 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     const stateVersion = this.#isDeleted ? 0 : this.#actor.version
     const record = { ...this.#record, ...table, stateVersion }
     const work = { sends: this.#sends, events: this.#events, effects: this.#effects }
-    return { record, ...work, incompatibility, excess }
+    return {
+      record,
+      ...work,
+      isDeferred: this.#isDeferred,
+      caught: this.#caught,
+      incompatibility,
+      excess,
+    }
   }
 
   readonly random = (): number => {
@@ -139,13 +163,26 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     this.#methods(actor, key, ['call', 'internal'], (send) => this.#add(send))
 
   readonly request = (actor: Receiver, key: string, options: RequestOptions): never =>
-    this.#methods(actor, key, ['call', 'internal', 'query'], (send) => {
-      const timeoutMs = options?.timeoutMs
-      const task = this.#newTask(options, undefined)
-      const dueMs = timeoutMs === undefined ? undefined : this.#after(timeoutMs, 'timeoutMs')
-      this.#add({ ...send, task: task.id })
-      return this.#start({ ...task, type: 'request', peer: send.to, dueMs })
-    })
+    this.#methods(actor, key, ['call', 'internal', 'query'], (send) => this.#request(send, options))
+
+  readonly defer = (): Requester => {
+    this.#checkWritable()
+    if (this.#requester === undefined)
+      throw new TypeError('this handler defers its reply, so an actor must request it')
+    this.#isDeferred = true
+    return { ...this.#requester }
+  }
+
+  readonly reply = (requester: Requester, value: unknown): void => {
+    const { id, ...to } = checkRequester(requester)
+    const reply = boundedJson(value, 'reply', MAX_REPLY_BYTES)
+    this.#add(newSend(to, '', outcomeOf({ type: 'returned', reply }, 'request'), id))
+  }
+
+  readonly probe = (requester: Requester, options: ResultOptions): number => {
+    const { id, ...to } = checkRequester(requester)
+    return this.#request(newSend(to, PROBE, `${id}`), options)
+  }
 
   readonly run = (effect: Effect, input: unknown, options: ResultOptions): number => {
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
@@ -213,6 +250,19 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   readonly deleteSelf = (): void => {
     this.#checkWritable()
     this.#isDeleted = true
+  }
+
+  readonly reportError = (error: unknown): void => {
+    this.#checkWritable()
+    this.#caught ??= { error }
+  }
+
+  #request(send: Send, options: RequestOptions): number {
+    const timeoutMs = options?.timeoutMs
+    const task = this.#newTask(options, undefined)
+    const dueMs = timeoutMs === undefined ? undefined : this.#after(timeoutMs, 'timeoutMs')
+    this.#add({ ...send, task: task.id })
+    return this.#start({ ...task, type: 'request', peer: send.to, dueMs })
   }
 
   #after(delayMs: number, what: string): number {
@@ -307,6 +357,14 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   #checkOpen(): void {
     if (this.#closed) throw new TypeError('a context cannot be used after its handler has returned')
   }
+}
+
+/** Returns a copy. */
+function checkRequester(requester: Requester): Requester {
+  const { kind, key, id } = Object(requester) as Requester
+  const isActor = (checkKind(kind) ?? checkActorKey(key)) === undefined
+  if (isActor && Number.isSafeInteger(id) && id > 0) return { kind, key, id }
+  throw new TypeError('a requester must be what defer has returned')
 }
 
 /** Returns the name and the schema of each message. */

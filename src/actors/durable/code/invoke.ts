@@ -139,14 +139,15 @@ function run(
   } catch (error) {
     if (context.close().incompatibility === undefined) throw error
   }
-  const { incompatibility, excess, ...changes } = context.close()
+  const { incompatibility, excess, caught, ...changes } = context.close()
   if (incompatibility !== undefined) {
     return rejected('incompatible', `in ${kind}/${key}, ${incompatibility}`)
   }
   if (excess !== undefined) throw excess
   if (isQuery) return { type: 'answered', reply }
   if (changes.record.stateVersion > 0) state.check(actor.state, `${name} left an invalid state`)
-  return { type: 'returned', reply, ...changes }
+  const reported = caught && { ...exceptionOf(caught.error), stack: stackOf(caught.error) }
+  return { type: 'returned', reply, reported, ...changes }
 }
 
 export function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {

@@ -7,6 +7,7 @@
 import type { z } from 'zod'
 import { strictJson } from '../../../base/json.ts'
 import { checkSize, MAX_STATE_BYTES, utf8Length } from '../../../core/durable/limits.ts'
+import type { ActorMemory } from '../handler.ts'
 import { addMember, dropPrototypes, IS_PROXY } from './prototypes.ts'
 import { checkValue, isAccepted, memberSchema, type OnDefault } from './state.ts'
 
@@ -133,9 +134,13 @@ class Tracker implements ProxyHandler<Members> {
   }
 }
 
+export const emptyMemory = (): ActorMemory => Object.seal({ value: undefined, bytes: 0 })
+
 export class LiveState {
   /** An upper bound on the size of the JSON text. */
   bytes: number
+  /** It is lost with the state: after an eviction, a failed commit or a deletion. */
+  memory: ActorMemory = emptyMemory()
   readonly #value: Members
   #isUnsaved = false
   /** By a migration or a default, which is saved only once a handler returns. */

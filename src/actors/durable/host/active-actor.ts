@@ -107,7 +107,13 @@ export class ActiveActor implements LoadedActor {
       ? STATE_FACTOR * this.state.bytes
       : 2 * (record?.state.length ?? 0)
     const loaded = (record ? recordBytes(record) : 0) + stateBytes + (this.#rows?.bytes ?? 0)
-    return ACTOR_BYTES + this.row.length + loaded
+    return ACTOR_BYTES + this.row.length + loaded + this.memoryBytes
+  }
+
+  /** Users' code sets it, so it may be anything. */
+  get memoryBytes(): number {
+    const bytes = this.state?.memory.bytes
+    return typeof bytes === 'number' && bytes > 0 ? Math.ceil(Math.min(bytes, 2 ** 32)) : 0
   }
 
   /**

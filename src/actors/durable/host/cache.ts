@@ -6,6 +6,7 @@ import type { Context, Timer } from '../../../runtime/index.ts'
 import type { ActiveActor } from './active-actor.ts'
 
 const EVICTIONS_PER_INPUT = 4096
+const SPARE_ROW_BYTES = 64 * 1024
 const SWEEPS_PER_IDLE_TIME = 4
 
 /** The actors of one region, by row. */
@@ -61,10 +62,15 @@ export class ActorCache {
     const { nowMs, meter, self } = this.#context
     const { idleMs } = this.#limits
     let evicted = 0
-    for (const [actor, { usedMs }] of this.#entries) {
+    for (const [actor, { usedMs, table }] of this.#entries) {
       if (evicted === EVICTIONS_PER_INPUT || (!this.isFull && usedMs > nowMs - idleMs)) break
       if (actor.jobs > 0) continue
-      this.remove(actor)
+      // Code that fills its memory over many handlers must not be evicted by the rows that it has read.
+      const hasSpareRows = actor.memoryBytes > 0 && (actor.usedRows?.bytes ?? 0) > SPARE_ROW_BYTES
+      if (this.isFull && hasSpareRows) {
+        actor.dropRows()
+        this.touch(actor, table)
+      } else this.remove(actor)
       evicted++
     }
     if (evicted > 0) this.#context.mark('durable.evicted')

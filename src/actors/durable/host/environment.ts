@@ -138,6 +138,7 @@ export class HostEnvironment implements Environment {
     this.#scheduler.countHandler()
     if (result.type === 'returned' && record.state.length > LARGE_STATE_BYTES)
       this.#noteLargeState(invocation, record)
+    if (result.type === 'returned' && result.reported) this.#noteError(invocation, result.reported)
     // A call needs space only if it is recorded, which its job knows.
     const hasRun = result.type === 'returned' || result.type === 'threw'
     batch.needsSpace ||= hasRun && invocation.source !== 'call'
@@ -241,6 +242,11 @@ export class HostEnvironment implements Environment {
     if (outcome.type === 'rejected') {
       this.#log('actor handler postponed', invocation, { reason: outcome.text })
     }
+  }
+
+  #noteError(invocation: Invocation, { message, stack }: { message: string; stack: string }): void {
+    this.#context.meter.count(`plasma_actor_reported_errors_total{kind="${invocation.kind}"}`)
+    this.#log('actor reported an error', invocation, { error: message, stack })
   }
 
   #noteLargeState({ kind, key, handler }: Invocation, { state }: ActorRecord): void {

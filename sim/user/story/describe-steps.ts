@@ -1,0 +1,63 @@
+/** Describes a handler of a workflow by what it has added to the journal, and not by its rows and timers. */
+
+import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
+import { collectionRange } from '../../../src/core/durable/keys.ts'
+import { type ActorRecord, rowRecord } from '../../../src/core/durable/record.ts'
+import type { InvocationResult } from '../../../src/core/durable/run.ts'
+import { type End, type Entry, parseLines, type Start } from '../../../src/workflows/journal.ts'
+import { show, showDuration } from './values.ts'
+
+type Run = Parameters<Intercept>[0]
+type Returned = Extract<InvocationResult, { type: 'returned' }>
+
+export function describeSteps(run: Run, { record }: Returned) {
+  const { source } = run.invocation
+  const { status, value, error } = JSON.parse(run.actor.state?.text ?? '{}')
+  const entries = newEntries(run, record)
+  const notes = entries.flatMap((entry, i) => describeEntry(entry, entries[i - 1]))
+  const [before, after] = [journalOf(run.record), journalOf(record)]
+  if (before !== undefined && after !== undefined && before.id !== after.id)
+    notes.push('starts again at its checkpoint')
+  if (status !== JSON.parse(run.record.state || '{}').status) {
+    if (status === 'completed') notes.push(`completes with ${show(value)}`)
+    else if (error !== undefined) notes.push(`is ${status}: ${error.message}`)
+  }
+  const isOwn = source === 'result' || source === 'timer'
+  const heading = isOwn ? { name: 'continues', detail: '' } : undefined
+  return { heading, notes }
+}
+
+const journalOf = ({ collections }: ActorRecord) =>
+  collections.find(({ name }) => name === 'journal')
+
+function newEntries({ actor }: Run, record: ActorRecord): Entry[] {
+  const { from } = collectionRange(actor.row, journalOf(record)?.id ?? 0)
+  const texts = [...(actor.usedRows?.changes() ?? [])].map(([row, , value]) =>
+    value && row.startsWith(from) ? JSON.parse(rowRecord.decode(value).json) : '',
+  )
+  return parseLines(texts.join(''))
+}
+
+function describeEntry(entry: Entry, previous: Entry | undefined): string[] {
+  if (entry.entry === 'input' || entry.entry === 'cancel') return []
+  const step = `step "${entry.id}"`
+  if (entry.entry === 'start') return [`${step} ${describeStart(entry)}`]
+  if (entry.entry === 'stop') return [`${step} is stopped`]
+  const isImmediate = previous?.entry === 'start' && previous.id === entry.id
+  return isImmediate && entry.value === undefined ? [] : [`${step} ${describeEnd(entry)}`]
+}
+
+function describeStart({ type, target, input, atMs, dueMs = atMs }: Start): string {
+  const call = `${target}(${input === undefined ? '' : show(input)})`
+  if (type === 'run' || type === 'request' || type === 'send') return `${type}s ${call}`
+  if (type === 'child') return `starts ${call}`
+  if (type === 'sleep') return `sleeps for ${showDuration(Math.max(0, dueMs - atMs))}`
+  if (type === 'race') return `is won by ${target}`
+  return target === undefined ? 'begins' : `waits for the ${type} ${target}`
+}
+
+function describeEnd({ value, error }: End): string {
+  if (error === undefined) return value === undefined ? 'ends' : `returns ${show(value)}`
+  const { code, reason, message, isUndetermined } = error
+  return `fails${isUndetermined ? ', undetermined' : ''} (${code ?? reason}): ${message}`
+}

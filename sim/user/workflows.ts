@@ -1,0 +1,17 @@
+/** What the simulator knows of the actors that `defineWorkflow` makes. */
+
+import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import type { Invocation, InvocationResult } from '../../src/core/durable/run.ts'
+
+type Returned = Extract<InvocationResult, { type: 'returned' }>
+
+export const isWorkflow = (definition: DurableActor | undefined): boolean =>
+  definition !== undefined && 'isWorkflow' in definition
+
+export const isContinuation = ({ source, handler }: Invocation): boolean =>
+  source === 'timer' && handler === 'proceed'
+
+export function withoutExpiry(result: Returned): Returned {
+  const timers = result.record.timers.filter(({ name }) => name !== 'expire')
+  return { ...result, record: { ...result.record, timers } }
+}

@@ -1,0 +1,237 @@
+/** Makes a durable actor of a workflow. */
+
+import {
+  ApplicationError,
+  defineDurableActor,
+  handler,
+  internalHandler,
+  type QueryContext,
+  query,
+  type Result,
+  resultHandler,
+  z,
+} from 'plasma-cluster/actors'
+import { advance, beginJournal, type Settings, sizeOf } from './driver.ts'
+import { Execution } from './execution.ts'
+import type { End } from './journal.ts'
+import { checkOptions, MAX_DELAY_MS } from './options.ts'
+import {
+  collections,
+  events,
+  isLive,
+  ON_REPLY,
+  ON_RUN,
+  onEffect,
+  outcomeOf,
+  type RunContext,
+  type RunState,
+  runState,
+} from './state.ts'
+import type { RunOutcome, StepCursor, StepPage } from './status.ts'
+import { readSteps } from './step-page.ts'
+import type { Signals, Workflow, WorkflowOptions } from './types.ts'
+import { hashOf, store } from './values.ts'
+
+const MIN_KEEP_MS = 1000
+const WEEK_MS = 7 * 24 * 60 * 60 * 1000
+/** The replies of one handler, and the most that each adds to its value. */
+const [ANSWER_BYTES, REPLY_BYTES] = [128_000, 1000]
+
+const schemaOption = z.custom(
+  (value) => typeof Object(value).safeParse === 'function',
+  'it must be a schema; use z.void() for no value',
+)
+
+const workflowOptions = z.strictObject({
+  kind: z.string(),
+  input: schemaOption,
+  signals: z.record(z.string(), schemaOption).optional(),
+  effects: z
+    .array(z.object({ isEffect: z.literal(true, 'use defineEffect'), name: z.string().max(59) }))
+    .refine((all) => new Set(all.map(onEffect)).size === all.length, 'two have the same name')
+    .optional(),
+  keepMs: z.number().min(MIN_KEEP_MS).max(MAX_DELAY_MS).optional(),
+  changedInputs: z.array(z.string()).optional(),
+  iam: z.unknown().optional(),
+  run: z.custom(
+    (run) => Object(run).constructor.name === 'GeneratorFunction',
+    'it must be a generator without async, as in *run(input, flow) { … }',
+  ),
+})
+
+const cancelOptions = z
+  .strictObject({ reason: z.string().max(500).optional(), force: z.boolean().optional() })
+  .optional()
+const stepCursor = z.object({ journal: z.string(), row: z.int().min(0) }).optional()
+/** The journal and the step that a result belongs to. */
+const ticket = z.tuple([z.string(), z.string()])
+
+/**
+ * Defines a workflow. Export it like an actor, together with the actors and limiters that it uses. Throws a
+ * `TypeError` if an option is invalid.
+ */
+export function defineWorkflow<
+  Input extends z.ZodType,
+  Value,
+  S extends Signals = Record<never, never>,
+>(options: WorkflowOptions<Input, Value, S>): Workflow<z.input<Input>, Value, NoInfer<S>> {
+  checkOptions(`workflow ${options?.kind}`, workflowOptions, options)
+  const workflow = { ...options, keepMs: options.keepMs ?? WEEK_MS } as unknown as Settings
+  const proceed = (state: RunState, _: string, context: RunContext) =>
+    advance(workflow, state, context)
+  const actor = defineDurableActor({
+    kind: workflow.kind,
+    state: runState,
+    collections,
+    events,
+    timers: { wake: proceed, proceed, answer, expire },
+    handlers: handlersOf(workflow),
+    check(state, context) {
+      if (!isLive(state)) return
+      const execution = Execution.recall(workflow, state, context)
+      while (execution.replay(context.collections.journal) === 'more');
+      if (execution.failure !== undefined) throw execution.failure
+    },
+    ...(workflow.iam && { iam: workflow.iam }),
+  })
+  return { ...actor, isWorkflow: true } as never
+}
+
+function handlersOf(workflow: Settings) {
+  const handlers: Record<string, unknown> = {
+    start: handler(workflow.input, start.bind(undefined, workflow)),
+    cancel: handler(cancelOptions, cancel.bind(undefined, workflow)),
+    resume: handler(z.void(), resume.bind(undefined, workflow)),
+    status: query(z.void(), status),
+    steps: query(stepCursor, steps),
+    result: internalHandler(z.void(), result),
+    'as-child': internalHandler(workflow.input, startAsChild.bind(undefined, workflow)),
+    [ON_REPLY]: resultHandler(z.unknown(), ticket, endStep(workflow, endOfRequest)),
+    [ON_RUN]: resultHandler(z.unknown(), ticket, endStep(workflow, endOfRun)),
+  }
+  for (const effect of workflow.effects ?? []) {
+    const onResult = endStep(workflow, (value) => store(effect.output, value))
+    handlers[onEffect(effect)] = resultHandler(effect, ticket, onResult)
+  }
+  for (const [name, schema] of Object.entries(workflow.signals ?? {})) {
+    if (Object.hasOwn(handlers, name))
+      throw new TypeError(`workflow ${workflow.kind}: it has a handler ${name}; rename the signal`)
+    handlers[name] = handler(schema, signal(workflow, name, schema))
+  }
+  return handlers as Record<string, never>
+}
+
+function start(workflow: Settings, state: RunState, input: unknown, context: RunContext): boolean {
+  const inputHash = hashOf(input)
+  if (state.status !== 'none') {
+    if (state.inputHash === inputHash) return false
+    const text = `${nameOf(context)} was started with another input; use a new key for each run`
+    throw new ApplicationError('already-started', text)
+  }
+  Object.assign(state, { status: 'running', startedMs: context.nowMs, inputHash })
+  context.cancelTimer('expire')
+  advance(workflow, state, context, { spentBytes: beginJournal(workflow, state, context, input) })
+  return true
+}
+
+function startAsChild(workflow: Settings, state: RunState, input: unknown, context: RunContext) {
+  start(workflow, state, input, context)
+  return result(state, undefined, context)
+}
+
+const signal =
+  (workflow: Settings, name: string, schema: z.ZodType) =>
+  (state: RunState, value: unknown, context: RunContext): boolean => {
+    if (state.status === 'none') context.setTimer('expire', workflow.keepMs)
+    else if (!isLive(state)) return false
+    const stored = { ...store(schema, value), atMs: context.nowMs }
+    context.collections.signals.put([name, ++state.lastSignal], stored)
+    advance(workflow, state, context, { spentBytes: sizeOf(value) })
+    return true
+  }
+
+function cancel(
+  workflow: Settings,
+  state: RunState,
+  options: z.output<typeof cancelOptions>,
+  context: RunContext,
+): boolean {
+  const { reason: message = 'the run was cancelled', force = false } = options ?? {}
+  if (!isLive(state) || (state.isCancelled && !force)) return false
+  state.isCancelled = true
+  if (force) state.forced ??= message
+  advance(workflow, state, context, { entry: { entry: 'cancel', message } })
+  return true
+}
+
+function resume(workflow: Settings, state: RunState, _: unknown, context: RunContext): boolean {
+  if (state.status !== 'parked') return false
+  context.memory.value = undefined
+  advance(workflow, state, context)
+  return true
+}
+
+function status(state: object, _: unknown, { lastEvent }: QueryContext) {
+  const { status, waitingFor, value, error, startedMs, endedMs } = state as RunState
+  return { status, waitingFor, value, error, startedMs, endedMs, lastEvent }
+}
+
+function steps(
+  state: object,
+  given: StepCursor | undefined,
+  context: QueryContext<typeof collections>,
+): StepPage {
+  const { journal } = state as RunState
+  const cursor = given ?? { journal, row: 0 }
+  if (cursor.journal !== journal) return { steps: [], ends: [] }
+  return readSteps(context.collections.journal, cursor)
+}
+
+function result(state: RunState, _: unknown, context: RunContext): RunOutcome | undefined {
+  if (state.status === 'none')
+    throw new ApplicationError('not-started', `${nameOf(context)} was not started, or has expired`)
+  if (!isLive(state)) return outcomeOf(state)
+  const { waiters } = context.collections
+  waiters.put(waiters.count(), context.defer())
+  return undefined
+}
+
+/** Replies to the first of those that wait for the result. */
+function answer(state: RunState, _: string, context: RunContext): void {
+  const { waiters } = context.collections
+  const outcome = outcomeOf(state)
+  const limit = Math.floor(ANSWER_BYTES / (REPLY_BYTES + sizeOf(outcome)))
+  for (const { key, value } of waiters.range({ limit })) {
+    context.reply(value, outcome)
+    waiters.delete(key)
+  }
+  if (waiters.count() > 0) context.setTimer('answer', 0)
+}
+
+function expire(_: RunState, _id: string, context: RunContext): void {
+  if (context.collections.waiters.count() === 0) context.deleteSelf()
+  else context.setTimer('expire', MIN_KEEP_MS)
+}
+
+type Ended = Pick<End, 'value' | 'isTransformed' | 'error'>
+
+const endStep =
+  (workflow: Settings, endOf: (value: unknown) => Ended) =>
+  (state: RunState, result: Result<unknown, [string, string]>, context: RunContext): void => {
+    const [journal, id] = result.data
+    if (journal !== state.journal) return
+    const ended = result.ok ? endOf(result.value) : { error: result.error }
+    const entry = { entry: 'end', id, atMs: context.nowMs, ...ended } as const
+    if (ended.error?.reason !== 'cancelled') advance(workflow, state, context, { entry })
+  }
+
+const endOfRequest = (value: unknown): Ended => ({ value })
+
+function endOfRun(reply: unknown): Ended {
+  const outcome = reply as RunOutcome
+  if (outcome.status === 'completed') return { value: outcome.value }
+  const { code = 'threw', message, data, isUndetermined = false } = outcome.error
+  return { error: { reason: 'threw', code, message, data, isUndetermined } }
+}
+
+const nameOf = ({ self }: RunContext): string => `${self.kind}/${self.key}`

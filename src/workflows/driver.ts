@@ -1,0 +1,295 @@
+/**
+ * One handler's work on a run: it replays what is not in memory, records what has happened, and begins the steps that
+ * follow, all in one commit.
+ *
+ * A handler that is discarded after it has advanced the code costs a whole replay. So it reads all its rows first.
+ */
+
+import { type ApplicationError, declareDurableActor, strictJson, z } from 'plasma-cluster/actors'
+import { Execution } from './execution.ts'
+import { type Outcome, withoutStack } from './fiber.ts'
+import { append, type Entry, lineOf, type Start } from './journal.ts'
+import { isLive, type RunContext, type RunState } from './state.ts'
+import type { RunOutcome } from './status.ts'
+import { StepError } from './step-error.ts'
+import type { OpenStep } from './step-table.ts'
+import type { WorkflowOptions } from './types.ts'
+import { byteLength, describeIssue, shorten, store, summarize } from './values.ts'
+
+/** With the largest further step, a handler stays within its limits for rows and messages. */
+const BUDGET_BYTES = 100_000
+/** The rows of an effect or a request, without its input and the run's key. */
+const TASK_BYTES = 400
+const MAX_CANCELS = 32
+/** It must fit in the reply of `status`. */
+const MAX_OUTCOME_BYTES = 62_000
+const MAX_MESSAGE_LENGTH = 1000
+const MAX_STACK_LENGTH = 1500
+const SHOWN_STEPS = 10
+/** A parked run looks for new code after this share of the time that it has waited. */
+const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
+const YEAR_MS = 365 * 24 * 60 * 60 * 1000
+
+export type Settings = WorkflowOptions & { readonly keepMs: number }
+type StoredSignal = ReturnType<RunContext['collections']['signals']['range']>[number]
+
+/** Replaces the journal. `input` is the output of its schema. Returns the bytes written. */
+export function beginJournal(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  input: unknown,
+): number {
+  const { journal } = context.collections
+  strictJson(input, 'input')
+  const line = lineOf({ entry: 'input', ...store(workflow.input, input) })
+  if (sizeOf(line) > 2 * MAX_OUTCOME_BYTES)
+    throw new RangeError('the input is too large; keep the data in an actor, and pass its key')
+  journal.clear()
+  append(journal, [line])
+  state.journal = (context.random() * 2 ** 53).toString(36)
+  state.isCancelled = undefined
+  // It may be from a discarded handler, which had the same random numbers.
+  context.memory.value = undefined
+  return sizeOf(line)
+}
+
+/** `spentBytes` is what the handler has written already. */
+export function advance(
+  workflow: Settings,
+  state: RunState,
+  context: RunContext,
+  { entry, spentBytes = 0 }: { readonly entry?: Entry; readonly spentBytes?: number } = {},
+): void {
+  if (isLive(state)) new Driver(workflow, state, context, spentBytes).advance(entry)
+}
+
+export const sizeOf = (value: unknown): number => byteLength(JSON.stringify(value) ?? '')
+
+class Driver {
+  readonly #workflow: Settings
+  readonly #state: RunState
+  readonly #context: RunContext
+  readonly #execution: Execution
+  readonly #lines: string[] = []
+  /** The oldest signal of each name, or `taken`. */
+  readonly #signals = new Map<string | undefined, StoredSignal | 'taken'>()
+  readonly #cancelled = new Set<OpenStep>()
+  readonly #taskBytes: number
+  #spentBytes: number
+
+  constructor(workflow: Settings, state: RunState, context: RunContext, spentBytes: number) {
+    this.#workflow = workflow
+    this.#state = state
+    this.#context = context
+    this.#execution = Execution.recall(workflow, state, context)
+    this.#taskBytes = TASK_BYTES + 4 * byteLength(context.self.key)
+    this.#spentBytes = spentBytes
+  }
+
+  advance(entry: Entry | undefined): void {
+    const [context, execution] = [this.#context, this.#execution]
+    const { journal } = context.collections
+    const isReplayed = execution.replay(journal) === 'done'
+    context.memory.bytes = execution.bytes
+    this.#readAhead()
+    if (isReplayed && entry === undefined) this.#cancelTasks()
+    if (context.hasMissedRows) return
+    if (!isReplayed) {
+      if (entry !== undefined) append(journal, [lineOf(entry)])
+      context.setTimer('proceed', 0)
+      return
+    }
+    // The memory is invalid if this handler throws before it has written what it applies.
+    execution.reader.row = Infinity
+    if (entry !== undefined) this.#record(entry)
+    try {
+      this.#proceed()
+    } catch (error) {
+      this.#park(error as Error)
+    }
+    append(journal, this.#lines)
+    execution.reader.row = journal.count()
+  }
+
+  #readAhead(): void {
+    const { journal, signals } = this.#context.collections
+    // A put reads the row that it replaces.
+    journal.range({ from: journal.count(), limit: 1 })
+    for (const name of signals.count() > 0 ? Object.keys(this.#workflow.signals ?? {}) : []) {
+      const [oldest] = signals.range({ prefix: [name], limit: 1 })
+      if (oldest !== undefined) this.#signals.set(name, oldest)
+    }
+  }
+
+  /** This reads the tasks' rows too. */
+  #cancelTasks(): void {
+    const { steps, failure } = this.#execution
+    for (const step of failure ? [] : steps.todo.values().take(MAX_CANCELS)) {
+      const task = pendingTask(step)
+      if (task === undefined || this.#spentBytes >= BUDGET_BYTES / 2) continue
+      this.#context.cancel(task)
+      this.#cancelled.add(step)
+      this.#spentBytes += this.#taskBytes + sizeOf(step.id)
+    }
+  }
+
+  /** Throws what parks the run. */
+  #proceed(): void {
+    const [state, context, execution] = [this.#state, this.#context, this.#execution]
+    let progress = this.#act()
+    while (progress === 'acted') progress = this.#act()
+    const ending = progress === 'idle' ? execution.ending : undefined
+    const outcome = ending && 'ok' in ending ? outcomeOf(ending) : undefined
+    if (ending && 'checkpoint' in ending) this.#checkpoint(ending.checkpoint)
+    if (state.status === 'parked')
+      Object.assign(state, { status: 'running', error: undefined, parkedMs: undefined })
+    state.waitingFor = execution.steps.waitingFor(SHOWN_STEPS)
+    this.#setWakeUp()
+    if (progress === 'later') context.setTimer('proceed', 0)
+    if (outcome !== undefined) this.#finish(outcome)
+  }
+
+  /** Does the next thing that the code waits for. `later`: that needs another handler. */
+  #act(): 'acted' | 'later' | 'idle' {
+    const { steps, failure } = this.#execution
+    if (failure !== undefined) throw failure
+    if (this.#spentBytes >= BUDGET_BYTES) return 'later'
+    const [step] = steps.todo
+    if (step === undefined) return this.#endFirstWait()
+    if (pendingTask(step) !== undefined && !this.#cancelled.has(step)) return 'later'
+    try {
+      if (step.start === undefined) this.#begin(step)
+      else this.#stop(step.start)
+    } catch (error) {
+      throw withoutStack(new TypeError(`step "${step.id}": ${(error as Error)?.message}`))
+    }
+    return 'acted'
+  }
+
+  #begin(step: OpenStep): void {
+    const { id, command } = step as Required<OpenStep>
+    const { type, target, input } = command
+    const atMs = this.#context.nowMs
+    const begun = command.begin(this.#context, [this.#state.journal, id])
+    const start = { entry: 'start', id, atMs, type, target, input: summarize(input) } as const
+    // Messages have half the space of rows.
+    this.#spentBytes += this.#taskBytes + (type === 'run' ? 1 : 2) * sizeOf([id, target, input])
+    if ('value' in begun) {
+      this.#record(start)
+      this.#record({ entry: 'end', id, atMs, value: begun.value })
+    } else this.#record({ ...start, ...begun })
+  }
+
+  #stop({ id, onStop }: Start): void {
+    if (onStop !== undefined) {
+      const { kind, key, handler, input } = onStop
+      const receiver = declareDurableActor(kind, { [handler]: z.unknown() })
+      this.#context.send(receiver, key)[handler]?.(input)
+      this.#spentBytes += 2 * sizeOf(onStop)
+    }
+    this.#record({ entry: 'stop', id, atMs: this.#context.nowMs })
+  }
+
+  /** Goes by when signals arrived and sleeps were due, so that a late handler does not change who wins a race. */
+  #endFirstWait(): 'acted' | 'later' | 'idle' {
+    const { nowMs, collections } = this.#context
+    let first: { id: string; order: number; atMs: number; signal?: StoredSignal } | undefined
+    for (const { id, start } of this.#execution.steps.passive) {
+      const signal = this.#signals.get(start?.target)
+      if (signal === 'taken') return 'later'
+      const wait = signal
+        ? { id, atMs: Math.min(signal.value.atMs, nowMs), order: signal.key[1], signal }
+        : { id, atMs: start?.dueMs ?? Infinity, order: Infinity }
+      const isFirst =
+        first === undefined || (wait.atMs - first.atMs || wait.order - first.order) < 0
+      if (wait.atMs <= nowMs && isFirst) first = wait
+    }
+    if (first === undefined) return 'idle'
+    const { id, signal } = first
+    if (signal !== undefined) {
+      collections.signals.delete(signal.key)
+      this.#signals.set(signal.key[0], 'taken')
+      if (collections.signals.count() === 0) this.#signals.clear()
+    }
+    this.#record({ entry: 'end', id, ...signal?.value, atMs: nowMs })
+    return 'acted'
+  }
+
+  /** The code gets the entry as a replay would read it. */
+  #record(entry: Entry): void {
+    const line = lineOf(entry)
+    this.#lines.push(line)
+    this.#spentBytes += sizeOf(line)
+    this.#execution.reader.length += line.length
+    this.#execution.apply(JSON.parse(line))
+  }
+
+  #setWakeUp(): void {
+    const context = this.#context
+    let dueMs = Infinity
+    for (const { start } of this.#execution.steps.passive)
+      dueMs = Math.min(dueMs, start?.dueMs ?? Infinity)
+    if (dueMs === Infinity) context.cancelTimer('wake')
+    else context.setTimer('wake', Math.min(dueMs - context.nowMs, 50 * YEAR_MS))
+  }
+
+  #checkpoint(input: unknown): void {
+    const { data, error } = this.#workflow.input.safeParse(input)
+    if (error) throw withoutStack(new TypeError(`step "checkpoint": ${describeIssue(error)}`))
+    beginJournal(this.#workflow, this.#state, this.#context, data)
+    this.#lines.length = 0
+    this.#context.setTimer('proceed', 0)
+  }
+
+  #finish(outcome: RunOutcome): void {
+    const context = this.#context
+    Object.assign(this.#state, outcome, { endedMs: context.nowMs })
+    Object.assign(context.memory, { value: undefined, bytes: 0 })
+    context.emit('ended', outcome)
+    context.collections.signals.clear()
+    if (context.collections.waiters.count() > 0) context.setTimer('answer', 0)
+    context.setTimer('expire', this.#workflow.keepMs)
+  }
+
+  #park(error: Error): void {
+    const [state, context] = [this.#state, this.#context]
+    const message = shorten(`${error?.name}: ${error?.message}`, MAX_MESSAGE_LENGTH)
+    if (state.error?.message !== message) context.reportError(error)
+    state.status = 'parked'
+    state.error = { message, stack: userFrames(error) }
+    state.waitingFor = []
+    state.parkedMs ??= context.nowMs
+    const delayMs = RETRY.share * (context.nowMs - state.parkedMs)
+    context.setTimer('wake', Math.min(RETRY.maxMs, Math.max(RETRY.minMs, delayMs)))
+  }
+}
+
+const pendingTask = ({ start, end }: OpenStep): number | undefined =>
+  end === undefined ? start?.task : undefined
+
+/** Throws if it cannot be stored. */
+function outcomeOf(outcome: Outcome): RunOutcome {
+  const ended = outcome.ok
+    ? { status: 'completed', value: outcome.value }
+    : failureOf(outcome.error as ApplicationError)
+  const text = strictJson(ended, 'result')
+  if (byteLength(text) <= MAX_OUTCOME_BYTES) return JSON.parse(text)
+  throw withoutStack(new RangeError('the result exceeds 60 kB; store it, and return a reference'))
+}
+
+function failureOf(thrown: ApplicationError): RunOutcome {
+  const { code, data } = thrown
+  const error = { code, message: shorten(thrown.message, MAX_MESSAGE_LENGTH), data }
+  if (!(thrown instanceof StepError)) return { status: 'failed', error }
+  const { step, reason, isUndetermined } = thrown
+  const status = reason === 'cancelled' ? reason : 'failed'
+  return { status, error: { ...error, step: step || undefined, isUndetermined } }
+}
+
+function userFrames(error: Error): string {
+  const frames = `${error?.stack}`.split('\n').filter((line) => /^ {4}at /.test(line))
+  const end = frames.findIndex((line) => /RunFlow\.main|#advance|#proceed/.test(line))
+  const own = frames.slice(0, end < 0 ? undefined : end)
+  return shorten(own.filter((line) => /\d\)?$/.test(line)).join('\n'), MAX_STACK_LENGTH)
+}

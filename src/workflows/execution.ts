@@ -1,0 +1,120 @@
+/** A run's code in memory, as far as its journal has been applied. It does nothing but follow entries. */
+
+import type { ActorMemory } from 'plasma-cluster/actors'
+import { Fiber, Scheduler } from './fiber.ts'
+import { type Ending, RunFlow } from './flow.ts'
+import { type Entry, JournalReader, type JournalRows } from './journal.ts'
+import type { RunState } from './state.ts'
+import { StepError } from './step-error.ts'
+import { StepTable } from './step-table.ts'
+import type { WorkflowOptions } from './types.ts'
+import { load, type Stored } from './values.ts'
+
+/** The characters that one handler replays: about 500 small steps. */
+const SLICE_LENGTH = 100_000
+/** For estimates of memory. Code that has seen many values has probably dropped most of them. */
+const [BASE_BYTES, STEP_BYTES, MAX_BYTES] = [6144, 2048, 4 * 1024 * 1024]
+
+type Identity = Pick<RunState, 'journal' | 'forced'>
+
+export class Execution {
+  readonly reader = new JournalReader()
+  readonly steps: StepTable
+  /** Set once the code has ended. */
+  ending: Ending | undefined
+  readonly #workflow: WorkflowOptions
+  readonly #key: string
+  readonly #identity: Identity
+  readonly #scheduler = new Scheduler()
+  #root: Fiber | undefined
+
+  /** Returns the execution in memory, or a new one if a discarded handler has taken that beyond the journal. */
+  static recall(
+    workflow: WorkflowOptions,
+    { journal, forced }: Identity,
+    context: { self: { key: string }; memory: ActorMemory; collections: { journal: JournalRows } },
+  ): Execution {
+    const kept = context.memory.value
+    const isCurrent =
+      kept instanceof Execution &&
+      kept.#identity.journal === journal &&
+      kept.#identity.forced === forced &&
+      kept.reader.row <= context.collections.journal.count()
+    if (isCurrent) return kept
+    const execution = new Execution(workflow, context.self.key, { journal, forced })
+    context.memory.value = execution
+    return execution
+  }
+
+  private constructor(workflow: WorkflowOptions, key: string, identity: Identity) {
+    this.#workflow = workflow
+    this.#key = key
+    this.#identity = identity
+    this.steps = new StepTable(this.#scheduler, workflow.changedInputs ?? [])
+  }
+
+  get failure(): Error | undefined {
+    return this.#scheduler.failure
+  }
+
+  get bytes(): number {
+    return Math.min(MAX_BYTES, BASE_BYTES + STEP_BYTES * this.steps.size + this.reader.length)
+  }
+
+  /** Applies a slice of the rows. A rerun of a handler ends at the same place, so it needs few loads. */
+  replay(journal: JournalRows): 'done' | 'more' | 'missed' {
+    const { reader } = this
+    const sliceEnd = (Math.floor(reader.length / SLICE_LENGTH) + 1) * SLICE_LENGTH
+    if (this.failure !== undefined || reader.row === journal.count()) return 'done'
+    for (const entries of reader.read(journal)) {
+      for (const entry of entries) this.apply(entry)
+      if (reader.row === journal.count()) this.steps.verify()
+      if (this.failure !== undefined || reader.row === journal.count()) return 'done'
+      if (reader.length >= sliceEnd) return 'more'
+    }
+    return 'missed'
+  }
+
+  /** Runs the code until it waits again. */
+  apply(entry: Entry): void {
+    if (this.failure !== undefined) return
+    try {
+      this.#dispatch(entry)
+    } catch (error) {
+      // One of the user's schemas has thrown.
+      this.#scheduler.halt(error)
+    }
+    this.#scheduler.run()
+    if (this.#identity.forced !== undefined) this.steps.abandonUnclaimed()
+  }
+
+  #dispatch(entry: Entry): void {
+    if (entry.entry === 'input') this.#begin(entry)
+    else if (entry.entry === 'start') this.steps.onStart(entry)
+    else if (entry.entry === 'end') this.steps.onEnd(entry)
+    else if (entry.entry === 'stop') this.steps.onStop(entry.id)
+    else {
+      // It would hide a new step, by interrupting it.
+      this.steps.verifyOrder()
+      this.#root?.cancel(entry.message)
+    }
+  }
+
+  #begin(input: Stored): void {
+    const end = (ending: Ending): void => {
+      this.ending = ending
+      this.steps.onCodeEnded()
+    }
+    const { forced: message } = this.#identity
+    if (message !== undefined) {
+      const error = new StepError('', { reason: 'cancelled', message, isUndetermined: true })
+      end({ ok: false, error })
+      return
+    }
+    const { value, problem } = load(this.#workflow.input, input)
+    if (problem)
+      this.steps.mismatch(`the input has an old ${problem}`, 'let its schema accept that')
+    const flow = new RunFlow(this.#workflow, this.#key, this.#scheduler, this.steps, end)
+    this.#root = new Fiber(this.#scheduler, '', flow.main(value), end)
+  }
+}

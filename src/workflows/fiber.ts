@@ -1,0 +1,147 @@
+/** Runs the generators of one run, one at a time, in the order in which they were resumed. */
+
+import { isExpected, StepError } from './step-error.ts'
+
+export type Outcome =
+  | { readonly ok: true; readonly value: unknown }
+  | { readonly ok: false; readonly error: unknown }
+
+/** The only thing that a generator may yield. Its step has arranged for `resume` before. */
+export const SUSPENSION = { 'use yield* with a step of flow': true } as const
+export type Suspension = typeof SUSPENSION
+export type Steps<T = unknown> = Generator<Suspension, T, unknown>
+
+const MAX_ID_LENGTH = 500
+
+export class Scheduler {
+  /** The names of the steps that the running code has created, and not used yet. */
+  readonly unused = new Map<object, string>()
+  /** A bug, or a journal that does not fit. No code runs after it, not even `finally`. */
+  failure: Error | undefined
+  #current: Fiber | undefined
+  readonly #ready: [Fiber, Outcome][] = []
+
+  get current(): Fiber {
+    if (this.#current === undefined) throw new TypeError('a flow works only within its own run')
+    return this.#current
+  }
+
+  halt(error: unknown): Error {
+    this.failure ??= error instanceof Error ? error : new Error(`it threw ${describe(error)}`)
+    return this.failure
+  }
+
+  enqueue(fiber: Fiber, outcome: Outcome): void {
+    this.#ready.push([fiber, outcome])
+  }
+
+  /** Runs until every fiber waits. */
+  run(): void {
+    for (const [fiber, outcome] of this.#ready) {
+      if (this.failure !== undefined) break
+      this.#current = fiber
+      const end = this.#advance(fiber, outcome)
+      if (end !== undefined) fiber.onEnd(end)
+    }
+    this.#current = undefined
+    this.#ready.length = 0
+  }
+
+  /** Returns the fiber's outcome, if it has ended. */
+  #advance({ steps }: Fiber, outcome: Outcome): Outcome | undefined {
+    this.unused.clear()
+    try {
+      const { done, value } = outcome.ok ? steps.next(outcome.value) : steps.throw(outcome.error)
+      this.#checkUnused()
+      if (done) return { ok: true, value }
+      if (value !== SUSPENSION) throw new TypeError('a workflow can only yield* the steps of flow')
+    } catch (error) {
+      if (!isExpected(error)) this.halt(error)
+      else this.#checkUnused()
+      return { ok: false, error }
+    }
+    return undefined
+  }
+
+  #checkUnused(): void {
+    const [name] = this.unused.values()
+    if (name === undefined) return
+    const fix = 'write yield* before it, or create it in a function if it is for later'
+    this.halt(withoutStack(new TypeError(`step "${name}" was created but not yielded; ${fix}`)))
+  }
+}
+
+const describe = (thrown: unknown): string =>
+  typeof thrown === 'object' ? 'an object that is not an Error' : String(thrown)
+
+/** For an error that no line of the user's code has thrown. */
+export const withoutStack = (error: Error): Error => Object.assign(error, { stack: '' })
+
+/** The run's function, or one of its branches. */
+export class Fiber {
+  readonly steps: Steps
+  readonly onEnd: (outcome: Outcome) => void
+  /** Begins the IDs of its steps. */
+  readonly path: string
+  /** The depth of `uninterruptible`. */
+  shields = 0
+  /** Its cancellation does not wait for the reply to a request. */
+  isImpatient = false
+  /** Interrupts what it waits for. */
+  onCancel: (() => void) | undefined
+  readonly #scheduler: Scheduler
+  readonly #counts = new Map<string, number>()
+  #cancellation: { readonly message: string; isThrown: boolean } | undefined
+
+  constructor(scheduler: Scheduler, path: string, steps: Steps, onEnd: Fiber['onEnd']) {
+    this.#scheduler = scheduler
+    this.path = path
+    this.steps = steps
+    this.onEnd = onEnd
+    this.resume({ ok: true, value: undefined })
+  }
+
+  /** The message of a cancellation that the next wait must throw. */
+  get dueCancellation(): string | undefined {
+    return this.shields > 0 || this.wasInterrupted ? undefined : this.#cancellation?.message
+  }
+
+  get wasInterrupted(): boolean {
+    return this.#cancellation?.isThrown === true
+  }
+
+  nextId(name: string): string {
+    const count = (this.#counts.get(name) ?? 0) + 1
+    this.#counts.set(name, count)
+    const id = `${this.path}${escapeName(name)}${count > 1 ? `#${count}` : ''}`
+    if (id.length <= MAX_ID_LENGTH) return id
+    const problem = `the ID of step "${id.slice(0, 80)}…" exceeds ${MAX_ID_LENGTH} characters`
+    throw this.#scheduler.halt(new RangeError(`${problem}; use shorter names, or nest less`))
+  }
+
+  resume(outcome: Outcome): void {
+    this.onCancel = undefined
+    this.#scheduler.enqueue(this, outcome)
+  }
+
+  /** Only the first counts, so that the fiber can compensate. */
+  cancel(message: string): void {
+    if (this.#cancellation !== undefined) return
+    this.#cancellation = { message, isThrown: false }
+    if (this.shields === 0) this.onCancel?.()
+  }
+
+  /** Returns the error for the cancellation that is due. */
+  takeCancellation(step: string, isUndetermined: boolean): StepError {
+    const message = this.dueCancellation ?? ''
+    this.#cancellation = { message, isThrown: true }
+    return new StepError(step, { reason: 'cancelled', message, isUndetermined })
+  }
+
+  throwIfCancelled(name: string): void {
+    if (this.dueCancellation !== undefined) throw this.takeCancellation(this.path + name, false)
+  }
+}
+
+/** So that no name can give the ID of another step. */
+export const escapeName = (name: string): string => name.replace(/[%/#]/g, encodeURIComponent)

@@ -1,0 +1,80 @@
+/** The branches of one `all`, `allSettled` or `race`. None of them outlives it. */
+
+import { escapeName, Fiber, type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
+import type { StepError } from './step-error.ts'
+
+export interface GroupOptions {
+  readonly id: string
+  readonly branches: readonly { name: string; steps: () => Steps; isImpatient: boolean }[]
+  readonly concurrency: number
+  /** Whether this outcome ends the group early. */
+  isDecisive(outcome: Outcome): boolean
+}
+
+export class Group {
+  /** In the order of the branches. */
+  readonly outcomes: Outcome[] = []
+  /** The first decisive branch. */
+  decision: { readonly name: string; readonly outcome: Outcome } | undefined
+  readonly #scheduler: Scheduler
+  readonly #parent: Fiber
+  readonly #options: GroupOptions
+  readonly #running = new Set<Fiber>()
+  #started = 0
+  #isStopping = false
+  #isCutShort = false
+
+  constructor(scheduler: Scheduler, options: GroupOptions) {
+    this.#scheduler = scheduler
+    this.#parent = scheduler.current
+    this.#options = options
+  }
+
+  /** Returns when all branches have ended. Throws a cancellation that has reached one, even if that has caught it. */
+  *run(): Steps<void> {
+    const parent = this.#parent
+    let isCancelled = false
+    parent.onCancel = () => {
+      isCancelled = !this.#isStopping
+      this.#stop(parent.dueCancellation ?? '')
+    }
+    this.#proceed()
+    yield SUSPENSION
+    if (!isCancelled || !this.#isCutShort) return
+    const mayHaveRun = (each: Outcome) => each.ok || (each.error as StepError).isUndetermined
+    throw parent.takeCancellation(this.#options.id, this.outcomes.some(mayHaveRun))
+  }
+
+  #proceed(): void {
+    const { id, branches, concurrency } = this.#options
+    while (!this.#isStopping && this.#running.size < concurrency) {
+      const index = this.#started
+      if (branches[index] === undefined) break
+      const { name, steps, isImpatient } = branches[index]
+      const onEnd = (outcome: Outcome): void => this.#onEnd(fiber, index, name, outcome)
+      const fiber = new Fiber(this.#scheduler, `${id}/${escapeName(name)}/`, steps(), onEnd)
+      fiber.isImpatient = isImpatient
+      this.#running.add(fiber)
+      this.#started++
+    }
+    if (this.#running.size === 0) this.#parent.resume({ ok: true, value: undefined })
+  }
+
+  #onEnd(fiber: Fiber, index: number, name: string, outcome: Outcome): void {
+    const { id, isDecisive } = this.#options
+    this.#running.delete(fiber)
+    this.outcomes[index] = outcome
+    this.#isCutShort ||= fiber.wasInterrupted
+    if (this.decision === undefined && isDecisive(outcome)) {
+      this.decision = { name, outcome }
+      this.#stop(`branch ${name} has ended ${id}`)
+    }
+    this.#proceed()
+  }
+
+  #stop(message: string): void {
+    this.#isStopping = true
+    this.#isCutShort ||= this.#started < this.#options.branches.length
+    for (const fiber of this.#running) fiber.cancel(message)
+  }
+}

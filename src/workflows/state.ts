@@ -1,0 +1,51 @@
+/** What the actor of a run stores. */
+
+import { collection, type DurableContext, type Requester, z } from 'plasma-cluster/actors'
+import type { RunError, RunOutcome } from './status.ts'
+import type { Stored } from './values.ts'
+
+export const runState = z.object({
+  status: z.enum(['none', 'running', 'parked', 'completed', 'failed', 'cancelled']).default('none'),
+  waitingFor: z.array(z.string()).default([]),
+  value: z.unknown().optional(),
+  error: z.custom<RunError>().optional(),
+  startedMs: z.number().optional(),
+  parkedMs: z.number().optional(),
+  endedMs: z.number().optional(),
+  inputHash: z.string().optional(),
+  /** Changes at each checkpoint, so that a late result cannot end a new step with the same ID. */
+  journal: z.string().default(''),
+  isCancelled: z.boolean().optional(),
+  /** The message of a cancellation by force. */
+  forced: z.string().optional(),
+  lastSignal: z.int().default(0),
+})
+export type RunState = z.output<typeof runState>
+
+export const collections = {
+  journal: collection(z.string(), { key: z.int() }),
+  /** Those that no step has taken, by name and number. */
+  signals: collection(z.custom<Stored & { atMs: number }>(), {
+    key: z.tuple([z.string(), z.int()]),
+  }),
+  /** The actors that have requested the result. */
+  waiters: collection(z.custom<Requester>(), { key: z.int() }),
+}
+
+export const events = { ended: z.custom<RunOutcome>() }
+
+/** `wake` ends a sleep or tries a parked run, and `proceed` continues work that was too much for one handler. */
+type Timer = 'wake' | 'proceed' | 'answer' | 'expire'
+
+export type RunContext = DurableContext<Timer, typeof collections, typeof events>
+
+export const isLive = ({ status }: Pick<RunState, 'status'>): boolean =>
+  status === 'running' || status === 'parked'
+
+export const outcomeOf = ({ status, value, error }: RunState) =>
+  ({ status, value, error }) as RunOutcome
+
+/** The names of the result handlers. They are stored with the pending tasks. */
+export const ON_REPLY = 'on-reply'
+export const ON_RUN = 'on-run'
+export const onEffect = ({ name }: { readonly name: string }): string => `ran-${name}`

@@ -1,0 +1,42 @@
+/** Lists a run's steps from its journal. It runs no code, so it works for any run. */
+
+import { type Entry, JournalReader, type JournalRows } from './journal.ts'
+import type { StepCursor, StepEnd, StepPage, StepStatus } from './status.ts'
+import { byteLength, summarize } from './values.ts'
+
+/** With the entries of one more row, a page still fits in a reply. */
+const PAGE_BYTES = 32_000
+const MAX_READ_LENGTH = 500_000
+
+export function readSteps(rows: JournalRows, { journal, row }: StepCursor): StepPage {
+  const reader = new JournalReader(row)
+  const steps = new Map<string, StepStatus>()
+  const ends: StepEnd[] = []
+  let bytes = 0
+  for (const entries of reader.read(rows)) {
+    for (const change of entries.flatMap(changeOf)) {
+      const step = steps.get(change.id)
+      if ('type' in change) steps.set(change.id, change)
+      else if (step === undefined) ends.push(change)
+      else if (step.status === 'running') Object.assign(step, change)
+      bytes += byteLength(JSON.stringify(change))
+    }
+    if (bytes >= PAGE_BYTES || reader.length >= MAX_READ_LENGTH) break
+  }
+  const next = reader.row < rows.count() ? { journal, row: reader.row } : undefined
+  return { steps: [...steps.values()], ends, next }
+}
+
+function changeOf(entry: Entry): (StepStatus | StepEnd)[] {
+  if (entry.entry === 'input' || entry.entry === 'cancel') return []
+  const { id, atMs } = entry
+  if (entry.entry === 'start') {
+    const { type, target, input, dueMs } = entry
+    return [{ id, type, target, input, status: 'running', startedMs: atMs, dueMs }]
+  }
+  if (entry.entry === 'stop') return [{ id, status: 'cancelled', endedMs: atMs }]
+  if (entry.error === undefined)
+    return [{ id, status: 'completed', value: summarize(entry.value), endedMs: atMs }]
+  const { reason, code = reason, message, isUndetermined } = entry.error
+  return [{ id, status: 'failed', error: { code, message, isUndetermined }, endedMs: atMs }]
+}

@@ -1,0 +1,395 @@
+/** The steps of a workflow, and the life of a run. */
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { ApplicationError, defineDurableActor, handler, z } from 'plasma-cluster/actors'
+import type { ActorError } from 'plasma-cluster/sim'
+import { defineWorkflow, type Flow, type Step, type StepError } from 'plasma-cluster/workflows'
+import { type Code, DAY, diary, MINUTE, note, play, resultOf, work, workflowOf } from './support.ts'
+
+function* errorOf(step: Step<unknown>) {
+  try {
+    return yield* step
+  } catch (error) {
+    const { step, code, isUndetermined } = error as StepError
+    return `${step} ${code}${isUndetermined ? ' undetermined' : ''}`
+  }
+}
+
+const threw = (code: string) => (error: ActorError) => error.thrown?.code === code
+
+describe('a run', () => {
+  const echo: Code = function* (flow, input) {
+    return [input, yield* flow.signal('go'), yield* flow.signal('go')]
+  }
+
+  it('starts once, keeps early signals in order, and expires', () =>
+    play(echo, async ({ run, sleep }) => {
+      await assert.rejects(run.result(), { code: 'not-found' })
+      for (const value of [1, 2, 3]) await run.go(value)
+      assert.deepEqual([await run.start('x'), await run.start('x')], [true, false])
+      await assert.rejects(run.start('y'), threw('already-started'))
+      assert.deepEqual(await run.result(), ['x', 1, 2])
+      assert.deepEqual([await run.go(), await run.cancel()], [false, false])
+      await sleep(8 * DAY)
+      await run.start('y')
+      assert.deepEqual((await run.status()).waitingFor, ['go'])
+    }))
+
+  it('does not expire while it runs, after an early signal', () =>
+    play(echo, async ({ run, sleep }) => {
+      await run.go(1)
+      await run.start('x')
+      await sleep(30 * DAY)
+      assert.equal((await run.status()).status, 'running')
+    }))
+
+  it('can catch the errors of its steps', async () => {
+    const errors = await resultOf(function* (flow) {
+      return [
+        yield* errorOf(flow.run('a', work, { fail: 'declined' })),
+        yield* errorOf(flow.run('a', work, { fail: 'crash' })),
+        yield* errorOf(flow.request('b', diary, 'a').refuse()),
+      ]
+    })
+    assert.deepEqual(errors, ['a declined', 'a#2 threw undetermined', 'b refused'])
+  })
+
+  it('sleeps for a time, or until one', async () => {
+    const minutes = await resultOf(function* (flow) {
+      const startMs = yield* flow.now()
+      yield* flow.sleepUntil(startMs + 5 * MINUTE)
+      yield* flow.sleepUntil(startMs)
+      yield* flow.sleep(2 * MINUTE)
+      return Math.floor(((yield* flow.now()) - startMs) / MINUTE)
+    })
+    assert.equal(minutes, 7)
+  })
+
+  it('takes values as large as an actor does', async () => {
+    const texts = ['"'.repeat(32_000), '😀'.repeat(16_000), 'x'.repeat(65_000)]
+    const same = await resultOf(function* (flow) {
+      const branches = [...texts, ...texts].map(function* (value) {
+        const copy = yield* flow.run('copy', work, { value })
+        return (
+          copy === value && value.length === (yield* flow.request('ask', diary, 'a').measure(value))
+        )
+      })
+      return yield* flow.all('large', branches)
+    })
+    assert.deepEqual(same, Array(6).fill(true))
+  })
+
+  it('lists its steps over many pages', () =>
+    play(
+      (flow) =>
+        flow.all(
+          'many',
+          Array.from({ length: 600 }, (_, value) => flow.run('a', work, { value })),
+        ),
+      async ({ run }) => {
+        await run.start()
+        const values = await run.result()
+        assert.deepEqual(
+          (await run.steps()).map(({ value }) => value),
+          values,
+        )
+      },
+    ))
+
+  it('loops in bounded space with checkpoints, and keeps its signals', () =>
+    play(
+      function* (flow, sum) {
+        const next = yield* flow.signal('go')
+        yield* flow.sleep(MINUTE)
+        return next === 0 ? sum : yield* flow.checkpoint(Number(sum) + Number(next))
+      },
+      async ({ run, sleep, rows, job }) => {
+        await run.start(0)
+        for (let i = 100; i >= 0; i--) await run.go(i)
+        await sleep(DAY)
+        assert.equal(await run.result(), 5050)
+        assert.equal(rows(job, 'a', 'journal').length, 3)
+      },
+    ))
+})
+
+describe('branches', () => {
+  it('keep to their concurrency, and their shape', async () => {
+    const result = await resultOf(function* (flow) {
+      const startMs = yield* flow.now()
+      yield* flow.all(
+        'naps',
+        Array.from({ length: 900 }, () => flow.sleep(MINUTE)),
+        { concurrency: 300 },
+      )
+      const { a, b } = yield* flow.allSettled('both', {
+        a: flow.run('a', work, { fail: 'no' }),
+        b: () => flow.all('none', []),
+      })
+      return [Math.floor(((yield* flow.now()) - startMs) / MINUTE), !a.ok && a.error.code, b]
+    })
+    assert.deepEqual(result, [3, 'no', { ok: true, value: [] }])
+  })
+
+  it('are cancelled and awaited when one fails', () =>
+    play(
+      function* (flow) {
+        function* slow() {
+          const error = yield* errorOf(flow.run('slow', work, { ms: DAY / 2 }))
+          yield* flow.sleep(1000)
+          yield* note(flow, `${error}`)
+        }
+        const branches = [slow, flow.run('bad', work, { fail: 'no' }), note(flow, 'never')]
+        yield* note(flow, `${yield* errorOf(flow.all('g', branches, { concurrency: 2 }))}`)
+      },
+      async ({ run, notes, cluster, job }) => {
+        await run.start()
+        await run.result()
+        assert.equal(await notes(), 'g/0/slow cancelled undetermined g/1/bad no')
+        assert.equal((await cluster.inspect(job, 'a'))?.tasks, 0)
+      },
+    ))
+
+  it('race by the order of arrival, and a loser takes no signal', () =>
+    play(
+      function* (flow) {
+        const race = () =>
+          flow.race('r', {
+            late: flow.sleep(500),
+            go: flow.signal('go'),
+            other: flow.signal('other'),
+          })
+        return [yield* race(), yield* race(), yield* race()]
+      },
+      async ({ run }) => {
+        await run.other(1)
+        await run.go(2)
+        await run.start()
+        assert.deepEqual(await run.result(), [
+          { winner: 'other', other: 1 },
+          { winner: 'go', go: 2 },
+          { winner: 'late' },
+        ])
+      },
+    ))
+})
+
+describe('cancellation', () => {
+  const cancelled = (code: Code, expected: string, status = 'cancelled') =>
+    play(code, async ({ run, notes, sleep }) => {
+      await run.start()
+      await sleep(1000)
+      assert.deepEqual([await run.cancel(), await run.cancel()], [true, false])
+      await sleep(DAY)
+      assert.deepEqual([await notes(), (await run.status()).status], [expected, status])
+    })
+
+  it('is thrown once', () =>
+    cancelled(function* (flow) {
+      flow.onFailure(note(flow, 'first'))
+      flow.onFailure(note(flow, 'second'))
+      try {
+        yield* flow.signal('go')
+      } finally {
+        yield* flow.sleep(MINUTE)
+        yield* note(flow, 'finally')
+      }
+    }, 'finally second first'))
+
+  it('is not lost in a branch that catches it', () =>
+    cancelled(function* (flow) {
+      yield* flow.allSettled('g', [() => errorOf(flow.sleep(MINUTE))])
+      yield* note(flow, 'after')
+    }, ''))
+
+  it('waits for an uninterruptible branch, and survives a checkpoint', () =>
+    cancelled(function* (flow) {
+      yield* flow.uninterruptible(flow.all('g', [flow.sleep(MINUTE)]))
+      yield* note(flow, 'done')
+      yield* flow.checkpoint(1)
+    }, 'done'))
+
+  it('does not interrupt a compensation', () =>
+    cancelled(
+      function* (flow) {
+        flow.onFailure(function* () {
+          yield* flow.sleep(MINUTE)
+          yield* note(flow, 'undone')
+        })
+        yield* flow.run('a', work, { fail: 'no' })
+      },
+      'undone',
+      'failed',
+    ))
+})
+
+describe('other runs', () => {
+  const half = defineWorkflow({
+    kind: 'half',
+    input: z.int(),
+    *run(number, flow) {
+      flow.onFailure(note(flow, `undo-${number}`))
+      yield* flow.sleep(number * MINUTE)
+      if (number % 2) throw new ApplicationError('odd')
+      return number / 2
+    },
+  })
+
+  it('can be children, or be started and awaited', async () => {
+    const code: Code = function* (flow) {
+      yield* flow.send('start', half, 'c').start(20)
+      return [
+        yield* flow.child('a', half, 'a', 4),
+        yield* errorOf(flow.child('b', half, 'b', 3)),
+        yield* flow.result('c', half, 'c'),
+        yield* errorOf(flow.result('d', half, 'd')),
+      ]
+    }
+    assert.deepEqual(await resultOf(code, [half]), [2, 'b odd', 10, 'd not-started'])
+  })
+
+  for (const force of [false, true]) {
+    it(`are cancelled with their parent, with force: ${force}`, () =>
+      play(
+        (flow) => flow.child('a', half, 'a', 4),
+        async ({ run, notes }) => {
+          await run.start()
+          await run.cancel({ force })
+          await assert.rejects(run.result(), threw('cancelled'))
+          assert.equal(await notes(), 'undo-4')
+        },
+        { others: [half] },
+      ))
+  }
+
+  it('answer any number of actors', async () => {
+    const asker = defineDurableActor({
+      kind: 'asker',
+      state: z.object({ sum: z.int().default(0) }),
+      handlers: {
+        ask: handler(z.void(), (_, _input, context) => {
+          context.send(half, 'a').start(4)
+          for (let i = 0; i < 300; i++) context.request(half, 'a', { onResult: 'ended' }).result()
+        }),
+      },
+      results: {
+        ended: {
+          of: half.handlers.result,
+          run(state, result) {
+            if (result.ok && result.value.status === 'completed') state.sum += result.value.value
+          },
+        },
+      },
+    })
+    await play(
+      (flow) => flow.now(),
+      async ({ cluster, sleep, states }) => {
+        await cluster.actor(asker, 'a').ask()
+        await sleep(DAY)
+        assert.equal(states(asker).get('a')?.sum, 600)
+      },
+      { others: [half, asker] },
+    )
+  })
+})
+
+describe('a bug', () => {
+  const BUGS: [RegExp, Code][] = [
+    [/step "a" was created but not yielded/, (flow) => flow.run('a', work, {}) && flow.now()],
+    [/listed in the workflow's "effects"/, (flow) => flow.run('a', { ...work }, {})],
+    [/step "a": the input of work is invalid/, (flow) => flow.run('a', work, { ms: 'x' as never })],
+    [/step "a", input.value is NaN/, (flow) => errorOf(flow.run('a', work, { value: NaN }))],
+    [/step "sleep" needs a number/, (flow) => flow.sleep('1d' as never)],
+    [/step "g" has a branch that is not/, (flow) => flow.all('g', [5 as never])],
+    [/step "checkpoint" is within a branch/, (flow) => flow.all('g', [flow.checkpoint(1)])],
+    [/result exceeds 60 kB/, (flow) => flow.run('a', work, { value: 'x'.repeat(63_000) })],
+    [/can only yield\* the steps/, () => [Promise.resolve()] as never],
+    [/TypeError/, (flow) => flow.allSettled('g', [() => (undefined as never as Flow).now()])],
+  ]
+  for (const [message, code] of BUGS) {
+    it(`parks the run without compensation: ${message.source}`, () =>
+      play(
+        (flow) => {
+          flow.onFailure(note(flow, 'undone'))
+          return code(flow, undefined)
+        },
+        async ({ run, notes }) => {
+          await run.start()
+          assert.equal(await notes(), '')
+          const { status, error } = await run.status()
+          assert.equal(status, 'parked')
+          assert.match(`${error?.message}`, message)
+          await run.cancel({ force: true })
+          await assert.rejects(run.result(), threw('cancelled'))
+        },
+        { mayPark: true },
+      ))
+  }
+
+  it('keeps what arrives meanwhile, and a late signal does not beat its deadline', async () => {
+    let isBroken = true
+    const code: Code = (flow) =>
+      flow.all('g', [
+        flow.run('slow', work, { ms: MINUTE, value: 1 }),
+        flow.race('r', { go: flow.signal('go'), late: flow.sleep(MINUTE) }),
+        function* broken() {
+          yield* flow.sleep(10)
+          if (isBroken) throw new Error('oops')
+          return yield* flow.signal('other')
+        },
+      ])
+    await play(
+      code,
+      async ({ run, sleep }) => {
+        await run.start()
+        await sleep(5 * MINUTE)
+        await run.go()
+        await run.other(2)
+        assert.match(`${(await run.status()).error?.stack}`, /at broken .*steps\.test\.ts/)
+        isBroken = false
+        assert.equal(await run.resume(), true)
+        assert.deepEqual(await run.result(), [1, { winner: 'late' }, 2])
+      },
+      { mayPark: true },
+    )
+  })
+
+  it('in a definition is explained', () => {
+    const define = (options: object) => () => workflowOf((flow) => flow.now(), options)
+    assert.throws(define({ signals: { cancel: z.void() } }), /rename the signal/)
+    assert.throws(define({ effects: [work, work] }), /effects: two have the same name/)
+    assert.throws(define({ keep: 1 }), /workflow job: Unrecognized key: "keep"/)
+    assert.throws(
+      () => defineWorkflow({ kind: 'a', input: z.void(), run: (async () => {}) as never }),
+      /must be a generator/,
+    )
+  })
+})
+
+it('types its steps', () => {
+  defineWorkflow({
+    kind: 'typed',
+    input: z.int(),
+    signals: { approve: z.boolean() },
+    *run(_, flow) {
+      const pair: [number, boolean] = yield* flow.all('g', [
+        flow.request('a', diary, 'a').note(''),
+        () => flow.signal('approve'),
+      ])
+      const first = yield* flow.race('r', { time: flow.now(), answer: flow.signal('approve') })
+      if (first.winner === 'time') first.time satisfies number
+      // @ts-expect-error the other branch may have won
+      first.time satisfies number
+      // @ts-expect-error no such signal
+      yield* flow.signal('aprove')
+      // @ts-expect-error a wrong input
+      yield* flow.run('a', work, { ms: '1' })
+      // @ts-expect-error a wrong input
+      yield* flow.send('a', diary, 'a').note(1)
+      // @ts-expect-error a wrong input
+      yield* flow.checkpoint('1')
+      return pair
+    },
+  })
+})
