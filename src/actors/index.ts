@@ -12,6 +12,7 @@ export type {
   ActorIam,
   ActorId,
   DurableCaller,
+  HandlerRole,
   ResultError,
   RetryOptions,
 } from '../core/durable/types.ts'
@@ -47,6 +48,7 @@ export {
   handler,
   internalHandler,
   type Messages,
+  type None,
   type QueryContext,
   query,
   type Repeat,

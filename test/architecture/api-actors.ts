@@ -28,8 +28,10 @@ export const OMITTED = [
   'DurableDeclaration',
   'Effect',
   'Handler',
+  'HandlerRole',
   'Immutable',
   'Messages',
+  'None',
   'Requests',
   'ResultSource',
 ]
