@@ -112,7 +112,8 @@ export interface SimulationOptions<Shared = unknown> {
   readonly timeoutMs?: number
   /**
    * The limit for each stage: `setup`, the workloads, the remaining messages, the other remaining work, and `check`.
-   * If it is set, `check` waits only for timers that are due within half of it. Default: 60 000 at the cluster level.
+   * If it is set, `check` waits only for timers that are due within half of it, and clocks are never set ahead.
+   * Default: 60 000 at the cluster level.
    * At the actor level, a stage has any time, but at most 10 000 events without a new operation.
    */
   readonly stageLimitMs?: number
@@ -143,6 +144,13 @@ export interface SimulationOptions<Shared = unknown> {
   check?(context: CheckContext<NoInfer<Shared>>): unknown
 }
 
+export type ScenarioOptions = Pick<SimulationOptions<undefined>, 'actors' | 'effects' | 'allow'>
+
+export interface ScenarioContext extends Omit<CheckContext<undefined>, 'shared'> {
+  /** Advances the time. It then waits up to about a second for due timers, and the messages and effects in flight. */
+  sleep(ms: number): Promise<void>
+}
+
 /** Which runs to make. Set at most one of `seeds`, `seed` and `schedule`. */
 export interface SeedOptions {
   /** Runs the seeds from 1 to this number. Default: 1000 at the actor level, and 20 at the cluster level. */
@@ -156,7 +164,7 @@ export interface SeedOptions {
   readonly schedule?: string
   /** Where the schedule and the page of a failure are written. Default: `.plasma/sim`. */
   readonly directory?: string
-  /** The limit for shrinking a failure, in real milliseconds. Default: 5000, and 30 000 at the cluster level. */
+  /** The limit for shrinking a failure, in real milliseconds. Default: 30 000. */
   readonly shrinkMs?: number
 }
 
