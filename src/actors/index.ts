@@ -13,6 +13,7 @@ export type {
   ActorIam,
   ActorId,
   DurableCaller,
+  HandlerRole,
   ResultError,
   RetryOptions,
 } from '../core/durable/types.ts'
@@ -49,6 +50,7 @@ export {
   handler,
   internalHandler,
   type Messages,
+  type None,
   type QueryContext,
   query,
   type Repeat,

@@ -29,8 +29,10 @@ export const OMITTED = [
   'DurableDeclaration',
   'Effect',
   'Handler',
+  'HandlerRole',
   'Immutable',
   'Messages',
+  'None',
   'Requests',
   'ResultSource',
 ]
