@@ -254,6 +254,7 @@ const CLIENT_COMMANDS: readonly [name: string, description: string, load: Comman
   ],
   ['deploy', 'Deploy actors to a running cluster', () => import('./deploy/command.ts')],
   ['actor', 'Call, inspect and repair actors', () => import('./actors/command.ts')],
+  ['workflow', 'Start, signal and follow workflows', () => import('./actors/workflow.ts')],
   [
     'flare',
     'Use and manage FlareDB: keys, namespaces, regions and stores',

@@ -1,20 +1,21 @@
 /** `plasma actor`: calls, lists, inspects and follows the actors that the nodes have loaded. */
 
 import type { Command } from 'commander'
-import { parseStrictJson } from '../../base/json.ts'
 import { ActorError, type ActorTask, type InspectedActor } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
-import { parseCount, withConnectionFlags } from '../flags.ts'
-import { chunksOf } from '../flaredb/input.ts'
-import { useLocalNode } from '../local-node.ts'
-import { decodeUtf8, EXIT, escapeText, type Output, printNotice } from '../output.ts'
+import { parseCount } from '../flags.ts'
+import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
 import { printActorError } from '../session.ts'
 import {
   checkLoaded,
+  indentedJson,
+  printReply,
   printTable,
+  readInput,
   type Session,
   TERMINAL_LIMIT,
   timeOf,
+  withActorFlags,
   withActors,
 } from './session.ts'
 import { defineDeadLetterCommands, printTasks } from './tasks.ts'
@@ -23,10 +24,7 @@ import { defineDeadLetterCommands, printTasks } from './tasks.ts'
 const INSPECTED_TASKS = 20
 
 export function defineCommand(actor: Command): void {
-  withConnectionFlags(actor)
-    .option('--timeout <seconds>', 'timeout per request, including retries', '10')
-    .option('--json', 'print JSON, which is the default for a pipe')
-    .hook('preAction', useLocalNode)
+  withActorFlags(actor)
   actor
     .command('call')
     .description('Call a handler, and print its reply')
@@ -69,8 +67,7 @@ async function call(session: Session, kind: string, key: string, handler: string
   const input = await readInput(text)
   const { callId, idempotencyKey } = options
   const reply = await actors.call(kind, key, handler, input, { callId, idempotencyKey })
-  if (out.json) console.log(JSON.stringify(reply ?? null))
-  else console.log(reply === undefined ? 'ok' : indentedJson(reply))
+  printReply(out, reply)
   return EXIT.ok
 }
 
@@ -206,40 +203,4 @@ function printActor(
     console.log(escapeText(`${handler}(${input}) threw at ${timeOf(atMs)}: ${message}`))
     if (stack !== '') console.log(stack.split('\n').map(escapeText).join('\n'))
   }
-}
-
-/** Also escapes the control characters that JSON allows, which a terminal would interpret. */
-const indentedJson = (value: unknown): string =>
-  JSON.stringify(value, null, 2).replace(
-    /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g,
-    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  )
-
-/** More than a node accepts. */
-const MAX_INPUT_BYTES = 4 * 1024 * 1024
-
-/** `-` is standard input. Returns undefined if there is no argument. */
-async function readInput(argument: string | undefined, name = 'input'): Promise<unknown> {
-  if (argument === undefined) return undefined
-  const text = argument === '-' ? await readStandardInput() : argument
-  try {
-    return parseStrictJson(text, name)
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw new NodeError((error as Error).message)
-    const fix = `quote it for the shell, as in '{"amount": 5}' or '"text"'`
-    throw new NodeError(`${name} is not JSON (${error.message}); ${fix}`)
-  }
-}
-
-async function readStandardInput(): Promise<string> {
-  const chunks: Buffer[] = []
-  let bytes = 0
-  for await (const chunk of chunksOf('-')) {
-    bytes += chunk.length
-    if (bytes > MAX_INPUT_BYTES) throw new NodeError(`the input exceeds ${MAX_INPUT_BYTES} bytes`)
-    chunks.push(chunk)
-  }
-  const text = decodeUtf8(Buffer.concat(chunks))
-  if (text === undefined) throw new NodeError('the input is not valid UTF-8')
-  return text
 }

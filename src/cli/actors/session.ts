@@ -1,9 +1,13 @@
-/** What the subcommands of `plasma actor` share. */
+/** What the subcommands of `plasma actor` and `plasma workflow` share. */
 
+import type { Command } from 'commander'
+import { parseStrictJson } from '../../base/json.ts'
 import { ActorError, type Actors } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
-import { MAX_TIMEOUT_SECONDS, parseDurationMs } from '../flags.ts'
-import type { Output } from '../output.ts'
+import { MAX_TIMEOUT_SECONDS, parseDurationMs, withConnectionFlags } from '../flags.ts'
+import { chunksOf } from '../flaredb/input.ts'
+import { useLocalNode } from '../local-node.ts'
+import { decodeUtf8, type Output } from '../output.ts'
 import {
   type ClusterFlags,
   connectOptionsOf,
@@ -24,6 +28,9 @@ interface Options extends ClusterFlags {
   readonly after?: string
   readonly limit?: string
   readonly collection?: string
+  readonly status?: string
+  readonly reason?: string
+  readonly force?: boolean
 }
 
 export interface Session {
@@ -31,6 +38,12 @@ export interface Session {
   readonly out: Output
   readonly options: Options
 }
+
+export const withActorFlags = (command: Command): Command =>
+  withConnectionFlags(command)
+    .option('--timeout <seconds>', 'timeout per request, including retries', '10')
+    .option('--json', 'print JSON, which is the default for a pipe')
+    .hook('preAction', useLocalNode)
 
 /** Wraps a command as a commander action. The command returns its exit code. */
 export const withActors = <Args extends unknown[]>(
@@ -79,3 +92,44 @@ export function printTable(
 }
 
 export const timeOf = (ms: number): string => new Date(ms).toJSON() ?? String(ms)
+
+export function printReply(out: Output, reply: unknown): void {
+  if (out.json) console.log(JSON.stringify(reply ?? null))
+  else console.log(reply === undefined ? 'ok' : indentedJson(reply))
+}
+
+/** Also escapes the control characters that JSON allows, which a terminal would interpret. */
+export const indentedJson = (value: unknown): string =>
+  JSON.stringify(value, null, 2).replace(
+    /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g,
+    (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
+
+/** More than a node accepts. */
+const MAX_INPUT_BYTES = 4 * 1024 * 1024
+
+/** `-` is standard input. Returns undefined if there is no argument. */
+export async function readInput(argument: string | undefined, name = 'input'): Promise<unknown> {
+  if (argument === undefined) return undefined
+  const text = argument === '-' ? await readStandardInput() : argument
+  try {
+    return parseStrictJson(text, name)
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw new NodeError((error as Error).message)
+    const fix = `quote it for the shell, as in '{"amount": 5}' or '"text"'`
+    throw new NodeError(`${name} is not JSON (${error.message}); ${fix}`)
+  }
+}
+
+async function readStandardInput(): Promise<string> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of chunksOf('-')) {
+    bytes += chunk.length
+    if (bytes > MAX_INPUT_BYTES) throw new NodeError(`the input exceeds ${MAX_INPUT_BYTES} bytes`)
+    chunks.push(chunk)
+  }
+  const text = decodeUtf8(Buffer.concat(chunks))
+  if (text === undefined) throw new NodeError('the input is not valid UTF-8')
+  return text
+}

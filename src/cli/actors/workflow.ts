@@ -1,0 +1,214 @@
+/** `plasma workflow`: starts, signals and follows runs. */
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Command, Option } from 'commander'
+import { ActorError } from '../../client/index.ts'
+import { NodeError } from '../../node/error.ts'
+import type { RunStatus, StepStatus } from '../../workflows/status.ts'
+import { EXIT, escapeText, type Output, printNotice } from '../output.ts'
+import { printActorError } from '../session.ts'
+import {
+  printReply,
+  printTable,
+  readInput,
+  type Session,
+  TERMINAL_LIMIT,
+  timeOf,
+  withActorFlags,
+  withActors,
+} from './session.ts'
+
+/** A workflow's other handlers are its signals. */
+const HANDLERS = ['start', 'cancel', 'resume', 'status', 'steps']
+const STATUSES = ['running', 'parked', 'completed', 'failed', 'cancelled']
+const PROGRESS_MS = 1000
+
+export function defineCommand(workflow: Command): void {
+  withActorFlags(workflow).option('--call-id <id>', 'repeat a call whose outcome was undetermined')
+  const add = (
+    usage: string,
+    description: string,
+    run: (session: Session, ...args: string[]) => Promise<number>,
+  ) => {
+    const checked = async (session: Session, kind: string, ...args: string[]) => {
+      await signalsOf(session, kind)
+      return run(session, kind, ...args)
+    }
+    return workflow.command(usage).description(description).action(withActors(checked))
+  }
+  add('start <kind> <key> [input]', 'Start a run with a JSON input, once per key', start)
+  add('signal <kind> <key> <name> [value]', 'Send a signal with a JSON value', signal)
+  add('result <kind> <key>', 'Wait until a run has ended, and print its result', result)
+  add('status <kind> <key>', "Show a run's status and steps", status)
+  add('cancel <kind> <key>', 'Cancel a run', cancel)
+    .option('--reason <text>', 'the message of its error')
+    .option('--force', 'end it without running its compensations')
+  add('resume <kind> [key]', 'Try a parked run again now', resume).option(
+    '--all',
+    'select all parked runs',
+  )
+  const only = new Option('--status <status>', 'list only such runs').choices(STATUSES)
+  add('list <kind>', 'List the runs of a workflow', list).addOption(only)
+}
+
+/** Throws if the kind is not a workflow. */
+async function signalsOf({ actors }: Session, kind: string): Promise<string[]> {
+  const kinds = await actors.kinds()
+  const workflows = kinds.filter(({ handlers }) =>
+    HANDLERS.every((name) => handlers.includes(name)),
+  )
+  const found = workflows.find((each) => each.kind === kind)
+  if (found !== undefined) return found.handlers.filter((name) => !HANDLERS.includes(name))
+  if (kinds.some((each) => each.kind === kind))
+    throw new NodeError(`${kind} is an actor, not a workflow; use plasma actor`)
+  const loaded = workflows.map((each) => each.kind).join(', ') || 'none'
+  throw new ActorError('not-found', `there is no workflow ${kind}; loaded: ${loaded}`)
+}
+
+/** Calls a handler, and prints the status that follows. Returns false if it had nothing to do. */
+async function change(
+  session: Session,
+  kind: string,
+  key: string,
+  handler: string,
+  input?: unknown,
+) {
+  const { actors, out, options } = session
+  const callId = options.all ? undefined : options.callId
+  const applied = await actors.call(kind, key, handler, input, { callId })
+  // The call has taken place, even if the caller may not read the status.
+  const run = await actors
+    .workflow(kind, key)
+    .status()
+    .catch(() => undefined)
+  const text = `${applied ? 'ok' : 'nothing to do'}${run ? `; ${describe(kind, key, run)}` : ''}`
+  out.result({ kind, key, applied, status: run?.status }, text)
+  return applied
+}
+
+async function start(session: Session, kind: string, key: string, text?: string) {
+  await change(session, kind, key, 'start', await readInput(text))
+  return EXIT.ok
+}
+
+async function signal(session: Session, kind: string, key: string, name: string, text?: string) {
+  const names = await signalsOf(session, kind)
+  if (!names.includes(name))
+    throw new NodeError(`${kind} has no signal ${name}; it has: ${names.join(', ') || 'none'}`)
+  const isKept = await change(session, kind, key, name, await readInput(text, 'value'))
+  return isKept ? EXIT.ok : EXIT.mismatch
+}
+
+async function cancel(session: Session, kind: string, key: string) {
+  const { reason, force } = session.options
+  await change(session, kind, key, 'cancel', { reason, force })
+  return EXIT.ok
+}
+
+async function resume(session: Session, kind: string, only?: string) {
+  if ((only !== undefined) === (session.options.all === true))
+    throw new NodeError('give either the key of the run to resume, or --all')
+  let count = 0
+  for await (const { key } of only === undefined
+    ? runsOf(session, kind, 'parked')
+    : [{ key: only }]) {
+    await change(session, kind, key, 'resume')
+    count++
+  }
+  if (count === 0) session.out.print('no parked runs')
+  return EXIT.ok
+}
+
+async function result(session: Session, kind: string, key: string) {
+  const run = session.actors.workflow(kind, key)
+  const waiting = new AbortController()
+  // The wait itself reports what goes wrong.
+  if (process.stderr.isTTY) showProgress(session, kind, key, waiting.signal).catch(() => {})
+  try {
+    printReply(session.out, await run.result())
+    return EXIT.ok
+  } catch (error) {
+    const { code } = error as ActorError
+    if (code === 'not-found') return notFound(session, kind, key)
+    if (code !== 'threw' || session.options.json) throw error
+    throw new ActorError(code, describe(kind, key, await run.status()))
+  } finally {
+    waiting.abort()
+  }
+}
+
+async function showProgress({ actors }: Session, kind: string, key: string, signal: AbortSignal) {
+  for (let shown = ''; ; ) {
+    await sleep(PROGRESS_MS, undefined, { signal })
+    const run = await actors.workflow(kind, key).status()
+    const text = describe(kind, key, run)
+    if (text !== shown && run.endedMs === undefined) printNotice(text)
+    shown = text
+  }
+}
+
+async function status(session: Session, kind: string, key: string) {
+  const { actors, out } = session
+  const { lastEvent: _, ...run } = await actors.workflow(kind, key).status()
+  if (run.status === 'none') return notFound(session, kind, key)
+  const steps = await actors.workflow(kind, key).steps()
+  out.result({ kind, key, ...run, steps }, describe(kind, key, run))
+  if (run.error?.stack) out.print(run.error.stack.split('\n').map(escapeText).join('\n'))
+  if (!out.json) printSteps(out, steps)
+  return EXIT.ok
+}
+
+function printSteps(out: Output, steps: StepStatus[]): void {
+  const rows = steps.slice(-TERMINAL_LIMIT).map((step) => {
+    const { id, type, target = '', status, startedMs, dueMs, value, error } = step
+    const due = status === 'running' && dueMs !== undefined ? `due at ${timeOf(dueMs)}` : ''
+    const outcome = Buffer.from(error?.message ?? JSON.stringify(value) ?? due)
+    return [id, `${type} ${target}`, status, timeOf(startedMs), out.cell(outcome)]
+  })
+  if (steps.length > rows.length) printNotice('earlier steps are omitted; use --json')
+  printTable(out, ['step', 'type', 'status', 'started', 'result'], rows)
+}
+
+async function list(session: Session, kind: string) {
+  const { out, options } = session
+  const rows: string[][] = []
+  for await (const run of runsOf(session, kind, options.status)) {
+    const row = [
+      run.key,
+      run.status,
+      timeOf(run.startedMs ?? 0),
+      out.cell(Buffer.from(detailOf(run))),
+    ]
+    if (out.json) out.line({ kind, ...run })
+    else if (rows.push(row) > TERMINAL_LIMIT) break
+  }
+  printTable(out, ['key', 'status', 'started', 'detail'], rows.slice(0, TERMINAL_LIMIT))
+  if (rows.length === 0) out.print(options.status ? `no ${options.status} runs` : 'no runs')
+  if (rows.length > TERMINAL_LIMIT) printNotice('more runs available; use --status or --json')
+  return EXIT.ok
+}
+
+async function* runsOf({ actors }: Session, kind: string, only: string | undefined) {
+  for await (const key of actors.list(kind)) {
+    const { lastEvent: _, ...run } = await actors.workflow(kind, key).status()
+    if (only === undefined ? run.status !== 'none' : run.status === only) yield { key, ...run }
+  }
+}
+
+function notFound({ options }: Session, kind: string, key: string): number {
+  const text = `${kind}/${key} was not started, or has expired`
+  printActorError(options, new ActorError('not-found', text))
+  return EXIT.notFound
+}
+
+function describe(kind: string, key: string, run: RunStatus): string {
+  const status = run.status === 'none' ? 'not started' : run.status
+  return escapeText([`${kind}/${key} ${status}`, detailOf(run)].filter(Boolean).join(': '))
+}
+
+function detailOf({ error, value, waitingFor }: RunStatus): string {
+  if (waitingFor.length > 0) return `waiting for ${waitingFor.join(', ')}`
+  if (error === undefined) return JSON.stringify(value) ?? ''
+  const parts = new Set([error.step && `step "${error.step}"`, error.code, error.message])
+  return [...parts].filter(Boolean).join(': ')
+}
