@@ -1,11 +1,13 @@
-/** Decodes the actors' logs in backups. */
+/** Decodes the actors' logs in backups, and the rows that any backup could have. */
 
-import { keyBytes } from '../../src/base/bytes.ts'
+import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
+import { type Bytes, keyBytes, keyText } from '../../src/base/bytes.ts'
 import { actorOfRow, parseRow } from '../../src/core/durable/keys.ts'
-import { actorRecord } from '../../src/core/durable/record.ts'
+import { actorRecord, numberRecord } from '../../src/core/durable/record.ts'
 import { ACTORS_NAMESPACE } from '../../src/core/flaredb/region/actors-namespace.ts'
 import type { Backup } from '../flaredb/workload/history.ts'
-import type { LedgerBackup } from './checkers/backups.ts'
+import { nameOf } from '../user/states.ts'
+import type { CausalOutboxes, LedgerBackup } from './checkers/backups.ts'
 import { logOf } from './checkers/calls.ts'
 import type { Logs } from './checkers/effects.ts'
 
@@ -24,4 +26,16 @@ function logsIn({ namespaces }: Backup): Logs {
       return [[actorOfRow(key).key, state === '' ? [] : logOf(JSON.parse(state))] as const]
     }),
   )
+}
+
+export function decodeWrite(stored: [Bytes, Bytes], outboxes: CausalOutboxes): void {
+  const { kind, key, commitTs, value } = readVersionRow(stored)
+  const row = parseRow(key)
+  if (kind !== 'put' || (row.type !== 'record' && row.type !== 'cursor')) return
+  const name = nameOf(actorOfRow(row.actor))
+  if (row.type === 'record') outboxes.addOutbox(name, commitTs, actorRecord.decode(value).outbox)
+  else {
+    const sender = actorOfRow(keyText(key).slice(`${row.actor}\0c`.length))
+    outboxes.addCursor(nameOf(sender), name, commitTs, numberRecord.decode(value))
+  }
 }

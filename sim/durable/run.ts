@@ -14,9 +14,9 @@ import type { RandomStream } from '../engine/world/random.ts'
 import { BackupWorkload } from '../flaredb/workload/backups.ts'
 import { UserSuite } from '../user/suite.ts'
 import type { CheckContext } from '../user/types.ts'
-import { decodeBackups } from './backups.ts'
+import { decodeBackups, decodeWrite } from './backups.ts'
 import { type Attempt, checkAttempts } from './checkers/attempts.ts'
-import { CausalVersions, checkBackups } from './checkers/backups.ts'
+import { CausalOutboxes, CausalVersions, checkBackups } from './checkers/backups.ts'
 import { checkCalls, logOf } from './checkers/calls.ts'
 import {
   checkBounds,
@@ -92,6 +92,7 @@ export class DurableSuite extends UserSuite<undefined> {
   readonly #attempts: readonly Attempt[]
   readonly #backups: BackupWorkload | undefined
   readonly #versions = new CausalVersions()
+  readonly #outboxes = new CausalOutboxes()
   readonly #finals: FinalStates
   readonly #limits: DurableLimits
   /** Shards that start after this time run version 2. */
@@ -143,6 +144,7 @@ export class DurableSuite extends UserSuite<undefined> {
     this.#attempts = attempts
     this.#limits = generateLimits(random)
     this.#upgradeUs = random.pick([0, 1, 1]) * random.between(1, 10_000_000)
+    this.committed.onWrite = (...stored) => decodeWrite(stored, this.#outboxes)
     this.committed.onVersion = (key, commitTs, state) =>
       this.#versions.add(key, commitTs, state as LedgerState)
     if (sim.schedule.workload.flareBackups)
@@ -248,6 +250,7 @@ export class DurableSuite extends UserSuite<undefined> {
       ...checkMessages(logs),
       ...checkBackups(decodeBackups(this.#backups?.completed ?? []), history),
       ...this.#versions.check(),
+      ...this.#outboxes.check(),
       ...[...logs].flatMap(([key, log]) => checkTimers(key, log)),
       ...[...logs].flatMap(([key, log]) => checkRepeats(key, log, TICKS)),
       ...checkNoLoss(logs, this.#plan.deadLetters),

@@ -78,11 +78,12 @@ export const DURABLE = [
   mutant(
     'actor-receipt-leased',
     'a message is not received at a lower timestamp than it was sent',
-    edit(
-      'actors/flaredb/region/commands.ts',
-      'needsNewTimestamp ? undefined :',
-      'false ? undefined :',
-    ),
+    edit('actors/durable/host/region-link.ts', 'this.#region.follow(request.clock)', ''),
+  ),
+  mutant(
+    'actor-acknowledgement-leased',
+    'a message does not leave its outbox at a lower timestamp than it was received',
+    edit('actors/durable/host/region-link.ts', 'this.#region.follow(reply.clock)', ''),
   ),
   mutant(
     'actor-rows-split',

@@ -103,6 +103,8 @@ export class CommittedStates {
   digest = 0
   /** Called for each new state, with its version. */
   onVersion: ((key: string, commitTs: bigint, state: unknown) => void) | undefined
+  /** Called for each version of any row that a replica writes. */
+  onWrite: ((key: Bytes, value: Bytes) => void) | undefined
   /** The actors with messages, timers, tasks or rows to delete. */
   readonly busy = new Map<string, Committed>()
   /** By kind and key. */
@@ -191,6 +193,7 @@ export class CommittedStates {
     const changed = new Set<string>()
     for (const op of ops) {
       if (op.type !== 'put' || versionNamespace(op.key) !== ACTORS_NAMESPACE_ID) continue
+      this.onWrite?.(op.key, op.value)
       const { key, commitTs } = versionOf(op.key)
       const row = parseRow(key)
       if (row.type !== 'record' && row.type !== 'row') continue

@@ -66,6 +66,8 @@ const CUSTOM_SAMPLES: CustomSamples = {
   'call-actors.error': writeErrors,
   'commit-rows.error': writeErrors,
   'deliver-messages.error': writeErrors,
+  'deliver-with-clock.error': writeErrors,
+  'send-messages.error': writeErrors,
   'report-attempts.error': writeErrors,
   'await-events.error': writeErrors,
   details: [{}, scalars],

@@ -1,5 +1,6 @@
 /** Checks that each backup without defects is a consistent cut through the actors' logs. */
 
+import type { OutboxMessage } from '../../../src/core/durable/record.ts'
 import { idsOf, type Violation } from '../../engine/report.ts'
 import type { RecordedCall } from '../../user/client.ts'
 import type { Action, LedgerState } from '../ledger.ts'
@@ -50,6 +51,44 @@ export class CausalVersions {
       const message = `a backup at ${received[i]} would have message ${i + 1} from ledger/${pair} received, but not sent`
       return [{ invariant: 'durable.backup-causal', message }]
     })
+  }
+}
+
+/** Likewise, no message may leave its outbox at a lower timestamp than it was received. */
+export class CausalOutboxes {
+  /** The versions of each sender's outbox, and of each cursor. */
+  readonly #outboxes = new Map<string, Map<bigint, readonly OutboxMessage[]>>()
+  readonly #cursors = new Map<string, Map<bigint, number>>()
+
+  addOutbox(from: string, commitTs: bigint, outbox: readonly OutboxMessage[]): void {
+    this.#outboxes.set(from, (this.#outboxes.get(from) ?? new Map()).set(commitTs, outbox))
+  }
+
+  addCursor(from: string, to: string, commitTs: bigint, sequence: number): void {
+    const pair = `${from} to ${to}`
+    this.#cursors.set(pair, (this.#cursors.get(pair) ?? new Map()).set(commitTs, sequence))
+  }
+
+  check(): Violation[] {
+    for (const { pair, sequence, removedTs } of this.#removals()) {
+      const cursors = [...(this.#cursors.get(pair) ?? [])]
+      if (cursors.some(([commitTs, last]) => commitTs <= removedTs && last >= sequence)) continue
+      const message = `a backup at ${removedTs} would have a message from ${pair} neither received nor in the outbox`
+      return [{ invariant: 'durable.backup-causal', message }]
+    }
+    return []
+  }
+
+  *#removals() {
+    for (const [from, versions] of this.#outboxes) {
+      let before: readonly OutboxMessage[] = []
+      for (const [removedTs, outbox] of [...versions].sort(([a], [b]) => Number(a - b))) {
+        const kept = new Set(outbox.map(({ sequence }) => sequence))
+        for (const { to, sequence } of before.filter((each) => !kept.has(each.sequence)))
+          yield { pair: `${from} to ${to.kind}/${to.key}`, sequence, removedTs }
+        before = outbox
+      }
+    }
   }
 }
 

@@ -3,6 +3,7 @@
  * epoch, and passes the request on to the host actor of a user thread.
  */
 
+import { nodeNameSchema } from '../../base/ids.ts'
 import {
   added,
   bool,
@@ -43,6 +44,7 @@ import {
   key,
   queryResult,
   region,
+  regionClock,
   regionError,
   regionQuery,
   timestampSchema as timestamp,
@@ -120,6 +122,7 @@ const deliveries = list(delivery, MAX_DELIVERIES_PER_REQUEST)
 const outcomes = { reply: list(optional(callOutcome), MAX_CALLS_PER_REQUEST), error: writeError }
 /** For each delivery, the last sequence number that its receiver has applied, if that is known yet. */
 const cursors = { reply: list(optional(count), MAX_DELIVERIES_PER_REQUEST), error: writeError }
+const clock = optional(regionClock)
 
 const reports = list(report, MAX_DELIVERIES_PER_REQUEST)
 /** For each report, whether its effect still had no outcome. Undefined if the report must be sent again. */
@@ -132,6 +135,11 @@ export const linkProtocol = {
   /** These are idempotent, and are answered once their changes are committed. */
   'call-actors': request({ epoch, calls }, outcomes),
   'deliver-messages': request({ epoch, deliveries }, cursors),
+  /** Replaces `deliver-messages` from cluster version 22 on. Each side follows the other's clock. */
+  'deliver-with-clock': request(
+    { epoch, deliveries, clock },
+    { reply: struct({ cursors: cursors.reply, clock }), error: writeError },
+  ),
   'report-attempts': request({ epoch, reports }, wanted),
   /** A long poll for the actors that have emitted events. */
   'await-events': request({ epoch, ...poll }, notices),
@@ -141,9 +149,11 @@ export const linkProtocol = {
     { reply: queryResult, error: regionError },
   ),
   'commit-rows': request(
-    { epoch, ops: writeOps, needsNewTimestamp: bool, freesSpace: added(bool) },
+    { epoch, ops: writeOps, unused: bool, freesSpace: added(bool) },
     { reply: commandResult, error: writeError },
   ),
+  /** Delivers to that region, which may be this one. */
+  'send-messages': request({ node: nodeNameSchema, region, epoch, deliveries }, cursors),
   work: message({ busyMs: count, keys: list(key, MAX_SAMPLED_KEYS) }),
   /** The host should run on this user thread. */
   'move-host': message({ shard: count }),

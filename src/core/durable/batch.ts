@@ -37,8 +37,6 @@ export class Batch {
   readonly changed = new Map<LoadedActor, number>()
   /** The lowest key that `finish` has added to the index. */
   firstWakeRow: KeyText | undefined
-  /** It applies or acknowledges messages of another region, so a backup may have it only with the commits that led to it. */
-  needsNewTimestamp = false
   /**
    * It records a call, runs a handler or starts an effect. Any other batch only finishes earlier work, and is
    * committed also when storage is short.
@@ -47,21 +45,14 @@ export class Batch {
   /** The actors that have emitted events. */
   readonly emitters = new Set<LoadedActor>()
   readonly #start: KeyText
-  readonly #end: KeyText
   readonly #writes: RowWrites = new Map()
   /** The actors whose index entry is used up, and whether they have timers that could not run. */
   readonly #woken = new Map<LoadedActor, boolean>()
   #bytes = 0
 
-  /** The bounds are those of the region. An empty `end` is unbounded. */
-  constructor(start: KeyText, end: KeyText = '') {
+  /** `start` is that of the region. */
+  constructor(start: KeyText) {
     this.#start = start
-    this.#end = end
-  }
-
-  /** Orders this commit after those of the actor. Within a region, timestamps increase anyway. */
-  follow(actor: KeyText): void {
-    this.needsNewTimestamp ||= actor < this.#start || (this.#end !== '' && actor >= this.#end)
   }
 
   /** Whether the batch can take a change of this actor, however large. */

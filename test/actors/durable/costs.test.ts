@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { GarbageCollector } from '../../../src/actors/flaredb/region/garbage-collector.ts'
+import { TimestampBatcher } from '../../../src/actors/flaredb/region/timestamp-batcher.ts'
 import {
   collection,
   type DurableActor,
@@ -115,11 +116,10 @@ function countCosts(t: TestContext) {
     const commits = writes.mock.calls.map(({ arguments: [rows] }) => rows as RowWrites)
     const rows = commits.flatMap((each) => [...each])
     const bytes = rows.reduce((sum, [key, value]) => sum + key.length + (value?.length ?? 0), 0)
-    const awaited = writes.mock.calls.filter(({ arguments: all }) => all[2]?.needsNewTimestamp)
     const costs = [commits.length, read, rows.length, bytes]
     writes.mock.resetCalls()
     read = 0
-    return { costs, oracleRounds: awaited.length }
+    return costs
   }
 }
 
@@ -135,12 +135,30 @@ for (const key of ['new', 'old']) {
     for (const [operation, budget] of Object.entries(BUDGETS)) {
       await call(key, operation)
       await settle()
-      const { costs, oracleRounds } = take()
+      const costs = take()
       assert.ok(
         costs.every((cost, i) => cost <= (budget[i] as number)),
         `${operation} costs ${costs}; the budget is ${budget}`,
       )
-      assert.equal(oracleRounds, 0, operation)
     }
+  })
+}
+
+for (const regions of [1, 2]) {
+  test(`no operation waits for the oracle in ${regions} regions that are in use`, async (t) => {
+    const world = new DurableWorld({ nodes: 1, actors: [subject] })
+    const call = clientOf(world, await world.newCall('subject/any', 'call'))
+    await call('a', 'call')
+    if (regions === 2) await world.splitAt("subject/a's")
+    await call('a', 'call')
+    await call("a's peer", 'call')
+    const waits = t.mock.method(TimestampBatcher.prototype, 'add')
+    for (const operation of Object.keys(BUDGETS)) {
+      await call('a', operation)
+      await world.cluster.world.advance(100)
+      assert.equal(waits.mock.callCount(), 0, operation)
+    }
+    assert.deepEqual(await world.state("subject/a's peer"), { count: 3 })
+    assert.deepEqual((await world.snapshot('subject/a'))?.outbox, [])
   })
 }

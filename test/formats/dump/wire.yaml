@@ -3798,7 +3798,7 @@
           0xc45d000000030e000000046b0065790000000576616c756500000000000000010000000000000002
           000000000000000302000000046b0065790000000576616c7565000000000000000405000000046b
           006579000000000000000000000005
-      needsNewTimestamp: bool
+      unused: bool
       freesSpace: { (added): bool }
     (reply):
       (union):
@@ -4005,6 +4005,57 @@
           messages:
             (list 64): { sequence: count, handler: text 63, input: text 98304, task: count }
     (reply): { (list 128): { (optional): count } }
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
+  (request deliver-with-clock):
+    (body):
+      epoch: { version: count, confVer: count }
+      deliveries:
+        (list 128):
+          from: { kind: text 63, key: text 512 }
+          to: { kind: text 63, key: text 512 }
+          messages:
+            (list 64): { sequence: count, handler: text 63, input: text 98304, task: count }
+      clock: { (optional): { maxTs: id, issuedTs: id } }
+    (reply):
+      cursors: { (list 128): { (optional): count } }
+      clock: { (optional): { maxTs: id, issuedTs: id } }
     (error):
       (sample): "0xc0"
       (schemas):
@@ -4929,6 +4980,56 @@
         strong-namespace: { (tag): 9 }
         mode-changes: { (tag): 10 }
         future-version: { (tag): 11 }
+  (request send-messages):
+    (body):
+      node: text 64
+      region: count
+      epoch: { version: count, confVer: count }
+      deliveries:
+        (list 128):
+          from: { kind: text 63, key: text 512 }
+          to: { kind: text 63, key: text 512 }
+          messages:
+            (list 64): { sequence: count, handler: text 63, input: text 98304, task: count }
+    (reply): { (list 128): { (optional): count } }
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
   (request snapshot-chunk):
     (body):
       id: text 100

@@ -2,22 +2,30 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import { Fifo } from '../../../base/fifo.ts'
+import type { NodeName } from '../../../base/ids.ts'
 import { MAX_DELIVERIES_PER_REQUEST, REQUEST_BYTES } from '../../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
 import { RouteCache } from '../../../core/flaredb/region/route-cache.ts'
-import type { RegionEpoch, RoutedRegion } from '../../../core/flaredb/region/types.ts'
-import type { Context, MessageOf, ReplyOf, ResultOf, Task } from '../../../runtime/index.ts'
+import type { RegionEpoch, RegionId, RoutedRegion } from '../../../core/flaredb/region/types.ts'
+import type {
+  ActorRef,
+  Context,
+  MessageOf,
+  ReplyOf,
+  ResultOf,
+  Task,
+} from '../../../runtime/index.ts'
 import { SYSTEM } from '../../chainfire/system/group.ts'
 import { driverActor } from '../../flaredb/placement-driver/protocol.ts'
 import { hostedRegion, type LinkProtocol } from '../protocol.ts'
 
 const MAX_ROUTES = 4096
 const REGIONS_PER_LOOKUP = 64
-const ASK_OPTIONS = { timeoutMs: 2000, now: true }
+export const ASK_OPTIONS = { timeoutMs: 2000, now: true }
 const FIRST_RETRY_MS = 10
 const MAX_RETRY_MS = 640
 
-type Kind = 'deliver-messages' | 'report-attempts'
+type Kind = 'send-messages' | 'report-attempts'
 
 export interface BatchItem {
   /** The row of the actor. */
@@ -27,7 +35,13 @@ export interface BatchItem {
 }
 
 export interface BatchSenderOptions<P extends BatchItem, K extends Kind> {
-  request(epoch: RegionEpoch, items: readonly P[]): MessageOf<LinkProtocol, K>
+  /** Gets the requests, and passes them on. */
+  readonly through?: ActorRef<LinkProtocol>
+  request(
+    epoch: RegionEpoch,
+    items: readonly P[],
+    to: { node: NodeName; region: RegionId },
+  ): MessageOf<LinkProtocol, K>
   /** Returns false if the item has not arrived. */
   onReply(item: P, reply: ReplyOf<LinkProtocol, K>[number]): boolean
   /** Called after each failed attempt. Returns false to give the item up. */
@@ -92,7 +106,7 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
 
   #ask({ descriptor, leader }: RoutedRegion, items: readonly P[]): void {
     const { id, epoch, peers } = descriptor
-    const { request, onReply } = this.#options
+    const { through, request, onReply } = this.#options
     // Any peer can name the leader.
     const node =
       leader ?? peers[this.#context.random(peers.length)]?.store ?? this.#context.self.node
@@ -107,8 +121,9 @@ export class BatchSender<P extends BatchItem, K extends Kind> {
       else if (error?.reason !== 'busy') this.#routes.remove(id)
       this.#retry(items)
     }
-    const to = hostedRegion.ref(node, String(id))
-    this.#context.ask<LinkProtocol, Kind>(to, request(epoch, items) as never, ASK_OPTIONS, onResult)
+    const to = through ?? hostedRegion.ref(node, String(id))
+    const message = request(epoch, items, { node, region: id })
+    this.#context.ask<LinkProtocol, Kind>(to, message as never, ASK_OPTIONS, onResult)
   }
 
   #retry(items: readonly P[]): void {

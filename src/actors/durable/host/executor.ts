@@ -170,7 +170,7 @@ export class Executor implements Runnable {
 
   runBatch(): void {
     const { scheduler, region } = this.#options
-    const batch = new Batch(region.from, region.to)
+    const batch = new Batch(region.from)
     const finished: QueuedJob[] = []
     const postponed: QueuedJob[] = []
     const used = new Set<ActiveActor>()
@@ -255,8 +255,7 @@ export class Executor implements Runnable {
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
     const fence = { row, version: this.#headerVersion }
-    const { needsNewTimestamp } = batch
-    region.write(writes, fence, { needsNewTimestamp, freesSpace }, (result) => {
+    region.write(writes, fence, freesSpace, (result) => {
       if (!result.ok && result.error.reason === 'undetermined') {
         context.mark('durable.commit-undetermined')
         onStale()

@@ -98,7 +98,7 @@ export class Host {
     this.#environment = environment
     this.#executor = executor
     this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit })
-    this.#sender = new MessageSender(context, limits, submit)
+    this.#sender = new MessageSender(context, region.descriptor.id, limits, submit)
     this.#chores = new Chores(environment, submit)
     this.#notices = new EventNotices(context, submit)
     this.#index.start()

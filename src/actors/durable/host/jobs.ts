@@ -2,7 +2,7 @@
 
 import { applyMessages, applyTimers } from '../../../core/durable/apply.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
-import { actorOfRow, actorRow, cursorRow, overflowRow } from '../../../core/durable/keys.ts'
+import { actorOfRow, cursorRow, overflowRow } from '../../../core/durable/keys.ts'
 import type { Delivery } from '../../../core/durable/outbox.ts'
 import { type ActorRecord, numberRecord, overflowRecord } from '../../../core/durable/record.ts'
 import type { Environment } from '../../../core/durable/run.ts'
@@ -24,10 +24,7 @@ export function runDelivery(
   const cursor = stored === undefined ? 0 : numberRecord.decode(stored)
   const after = applyMessages(record, cursor, delivery, environment)
   batch.setRecord(actor, after.record)
-  if (after.cursor !== cursor) {
-    rows.set(row, numberRecord.encode(after.cursor))
-    batch.follow(actorRow(delivery.from))
-  }
+  if (after.cursor !== cursor) rows.set(row, numberRecord.encode(after.cursor))
   if (after.overflow !== undefined) {
     rows.set(overflowRow(actor.row, record.overflowTo), overflowRecord.encode(after.overflow))
   }

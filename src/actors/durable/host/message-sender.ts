@@ -4,11 +4,13 @@
  */
 
 import { type KeyText, keyBytes } from '../../../base/bytes.ts'
-import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
+import { actorOfRow } from '../../../core/durable/keys.ts'
 import type { DurableLimits } from '../../../core/durable/limits.ts'
 import { acknowledge, type Delivery, nextMessages } from '../../../core/durable/outbox.ts'
 import { type OutboxMessage, sumBytes } from '../../../core/durable/record.ts'
+import type { RegionId } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
+import { hostedRegion } from '../protocol.ts'
 import type { Job } from './active-actor.ts'
 import { type BatchItem, BatchSender } from './batch-sender.ts'
 
@@ -26,18 +28,24 @@ export class MessageSender {
   readonly #context: Context
   readonly #limits: DurableLimits
   readonly #submit: (job: Job) => void
-  readonly #sender: BatchSender<Transfer, 'deliver-messages'>
+  readonly #sender: BatchSender<Transfer, 'send-messages'>
   readonly #transfers = new Set<string>()
   #bytes = 0
 
-  constructor(context: Context, limits: DurableLimits, submit: (job: Job) => void) {
+  constructor(
+    context: Context,
+    region: RegionId,
+    limits: DurableLimits,
+    submit: (job: Job) => void,
+  ) {
     this.#context = context
     this.#limits = limits
     this.#submit = submit
-    this.#sender = new BatchSender<Transfer, 'deliver-messages'>(context, {
-      request: (epoch, transfers) => {
+    this.#sender = new BatchSender<Transfer, 'send-messages'>(context, {
+      through: hostedRegion.ref(context.self.node, `${region}`),
+      request: (epoch, transfers, to) => {
         const deliveries = transfers.map(({ delivery }) => delivery)
-        return { kind: 'deliver-messages', epoch, deliveries }
+        return { kind: 'send-messages', ...to, epoch, deliveries }
       },
       onReply: (transfer, applied = 0) => this.#acknowledge(transfer, applied),
       shouldRetry: (transfer) => this.#shouldRetry(transfer),
@@ -83,7 +91,6 @@ export class MessageSender {
       bytes: 0,
       run(batch, sender) {
         batch.setRecord(sender, acknowledge(sender.record, delivery.to, applied))
-        batch.follow(actorRow(delivery.to))
       },
       done: () => this.#release(transfer),
     })

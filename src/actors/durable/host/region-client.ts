@@ -16,7 +16,6 @@ import type {
   WriteOp,
 } from '../../../core/flaredb/region/types.ts'
 import type { ActorRef, AskOptions, AskResult, Context } from '../../../runtime/index.ts'
-import type { WriteOptions } from '../../flaredb/region/commands.ts'
 import { hostedRegion, type LinkProtocol } from '../protocol.ts'
 
 export type RegionResult<T> =
@@ -102,7 +101,7 @@ export class RegionClient {
   write(
     writes: RowWrites,
     fence: { readonly row: KeyText; readonly version: Timestamp },
-    options: WriteOptions,
+    freesSpace: boolean,
     done: (result: RegionResult<Timestamp | undefined>) => void,
   ): void {
     const ops: WriteOp[] = []
@@ -110,7 +109,7 @@ export class RegionClient {
       ops.push(writeOp(row, value, row === fence.row ? fence.version : undefined))
     }
     const { epoch } = this.descriptor
-    const request = { kind: 'commit-rows', epoch, ops, ...options } as const
+    const request = { kind: 'commit-rows', epoch, ops, unused: false, freesSpace } as const
     this.#context.ask(this.#region, request, this.#options, (result) => {
       if (!result.ok) done({ ok: false, error: errorOf(result) })
       else

@@ -1,9 +1,13 @@
 /**
  * The coprocessor of the regions that hold durable actors. While its peer serves, it keeps a host open on one
- * of the node's user threads, passes requests on to it, and reads and writes for it.
+ * of the node's user threads, passes requests on to it, and reads, writes and sends for it.
+ *
+ * A snapshot must not have a message applied but not sent, or acknowledged but not applied. So the region follows
+ * the other one's clock before its host sees a delivery, or the reply to one.
  */
 
 import { keyBytes } from '../../../base/bytes.ts'
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import { unknownKind } from '../../../core/durable/iam.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
@@ -13,6 +17,7 @@ import {
   type Caller,
   type Handlers,
   type MessageOf,
+  type ReplyOf,
   shardOfKey,
   type Timer,
   userShards,
@@ -22,8 +27,15 @@ import type {
   CoprocessedRegion,
   Coprocessor,
 } from '../../flaredb/region/coprocessor.ts'
-import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
-import { type HostProtocol, hostActor, type LinkProtocol, linkProtocol } from '../protocol.ts'
+import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
+import {
+  type HostProtocol,
+  hostActor,
+  hostedRegion,
+  type LinkProtocol,
+  linkProtocol,
+} from '../protocol.ts'
+import { ASK_OPTIONS } from './batch-sender.ts'
 import { BUSY, errorOf, NOT_READY, UNDETERMINED } from './region-client.ts'
 
 const RETRY_MS = 200
@@ -35,7 +47,10 @@ type Forwarded = MessageOf<
   HostProtocol,
   'call-actors' | 'deliver-messages' | 'report-attempts' | 'await-events'
 >
-type AnyCaller = Caller<never, RegionWriteError>
+type Replier<Reply> = Pick<Caller<Reply, RegionWriteError>, 'replyNow' | 'rejectNow'>
+type AnyCaller = Replier<never>
+type DeliveryCaller = Replier<ReplyOf<LinkProtocol, 'deliver-messages'>>
+type Deliveries = Omit<MessageOf<LinkProtocol, 'deliver-messages'>, 'kind'>
 
 export const durableCoprocessor = (
   options: NodeActorOptions,
@@ -64,10 +79,18 @@ class RegionLink implements AttachedCoprocessor {
   readonly handlers: Handlers<LinkProtocol> = {
     'call-actors': ({ kind, epoch, calls }, caller) =>
       this.#forward({ kind, region: this.#id, calls }, epoch, calls, caller),
-    'deliver-messages': ({ kind, epoch, deliveries }, caller) => {
-      const messages = deliveries.flatMap(({ messages }) => messages)
-      this.#forward({ kind, region: this.#id, deliveries }, epoch, messages, caller)
+    'deliver-messages': (request, caller) => {
+      this.#region.follow(undefined)
+      this.#deliver(request, caller)
     },
+    'deliver-with-clock': (request, caller) => {
+      this.#region.follow(request.clock)
+      this.#deliver(request, {
+        replyNow: (cursors) => caller.replyNow({ cursors, clock: this.#region.clock() }),
+        rejectNow: (error) => caller.rejectNow(error),
+      })
+    },
+    'send-messages': (request, caller) => this.#send(request, caller),
     'report-attempts': ({ kind, epoch, reports }, caller) => {
       const items = reports.map(({ text }) => ({ input: text }))
       this.#forward({ kind, region: this.#id, reports }, epoch, items, caller)
@@ -76,9 +99,9 @@ class RegionLink implements AttachedCoprocessor {
       this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
     'load-rows': ({ epoch, query, linearizable }, caller) =>
       this.#region.read({ epoch, query }, linearizable, caller),
-    'commit-rows': ({ epoch, ops, needsNewTimestamp, freesSpace = false }, caller) => {
+    'commit-rows': ({ epoch, ops, freesSpace = false }, caller) => {
       const command = { op: 'write', ops, idempotencyKeys: [] } as const
-      this.#region.write({ epoch, command }, { needsNewTimestamp, freesSpace }, caller)
+      this.#region.write({ epoch, command }, freesSpace, caller)
     },
     work: ({ busyMs, keys }) => this.#region.addWork(busyMs, keys),
     'move-host': ({ shard }) => {
@@ -141,6 +164,35 @@ class RegionLink implements AttachedCoprocessor {
 
   #hostOn(shard: number) {
     return hostActor.ref(this.#region.context.self.node, `${shard}`)
+  }
+
+  #send(request: MessageOf<LinkProtocol, 'send-messages'>, caller: DeliveryCaller): void {
+    const { node, region, epoch, deliveries } = request
+    const { context } = this.#region
+    if (region === this.#id) {
+      this.#deliver(request, caller)
+      return
+    }
+    const message = hasClusterVersion(this.#deps, VERSION_0_3)
+      ? ({ kind: 'deliver-with-clock', epoch, deliveries, clock: this.#region.clock() } as const)
+      : ({ kind: 'deliver-messages', epoch, deliveries } as const)
+    context.ask(hostedRegion.ref(node, `${region}`), message, ASK_OPTIONS, (result) => {
+      if (!result.ok) return caller.rejectNow(errorOf(result))
+      const { value } = result
+      const reply = 'cursors' in value ? value : { cursors: value, clock: undefined }
+      this.#region.follow(reply.clock)
+      caller.replyNow(reply.cursors)
+    })
+  }
+
+  #deliver({ epoch, deliveries }: Deliveries, caller: DeliveryCaller): void {
+    const messages = deliveries.flatMap(({ messages }) => messages)
+    this.#forward(
+      { kind: 'deliver-messages', region: this.#id, deliveries },
+      epoch,
+      messages,
+      caller,
+    )
   }
 
   /** Answers a request for which the node lacks the code. */

@@ -36,13 +36,6 @@ import { TimestampLease } from './timestamp-lease.ts'
 /** Receives the outcome of a command. */
 export type CommandCaller = Pick<Caller<CommandResult, RegionWriteError>, 'replyNow' | 'rejectNow'>
 
-/** Of a coprocessor's write. */
-export interface WriteOptions {
-  readonly needsNewTimestamp: boolean
-  /** It is admitted like a deletion, although it has puts. */
-  readonly freesSpace: boolean
-}
-
 interface PendingCommand {
   readonly caller: CommandCaller
   readonly deadlineMs: number
@@ -84,6 +77,7 @@ const ROLLED_BACK: CommandResult = {
 }
 
 export class Commands {
+  readonly lease: TimestampLease
   readonly #replica: Replica
   readonly #leadership: Leadership
   readonly #admission: Admission
@@ -92,7 +86,6 @@ export class Commands {
   /** Unapplied proposals by log index. */
   readonly #proposals = new NumberMap<Proposal>()
   readonly #timestamps: TimestampBatcher<TimestampRequest>
-  readonly #lease: TimestampLease
   /** Commands whose timestamps come with a new lease. */
   readonly #awaitingLease: TimestampBatcher<TimestampRequest>
   readonly #expiryTimer: Timer
@@ -105,7 +98,7 @@ export class Commands {
     const lease = new TimestampLease(replica)
     const onTimestamp = this.#onTimestamp.bind(this)
     this.#timestamps = new TimestampBatcher(replica, onTimestamp)
-    this.#lease = lease
+    this.lease = lease
     this.#awaitingLease = new TimestampBatcher(replica, onTimestamp, lease.renew.bind(lease))
     this.#expiryTimer = replica.context.createTimer(() => this.#expireWaits())
   }
@@ -121,18 +114,18 @@ export class Commands {
 
   /**
    * Like `onWrite`, but with a leased timestamp, which may be below those of earlier writes in other
-   * regions. With `needsNewTimestamp` it is not. A command that waits for the oracle can be overtaken.
+   * regions. A command that waits for the oracle can be overtaken.
    */
   onLeasedWrite(
     { epoch, command }: Pick<Request, 'epoch' | 'command'>,
-    { needsNewTimestamp, freesSpace }: WriteOptions,
+    freesSpace: boolean,
     caller: CommandCaller,
   ): void {
     const request = { epoch, command, timestamp: undefined, wait: undefined }
     const submit = this.#admit(request, caller, freesSpace)
     if (submit === undefined) return
     const taskId = this.#addPending(caller)
-    const leased = needsNewTimestamp ? undefined : this.#lease.take(this.#leadership.maxTs)
+    const leased = this.lease.take(this.#leadership.maxTs)
     if (leased === undefined) this.#awaitingLease.add({ taskId, submit })
     else this.#leadership.evaluator?.submit(taskId, submit.command, leased)
     this.#replica.raftPeer.scheduleFlush()

@@ -5,6 +5,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type {
+  RegionClock,
   RegionCommand,
   RegionDescriptor,
   RegionEpoch,
@@ -18,7 +19,7 @@ import {
   handleAll,
   type Protocol,
 } from '../../../runtime/index.ts'
-import type { CommandCaller, WriteOptions } from './commands.ts'
+import type { CommandCaller } from './commands.ts'
 import type { ReadCaller } from './reads.ts'
 
 export interface Coprocessor {
@@ -51,12 +52,16 @@ export interface CoprocessedRegion {
     linearizable: boolean,
     caller: ReadCaller,
   ): void
-  /** Takes one quorum round, or two with `needsNewTimestamp`. See `Commands.onLeasedWrite`. */
+  /** See `Commands.onLeasedWrite`. With `freesSpace` it is admitted like a deletion, although it has puts. */
   write(
     request: { readonly epoch: RegionEpoch; readonly command: RegionCommand },
-    options: WriteOptions,
+    freesSpace: boolean,
     caller: CommandCaller,
   ): void
+  /** Undefined unless the peer serves. */
+  clock(): RegionClock | undefined
+  /** No snapshot will have a later write without the commits so far of the region that has this clock. */
+  follow(clock: RegionClock | undefined): void
   /** Counts one request that it serves itself, so that a hot region splits. */
   addRequest(key: Bytes): void
   /** Counts as the region's load. See `RegionLoad.addWork`. */

@@ -117,6 +117,9 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
       check: (epoch) => this.#reads.check(epoch),
       read: (request, linearizable, caller) => this.#reads.onRead(request, caller, linearizable),
       write: commands.onLeasedWrite.bind(commands),
+      clock: () =>
+        leadership.evaluator && { maxTs: leadership.maxTs, issuedTs: commands.lease.issuedTs },
+      follow: (clock) => commands.lease.follow(clock),
       addRequest: (key) => replica.load.sampleKey(key),
       addWork: (busyMs, keys) => replica.load.addWork(busyMs, keys),
     })

@@ -2,9 +2,13 @@
  * A block of timestamps that a region's leader has leased from the oracle, so that a write need not wait
  * for it. Such a timestamp can be below that of an earlier write in another region. A backup therefore
  * waits until no lease is in use.
+ *
+ * A write that another region has caused must not be below its cause, whatever the clocks do. So regions pass on
+ * their positions, like Lamport clocks. Two may then use the same timestamp, which is harmless on different keys.
  */
 
-import { type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
+import { laterTs, NO_TS, nextTs } from '../../../core/flaredb/region/timestamps.ts'
+import { type RegionClock, type Timestamp, timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Replica } from './replica.ts'
 
 const BLOCK_SIZE = 2048
@@ -12,36 +16,38 @@ const BLOCK_SIZE = 2048
 const USABLE_FRACTION = 0.8
 const RENEW_AFTER_FRACTION = 0.25
 
-interface Block {
-  readonly first: Timestamp
-  readonly requestedMs: number
-  readonly leaseMs: number
-  used: number
-}
-
 export class TimestampLease {
   readonly #replica: Replica
-  #block: Block | undefined
+  /** The unused timestamps. Both ends are included, and neither goes back. */
+  #next = NO_TS
+  #last = NO_TS
+  /** `follow` replaces it, so that the replies to earlier requests grant nothing. */
+  #grant = { requestedMs: 0, leaseMs: 0 }
   #requests = 0
 
   constructor(replica: Replica) {
     this.#replica = replica
   }
 
-  /**
-   * Returns a leased timestamp above `maxTs`, if there is one. A leader's `maxTs` starts above the blocks
-   * that it held in earlier terms.
-   */
+  /** The oracle is known to have passed this timestamp. */
+  get issuedTs(): Timestamp {
+    return this.#last
+  }
+
+  /** Takes nothing below another region's commits from now on. Without its clock, that needs a new lease. */
+  follow(clock: RegionClock | undefined): void {
+    if (clock === undefined) this.#grant = { requestedMs: 0, leaseMs: 0 }
+    else this.#advance(clock.maxTs, clock.issuedTs)
+  }
+
+  /** Returns a leased timestamp above `maxTs`, if there is one. */
   take(maxTs: Timestamp): Timestamp | undefined {
-    const block = this.#block
-    if (block === undefined) return undefined
-    const { first, requestedMs, leaseMs, used } = block
-    const next = timestamp(first + BigInt(used))
+    const { requestedMs, leaseMs } = this.#grant
+    const next = laterTs(this.#next, nextTs(maxTs))
     const elapsedMs = this.#replica.context.nowMs - requestedMs
-    if (elapsedMs >= leaseMs * USABLE_FRACTION || used === BLOCK_SIZE || next <= maxTs)
-      return undefined
-    block.used += 1
-    const spent = Math.max(elapsedMs / leaseMs, used / BLOCK_SIZE)
+    if (elapsedMs >= leaseMs * USABLE_FRACTION || next > this.#last) return undefined
+    this.#next = nextTs(next)
+    const spent = Math.max(elapsedMs / leaseMs, 1 - Number(this.#last - next) / BLOCK_SIZE)
     if (spent > RENEW_AFTER_FRACTION && this.#requests === 0) this.renew(0, () => {})
     return next
   }
@@ -49,13 +55,22 @@ export class TimestampLease {
   /** Gets `count` new timestamps for the caller, followed by a new block. */
   renew(count: number, onResult: (first: Timestamp | undefined) => void): void {
     const requestedMs = this.#replica.context.nowMs
+    const grant = this.#grant
     const onReply = (first: Timestamp | undefined, leaseMs: number): void => {
       this.#requests -= 1
-      if (first !== undefined)
-        this.#block = { first: timestamp(first + BigInt(count)), requestedMs, leaseMs, used: 0 }
+      if (first !== undefined) {
+        const start = timestamp(first + BigInt(count))
+        this.#advance(start, timestamp(start + BigInt(BLOCK_SIZE - 1)))
+        Object.assign(grant, { requestedMs, leaseMs })
+      }
       onResult(first)
     }
     this.#requests += 1
     this.#replica.requestTimestamps(count + BLOCK_SIZE, onReply, 'lease')
+  }
+
+  #advance(next: Timestamp, last: Timestamp): void {
+    this.#next = laterTs(this.#next, next)
+    this.#last = laterTs(this.#last, last)
   }
 }

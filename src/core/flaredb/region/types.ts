@@ -70,6 +70,10 @@ const bypassTxns = list(timestampSchema, MAX_BYPASSED_TXNS)
 export interface RegionEpoch extends Infer<typeof epoch> {}
 export const epoch = struct({ version: count, confVer: count })
 
+/** No commit of a region is above `maxTs`, and the oracle has passed `issuedTs`. */
+export interface RegionClock extends Infer<typeof regionClock> {}
+export const regionClock = struct({ maxTs: timestampSchema, issuedTs: timestampSchema })
+
 /**
  * One replica. `incarnation` identifies the store's data directory, so a wiped disk is a different
  * store.

@@ -20,7 +20,7 @@ function createLease(leaseMs: number) {
     context.nowMs = nowMs
     return lease.take(maxTs)
   }
-  return { takeAt, requests }
+  return { lease, takeAt, requests }
 }
 
 test('a lease counts from its request, and ends early in case the clock is slow', () => {
@@ -31,9 +31,9 @@ test('a lease counts from its request, and ends early in case the clock is slow'
 
 test("a block is not used below the region's max ts, or beyond its end", () => {
   const { takeAt } = createLease(1000)
-  assert.equal(takeAt(100, timestamp(12n)), undefined)
+  assert.equal(takeAt(100, timestamp(12n)), 13n)
   const taken = Array.from({ length: 5000 }, () => takeAt(100)).filter(Boolean)
-  assert.equal(taken.length, 2048)
+  assert.equal(taken.length, 2046)
 })
 
 test('a lease that is in use is renewed in the background, one request at a time', () => {
@@ -45,4 +45,24 @@ test('a lease that is in use is renewed in the background, one request at a time
   assert.deepEqual([takeAt(400), requests.length], [15n, 1])
   requests.shift()?.(9000n, 1000)
   assert.equal(takeAt(1100), 9000n)
+})
+
+test("a region continues in another's block, but only during its own lease", () => {
+  const { lease, takeAt } = createLease(1000)
+  lease.follow({ maxTs: timestamp(9000n), issuedTs: timestamp(9001n) })
+  lease.follow({ maxTs: timestamp(1n), issuedTs: timestamp(2n) })
+  assert.deepEqual([takeAt(100), takeAt(100), takeAt(100)], [9000n, 9001n, undefined])
+  lease.follow({ maxTs: timestamp(9000n), issuedTs: timestamp(20_000n) })
+  assert.deepEqual([takeAt(799), takeAt(800)], [9002n, undefined])
+})
+
+test('after a cause without a clock, only a lease that is requested later counts', () => {
+  const { lease, takeAt, requests } = createLease(1000)
+  lease.renew(0, () => {})
+  lease.follow(undefined)
+  lease.renew(0, () => {})
+  requests.shift()?.(5000n, 1000)
+  assert.equal(takeAt(100), undefined)
+  requests.shift()?.(9000n, 1000)
+  assert.equal(takeAt(100), 9000n)
 })
