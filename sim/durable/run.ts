@@ -5,7 +5,7 @@
 
 import type { NodeActorDeps, NodeActorOptions } from '../../src/actors/options.ts'
 import { DURABLE_LIMITS, type DurableLimits } from '../../src/core/durable/limits.ts'
-import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
+import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import type { ActorDefinition } from '../../src/runtime/index.ts'
 import type { Violation } from '../engine/report.ts'
 import type { Simulation } from '../engine/simulation.ts'

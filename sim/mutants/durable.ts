@@ -62,8 +62,8 @@ export const DURABLE = [
     'a backup has every call that returned before one of its calls began',
     edit(
       'api/flaredb/router/backup-reader.ts',
-      'hasActors && leaseMs > 0',
-      'hasActors && leaseMs < 0',
+      'usesLeases && leaseMs > 0',
+      'usesLeases && leaseMs < 0',
     ),
   ),
   mutant(
@@ -88,7 +88,7 @@ export const DURABLE = [
   mutant(
     'actor-rows-split',
     "an actor's rows stay in one region",
-    edit('core/flaredb/region/actors-namespace.ts', '!key.includes(0) && ', ''),
+    edit('core/durable/namespace.ts', '!key.includes(0) && ', ''),
   ),
   mutant(
     'actor-query-not-confirmed',

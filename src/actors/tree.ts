@@ -42,6 +42,7 @@ export function defineActors(
   nodeDeps: NodeActorDeps,
 ): ActorDefinition[] {
   const { flare, audit } = options
+  const coprocessor = durableCoprocessor(options, nodeDeps)
   return [
     defineFailureDetector(options.workers, (shard) => livenessSubscribers(options, shard)),
     defineSnapshotLimiter(),
@@ -53,8 +54,8 @@ export function defineActors(
     flare && defineDriver(options, nodeDeps, flare),
     defineMembership(options, nodeDeps),
     defineGroup(options, nodeDeps),
-    flare && defineStore(options, flare, nodeDeps),
-    flare && defineRegion(options, nodeDeps, durableCoprocessor(options, nodeDeps)),
+    flare && defineStore(options, flare, { disk: () => nodeDeps.disk(), coprocessor }),
+    flare && defineRegion(options, nodeDeps, coprocessor),
     flare && defineRegionSupervisor(),
     flare && defineDurableHost(options, nodeDeps),
     options.hasDeployer ? defineDeployer(nodeDeps) : undefined,

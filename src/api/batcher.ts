@@ -18,9 +18,7 @@ export class Batcher<Item, Callback> {
   readonly #external: ExternalCaller
   readonly #fits: BatchLimit
   readonly #send: (batch: Batch<Item, Callback>) => void
-  #items: Item[] = []
-  #callbacks: Callback[] = []
-  #bytes = 0
+  readonly #open = new Map<unknown, { items: Item[]; callbacks: Callback[]; bytes: number }>()
 
   constructor(
     external: ExternalCaller,
@@ -32,21 +30,29 @@ export class Batcher<Item, Callback> {
     this.#send = send
   }
 
-  add(item: Item, bytes: number, callback: Callback): void {
-    if (!this.#fits(this.#items.length + 1, this.#bytes + bytes)) this.#flush()
-    this.#items.push(item)
-    this.#callbacks.push(callback)
-    this.#bytes += bytes
-    if (!this.#fits(this.#items.length + 1, this.#bytes)) this.#flush()
-    else if (this.#items.length === 1 && !this.#external.after(0, this.#flush)) this.#flush()
+  /** Only items of the same `group` share a batch. */
+  add(item: Item, bytes: number, callback: Callback, group?: unknown): void {
+    const known = this.#open.get(group)
+    if (known && !this.#fits(known.items.length + 1, known.bytes + bytes)) this.#flush(group)
+    const isFirst = this.#open.size === 0
+    const batch = this.#open.get(group) ?? { items: [], callbacks: [], bytes: 0 }
+    this.#open.set(group, batch)
+    batch.items.push(item)
+    batch.callbacks.push(callback)
+    batch.bytes += bytes
+    if (!this.#fits(batch.items.length + 1, batch.bytes)) this.#flush(group)
+    else if (isFirst && !this.#external.after(0, this.#flushAll)) this.#flushAll()
   }
 
-  readonly #flush = (): void => {
-    if (this.#items.length === 0) return
-    const batch = { items: this.#items, callbacks: this.#callbacks }
-    this.#items = []
-    this.#callbacks = []
-    this.#bytes = 0
-    this.#send(batch)
+  #flush(group: unknown): void {
+    const batch = this.#open.get(group)
+    this.#open.delete(group)
+    if (batch !== undefined) this.#send(batch)
+  }
+
+  readonly #flushAll = (): void => {
+    const batches = [...this.#open.values()]
+    this.#open.clear()
+    for (const batch of batches) this.#send(batch)
   }
 }

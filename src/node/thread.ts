@@ -90,7 +90,8 @@ export function setUpThread(
       const { storeDirectory: directory, sync } = spec
       const shardOf = (group: GroupId) => shardOfKey(actorKeyOf(group), tree.workers)
       const valueRange = shardOf(CHAINFIRE) === shard ? groupRange(CHAINFIRE) : undefined
-      const opened = await openShardStore({ directory, sync, shard, shardOf, valueRange, log })
+      const level = { directory, sync, minFreeBytes: tree.limits.minFreeBytes }
+      const opened = await openShardStore({ ...level, shard, shardOf, valueRange, log })
       if (spec.faults) faulty = new FaultyStore(opened.store)
       store = countingBatches(faulty ?? opened.store, activity)
       return { store, close: opened.close }

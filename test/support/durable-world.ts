@@ -8,6 +8,7 @@ import { DurableRouter } from '../../src/api/durable/router.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import type { ActorTask } from '../../src/client/index.ts'
+import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import type {
   ActorCall,
   ActorOutcome,
@@ -16,7 +17,6 @@ import type {
   RunUserCode,
 } from '../../src/core/durable/types.ts'
 import type { RegionAction } from '../../src/core/flaredb/placement/types.ts'
-import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import { unpackRows } from '../../src/core/flaredb/region/packed-rows.ts'
 import type { RegionId, RoutedRegion } from '../../src/core/flaredb/region/types.ts'
 import { attemptStarter } from '../../src/node/actors/effects.ts'

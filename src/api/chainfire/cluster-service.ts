@@ -51,7 +51,7 @@ export function clusterService({ chainfire, membership }: EtcdServiceDeps): read
       return { ok: true, value: { ...edit, id: member.id } }
     })
     if (outcome.ok) return responseOf(outcome.value.roster)
-    return statusOf(outcome.error, membership.roster())
+    return statusOf(outcome.problem, membership.roster())
   }
 
   return service(ClusterDefinition, {
@@ -80,8 +80,8 @@ export function clusterService({ chainfire, membership }: EtcdServiceDeps): read
         const { roster, member } = outcome.value
         return { ...(await responseOf(roster)), member: wireMember(member) }
       }
-      const isFull = isLearner && outcome.error.code === 'too-many-members'
-      return isFull ? ETCD_ERRORS.tooManyLearners : statusOf(outcome.error, membership.roster())
+      const isFull = isLearner && outcome.problem.code === 'too-many-members'
+      return isFull ? ETCD_ERRORS.tooManyLearners : statusOf(outcome.problem, membership.roster())
     },
 
     async memberUpdate({ ID, peerURLs }, call) {

@@ -95,7 +95,7 @@ async function deploy(deps: DeployDeps, request: DeployRequest, call: DeployCall
     return failure('invalid', 'check must be quick, all, only or skip')
   const [before, roster] = await Promise.all([deps.store.read(), readRoster(deps.membership)])
   if (!before.ok) return before
-  if (!roster.ok) return failure('unavailable', roster.error.message)
+  if (!roster.ok) return failure('unavailable', roster.problem.message)
   const target = targetOf(before.value, request)
   if (!target.ok) return target
   if (call.isClosed) return failure('unavailable', 'nothing was changed')

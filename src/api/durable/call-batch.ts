@@ -5,7 +5,7 @@
 
 import type { Bytes } from '../../base/bytes.ts'
 import { MAX_BATCH_BYTES, MAX_BATCH_CALLS } from '../../formats/actors.ts'
-import { MessageDeframer, PREFIX_BYTES } from '../../rpc/grpc/framing.ts'
+import { frameOf, MessageDeframer, PREFIX_BYTES } from '../../rpc/grpc/framing.ts'
 import type { GrpcServer } from '../../rpc/grpc/server.ts'
 import { encoderOf } from '../../rpc/grpc/service.ts'
 import { Code, OK_TRAILERS, RESPONSE_HEADERS, Status } from '../../rpc/grpc/status.ts'
@@ -160,14 +160,6 @@ function callsIn(message: Bytes): readonly Bytes[] {
   } catch {
     return []
   }
-}
-
-function frameOf(message: Bytes): Bytes {
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
-  frame.writeUInt8(0)
-  frame.writeUInt32BE(message.length, 1)
-  frame.set(message, PREFIX_BYTES)
-  return frame
 }
 
 /** Turns the response to one call into its result. */

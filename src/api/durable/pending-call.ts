@@ -3,9 +3,9 @@
 import { keyBytes } from '../../base/bytes.ts'
 import { permissionOf, type RoutedCall } from '../../core/durable/iam.ts'
 import { actorRow } from '../../core/durable/keys.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import type { CallOutcome } from '../../core/durable/run.ts'
 import type { ActorProblem, CallResult } from '../../core/durable/types.ts'
-import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
 import type { RoutedRegion } from '../../core/flaredb/region/types.ts'
 import type { Clients } from '../flaredb/router/clients.ts'
 import { andThen, errorOutcome } from '../flaredb/router/outcome.ts'
@@ -59,8 +59,8 @@ export class PendingCall {
   }
 
   readonly #send = (region: RoutedRegion): void => {
-    const options = { backoff: this.#backoff, apart: this.#apart }
-    this.#deps.batcher.send(region, this.#call, options, this.#onResponse)
+    const attempt = { region, call: this.#call, backoff: this.#backoff, apart: this.#apart }
+    this.#deps.batcher.send(attempt, this.#onResponse)
   }
 
   readonly #onResponse = (response: RegionResponse<CallOutcome | undefined>): void => {

@@ -31,6 +31,7 @@ import {
   MAX_NAME_LENGTH,
   MAX_PRINCIPAL_BYTES,
 } from '../../core/durable/limits.ts'
+import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import { actorRecord, exists, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
 import type {
   ActorCall,
@@ -43,10 +44,6 @@ import type {
   ListOptions,
   SubscribeRequest,
 } from '../../core/durable/types.ts'
-import {
-  ACTORS_NAMESPACE,
-  ACTORS_NAMESPACE_ID,
-} from '../../core/flaredb/region/actors-namespace.ts'
 import { unpackRows } from '../../core/flaredb/region/packed-rows.ts'
 import type { ResultRow, Timestamp } from '../../core/flaredb/region/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'

@@ -11,6 +11,7 @@ import {
 import { type KeyText, keyBytes, keyText } from '../../base/bytes.ts'
 import { fellBehind, firstPosition, jumpOf } from '../../core/durable/events.ts'
 import { actorRow, eventRow } from '../../core/durable/keys.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import {
   type ActorRecord,
   actorRecord,
@@ -24,7 +25,6 @@ import type {
   EventPage,
   SubscribeRequest,
 } from '../../core/durable/types.ts'
-import { ACTORS_NAMESPACE_ID } from '../../core/flaredb/region/actors-namespace.ts'
 import type { RegionDescriptor } from '../../core/flaredb/region/types.ts'
 import { Backoff } from '../backoff.ts'
 import type { Clients } from '../flaredb/router/clients.ts'

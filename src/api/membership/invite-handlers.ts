@@ -44,9 +44,9 @@ export function inviteHandlers(deps: MembershipDeps) {
       if (roster instanceof Status) return roster
       const listed = await audited(deps, call, 'cluster:invite:list', {}, async () => {
         const invites = await deps.invites.list(roster.clusterId)
-        return invites.ok ? invites : { ok: false, error: errorOf(invites.problem) }
+        return invites.ok ? invites : { ok: false, problem: errorOf(invites.problem) }
       })
-      if (!listed.ok) return statusOf(listed.error)
+      if (!listed.ok) return statusOf(listed.problem)
       return { invites: withRemovals(listed.value, roster, Date.now()).map(wireInvite) }
     },
 
@@ -67,7 +67,7 @@ export function inviteHandlers(deps: MembershipDeps) {
 
 async function currentRoster(deps: MembershipDeps): Promise<Roster | Status> {
   const roster = await readRoster(deps)
-  return roster.ok ? roster.value : statusOf(roster.error)
+  return roster.ok ? roster.value : statusOf(roster.problem)
 }
 
 async function create(
@@ -77,7 +77,7 @@ async function create(
   call: Call,
 ): Promise<wire.CreateInviteResponse | Status> {
   const place = placeOf(deps, roster, request)
-  if (!place.ok) return statusOf(place.error)
+  if (!place.ok) return statusOf(place.problem)
   const seconds = request.lifetimeSeconds || DEFAULT_LIFETIME_SECONDS
   if (seconds > MAX_LIFETIME_SECONDS) {
     const message = `a ticket is valid for at most ${MAX_LIFETIME_SECONDS / 86_400} days`

@@ -125,7 +125,7 @@ export async function audited<T>(
   if (!(await record(subject)).ok) return NOT_RECORDED
   const outcome = await run()
   if (outcome.ok) return outcome
-  const { code } = outcome.error
+  const { code } = outcome.problem
   await record(`${code === 'timeout' ? 'outcome unknown' : `failed (${code})`}: ${subject}`)
   return outcome
 }

@@ -111,7 +111,7 @@ async function join(
     peerUrls,
   })
   if (changed.ok) return changed.value
-  const { code, message } = changed.error
+  const { code, message } = changed.problem
   if (code === 'no-leader' || code === 'timeout') return UNAVAILABLE
   // Another node has just taken the name, and the next attempt picks the next one.
   if (code === 'name-exists' && acceptsOtherName) return { code: 'unavailable', message }

@@ -6,6 +6,7 @@ import {
   type MembershipProtocol,
   membershipActor,
 } from '../../actors/membership/protocol.ts'
+import type { Result } from '../../base/result.ts'
 import type { Roster } from '../../core/membership/roster.ts'
 import { Code, type CodeNumber, Status } from '../../rpc/grpc/status.ts'
 import { type AskResult, askAsync, type MessageOf, type ReplyOf } from '../../runtime/index.ts'
@@ -21,14 +22,12 @@ export interface MembershipError {
   readonly message: string
 }
 
-export type MembershipOutcome<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: MembershipError }
+export type MembershipOutcome<T> = Result<T, MembershipError>
 
 type Caller = Pick<MembershipDeps, 'node' | 'external' | 'timeoutMs'>
 
 export const refusal = (code: MembershipError['code'], message: string) =>
-  ({ ok: false, error: { code, message } }) as const
+  ({ ok: false, problem: { code, message } }) as const
 
 export const NO_QUORUM = refusal(
   'no-leader',
@@ -41,7 +40,7 @@ const NO_REPLY = refusal(
 
 function toOutcome<T>(result: AskResult<T, MembershipError>): MembershipOutcome<T> {
   if (result.ok) return result
-  if (result.reason === 'rejected') return { ok: false, error: result.error }
+  if (result.reason === 'rejected') return { ok: false, problem: result.error }
   return result.reason === 'timeout' || result.reason === 'failed' ? NO_REPLY : NO_QUORUM
 }
 

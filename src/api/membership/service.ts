@@ -32,7 +32,7 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
     waits = true,
   ): Promise<MemberChange | Status> {
     const outcome = await changeMembers(deps, call, plan, waits)
-    if (!outcome.ok) return statusOf(outcome.error)
+    if (!outcome.ok) return statusOf(outcome.problem)
     const { member, roster, warnings } = outcome.value
     return { member: wireMember(deps, member), version: BigInt(roster.version), warnings }
   }
@@ -49,7 +49,7 @@ export function membershipService(deps: MembershipDeps): readonly Method[] {
     async listMembers() {
       const read = await readProgress({ ...deps, timeoutMs: LIST_TIMEOUT_MS })
       const roster = read.ok ? read.value.roster : deps.roster()
-      if (roster === undefined) return statusOf(NO_QUORUM.error)
+      if (roster === undefined) return statusOf(NO_QUORUM.problem)
       const flare = read.ok ? deps.flare : undefined
       const health = await clusterHealth(roster.members, {
         ...deps,

@@ -31,13 +31,13 @@ export function upgradeHandlers(deps: MembershipDeps) {
     async getUpgradeStatus() {
       const read = await readRoster({ ...deps, timeoutMs: TIMEOUT_MS })
       const roster = read.ok ? read.value : deps.roster()
-      return roster === undefined ? statusOf(NO_QUORUM.error) : describe(roster, !read.ok)
+      return roster === undefined ? statusOf(NO_QUORUM.problem) : describe(roster, !read.ok)
     },
     async finalizeUpgrade(_: unknown, call: Call) {
       const details = { from: deps.roster()?.clusterVersion }
       const action = 'cluster:member:finalize-upgrade'
       const outcome = await audited(deps, call, action, details, () => finalizeUpgrade(deps))
-      return outcome.ok ? describe(outcome.value, false) : statusOf(outcome.error)
+      return outcome.ok ? describe(outcome.value, false) : statusOf(outcome.problem)
     },
   }
 }

@@ -16,6 +16,15 @@ const EMPTY = Buffer.alloc(0)
  */
 const MAX_GROWTH = 8
 
+/** Returns a copy of an encoded message with its prefix. */
+export function frameOf(message: Bytes): Bytes {
+  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
+  frame[0] = 0
+  frame.writeUInt32BE(message.length, 1)
+  frame.set(message, PREFIX_BYTES)
+  return frame
+}
+
 /**
  * Splits a stream of chunks into messages. It copies each chunk, and never overwrites a message
  * that it returned.

@@ -6,7 +6,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Log } from '../../base/ports.ts'
 import type { ConnectionSlots, Slot } from '../connection-slots.ts'
-import { PREFIX_BYTES } from '../grpc/framing.ts'
+import { frameOf, PREFIX_BYTES } from '../grpc/framing.ts'
 import { Code, type CodeNumber, OK_TRAILERS, Status } from '../grpc/status.ts'
 import { runPaced } from '../input-pacer.ts'
 import { RequestBody } from '../request-body.ts'
@@ -237,7 +237,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
   /** Runs a call that takes only one message. */
   #callWith(request: Bytes): void {
     const failure = this.#guarded(() => {
-      this.#call().data(framed(request))
+      this.#call().data(frameOf(request))
       this.#call().end()
     })
     if (failure instanceof Status) this.#reject(failure)
@@ -303,7 +303,7 @@ export class JsonCall implements StreamReceiver, TransportStream {
     else if (this.#route.body !== 'each-object') {
       this.#request = message
       this.#body.clear()
-    } else this.#call().data(framed(message))
+    } else this.#call().data(frameOf(message))
   }
 
   #halfClose(): void {
@@ -342,12 +342,4 @@ export class JsonCall implements StreamReceiver, TransportStream {
     this.#done = true
     this.#grpc?.aborted(reason)
   }
-}
-
-function framed(message: Bytes): Bytes {
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length)
-  frame[0] = 0
-  frame.writeUInt32BE(message.length, 1)
-  frame.set(message, PREFIX_BYTES)
-  return frame
 }

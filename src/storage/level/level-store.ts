@@ -23,8 +23,6 @@ import type {
 
 /** Tuned on the put benchmark. */
 const TUNING = {
-  // A compaction rewrites at least four buffers, which must fit in the disk's reserve (`minFreeBytes`).
-  writeBufferSize: 16 * 1024 * 1024,
   // Each compaction also rewrites the file that holds the often changed rows, so files stay small.
   maxFileSize: 2 * 1024 * 1024,
   // Enough for 8 GB. An open table keeps its index in memory; see file-limit.ts for its descriptor.
@@ -35,6 +33,10 @@ const TUNING = {
   // Snappy, per table block. Nothing else compresses data on disk.
   compression: true,
 } as const
+
+/** A larger buffer saves compactions. Each rewrites several buffers, which must fit in the disk's reserve. */
+const writeBufferBytes = (minFreeBytes = 0): number =>
+  Math.min(Math.max(Math.floor(minFreeBytes / 32), 16 * 1024 * 1024), 64 * 1024 * 1024)
 
 /** Rows per native iterator call: enough for the largest page plus one row of lookahead. */
 const ROWS_PER_CALL = 1025
@@ -54,6 +56,8 @@ export interface LevelStoreOptions {
   readonly directory: string
   /** False only with `unsafe.noSync`, where a power failure may lose acknowledged writes. */
   readonly sync: boolean
+  /** The free space that clients' writes may not use. */
+  readonly minFreeBytes?: number
 }
 
 export class StoreOpenError extends Error {
@@ -68,6 +72,7 @@ export async function openLevelStore(options: LevelStoreOptions): Promise<LevelS
     keyEncoding: 'view',
     valueEncoding: 'view',
     multithreading: true,
+    writeBufferSize: writeBufferBytes(options.minFreeBytes),
     ...TUNING,
   })
   try {

@@ -9,8 +9,8 @@ import {
   resultHandler,
 } from '../../../src/actors/index.ts'
 import type { NodeName } from '../../../src/base/ids.ts'
+import { ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
 import type { ActorOutcome, ActorPage } from '../../../src/core/durable/types.ts'
-import { ACTORS_NAMESPACE_ID } from '../../../src/core/flaredb/region/actors-namespace.ts'
 import { type RoutedRegion, timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { DurableWorld, unwrap } from '../../support/durable-world.ts'
 import { putOf } from '../../support/flare-world.ts'

@@ -21,6 +21,7 @@ import { createSigner } from '../../../src/base/crypto.ts'
 import type { RecordCodec } from '../../../src/base/record-codec.ts'
 import { encodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import * as durableKeys from '../../../src/core/durable/keys.ts'
+import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../../src/core/durable/namespace.ts'
 import {
   actorRecord,
   eventRecord,
@@ -32,10 +33,6 @@ import {
   taskRecord,
 } from '../../../src/core/durable/record.ts'
 import type { StateChange } from '../../../src/core/flaredb/placement/records.ts'
-import {
-  ACTORS_NAMESPACE,
-  ACTORS_NAMESPACE_ID,
-} from '../../../src/core/flaredb/region/actors-namespace.ts'
 import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
 import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'

@@ -149,7 +149,7 @@ class HostActor implements Actor<HostProtocol> {
     const row = headerRow(region.from)
     const readHeader = (): void =>
       region.get([row], (rows) => {
-        if (!rows.ok && GONE.includes(rows.error.reason)) this.#close(id)
+        if (!rows.ok && GONE.includes(rows.problem.reason)) this.#close(id)
         else if (!rows.ok || this.#date.isPending(context)) reopen()
         else {
           opening.host = new Host({

@@ -4,7 +4,7 @@ import type { Bytes } from '../../../base/bytes.ts'
 import { Fifo } from '../../../base/fifo.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { MAX_DELIVERIES_PER_REQUEST, REQUEST_BYTES } from '../../../core/durable/limits.ts'
-import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
+import { ACTORS_NAMESPACE_ID } from '../../../core/durable/namespace.ts'
 import { RouteCache } from '../../../core/flaredb/region/route-cache.ts'
 import type { RegionEpoch, RegionId, RoutedRegion } from '../../../core/flaredb/region/types.ts'
 import type {

@@ -256,12 +256,12 @@ export class Executor implements Runnable {
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
     const fence = { row, version: this.#headerVersion }
     region.write(writes, fence, freesSpace, (result) => {
-      if (!result.ok && result.error.reason === 'undetermined') {
+      if (!result.ok && result.problem.reason === 'undetermined') {
         context.mark('durable.commit-undetermined')
         onStale()
       } else if (!result.ok) {
         context.mark('durable.commit-rejected')
-        end(result.error)
+        end(result.problem)
         this.#confirm(queries, used)
       } else if (result.value === undefined) {
         context.mark('durable.commit-fenced')
@@ -282,7 +282,7 @@ export class Executor implements Runnable {
       return
     }
     region.confirm(headerRow(region.from), (result) => {
-      if (!result.ok) this.#finish(queries, used, result.error)
+      if (!result.ok) this.#finish(queries, used, result.problem)
       else if ((result.value ?? NO_TS) === this.#headerVersion)
         this.#finish(queries, used, undefined)
       else {

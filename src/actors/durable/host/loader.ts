@@ -63,7 +63,7 @@ export function loadRows(
         if (row !== actor.row) actor.rows.load(row, found?.value)
         else actor.record = found === undefined ? NEW_RECORD : actorRecord.decode(found.value)
       }
-      end(result.ok ? undefined : result.error)
+      end(result.ok ? undefined : result.problem)
     })
   }
   for (const [{ rows }, scan] of scans.values()) {
@@ -74,7 +74,7 @@ export function loadRows(
         for (const { key, value } of result.value.rows) rows.load(keyText(key), value)
         rows.markComplete(reverse ? { from: next ?? from, to } : { from, to: next ?? to })
       }
-      end(result.ok ? undefined : result.error)
+      end(result.ok ? undefined : result.problem)
     })
   }
 }

@@ -1,6 +1,7 @@
 /** A host's requests to its region, under the epoch for which it was opened. Only `confirm` and `write` need a quorum. */
 
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
+import type { Result } from '../../../base/result.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
 import { expires } from '../../../core/durable/keys.ts'
 import { RETENTION_MS } from '../../../core/durable/limits.ts'
@@ -18,9 +19,7 @@ import type {
 import type { ActorRef, AskOptions, AskResult, Context } from '../../../runtime/index.ts'
 import { hostedRegion, type LinkProtocol } from '../protocol.ts'
 
-export type RegionResult<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: RegionWriteError }
+type RegionResult<T> = Result<T, RegionWriteError>
 
 export const NOT_READY: RegionWriteError = { reason: 'not-ready' }
 export const UNDETERMINED: RegionWriteError = { reason: 'undetermined' }
@@ -111,7 +110,7 @@ export class RegionClient {
     const { epoch } = this.descriptor
     const request = { kind: 'commit-rows', epoch, ops, unused: false, freesSpace } as const
     this.#context.ask(this.#region, request, this.#options, (result) => {
-      if (!result.ok) done({ ok: false, error: errorOf(result) })
+      if (!result.ok) done({ ok: false, problem: errorOf(result) })
       else
         done({ ok: true, value: result.value.op === 'written' ? result.value.version : undefined })
     })
@@ -133,7 +132,10 @@ export class RegionClient {
       if (result.ok && result.value.op === query.op) {
         done({ ok: true, value: convert(result.value as Parameters<typeof convert>[0]) })
       } else {
-        done({ ok: false, error: !result.ok && result.reason === 'rejected' ? result.error : BUSY })
+        done({
+          ok: false,
+          problem: !result.ok && result.reason === 'rejected' ? result.error : BUSY,
+        })
       }
     })
   }

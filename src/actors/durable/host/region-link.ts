@@ -10,8 +10,8 @@ import { keyBytes } from '../../../base/bytes.ts'
 import { VERSION_0_3 } from '../../../base/versions.ts'
 import { unknownKind } from '../../../core/durable/iam.ts'
 import { actorRow } from '../../../core/durable/keys.ts'
+import { checkSplitKey, splitKeyOf } from '../../../core/durable/namespace.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
-import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
 import type { RegionEpoch, RegionWriteError } from '../../../core/flaredb/region/types.ts'
 import {
   type Caller,
@@ -57,10 +57,9 @@ export const durableCoprocessor = (
   deps: NodeActorDeps,
 ): Coprocessor => ({
   protocol: linkProtocol,
-  attach: (region) =>
-    region.descriptor().namespace === ACTORS_NAMESPACE_ID
-      ? new RegionLink(region, options, deps)
-      : undefined,
+  keyGroups: { splitKeyOf, checkSplitKey },
+  hasFailed: () => deps.codeStatus?.().hasFailed ?? false,
+  attach: (region) => new RegionLink(region, options, deps),
 })
 
 class RegionLink implements AttachedCoprocessor {

@@ -8,7 +8,7 @@ import {
   recordLoad,
 } from '../../../core/flaredb/placement/heartbeats.ts'
 import { quotasOf } from '../../../core/flaredb/placement/namespaces.ts'
-import { ACTORS_NAMESPACE_ID } from '../../../core/flaredb/region/actors-namespace.ts'
+import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import type { RegionDescriptor } from '../../../core/flaredb/region/types.ts'
 import type { Context } from '../../../runtime/index.ts'
 import { regionActor } from '../region/protocol.ts'
@@ -68,7 +68,7 @@ export class StoreHeartbeats {
     if (cluster.merged.has(id)) notifyRemoved(context, store, withoutPeers(descriptor))
     else if (cluster.namespaceOf(namespace) === undefined) {
       // A higher id belongs to a namespace that a newer leader created, not to a dropped one.
-      const dropped = namespace !== ACTORS_NAMESPACE_ID && namespace < cluster.ids.nextNamespace
+      const dropped = namespace !== RESERVED_NAMESPACE.id && namespace < cluster.ids.nextNamespace
       if (dropped) notifyRemoved(context, store, withoutPeers(descriptor))
     } else if (
       knownDescriptor !== undefined &&

@@ -13,7 +13,7 @@ import {
   usageOf,
 } from '../../../core/flaredb/placement/namespaces.ts'
 import type { NamespaceRecord } from '../../../core/flaredb/placement/records.ts'
-import { ACTORS_NAMESPACE } from '../../../core/flaredb/region/actors-namespace.ts'
+import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import type {
   Namespace,
   NamespaceMode,
@@ -43,7 +43,7 @@ export class Namespaces {
 
   readonly handlers: Handlers<NamespaceRequests> = {
     'list-namespaces': ({ name }, caller) => {
-      const isImplicit = name === DEFAULT_NAMESPACE || name === ACTORS_NAMESPACE
+      const isImplicit = name === DEFAULT_NAMESPACE || name === RESERVED_NAMESPACE.name
       const create = isImplicit && !this.#state.cluster.namespaces.has(name)
       if (create && this.#create(name, 'strong', caller) === undefined) return
       this.#replyWithList(name, caller)
@@ -146,8 +146,8 @@ export class Namespaces {
   }
 
   #findUnreserved(name: string, caller: AnyCaller): NamespaceRecord | undefined {
-    if (name !== ACTORS_NAMESPACE) return this.#find(name, caller)
-    const text = `namespace ${name} holds the durable actors; it cannot be dropped or change its mode`
+    if (name !== RESERVED_NAMESPACE.name) return this.#find(name, caller)
+    const text = `namespace ${name} is reserved; it cannot be dropped or change its mode`
     reject(caller, 'invalid', text)
     return undefined
   }

@@ -25,8 +25,19 @@ import type { ReadCaller } from './reads.ts'
 export interface Coprocessor {
   /** The errors of its requests must include `RegionError`. */
   readonly protocol: Protocol
-  /** Called for each peer that starts. Returns undefined if the region is of no concern. */
-  attach(region: CoprocessedRegion): AttachedCoprocessor | undefined
+  readonly keyGroups: KeyGroups
+  /** While it has failed on this node, its regions get other leaders. */
+  hasFailed(): boolean
+  /** Called for each peer of the reserved namespace that starts. */
+  attach(region: CoprocessedRegion): AttachedCoprocessor
+}
+
+/** Rows that must stay in one region. */
+export interface KeyGroups {
+  /** The highest key at or below a row's at which a region may begin. */
+  splitKeyOf(row: Bytes): Bytes
+  /** Returns an error message if a region may not begin at `key`. */
+  checkSplitKey(key: Bytes): string | undefined
 }
 
 export interface AttachedCoprocessor {

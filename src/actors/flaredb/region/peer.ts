@@ -5,6 +5,7 @@
 
 import { VERSION_0_3 } from '../../../base/versions.ts'
 import type { AdminResult, AppliedEntry } from '../../../core/flaredb/region/replica-state.ts'
+import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import type { RegionWrite } from '../../../core/flaredb/region/rows.ts'
 import type { RegionDescriptor, Timestamp } from '../../../core/flaredb/region/types.ts'
 import type { Entry } from '../../../core/raft/types.ts'
@@ -91,6 +92,7 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
   ) {
     this.#nodeDeps = nodeDeps
     const replica = new Replica({ ...options, machine: this, snapshots: new RegionSnapshots(this) })
+    const own = replica.descriptor.namespace === RESERVED_NAMESPACE.id ? coprocessor : undefined
     const leadership = new Leadership(replica)
     this.replica = replica
     this.leadership = leadership
@@ -103,14 +105,14 @@ export class Peer implements StateMachine, ApplyObserver, SnapshotOwner {
     this.#resolver = new LockResolver(replica, leadership, commands)
     this.#consistency = new ConsistencyCheck(replica, leadership, commands)
     this.membership = new Membership(replica)
-    this.splits = new Splits(replica, leadership)
+    this.splits = new Splits(replica, leadership, own?.keyGroups)
     this.#children = new SplitChildren(replica)
     this.merges = new Merges(replica, leadership, commands)
     this.#sourceCleanup = new SourceCleanup(replica)
     this.modeChange = new ModeChange(replica, leadership, () => this.eventual)
     this.#heartbeat = new Heartbeat(replica)
     this.#applier = new Applier(replica, this)
-    this.#coprocessor = coprocessor.attach({
+    this.#coprocessor = own?.attach({
       context: replica.context,
       descriptor: () => replica.descriptor,
       serving: () => leadership.evaluator,

@@ -5,11 +5,6 @@
  */
 
 import { type Bytes, EMPTY, equalBytes } from '../../../base/bytes.ts'
-import {
-  ACTORS_NAMESPACE_ID,
-  checkSplitKey,
-  splitKeyOf,
-} from '../../../core/flaredb/region/actors-namespace.ts'
 import { containsKey } from '../../../core/flaredb/region/descriptor.ts'
 import type { Size, SplitEntry } from '../../../core/flaredb/region/entry.ts'
 import {
@@ -21,6 +16,7 @@ import type { OperatorStep, SplitIds } from '../../../core/flaredb/region/types.
 import { scanRanges } from '../../raft-peer/io.ts'
 import { EventualKeys, eventualKeyOf } from '../rows/eventual.ts'
 import { versionOf } from '../rows/keyspace.ts'
+import type { KeyGroups } from './coprocessor.ts'
 import type { Leadership } from './leadership.ts'
 import type { Replica } from './replica.ts'
 
@@ -43,11 +39,13 @@ const UNSPLITTABLE_RETRY_MS = 60_000
 export class Splits {
   readonly #replica: Replica
   readonly #leadership: Leadership
+  readonly #groups: KeyGroups | undefined
   /** The split being prepared. Pages and replies for any other are ignored. */
   #attempt: Attempt | undefined
   #abortedMs = Number.NEGATIVE_INFINITY
 
-  constructor(replica: Replica, leadership: Leadership) {
+  constructor(replica: Replica, leadership: Leadership, groups: KeyGroups | undefined) {
+    this.#groups = groups
     this.#replica = replica
     this.#leadership = leadership
   }
@@ -85,7 +83,7 @@ export class Splits {
     if (keys.length > 0) {
       const problem =
         validateSplit(this.#replica.descriptor, order) ??
-        (this.#hasActors ? keys.map(checkSplitKey).find(Boolean) : undefined)
+        keys.map((key) => this.#groups?.checkSplitKey(key)).find(Boolean)
       if (problem !== undefined) return problem
     } else if (children.length === 0) return 'a split needs ids for its new regions'
     const target = keys.length > 0 ? keys : children.length + 1
@@ -109,13 +107,8 @@ export class Splits {
     return this.#replica.scanSlots.split.use(this.#replica, this.#replica.context.nowMs)
   }
 
-  get #hasActors(): boolean {
-    return this.#replica.descriptor.namespace === ACTORS_NAMESPACE_ID
-  }
-
-  /** The rows of a durable actor stay in one region. */
   #splitKeyOf(row: Bytes): Bytes {
-    return this.#hasActors ? splitKeyOf(row) : row
+    return this.#groups?.splitKeyOf(row) ?? row
   }
 
   #isInterior(key: Bytes): boolean {
@@ -125,11 +118,11 @@ export class Splits {
 
   #start(attempt: Attempt): void {
     this.#attempt = attempt
-    if (!this.#hasActors || typeof attempt.target !== 'number') {
+    if (this.#groups === undefined || typeof attempt.target !== 'number') {
       this.#sample(attempt)
       return
     }
-    // A region with only one large actor would otherwise be scanned again and again.
+    // A region with only one large group would otherwise be scanned again and again.
     this.#readEnd(false, (first) =>
       this.#readEnd(true, (last) => {
         if (attempt !== this.#attempt) return
@@ -146,7 +139,8 @@ export class Splits {
     context.scan(
       { ...data.versions(descriptor), reverse },
       { rows: 1, bytes: 1 },
-      ({ rows: [row] }) => done(row === undefined ? EMPTY : splitKeyOf(versionOf(row[0]).key)),
+      ({ rows: [row] }) =>
+        done(row === undefined ? EMPTY : this.#splitKeyOf(versionOf(row[0]).key)),
     )
   }
 

@@ -20,12 +20,12 @@ import {
   shardOfKey,
 } from '../../../runtime/index.ts'
 import type { StoreOp } from '../../../storage/store.ts'
-import type { NodeActorDeps, NodeActorOptions } from '../../options.ts'
+import type { NodeActorOptions } from '../../options.ts'
 import type { FlareOptions } from '../options.ts'
 import { emptyPeerOps, initialPeerOps, ownPeer } from '../peer-bootstrap.ts'
 import { regionActor } from '../region/protocol.ts'
 import { regionSupervisorActor } from '../region-supervisor/protocol.ts'
-import { StoreHeartbeat } from './heartbeat.ts'
+import { type StoreDeps, StoreHeartbeat } from './heartbeat.ts'
 import { Inventory } from './inventory.ts'
 import { type StoreProtocol, SURVEY_PAGE_PEERS, storeActor, storeRequests } from './protocol.ts'
 
@@ -34,11 +34,7 @@ const MAX_POSTPONED_REQUESTS = 1000
 
 type StoreCaller = Caller<void, string>
 
-export const defineStore = (
-  options: NodeActorOptions,
-  flare: FlareOptions,
-  nodeDeps: NodeActorDeps,
-) =>
+export const defineStore = (options: NodeActorOptions, flare: FlareOptions, nodeDeps: StoreDeps) =>
   defineActor({
     ...storeActor,
     placement: 'main',

@@ -15,6 +15,7 @@ import {
   driverActor,
   MAX_REGIONS_PER_MESSAGE,
 } from '../placement-driver/protocol.ts'
+import type { Coprocessor } from '../region/coprocessor.ts'
 import { regionActor } from '../region/protocol.ts'
 import type { Inventory } from './inventory.ts'
 import type { StoreReport } from './protocol.ts'
@@ -35,12 +36,14 @@ const FOLLOWERS_CHECKED_PER_HEARTBEAT = 8
 /** Unchanged quotas are resent this often, because a restarted peer has forgotten its quota. */
 const QUOTA_REFRESH_HEARTBEATS = 16
 
+export type StoreDeps = Pick<NodeActorDeps, 'disk'> & { readonly coprocessor: Coprocessor }
+
 export class StoreHeartbeat {
   readonly #context: Context
   readonly #inventory: Inventory
   readonly #options: NodeActorOptions
   readonly #flare: FlareOptions
-  readonly #nodeDeps: NodeActorDeps
+  readonly #nodeDeps: StoreDeps
   readonly #timer: Timer
   readonly #earlyTimer: Timer
   readonly #ledRegions = new Set<RegionId>()
@@ -64,7 +67,7 @@ export class StoreHeartbeat {
     inventory: Inventory,
     options: NodeActorOptions,
     flare: FlareOptions,
-    nodeDeps: NodeActorDeps,
+    nodeDeps: StoreDeps,
   ) {
     this.#context = context
     this.#inventory = inventory
@@ -180,7 +183,7 @@ export class StoreHeartbeat {
     meter.gauge('plasma_store_region_bytes', bytes)
     meter.gauge('plasma_flare_eventual_lag_seconds', lagMs / 1000)
     const { freeBytes } = this.#nodeDeps.disk()
-    const lacksCode = this.#nodeDeps.codeStatus?.().hasFailed ?? false
+    const lacksCode = this.#nodeDeps.coprocessor.hasFailed()
     return { peers: peers.length, leaders, bytes, ...this.#previousRequests, freeBytes, lacksCode }
   }
 

@@ -12,11 +12,8 @@ import { type Bytes, EMPTY } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
 import { BACKUP_SERVICE_PREFIX } from '../../../core/flaredb/placement/safe-point.ts'
 import type { NamespaceView } from '../../../core/flaredb/placement/types.ts'
-import {
-  ACTORS_NAMESPACE,
-  ACTORS_NAMESPACE_ID,
-} from '../../../core/flaredb/region/actors-namespace.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
+import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import { composeTs } from '../../../core/flaredb/region/timestamps.ts'
 import type { Namespace, NamespaceId, Timestamp } from '../../../core/flaredb/region/types.ts'
 import { defectOf } from '../../../formats/backup/defects.ts'
@@ -131,7 +128,7 @@ export class BackupReader {
 
   /**
    * The list follows the timestamp, so that it has every namespace that the snapshot has rows of. While
-   * regions of actors can use leased timestamps, a later write could be below it, so it begins again.
+   * the coprocessor can use leased timestamps, a later write could be below it, so it begins again.
    */
   #begin(next: () => void): void {
     const { timestamps, driver, external } = this.#clients
@@ -145,8 +142,10 @@ export class BackupReader {
         { kind: 'list-namespaces', name: undefined },
         this.#createBackoff(),
         andThen(fail, ({ namespaces }) => {
-          const hasActors = namespaces.some(({ namespace }) => namespace.id === ACTORS_NAMESPACE_ID)
-          if (hasActors && leaseMs > 0) {
+          const usesLeases = namespaces.some(
+            ({ namespace }) => namespace.id === RESERVED_NAMESPACE.id,
+          )
+          if (usesLeases && leaseMs > 0) {
             if (!external.after(leaseMs, () => this.#begin(next))) fail()
             return
           }
@@ -180,7 +179,7 @@ export class BackupReader {
 
   /** Its record is not in the backup. The rows of either mode can be restored as strong ones. */
   readonly #unknownNamespace = (id: NamespaceId): Listing => {
-    let name = id === ACTORS_NAMESPACE_ID ? ACTORS_NAMESPACE : `unknown-${id}`
+    let name = id === RESERVED_NAMESPACE.id ? RESERVED_NAMESPACE.name : `unknown-${id}`
     while (this.#known.namespaces.some(({ namespace }) => namespace.name === name)) name += '-0'
     const namespace = { id, name, mode: 'strong', modeEpoch: 0, to: undefined } as const
     return { namespace, quota: { bytes: 0, keys: 0 } }

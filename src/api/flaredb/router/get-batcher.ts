@@ -33,15 +33,14 @@ export class GetBatcher {
 
   constructor(clients: Clients) {
     this.#clients = clients
-    this.#batcher = new Batcher(clients.external, fits, ({ items: regions, callbacks }) => {
-      const byRegion = Map.groupBy(callbacks, (_, index) => regions[index] as RoutedRegion)
-      for (const [region, gets] of byRegion) this.#send(region, gets)
-    })
+    this.#batcher = new Batcher(clients.external, fits, ({ items: [region], callbacks }) =>
+      this.#send(region as RoutedRegion, callbacks),
+    )
   }
 
   add(region: RoutedRegion, get: PendingGet): void {
     if (get.backoff.remainingMs < BATCH_TIMEOUT_MS) get.sendAlone()
-    else this.#batcher.add(region, get.key.length, get)
+    else this.#batcher.add(region, get.key.length, get, region)
   }
 
   #send(region: RoutedRegion, gets: readonly PendingGet[]): void {

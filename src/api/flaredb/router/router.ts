@@ -9,7 +9,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type { NodeName } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE } from '../../../core/flaredb/region/actors-namespace.ts'
+import { RESERVED_NAMESPACE } from '../../../core/flaredb/region/reserved-namespace.ts'
 import type {
   IdempotencyKey,
   Namespace,
@@ -87,9 +87,9 @@ const COMMIT_UNDETERMINED = errorOutcome(
   'the reply to this commit was lost, so it may have been applied; read before writing again',
 )
 
-const RESERVED_NAMESPACE = errorOutcome(
+const RESERVED = errorOutcome(
   'invalid',
-  `namespace ${ACTORS_NAMESPACE} holds the durable actors; use "plasma actor" or the actor client`,
+  `namespace ${RESERVED_NAMESPACE.name} is reserved; ${RESERVED_NAMESPACE.advice}`,
 )
 
 interface Batchers {
@@ -246,7 +246,7 @@ export class FlareRouter {
     return feed
   }
 
-  /** Reads all namespaces, including that of durable actors. The router's timeout does not apply. */
+  /** Reads all namespaces, including the reserved one. The router's timeout does not apply. */
   backup(known: KnownCluster, limits = BACKUP_LIMITS): BackupReader {
     return new BackupReader(this.#clients, known, limits)
   }
@@ -343,8 +343,8 @@ export class FlareRouter {
     fail: OnFailure,
     run: (id: NamespaceId, backoff: TracedBackoff) => void,
   ): void {
-    if (name === ACTORS_NAMESPACE) {
-      fail(RESERVED_NAMESPACE)
+    if (name === RESERVED_NAMESPACE.name) {
+      fail(RESERVED)
       return
     }
     const { cache, timestamps } = this.#clients

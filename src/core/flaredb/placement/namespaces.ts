@@ -2,8 +2,8 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { peerId } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../region/actors-namespace.ts'
 import type { Quota } from '../region/limits.ts'
+import { RESERVED_NAMESPACE } from '../region/reserved-namespace.ts'
 import {
   type Namespace,
   type NamespaceId,
@@ -65,7 +65,10 @@ export function createNamespace(
   stores: readonly StoreRecord[],
 ): Namespace {
   const namespace: Namespace = {
-    id: name === ACTORS_NAMESPACE ? ACTORS_NAMESPACE_ID : namespaceId(ids.allocateNamespace()),
+    id:
+      name === RESERVED_NAMESPACE.name
+        ? RESERVED_NAMESPACE.id
+        : namespaceId(ids.allocateNamespace()),
     name,
     mode,
     modeEpoch: 1,

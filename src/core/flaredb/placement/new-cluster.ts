@@ -4,8 +4,8 @@
  */
 
 import type { NodeName } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../region/actors-namespace.ts'
 import type { ReplicaMeta } from '../region/replica-state.ts'
+import { RESERVED_NAMESPACE } from '../region/reserved-namespace.ts'
 import type { NamespaceId } from '../region/types.ts'
 import type { ClusterState } from './cluster-state.ts'
 import { type NamespaceRange, uncovered } from './recovery.ts'
@@ -39,7 +39,7 @@ export function restartOnStore(
   const byNamespace = Map.groupBy(regions, ({ descriptor }) => descriptor.namespace)
   // A lower ID without a record is that of a dropped namespace.
   const unknown = [...byNamespace].filter(([id]) =>
-    id === ACTORS_NAMESPACE_ID ? cluster.namespaceOf(id) === undefined : id >= nextNamespace,
+    id === RESERVED_NAMESPACE.id ? cluster.namespaceOf(id) === undefined : id >= nextNamespace,
   )
   for (const [id, held] of unknown) adoptNamespace(cluster, id, held)
   const usedIds = regions.flatMap(({ descriptor: { id, peers } }) => [
@@ -71,7 +71,7 @@ const highest = (numbers: readonly number[]): number => numbers.reduce((a, b) =>
 
 function adoptNamespace(cluster: ClusterState, id: NamespaceId, held: readonly LocalRegion[]) {
   const { mode, epoch } = held.map(({ mode }) => mode).reduce((a, b) => (b.epoch > a.epoch ? b : a))
-  let name = id === ACTORS_NAMESPACE_ID ? ACTORS_NAMESPACE : `recovered-${id}`
+  let name = id === RESERVED_NAMESPACE.id ? RESERVED_NAMESPACE.name : `recovered-${id}`
   while (cluster.namespaces.has(name)) name += '-1'
   const namespace = { id, name, mode, modeEpoch: epoch, to: undefined }
   const value = { namespace, quota: { bytes: 0, keys: 0 }, change: undefined }

@@ -7,7 +7,7 @@
  */
 
 import type { NodeName, PeerId } from '../../../base/ids.ts'
-import { ACTORS_NAMESPACE_ID } from '../region/actors-namespace.ts'
+import { RESERVED_NAMESPACE } from '../region/reserved-namespace.ts'
 import type { RegionId, RegionPeer } from '../region/types.ts'
 import { bestStore, type ClusterView, labelOverlap, scoreOf, voterStores } from './cluster-view.ts'
 import { storeOf } from './heartbeats.ts'
@@ -278,7 +278,7 @@ const canLead = (peer: RegionPeer, view: ClusterView): boolean =>
   view.isLive(peer) && storeOf(view.cluster, peer)?.state === 'up'
 
 const lacksCode = (store: NodeName, { descriptor }: RegionInfo, { cluster }: ClusterView) =>
-  descriptor.namespace === ACTORS_NAMESPACE_ID && cluster.lastHeartbeat(store)?.load.lacksCode
+  descriptor.namespace === RESERVED_NAMESPACE.id && cluster.lastHeartbeat(store)?.load.lacksCode
 
 const NO_SUCCESSOR = 'no other replica is eligible to lead'
 

@@ -52,7 +52,7 @@ export const storeLoad = struct({
   /** Requests per second since the last heartbeat. */
   writes: count,
   reads: count,
-  /** Its node cannot run the deployed code, so it should lead no region of actors. */
+  /** Its coprocessor has failed, so it should lead no region of the reserved namespace. */
   lacksCode: bool,
 })
 

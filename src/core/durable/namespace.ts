@@ -4,11 +4,10 @@
  */
 
 import type { Bytes } from '../../../base/bytes.ts'
-import { namespaceId } from './types.ts'
+import { RESERVED_NAMESPACE } from '../flaredb/region/reserved-namespace.ts'
 
-/** Users cannot create a namespace with this name or ID. It is created on first use. */
-export const ACTORS_NAMESPACE = '_actors'
-export const ACTORS_NAMESPACE_ID = namespaceId(0)
+export const ACTORS_NAMESPACE = RESERVED_NAMESPACE.name
+export const ACTORS_NAMESPACE_ID = RESERVED_NAMESPACE.id
 
 /** A region's start key is part of the keys of its index. */
 const MAX_SPLIT_KEY_BYTES = 1024
