@@ -2,8 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { it, type TestContext } from 'node:test'
+import { brotliDecompressSync } from 'node:zlib'
+import { connect } from '../../src/client/index.ts'
 import { RECORDED_WRITES, RELEASES } from '../releases/releases.ts'
 import { connectServices } from '../releases/services.ts'
 import { TestCluster } from '../support/cluster.ts'
@@ -46,3 +49,40 @@ for (const { release, isUpgradable, apiKey, directory } of RELEASES) {
     assert.equal(status, 0, output.join(''))
   })
 }
+
+// In this directory of 0.2.0, 257 clients have each deposited 1 eight times, and acknowledged no result. The actor has
+// evicted the first, and is at its limits of sessions and of results. `calls.json` has each call's ID and reply.
+it('deduplicates retries against a full session table of 0.2.0', async (t) => {
+  const cluster = await TestCluster.create({ nodes: 1, sets: ['access=iam'] })
+  t.after(() => cluster.stop())
+  const archive = readFileSync(join(import.meta.dirname, '../releases/0.2.0/sessions.tar.br'))
+  execFileSync('tar', ['-xf', '-', '-C', cluster.directory], {
+    input: brotliDecompressSync(archive),
+  })
+  const { token, calls } = JSON.parse(readFileSync(join(cluster.directory, 'calls.json'), 'utf8'))
+  await cluster.startNode(0)
+  const client = connect({ endpoints: cluster.endpoints, token, timeoutMs: 30_000 })
+  t.after(() => client.close())
+  const deposit = (callId?: string) =>
+    client.actors.call('account', 'full', 'deposit', 1, { callId })
+  const retry = async ([callId, reply]: [string, number]) =>
+    assert.equal(await deposit(callId), reply)
+  async function retryAll(): Promise<void> {
+    await assert.rejects(retry(calls[0]), /no longer has the results/)
+    for (let i = 8; i < calls.length; i += 256)
+      await Promise.all(calls.slice(i, i + 256).map(retry))
+  }
+
+  await retryAll()
+  cluster.token = token
+  await cluster.run(['upgrade', 'finalize'])
+  let balance = calls.length
+  // A part of the table moves to rows, and then the rest.
+  for (const count of [4, 40]) {
+    await cluster.kill(0)
+    await cluster.startNode(0)
+    await retryAll()
+    for (let i = 0; i < count; i++) assert.equal(await deposit(), ++balance)
+  }
+  await retryAll()
+})

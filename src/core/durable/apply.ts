@@ -17,7 +17,7 @@ import {
   run,
 } from './run.ts'
 import { applyOutcome, consume, setAside } from './run-tasks.ts'
-import { storeTable, tableWith } from './session-rows.ts'
+import { inlineBytes, storeTable, tableWith } from './session-rows.ts'
 import { addResult, lookUpResult } from './sessions.ts'
 import { addTask, NEW_TASK, takeDeadLetter } from './tasks.ts'
 import type { ActorId, CallResult } from './types.ts'
@@ -74,7 +74,8 @@ export function applyCall(
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return applied
   if (once !== undefined) storeKey(once, outcome, environment)
-  const stored = storeTable(addResult(table, id, outcome, environment.limits), record, environment)
+  const added = addResult(table, id, outcome, environment.limits, inlineBytes(environment))
+  const stored = storeTable(added, record, environment)
   const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
   return { record: { ...stored, evictMs }, outcome }
 }

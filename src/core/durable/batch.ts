@@ -74,7 +74,8 @@ export class Batch {
 
   /** Writes a row other than a record. The index entries that `finish` derives take precedence. */
   readonly write = (row: KeyText, value: Bytes | undefined): void => {
-    this.#bytes += ROW_BYTES + row.length + (value?.length ?? 0)
+    if (!this.#writes.has(row)) this.#bytes += ROW_BYTES + row.length
+    this.#bytes += (value?.length ?? 0) - (this.#writes.get(row)?.length ?? 0)
     this.#writes.set(row, value)
   }
 

@@ -3,7 +3,7 @@
 import { VERSION_0_3 } from '../../base/versions.ts'
 import type { DurableLimits } from './limits.ts'
 import type { ActorRecord, Task } from './record.ts'
-import { findQueue, readTask, replaceTask, type TaskRows } from './tasks.ts'
+import { findQueue, readTask, replaceTask, setQueue, type TaskRows } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
 /** Leases end at multiples of this part of their duration, so that one commit finds many that have ended. */
@@ -46,7 +46,7 @@ export function startEffects(
   ids: readonly number[],
   environment: EffectEnvironment,
 ): ActorRecord {
-  const { rows, nowMs } = environment
+  const { rows, nowMs, limits } = environment
   let record = before
   for (const id of ids) {
     const task = readTask(rows, id)
@@ -54,8 +54,16 @@ export function startEffects(
     if (task?.type !== 'effect') continue
     const isFirst = (findQueue(record, task.handler)?.firstMs ?? Infinity) > nowMs
     const attempt = leased(task, environment)
-    const isClaimed = isFirst && environment.claim({ kind, key }, attempt) === 'claimed'
-    record = replaceTask(record, rows, task, isClaimed ? attempt : { ...task, dueMs: nowMs })
+    const claim = isFirst && environment.claim({ kind, key }, attempt)
+    record = replaceTask(
+      record,
+      rows,
+      task,
+      claim === 'claimed' ? attempt : { ...task, dueMs: nowMs },
+    )
+    // It is resumed when a place is free, so a wake-up now would only cost a commit.
+    if (claim === 'blocked')
+      record = setQueue(record, task.handler, { wakeMs: nowMs + limits.retryMs })
   }
   return record
 }

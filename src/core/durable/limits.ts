@@ -79,7 +79,7 @@ export interface DurableLimits {
   readonly pageRows: number
   /** Sessions per actor, before cluster version 22. */
   readonly sessions: number
-  /** The stored replies of the sessions in an actor's record. */
+  /** The stored replies of one session, and about those of all in an actor's record. */
   readonly sessionBytes: number
   /** The sessions that an actor keeps in its record, besides the latest. */
   readonly inlineSessionBytes: number

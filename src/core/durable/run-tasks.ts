@@ -24,6 +24,7 @@ import {
   removeTask,
   replaceTask,
   resultOf,
+  setQueue,
 } from './tasks.ts'
 import type { ActorId } from './types.ts'
 
@@ -163,15 +164,6 @@ export function applyQueue(
     record = next
   }
 }
-
-const setQueue = (
-  record: ActorRecord,
-  name: string,
-  change: Partial<ActorRecord['queues'][number]>,
-) => ({
-  ...record,
-  queues: record.queues.map((each) => (each.name === name ? { ...each, ...change } : each)),
-})
 
 const waitUntilMs = (sinceMs: number, { nowMs, limits: { retryMs } }: Environment): number =>
   nowMs + Math.min(MAX_WAIT_FACTOR * retryMs, Math.max(retryMs, nowMs - sinceMs))

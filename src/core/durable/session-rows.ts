@@ -22,11 +22,15 @@ import { evict } from './sessions.ts'
 
 /** The latest session may be larger than the others together, so that a busy client needs no row. */
 const LATEST_FACTOR = 16
-/** A table of Plasma 0.2.0 moves over several calls. */
-const MAX_MOVED = 8
+/** A table of Plasma 0.2.0 moves over several calls. Any other has fewer sessions than this. */
+const MAX_MOVED = 16
 const SWEEP_ROWS = 64
 
 const sizeOf = ({ results }: Session): number => 16 + 8 * results.length + sumBytes(results)
+
+/** The most that stays in a record. */
+export const inlineBytes = ({ limits }: Environment): number =>
+  (LATEST_FACTOR + 1) * limits.inlineSessionBytes
 
 /** Returns the record's table, with this session if it has a row. That row may be missed. */
 export function tableWith(

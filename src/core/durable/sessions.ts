@@ -21,17 +21,18 @@ export function lookUpResult(
   return key.sequence < session.ackedBelow ? 'expired' : 'new'
 }
 
-/** Adds the result of a `new` call. Its session becomes the last. */
+/** Adds the result of a `new` call. Its session becomes the last. The replies of others may take `spareBytes` beyond the limit. */
 export function addResult(
   table: SessionTable,
   key: IdempotencyKey,
   result: CallResult,
-  limits: DurableLimits,
+  { sessionBytes }: DurableLimits,
+  spareBytes = 0,
 ): SessionTable {
   const known = table.sessions.findLast(({ id }) => id === key.session)
   const sessions = table.sessions.filter((session) => session !== known)
-  sessions.push(addToSession(known, key, result))
-  return { sessions: dropReplies(sessions, limits.sessionBytes), evicted: table.evicted }
+  sessions.push(...dropReplies([addToSession(known, key, result)], sessionBytes))
+  return { sessions: dropReplies(sessions, sessionBytes + spareBytes), evicted: table.evicted }
 }
 
 /** Evicts the least recently used sessions until at most `maxSessions` are left. */

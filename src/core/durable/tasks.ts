@@ -88,6 +88,15 @@ export const replaceTask = (record: ActorRecord, rows: TaskRows, old: Task, task
 export const findQueue = ({ queues }: ActorRecord, name: string) =>
   queues.find((each) => each.name === name)
 
+export const setQueue = (
+  record: ActorRecord,
+  name: string,
+  change: Partial<ActorRecord['queues'][number]>,
+) => ({
+  ...record,
+  queues: record.queues.map((each) => (each.name === name ? { ...each, ...change } : each)),
+})
+
 export function addDeadLetter(record: ActorRecord, rows: TaskRows, task: Task): ActorRecord {
   rows.set(deadLetterRow(rows.actor, task.id), taskRecord.encode({ ...task, dueMs: undefined }))
   return {

@@ -24,6 +24,8 @@ const step = defineEffect({
   name: 'step',
   input: z.int(),
   output: z.int(),
+  // Each step of a chain then needs the place of the one before.
+  concurrency: 1,
   run: async (n) => n - 1,
 })
 
@@ -51,6 +53,7 @@ const subject: DurableActor = defineDurableActor({
       if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
       else state.count++
     }),
+    page: handler(z.void(), () => 'x'.repeat(1000)),
     fill: handler(z.void(), (state, _, { collections }) => {
       collections.rows.put(`${state.count++}`, 1)
       return 'a long reply'.repeat(1000)
@@ -162,3 +165,16 @@ for (const regions of [1, 2]) {
     assert.deepEqual((await world.snapshot('subject/a'))?.outbox, [])
   })
 }
+
+test("a client's concurrent calls share a commit, also if their replies need a row", async (t) => {
+  const world = new DurableWorld({ nodes: 1, actors: [subject] })
+  await world.call('subject/a', 'call')
+  const first = await world.newCall('subject/a', 'page')
+  const calls = Array.from({ length: 40 }, (_, i) => ({
+    ...first,
+    id: { ...first.id, sequence: i + 1 },
+  }))
+  const take = countCosts(t)
+  for (const outcome of await world.sendAll(calls)) unwrap(outcome)
+  assert.equal(take()[0], 1)
+})

@@ -12,6 +12,7 @@ const counter = defineDurableActor({
   state: z.object({ count: z.int().default(0) }),
   handlers: {
     add: handler(z.void(), (state) => ++state.count),
+    long: handler(z.void(), () => 'x'.repeat(65_534)),
     close: handler(z.void(), (_, __, { deleteSelf }) => deleteSelf()),
   },
 })
@@ -84,4 +85,17 @@ test('the row that a session has left behind does not outlast it in a deleted ac
   }
   assert.deepEqual(await repliesTo([first]), ['session-expired'])
   assert.equal(await world.snapshot('counter/a'), undefined)
+})
+
+test("one client's long replies do not displace those of others", async () => {
+  const { repliesTo, newCalls } = setUp()
+  const [first = assert.fail(), ...others] = await newCalls(9)
+  const long = { ...first, handler: 'long' }
+  const calls = [long, ...others, nextOf(long)]
+  const lengths = []
+  for (const call of calls) lengths.push((await repliesTo([call]))[0]?.length)
+  assert.deepEqual(
+    (await repliesTo(calls)).map(({ length }) => length),
+    lengths,
+  )
 })

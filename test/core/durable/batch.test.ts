@@ -66,7 +66,10 @@ function largestRecord(): ActorRecord {
   for (let i = 0; i < 2 * limits.MAX_RESULTS; i++) {
     const key = { session: timestamp(BigInt(1 + (i >> 3))), sequence: NOW + i, ackedBelow: NOW }
     const result = { type: 'returned', reply: 'r'.repeat(100) } as const
-    record = { ...record, ...evict(addResult(record, key, result, limits.DURABLE_LIMITS), 256) }
+    record = {
+      ...record,
+      ...evict(addResult(record, key, result, limits.DURABLE_LIMITS, 4096), 256),
+    }
   }
   return record
 }

@@ -42,6 +42,10 @@ export class Claims {
     return 'blocked'
   }
 
+  beforeResult(actor: ActorId, task: number): void {
+    this.#runner.beforeResult(actor, task)
+  }
+
   onResult(actor: ActorId, task: number): void {
     this.#runner.onResult(actor, task)
   }

@@ -41,7 +41,7 @@ interface Pool {
   nextLogMs: number
 }
 
-/** It keeps its place until its last report has arrived. */
+/** It keeps its place until its result handler runs, or its last report has arrived. */
 interface Attempt extends Claim {
   readonly token: number
   readonly deadlineMs: number
@@ -49,6 +49,7 @@ interface Attempt extends Claim {
   /** Undefined once it has ended. */
   abort: ReturnType<StartAttempt> | undefined
   latest: Report | undefined
+  hasPlace: boolean
 }
 
 interface Report extends BatchItem {
@@ -123,15 +124,15 @@ export class EffectRunner {
     this.#resume(effect, pool)
   }
 
-  /** Gives no more places. Returns the number of those that are taken. */
+  /** Gives no more places. Returns the number of claims and attempts that are left. */
   retire(): number {
     this.#isRetired = true
-    return this.#used
+    return this.unstarted + this.#attempts.size
   }
 
   /** The places whose claims are not committed yet. */
   get unstarted(): number {
-    return this.#used - this.#attempts.size
+    return this.#used - [...this.#attempts.values()].filter(({ hasPlace }) => hasPlace).length
   }
 
   /** From now on `forward` takes care of the reports, including those that have no reply yet. */
@@ -160,6 +161,7 @@ export class EffectRunner {
       timer: context.createTimer(() => this.#onTimer(attempt)),
       abort: this.#start?.(claim, context.self, token),
       latest: undefined,
+      hasPlace: true,
     }
     if (claim.task.attempts > 1) context.mark('durable.effect-repeated')
     this.#attempts.set(token, attempt)
@@ -170,6 +172,12 @@ export class EffectRunner {
   /** Whether an attempt of the task runs, or has ended and is not reported yet. */
   has(actor: ActorId, task: number): boolean {
     return this.#byTask.has(idOf(actor, task))
+  }
+
+  /** Frees the place of an attempt that has ended, so that its result handler can claim the next step in the same commit. */
+  beforeResult(actor: ActorId, task: number): void {
+    const attempt = this.#byTask.get(idOf(actor, task))
+    if (attempt !== undefined && attempt.abort === undefined) this.#leave(attempt)
   }
 
   /** The task has its result, so an attempt that still runs is of no use. */
@@ -271,6 +279,12 @@ export class EffectRunner {
     attempt.abort = undefined
     attempt.latest = undefined
     attempt.timer.cancel()
-    this.release(attempt.effect)
+    this.#leave(attempt)
+    this.#resume(attempt.effect, this.#pool(attempt.effect))
+  }
+
+  #leave(attempt: Attempt): void {
+    if (attempt.hasPlace) this.#pool(attempt.effect).used--
+    attempt.hasPlace = false
   }
 }

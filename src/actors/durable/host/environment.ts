@@ -122,6 +122,7 @@ export class HostEnvironment implements Environment {
     const replay = (isUsable && queued.replay) || { nowMs: context.wallMs, random: [], runs: 0 }
     queued.replay = undefined
     if (++replay.runs > MAX_RUNS) return TOO_MANY_RUNS
+    if (invocation.source === 'result') this.#claims.beforeResult(invocation, invocation.task ?? 0)
     let drawn = 0
     const random = (bound: number): number => (replay.random[drawn++] ??= context.random(bound))
     const { nowMs } = replay
