@@ -5,6 +5,7 @@
 
 import type { Bytes } from '../../../base/bytes.ts'
 import type {
+  RegionClock,
   RegionCommand,
   RegionDescriptor,
   RegionEpoch,
@@ -18,14 +19,25 @@ import {
   handleAll,
   type Protocol,
 } from '../../../runtime/index.ts'
-import type { CommandCaller, WriteOptions } from './commands.ts'
+import type { CommandCaller } from './commands.ts'
 import type { ReadCaller } from './reads.ts'
 
 export interface Coprocessor {
   /** The errors of its requests must include `RegionError`. */
   readonly protocol: Protocol
-  /** Called for each peer that starts. Returns undefined if the region is of no concern. */
-  attach(region: CoprocessedRegion): AttachedCoprocessor | undefined
+  readonly keyGroups: KeyGroups
+  /** While it has failed on this node, its regions get other leaders. */
+  hasFailed(): boolean
+  /** Called for each peer of the reserved namespace that starts. */
+  attach(region: CoprocessedRegion): AttachedCoprocessor
+}
+
+/** Rows that must stay in one region. */
+export interface KeyGroups {
+  /** The highest key at or below a row's at which a region may begin. */
+  splitKeyOf(row: Bytes): Bytes
+  /** Returns an error message if a region may not begin at `key`. */
+  checkSplitKey(key: Bytes): string | undefined
 }
 
 export interface AttachedCoprocessor {
@@ -51,12 +63,16 @@ export interface CoprocessedRegion {
     linearizable: boolean,
     caller: ReadCaller,
   ): void
-  /** Takes one quorum round, or two with `needsNewTimestamp`. See `Commands.onLeasedWrite`. */
+  /** See `Commands.onLeasedWrite`. With `freesSpace` it is admitted like a deletion, although it has puts. */
   write(
     request: { readonly epoch: RegionEpoch; readonly command: RegionCommand },
-    options: WriteOptions,
+    freesSpace: boolean,
     caller: CommandCaller,
   ): void
+  /** Undefined unless the peer serves. */
+  clock(): RegionClock | undefined
+  /** No snapshot will have a later write without the commits so far of the region that has this clock. */
+  follow(clock: RegionClock | undefined): void
   /** Counts one request that it serves itself, so that a hot region splits. */
   addRequest(key: Bytes): void
   /** Counts as the region's load. See `RegionLoad.addWork`. */
