@@ -14,9 +14,9 @@ import { type Bytes, type KeyText, keyText } from '../../src/base/bytes.ts'
 import type { RowWrites } from '../../src/core/durable/batch.ts'
 import { decodeRowKey, type RowKey } from '../../src/core/durable/collection-keys.ts'
 import { actorOfRow, actorRow, collectionRange, parseRow } from '../../src/core/durable/keys.ts'
+import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import { type ActorRecord, actorRecord, rowRecord } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
-import { ACTORS_NAMESPACE_ID } from '../../src/core/flaredb/region/actors-namespace.ts'
 import { type ActorDefinition, ScopedContext } from '../../src/runtime/index.ts'
 import type { StoreOp } from '../../src/storage/store.ts'
 import { versionNamespace } from '../engine/checkers/regions/version-observer.ts'
@@ -103,6 +103,8 @@ export class CommittedStates {
   digest = 0
   /** Called for each new state, with its version. */
   onVersion: ((key: string, commitTs: bigint, state: unknown) => void) | undefined
+  /** Called for each version of any row that a replica writes. */
+  onWrite: ((key: Bytes, value: Bytes) => void) | undefined
   /** The actors with messages, timers, tasks or rows to delete. */
   readonly busy = new Map<string, Committed>()
   /** By kind and key. */
@@ -191,6 +193,7 @@ export class CommittedStates {
     const changed = new Set<string>()
     for (const op of ops) {
       if (op.type !== 'put' || versionNamespace(op.key) !== ACTORS_NAMESPACE_ID) continue
+      this.onWrite?.(op.key, op.value)
       const { key, commitTs } = versionOf(op.key)
       const row = parseRow(key)
       if (row.type !== 'record' && row.type !== 'row') continue

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { GarbageCollector } from '../../../src/actors/flaredb/region/garbage-collector.ts'
+import { TimestampBatcher } from '../../../src/actors/flaredb/region/timestamp-batcher.ts'
 import {
   collection,
   type DurableActor,
@@ -22,6 +23,8 @@ const step = defineEffect({
   name: 'step',
   input: z.int(),
   output: z.int(),
+  // Each step of a chain then needs the place of the one before.
+  concurrency: 1,
   run: async (n) => n - 1,
 })
 
@@ -44,21 +47,19 @@ const subject: DurableActor = defineDurableActor({
     }),
     effect: handler(z.void(), (_, __, { run }) => void run(step, 1, { onResult: 'next' })),
     chain: handler(z.void(), (_, __, { run }) => void run(step, 10, { onResult: 'next' })),
+    page: handler(z.void(), () => 'x'.repeat(1000)),
     fill: handler(z.void(), (state, _, { collections }) => {
       collections.rows.put(`${state.count++}`, 1)
       return 'a long reply'.repeat(1000)
     }),
   },
-  results: {
+results: {
     answered: { of: z.int(), run: (state) => void state.count++ },
-    next: {
-      of: step,
-      run(state, result, { run }) {
-        if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
-        else state.count++
-      },
-    },
-  },
+    next: { of: step, run(state, result, { run }) {
+      if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
+      else state.count++
+    } },
+},
 })
 
 /**
@@ -119,11 +120,10 @@ function countCosts(t: TestContext) {
     const commits = writes.mock.calls.map(({ arguments: [rows] }) => rows as RowWrites)
     const rows = commits.flatMap((each) => [...each])
     const bytes = rows.reduce((sum, [key, value]) => sum + key.length + (value?.length ?? 0), 0)
-    const awaited = writes.mock.calls.filter(({ arguments: all }) => all[2]?.needsNewTimestamp)
     const costs = [commits.length, read, rows.length, bytes]
     writes.mock.resetCalls()
     read = 0
-    return { costs, oracleRounds: awaited.length }
+    return costs
   }
 }
 
@@ -139,12 +139,43 @@ for (const key of ['new', 'old']) {
     for (const [operation, budget] of Object.entries(BUDGETS)) {
       await call(key, operation)
       await settle()
-      const { costs, oracleRounds } = take()
+      const costs = take()
       assert.ok(
         costs.every((cost, i) => cost <= (budget[i] as number)),
         `${operation} costs ${costs}; the budget is ${budget}`,
       )
-      assert.equal(oracleRounds, 0, operation)
     }
   })
 }
+
+for (const regions of [1, 2]) {
+  test(`no operation waits for the oracle in ${regions} regions that are in use`, async (t) => {
+    const world = new DurableWorld({ nodes: 1, actors: [subject] })
+    const call = clientOf(world, await world.newCall('subject/any', 'call'))
+    await call('a', 'call')
+    if (regions === 2) await world.splitAt("subject/a's")
+    await call('a', 'call')
+    await call("a's peer", 'call')
+    const waits = t.mock.method(TimestampBatcher.prototype, 'add')
+    for (const operation of Object.keys(BUDGETS)) {
+      await call('a', operation)
+      await world.cluster.world.advance(100)
+      assert.equal(waits.mock.callCount(), 0, operation)
+    }
+    assert.deepEqual(await world.state("subject/a's peer"), { count: 3 })
+    assert.deepEqual((await world.snapshot('subject/a'))?.outbox, [])
+  })
+}
+
+test("a client's concurrent calls share a commit, also if their replies need a row", async (t) => {
+  const world = new DurableWorld({ nodes: 1, actors: [subject] })
+  await world.call('subject/a', 'call')
+  const first = await world.newCall('subject/a', 'page')
+  const calls = Array.from({ length: 40 }, (_, i) => ({
+    ...first,
+    id: { ...first.id, sequence: i + 1 },
+  }))
+  const take = countCosts(t)
+  for (const outcome of await world.sendAll(calls)) unwrap(outcome)
+  assert.equal(take()[0], 1)
+})
