@@ -1,4 +1,4 @@
-/** The actors that the nodes of the benchmark load. They use only `plasma-cluster/actors`. */
+/** The actors that the nodes of the benchmark load. They use only the package's exports. */
 
 import { z } from 'zod'
 import {
@@ -9,6 +9,7 @@ import {
   handler,
   query,
 } from '../src/actors/index.ts'
+import { defineWorkflow } from '../src/workflows/index.ts'
 
 /** A fixed amount of work, because a handler that waited for the clock would need no core. */
 const COMPUTE_STEPS = 5_000_000
@@ -94,6 +95,17 @@ export const chain: DurableActor = defineDurableActor({
         else emit('finished', result.value.done)
       },
     },
+  },
+})
+
+export const sequence = defineWorkflow({
+  kind: 'sequence',
+  input: progress,
+  effects: [step],
+  *run(input, flow) {
+    let last = input
+    while (last.done < last.steps) last = yield* flow.run('step', step, last)
+    return last.done
   },
 })
 

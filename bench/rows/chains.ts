@@ -1,4 +1,4 @@
-/** Work that takes ten durable steps in a row: effects, beside Restate and DBOS, and messages. */
+/** Work that takes ten durable steps in a row: effects and a workflow, beside Restate and DBOS, and messages. */
 
 import { type Cluster, retry } from '../cluster.ts'
 import type { Peer } from '../peers/peer.ts'
@@ -8,7 +8,7 @@ import { closedLoop, cycle, expectCount, type Row, type Workload } from './row.t
 const STEPS = 10
 const IN_FLIGHT = 100
 
-type Handler = 'effects' | 'messages'
+type Handler = 'effects' | 'workflow' | 'messages'
 /** Resolves to the number of steps, once the last is durable. */
 type Run = (connection: number) => Promise<number>
 
@@ -20,7 +20,13 @@ function onPlasma(cluster: Cluster, handler: Handler): Run {
   return async (connection) => {
     const actors = cycle(clients, connection)
     const key = `${prefix}-${runs++}`
-    await actors.call('chain', key, handler, { done: 0, steps: STEPS, origin: key })
+    const input = { done: 0, steps: STEPS, origin: key }
+    if (handler === 'workflow') {
+      const run = actors.workflow('sequence', key)
+      await run.start(input)
+      return Number(await run.result())
+    }
+    await actors.call('chain', key, handler, input)
     for await (const { data } of actors.subscribe('chain', key, { after: 0 })) return Number(data)
     throw new Error('the subscription has ended')
   }
@@ -48,7 +54,7 @@ function chainRow(handler: Handler, nodes: 1 | 3, callers: number, peers: readon
   const what = handler === 'effects' ? 'steps' : handler
   return {
     name: `durable-${what}-${word}-${callers === 1 ? 'single' : callers}`,
-    title: `Ten ${what} in a row on ${where}, ${callers === 1 ? 'one client' : `${callers} in flight`}`,
+    title: `Ten ${handler === 'workflow' ? 'steps of a workflow' : `${what} in a row`} on ${where}, ${callers === 1 ? 'one client' : `${callers} in flight`}`,
     metric: 'rate',
     cluster: `chains on ${where}`,
     nodes,
@@ -62,6 +68,8 @@ function chainRow(handler: Handler, nodes: 1 | 3, callers: number, peers: readon
 export const CHAIN_ROWS: readonly Row[] = [
   chainRow('effects', 1, IN_FLIGHT, ['restate', 'dbos']),
   chainRow('effects', 1, 1, ['restate', 'dbos']),
+  chainRow('workflow', 1, IN_FLIGHT, ['restate', 'dbos']),
+  chainRow('workflow', 1, 1, ['restate', 'dbos']),
   chainRow('messages', 1, IN_FLIGHT, []),
   chainRow('effects', 3, IN_FLIGHT, ['restate']),
   chainRow('effects', 3, 1, ['restate']),
