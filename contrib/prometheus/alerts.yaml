@@ -137,6 +137,13 @@ groups:
           summary: "Actors of kind {{ $labels.kind }} have new dead letters"
           description: List them with plasma actor dead-letters. Fix the cause, and replay or discard them.
 
+      - alert: PlasmaReportedErrors
+        expr: sum by (job, kind) (increase(plasma_actor_reported_errors_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Kind {{ $labels.kind }} has newly parked runs, or has reported other errors"
+          description: The log has the stack. List the runs with plasma workflow list KIND --status parked, and deploy a fix.
+
       - alert: PlasmaDeploymentFailed
         expr: plasma_deployment_failed > 0
         labels: { severity: critical }

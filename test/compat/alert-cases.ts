@@ -35,6 +35,7 @@ export const FIRING: Readonly<Record<string, Readonly<Record<string, string>>>> 
   PlasmaBackupTooOld: { 'plasma_backup_age_seconds{}': '7200+60x70' },
   PlasmaBackupFailed: { 'plasma_backup_failures_total{}': '0x60 1x10' },
   PlasmaGarbageCollectionStalled: { 'plasma_placement_safe_point_age_ms{}': '7200000+60000x70' },
+  PlasmaReportedErrors: { 'plasma_actor_reported_errors_total{kind="order"}': '0x60 1x10' },
   PlasmaDeadLetters: { 'plasma_actor_dead_letters_total{kind="order"}': '0x60 1x10' },
   PlasmaDeploymentFailed: { 'plasma_deployment_failed{}': '1x70' },
   PlasmaAuditChainDamaged: { 'plasma_audit_changes_damaged_total{}': '1x70' },

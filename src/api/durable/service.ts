@@ -89,6 +89,7 @@ export function actorService(
     meter.gauge(`plasma_actor_kind_info{kind="${kind}",type="durable"}`, value)
     // Prometheus's increase() would miss the first one.
     meter.count(`plasma_actor_dead_letters_total{kind="${kind}"}`, 0)
+    meter.count(`plasma_actor_reported_errors_total{kind="${kind}"}`, 0)
   }
   catalog.onChange = (before) => {
     for (const kind of before.kinds.keys()) publish(kind, 0)
