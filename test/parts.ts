@@ -22,7 +22,7 @@ const PROCESSES = { timeoutMinutes: 10, needsBuild: true }
 export const PARTS: readonly Part[] = [
   { name: 'units', files: '**', concurrency: 3, timeoutMinutes: 2, quick: true },
   { name: 'sim', files: '{test/sim,examples}/**', concurrency: 2, timeoutMinutes: 4, quick: true },
-  { name: 'actors', files: 'test/actors/**', concurrency: 2, timeoutMinutes: 2 },
+  { name: 'actors', files: 'test/{actors,workflows}/**', concurrency: 2, timeoutMinutes: 2 },
   { name: 'api', files: 'test/api/**', concurrency: 3, timeoutMinutes: 2 },
   { name: 'slow', files: '{**/*.slow.test.ts,test/fuzz/**}', concurrency: 2, timeoutMinutes: 4 },
   { name: 'slow-sim', files: 'test/sim/**/*.slow.test.ts', concurrency: 2, timeoutMinutes: 10 },

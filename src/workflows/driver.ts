@@ -2,7 +2,8 @@
  * One handler's work on a run: it replays what is not in memory, records what has happened, and begins the steps that
  * follow, all in one commit.
  *
- * A handler that is discarded after it has advanced the code costs a whole replay. So it reads all its rows first.
+ * A handler that is discarded after it has advanced the code costs a whole replay. So it reads all its rows first, and
+ * sends nothing into a full outbox.
  */
 
 import { type ApplicationError, declareDurableActor, strictJson, z } from 'plasma-cluster/actors'
@@ -28,9 +29,13 @@ const MAX_STACK_LENGTH = 1500
 const SHOWN_STEPS = 10
 /** A parked run looks for new code after this share of the time that it has waited. */
 const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
+const STALL = { firstMs: 10, maxMs: 10_000 }
+const SENDING = ['request', 'send', 'child', 'result', 'limit']
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000
 
 export type Settings = WorkflowOptions & { readonly keepMs: number }
+/** `later`: the next thing needs another handler. `stalled`: it needs space in the outbox. */
+type Progress = 'acted' | 'later' | 'stalled' | 'idle'
 type StoredSignal = ReturnType<RunContext['collections']['signals']['range']>[number]
 
 /** Replaces the journal. `input` is the output of its schema. Returns the bytes written. */
@@ -145,19 +150,24 @@ class Driver {
     if (state.status === 'parked')
       Object.assign(state, { status: 'running', error: undefined, parkedMs: undefined })
     state.waitingFor = execution.steps.waitingFor(SHOWN_STEPS)
-    this.#setWakeUp()
+    if (progress === 'idle') this.#setWakeUp()
+    if (this.#lines.length > 0) execution.stalls = 0
     if (progress === 'later') context.setTimer('proceed', 0)
+    if (progress === 'stalled')
+      context.setTimer('proceed', Math.min(STALL.maxMs, STALL.firstMs * 2 ** execution.stalls++))
     if (outcome !== undefined) this.#finish(outcome)
   }
 
-  /** Does the next thing that the code waits for. `later`: that needs another handler. */
-  #act(): 'acted' | 'later' | 'idle' {
+  /** Does the next thing that the code waits for. */
+  #act(): Progress {
     const { steps, failure } = this.#execution
     if (failure !== undefined) throw failure
     if (this.#spentBytes >= BUDGET_BYTES) return 'later'
     const [step] = steps.todo
     if (step === undefined) return this.#endFirstWait()
     if (pendingTask(step) !== undefined && !this.#cancelled.has(step)) return 'later'
+    if (sends(step) && this.#spentBytes + 2 * this.#context.unsentBytes >= BUDGET_BYTES)
+      return 'stalled'
     try {
       if (step.start === undefined) this.#begin(step)
       else this.#stop(step.start)
@@ -192,7 +202,7 @@ class Driver {
   }
 
   /** Goes by when signals arrived and sleeps were due, so that a late handler does not change who wins a race. */
-  #endFirstWait(): 'acted' | 'later' | 'idle' {
+  #endFirstWait(): Progress {
     const { nowMs, collections } = this.#context
     let first: { id: string; order: number; atMs: number; signal?: StoredSignal } | undefined
     for (const { id, start } of this.#execution.steps.passive) {
@@ -264,6 +274,9 @@ class Driver {
     context.setTimer('wake', Math.min(RETRY.maxMs, Math.max(RETRY.minMs, delayMs)))
   }
 }
+
+const sends = ({ start, command }: OpenStep): boolean =>
+  start ? start.onStop !== undefined : SENDING.includes(command?.type ?? '')
 
 const pendingTask = ({ start, end }: OpenStep): number | undefined =>
   end === undefined ? start?.task : undefined

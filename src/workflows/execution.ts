@@ -22,6 +22,8 @@ export class Execution {
   readonly steps: StepTable
   /** Set once the code has ended. */
   ending: Ending | undefined
+  /** The handlers in a row that have found the outbox full. */
+  stalls = 0
   readonly #workflow: WorkflowOptions
   readonly #key: string
   readonly #identity: Identity

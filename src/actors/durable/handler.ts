@@ -99,6 +99,8 @@ export interface DurableContext<
   /** Short for `caller.actor`. */
   readonly sender: ActorId | undefined
   readonly collections: Collections<C>
+  /** Of the earlier messages that are not delivered yet. A handler that sends while there are many is discarded, and must wait. */
+  readonly unsentBytes: number
   /**
    * Sends a one-way message, as in `context.send(account, 'bob').deposit({ amount })`. It is applied
    * once, after the earlier messages from this actor to that one.

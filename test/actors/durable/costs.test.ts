@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { defineWorkflow } from 'plasma-cluster/workflows'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { GarbageCollector } from '../../../src/actors/flaredb/region/garbage-collector.ts'
 import { TimestampBatcher } from '../../../src/actors/flaredb/region/timestamp-batcher.ts'
@@ -53,13 +54,16 @@ const subject: DurableActor = defineDurableActor({
       return 'a long reply'.repeat(1000)
     }),
   },
-results: {
+  results: {
     answered: { of: z.int(), run: (state) => void state.count++ },
-    next: { of: step, run(state, result, { run }) {
-      if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
-      else state.count++
-    } },
-},
+    next: {
+      of: step,
+      run(state, result, { run }) {
+        if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
+        else state.count++
+      },
+    },
+  },
 })
 
 /**
@@ -145,6 +149,38 @@ for (const key of ['new', 'old']) {
         `${operation} costs ${costs}; the budget is ${budget}`,
       )
     }
+  })
+}
+
+/** Each signal is a number of steps. */
+const stepper = defineWorkflow({
+  kind: 'stepper',
+  input: z.void(),
+  signals: { take: z.int() },
+  effects: [step],
+  *run(_, flow) {
+    while (true) {
+      for (let left = yield* flow.signal('take'); left > 0; )
+        left = yield* flow.run('step', step, left)
+    }
+  },
+})
+
+for (const earlier of [1, 300]) {
+  test(`ten steps of a workflow after ${earlier} others are within their budget`, async (t) => {
+    const budget = [12, 10, 78, 9500]
+    const world = new DurableWorld({ nodes: 1, actors: [stepper] })
+    await world.call('stepper/a', 'start')
+    await world.call('stepper/a', 'take', earlier)
+    await world.cluster.world.advance(30_000)
+    const take = countCosts(t)
+    await world.call('stepper/a', 'take', 10)
+    await world.cluster.world.advance(12_000)
+    const costs = take()
+    assert.ok(
+      costs.every((cost, i) => cost <= (budget[i] as number)),
+      `they cost ${costs}`,
+    )
   })
 }
 

@@ -26,6 +26,7 @@ import {
   eventRecord,
   type PendingTimer,
   type Send,
+  sumBytes,
   type Task,
 } from '../../../core/durable/record.ts'
 import type { Invocation } from '../../../core/durable/run.ts'
@@ -131,6 +132,10 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 
   get lastEvent(): number {
     return lastEventAfter(this.#record, this.#events.length, this.#services.recoveredMs)
+  }
+
+  get unsentBytes(): number {
+    return sumBytes(this.#record.outbox) + this.#record.overflowBytes
   }
 
   get hasMissedRows(): boolean {

@@ -1,0 +1,144 @@
+/** Which edits fit a run in flight. Each run waits for the signal `go` while its code is replaced. */
+
+import assert from 'node:assert/strict'
+import { before, it } from 'node:test'
+import { z } from 'plasma-cluster/actors'
+import type { Flow, RunStatus, StepPage, WorkflowOptions } from 'plasma-cluster/workflows'
+import { DurableWorld } from '../support/durable-world.ts'
+import { type Code, DAY, work, workflowOf } from './support.ts'
+
+/** Makes a step of each word, and returns their values. `a=1` runs an effect with that value. */
+const script = (text: string): Code =>
+  function* (flow) {
+    const values = []
+    for (const word of text.split(' ')) {
+      const [name = '', value = name] = word.split('=')
+      if (name === 'go') yield* flow.signal('go')
+      else if (name === 'sleep') yield* flow.sleep(Number(value))
+      else if (name === 'changed') values.push(yield* flow.changed('x'))
+      else values.push(yield* flow.run(name, work, { value }))
+    }
+    return values.join(' ')
+  }
+
+const thenGo = (code: Code): Code =>
+  function* (flow, input) {
+    const value = yield* code(flow, input)
+    yield* flow.signal('go')
+    return value
+  }
+
+const parallel =
+  (...texts: string[]): Code =>
+  (flow) =>
+    flow.all(
+      'g',
+      texts.map((text) => script(text)(flow, 0)),
+    )
+const naps = (flow: Flow) => ({ short: flow.sleep(1), long: flow.sleep(DAY) })
+const renamed = { ...work, name: 'toil' }
+const stricter = { ...work, output: z.number() }
+const echo = thenGo((flow, input) => flow.run('a', work, { value: input }))
+
+/** The old code, the new code, and the result with the effects that have run, or the error. */
+type Edit = [Code | string, Code | string, string | RegExp, Partial<WorkflowOptions>?]
+
+const EDITS: Record<string, Edit> = {
+  'a step ahead': ['a go', 'a go b', 'a b; a b'],
+  'a removed step': ['a b go', 'b go', 'b; a b'],
+  'a step removed from a loop': ['a b a b go', 'b b go', 'b b; a b a#2 b#2'],
+  'reordered steps': ['a b go', 'b a go', 'b a; a b'],
+  'a step moved ahead': ['a go', 'go a', 'a; a'],
+  'a longer sleep': ['sleep=1 a go', 'sleep=99999999 a go', 'a; a'],
+  'a passed change': ['a go', 'changed a go changed', 'false a false; a'],
+  'a change just behind': ['a go', 'a changed go', 'a false; a'],
+  'a change ahead': ['a go', 'a go changed', 'a true; a'],
+  'a recorded change': ['changed a go', 'changed a go', 'true a; a'],
+  'a removed change': ['changed a go', 'a go', 'a; a'],
+  'an allowed input': ['a=1 go', 'a=2 go', '1; a', { changedInputs: ['a'] }],
+  'a further field': ['a go', thenGo((flow) => flow.run('a', work, { value: 'a', ms: 0 })), 'a; a'],
+  'a further branch': [parallel('a go'), parallel('a go', 'b'), 'a,b; g/0/a g/1/b'],
+  'a new default': [
+    'go',
+    function* (flow, input) {
+      yield* flow.signal('go')
+      return JSON.stringify(input)
+    },
+    '{"n":1,"m":2}; ',
+    { input: z.object({ m: z.int().default(2) }) },
+  ],
+  'an inserted step': ['a go', 'b a go', /has step "b" where the run has step "a"/],
+  'a renamed step': ['a go', 'b go', /has step "b" where the run has step "a"/],
+  'a step renamed in a branch': [parallel('a', 'b go'), parallel('c', 'b go'), /"g\/0\/c" where/],
+  'a loop in another order': ['a=1 a=2 go', 'a=2 a=1 go', /"a" had value "1", but now has "2"/],
+  'one step less of a name': ['a a go a', 'a go a', /has step "a#2", which the code does not/],
+  'a removed sleep': ['sleep=1 go sleep=1', 'go sleep=1', /has step "sleep", which/],
+  'a removed wait': ['a go', 'a', /ends where the run has step "go"/],
+  'a step removed before a change': ['a changed go', 'changed go', /before "changed:x"/],
+  'another effect': [
+    'a go',
+    thenGo((flow) => flow.run('a', renamed, {})),
+    /"a" was run\(work\), but now is run\(toil\)/,
+    { effects: [renamed] },
+  ],
+  'a stricter output': [
+    'a go',
+    thenGo((flow) => flow.run('a', stricter, { value: 'a' })),
+    /"a" has an old value/,
+    { effects: [stricter] },
+  ],
+  'a stricter input': [echo, echo, /input has an old value.m/, { input: z.object({ m: z.int() }) }],
+  'all for race': [
+    thenGo((flow) => flow.race('g', naps(flow))),
+    thenGo((flow) => flow.all('g', naps(flow))),
+    /step "g/,
+  ],
+  'another winner': [
+    thenGo((flow) => flow.race('g', naps(flow))),
+    thenGo((flow) => flow.race('g', { ...naps(flow), *quick() {} })),
+    /"g" was won by short, but now is won by quick/,
+  ],
+}
+
+const codeOf = (version: 0 | 1) =>
+  Object.values(EDITS).map((edit, i) => {
+    const code = edit[version]
+    return workflowOf(typeof code === 'string' ? script(code) : code, {
+      kind: `job${i}`,
+      ...(version === 1 && edit[3]),
+    })
+  })
+
+let actors = codeOf(0)
+const world = new DurableWorld({ nodes: 1, actors: () => actors })
+const statusOf = (i: number) => world.call(`job${i}/a`, 'status') as Promise<RunStatus>
+
+async function callAll(handler: string, input?: unknown): Promise<void> {
+  for (const { kind } of actors) await world.call(`${kind}/a`, handler, input)
+  await world.cluster.world.advance(1000)
+}
+
+before(async () => {
+  await callAll('start', { n: 1 })
+  actors = codeOf(1)
+  await world.restartAll()
+  await callAll('go')
+})
+
+for (const [i, [name, [, , expected]]] of Object.entries(EDITS).entries()) {
+  it(`${name} ${typeof expected === 'string' ? 'fits' : 'parks the run'}`, async () => {
+    const { status, value, error } = await statusOf(i)
+    const { steps } = (await world.call(`job${i}/a`, 'steps')) as StepPage
+    const effects = steps.filter(({ type }) => type === 'run').map(({ id }) => id)
+    assert.equal(status, typeof expected === 'string' ? 'completed' : 'parked', error?.message)
+    if (typeof expected === 'string') assert.equal(`${value}; ${effects.join(' ')}`, expected)
+    else assert.match(`${error?.message}`, expected)
+  })
+}
+
+it('the old code resumes every parked run by itself', async () => {
+  actors = codeOf(0)
+  await world.restartAll()
+  await world.cluster.world.advance(10_000)
+  for (const i of actors.keys()) assert.equal((await statusOf(i)).status, 'completed')
+})
