@@ -6,7 +6,6 @@ import { basename, relative, sep } from 'node:path'
 import { Counters } from '../engine/coverage.ts'
 import { explainFailure } from '../engine/failure/explain.ts'
 import { confirmRun } from '../engine/failure/repeat.ts'
-import { formatSize } from '../engine/failure/shrink.ts'
 import { parseSchedule, ScheduleError } from '../engine/faults/parse.ts'
 import type { Schedule } from '../engine/faults/schedule.ts'
 import type { RunReport } from '../engine/report.ts'
@@ -90,8 +89,7 @@ export async function simulate<Shared = undefined>(
       directory,
       replay,
       suffix,
-      onProgress: (_, size) =>
-        shrinking.show(`a run has failed; shrunk to ${formatSize(size)} so far`),
+      onProgress: (attempts) => shrinking.show(`a run has failed; ${attempts} attempts to shrink it`),
     })
     const fields = {
       violation: explained.report.violations[0]?.invariant,

@@ -17,7 +17,7 @@ const STAFF = Array.from({ length: 40 }, (_, i) => `e${i}`)
 const employee = defineDurableActor({
   kind: 'employee',
   state: z.object({ paid: z.int().default(0) }),
-  handlers: { pay: handler(z.int(), (state, amount) => void (state.paid += amount)) },
+  handlers: { pay: handler(z.int(), (state, amount) => (state.paid += amount)) },
 })
 
 const payroll = defineDurableActor({
