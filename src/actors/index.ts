@@ -42,7 +42,6 @@ export {
   type EffectOptions,
 } from './durable/effect.ts'
 export {
-  type DeclareHandler,
   type DurableContext,
   type Handler,
   handler,
@@ -54,6 +53,7 @@ export {
   type RequestOptions,
   type Requests,
   type Result,
+  type ResultHandler,
   type ResultOptions,
   type ResultSource,
   resultHandler,
