@@ -130,6 +130,7 @@ const REAL_WORK = /^(FS|FILEHANDLE|DIRHANDLE|TCP|UDP|GET|QUERY|HTTP|PROCESS|WORK
 
 /** Sees what the proxies cannot: I/O, and timer functions that were copied before `installGuards`. */
 const resources = createHook({
+  trackPromises: false,
   init(_id, type) {
     if (type === 'PROMISE') return
     if (type === 'Timeout' || type === 'Immediate') reportUse('timer', 'started a real timer')

@@ -5,6 +5,7 @@
 
 import type { Intercept } from '../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import type { ActiveActor } from '../../src/actors/durable/host/active-actor.ts'
 import { hostActor, type LinkProtocol } from '../../src/actors/durable/protocol.ts'
 import { type Bytes, keyText } from '../../src/base/bytes.ts'
 import { unknownKind } from '../../src/core/durable/iam.ts'
@@ -74,6 +75,14 @@ function keyOf(invocation: Invocation): string {
   return messageKey(caller.actor, { to: invocation, handler, input })
 }
 
+/** The IDs of the tasks that the running handler has created. */
+function* newTasks(actor: ActiveActor): Generator<number> {
+  const prefix = taskRow(actor.row, 0).replace(/0+$/, '')
+  for (const [row, old, value] of actor.rows.changes()) {
+    if (!old && value && row.startsWith(prefix)) yield Number.parseInt(row.slice(prefix.length), 16)
+  }
+}
+
 export class Runs {
   /** Whether the handler that runs has no caller to get its exception. */
   mayBeDeadLetter = false
@@ -113,13 +122,8 @@ export class Runs {
           keys.push([timerKey(invocation, timer.name, timer.id), timer.name])
       }
       for (const send of result.sends) keys.push([messageKey(invocation, send), send.handler])
-      const tasks = taskRow(actor.row, 0).replace(/0+$/, '')
-      for (const [row, old, value] of result.record.lastSequence > record.lastSequence
-        ? actor.rows.changes()
-        : []) {
-        if (old || !value || !row.startsWith(tasks)) continue
-        keys.push([taskKey(invocation, Number.parseInt(row.slice(tasks.length), 16)), 'task'])
-      }
+      for (const task of result.record.lastSequence > record.lastSequence ? newTasks(actor) : [])
+        keys.push([taskKey(invocation, task), 'task'])
     }
     const made = { invocation, result, origin, keys, description, onAdd: watch?.(run, result) }
     const name = nameOf(invocation)

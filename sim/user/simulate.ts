@@ -89,7 +89,8 @@ export async function simulate<Shared = undefined>(
       directory,
       replay,
       suffix,
-      onProgress: (attempts) => shrinking.show(`a run has failed; ${attempts} attempts to shrink it`),
+      onProgress: (attempts) =>
+        shrinking.show(`a run has failed; ${attempts} attempts to shrink it`),
     })
     const fields = {
       violation: explained.report.violations[0]?.invariant,

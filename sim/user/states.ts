@@ -133,12 +133,7 @@ export class CommittedStates {
   /** Takes a commit of the model. */
   add(actor: ActorId, record: ActorRecord, writes: RowWrites): void {
     const commitTs = ++this.#commits
-    const { from } = collectionRange(actorRow(actor), 0)
-    const prefix = from.slice(0, from.indexOf('\0') + 2)
-    let hasChanged = false
-    for (const [row, value] of record.lastCollectionId > 0 ? writes : []) {
-      if (row.startsWith(prefix) && this.#setRow(actor, row, commitTs, value)) hasChanged = true
-    }
+    const hasChanged = record.lastCollectionId > 0 && this.#setRows(actor, commitTs, writes)
     if (this.#setRecord(actor, record, commitTs) || hasChanged)
       this.#listener.onChange([nameOf(actor)])
   }
@@ -222,6 +217,15 @@ export class CommittedStates {
     if (record.state !== '') this.onVersion?.(id.key, commitTs, actor.state)
     this.digest = mixWords(this.digest, hashText(name + record.state))
     return true
+  }
+
+  /** Returns whether any of the writes is to a collection. */
+  #setRows(actor: ActorId, commitTs: bigint, writes: RowWrites): boolean {
+    const { from } = collectionRange(actorRow(actor), 0)
+    const prefix = from.slice(0, from.indexOf('\0') + 2)
+    const rows = [...writes].filter(([row]) => row.startsWith(prefix))
+    for (const [row, value] of rows) this.#setRow(actor, row, commitTs, value)
+    return rows.length > 0
   }
 
   /** Returns false if the row has a later version. */

@@ -21,9 +21,9 @@ export class MicrotaskDrain {
   }
 
   /** Runs all pending microtasks. Call only between events. */
-  async drain(): Promise<void> {
+  drain(): Promise<void> {
     this.#drainRequested = false
-    await new Promise((resolve) => setImmediate(resolve))
+    return new Promise((resolve) => setImmediate(resolve))
   }
 
   /** Wraps an external caller so that each of its callbacks requests a drain. */

@@ -49,6 +49,18 @@ interface Shared {
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
 
+const rowsOf = (current: () => ActiveActor): Environment['rows'] => ({
+  get actor() {
+    return current().row
+  },
+  get: (key) => current().rows.get(key),
+  set: (key, value) => current().rows.set(key, value),
+  scan: (scan, visit) => current().rows.scan(scan, visit),
+  get hasMissed() {
+    return current().usedRows?.hasMissed === true
+  },
+})
+
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
@@ -86,18 +98,8 @@ export class HostEnvironment implements Environment {
     return this.#scheduler.fits(0) && batch.hasSpaceFor(queued.actor)
   }
 
-  get rows(): Environment['rows'] {
-    const { actor } = this.#running.queued
-    return {
-      actor: actor.row,
-      get: (key) => actor.rows.get(key),
-      set: (key, value) => actor.rows.set(key, value),
-      scan: (scan, visit) => actor.rows.scan(scan, visit),
-      get hasMissed() {
-        return actor.usedRows?.hasMissed === true
-      },
-    }
-  }
+  /** Those of the actor whose job is running. */
+  readonly rows = rowsOf(() => this.#running.queued.actor)
 
   get #running() {
     return must(this.#current, 'handlers run within a job')
