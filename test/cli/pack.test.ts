@@ -202,13 +202,20 @@ export default defineDurableActor({ kind: 'caller', state: z.object({}), handler
     assert.deepEqual([code, stderr], [0, ''])
   })
 
-  it('provides type declarations for the clients', async () => {
+  it('provides type declarations for the clients and workflows', async () => {
     const program = `import { connect } from 'plasma-cluster/chainfire'
 import { connect as connectFlare } from 'plasma-cluster/flare'
 import { decide } from 'plasma-cluster/iam'
 import { findProgram } from 'plasma-cluster/cli'
 import 'plasma-cluster/apps/k8shost'
 import 'plasma-cluster/apps/vmc'
+import { z } from 'plasma-cluster/actors'
+import { defineWorkflow } from 'plasma-cluster/workflows'
+const clock = defineWorkflow({ kind: 'clock', input: z.void(), *run(_, flow) { return yield* flow.now() } })
+const time = await connect({ endpoints: ['a:1'] }).workflow(clock, 'key').result()
+time satisfies number
+// @ts-expect-error
+time satisfies string
 // @ts-expect-error
 findProgram(1)
 await connect({ endpoints: ['a:1'] }).kv.get('key')
@@ -287,12 +294,14 @@ console.log([...names].filter((name) => !name.startsWith('.')).join())`
       for (const file of files) rmSync(file)
     })
 
-    it('reloads the shop when it is saved, and pays in the inspector', (t) => develop(t, project()))
+    it('reloads the shop when it is saved, and approves in the inspector', (t) =>
+      develop(t, project()))
 
     it('finds, draws, replays and debugs the bug, and passes with the fix', (t) =>
       findAndFixBug(t, project()))
 
-    it('deploys and rolls back under load, with a node down', (t) => deployUnderLoad(t, project()))
+    it('deploys and rolls back under load, with a node down, and refuses a renamed step', (t) =>
+      deployUnderLoad(t, project()))
   })
 })
 

@@ -24,7 +24,7 @@ export const STEPS = stepsOf(
   PAGE,
   'create',
   'dev',
-  'call',
+  'order',
   'test',
   'testFixed',
   'start',
@@ -65,7 +65,15 @@ const inTerminal = (cwd: string, commands: string, env = {}): Promise<string> =>
   })
 
 const [SHOP, TEST, CUSTOMER] = codeBlocks(PAGE, 'ts')
-const [IN_CENTS, FIX, IN_DOLLARS] = codeBlocks(PAGE, 'diff')
+const [IN_CENTS, FIX, IN_DOLLARS, RENAME] = codeBlocks(PAGE, 'diff')
+const [REPORT, , REFUSAL] = codeBlocks(PAGE, 'text')
+
+/** Ignores the numbers and the order's key, which change with the simulator. */
+function assertExcerpt(output: string, excerpt = ''): void {
+  const shape = (text: string) => text.replace(/\d+|ada|bob|eve/g, '').replace(/\s+/g, ' ')
+  for (const part of excerpt.split(/[…\n]/))
+    assert.ok(shape(output).includes(shape(part.trim())), `no "${part}" in ${output}`)
+}
 
 /** The first line of a block names its file. */
 function write(project: string, block = ''): void {
@@ -120,42 +128,37 @@ export async function develop(t: TestContext, project: string): Promise<void> {
   write(project, SHOP)
   const dev = openTerminal(t, project, `${STEPS.dev} -- ${sets.join(' ')}`)
   await waitForOutput(dev, /running order/)
-  assert.match(await inTerminal(project, STEPS.call, env), /^500\r/)
+  assert.match(await inTerminal(project, STEPS.order, env), /ada running.*items\/1\/take/s)
   edit(project, IN_CENTS)
   await waitForOutput(dev, /running order/)
-  assert.match(await inTerminal(project, STEPS.call, env), /^"1000 cents"\r/)
 
   await browse(`http://${env.PLASMA_ENDPOINTS}/inspector`, async (page) => {
     await page.getByRole('link', { name: 'ada', exact: true }).click()
-    await shows(page, '#state', '"open"')
-    await page.selectOption('#handler', 'pay')
+    await shows(page, '#state', 'approval/given')
+    await page.selectOption('#handler', 'approve')
     await page.getByRole('button', { name: 'Call', exact: true }).click()
-    await shows(page, '#state', '"paid"')
+    await shows(page, '#state', '"paid 1500 cents"')
   })
-  await waitForOutput(dev, /^charged 1000 cents/m, 0)
+  await waitForOutput(dev, /^charged 1500 cents/m, 0)
   await dev.stop('SIGINT')
 }
 
 export async function findAndFixBug(t: TestContext, project: string): Promise<void> {
   write(project, TEST)
   const report = await shell(project, STEPS.test, { code: 1 })
-  // The numbers and the order's key change with the simulator.
-  const shape = (text: string) => text.replace(/\d+|ada|bob|eve/g, '').replace(/\s+/g, ' ')
-  for (const part of codeBlocks(PAGE, 'text')[0]?.split(/[…\n]/) ?? []) {
-    assert.ok(shape(report).includes(shape(part.trim())), `no "${part}" in ${report}`)
-  }
+  assertExcerpt(report, REPORT)
   assert.doesNotMatch(report, /node_modules|dist\//)
   const printed = (label: string): string =>
     new RegExp(`^ *${label}: (.+)`, 'm').exec(report)?.[1] ?? assert.fail(report)
 
   await browse(pathToFileURL(join(project, printed('diagram'))).href, async (page) => {
-    await shows(page, '#violations', /is open; charges: 1/)
+    await shows(page, '#violations', /is failed; charges: 1/)
     await shows(page, '#process', /effect charge.*order\//)
-    await shows(page, '#detail code', /^charged/)
-    await shows(page, '#state .changed', /"paying".*"open"/)
+    await shows(page, '#detail code', /^putBack/)
+    await shows(page, '#state .changed', /sold.*1.*0/)
     await page.keyboard.press('ArrowLeft')
-    await shows(page, '#detail code', 'loses its result')
-    await shows(page, '#state td', /^"paying"$/)
+    await shows(page, '#detail', 'step "charge" fails')
+    await shows(page, '#state td', /^1$/)
   })
 
   const story = (text: string) => /violations:.*replay:/s.exec(text)?.[0] ?? assert.fail(text)
@@ -164,11 +167,14 @@ export async function findAndFixBug(t: TestContext, project: string): Promise<vo
   const [port] = await freePorts(1)
   const debug = openTerminal(t, project, printed('debug').replace(' inspect ', `$&--port=${port} `))
   await waitForOutput(debug, /Break on start/)
-  for (const command of ['c', 's', 's', 's']) {
-    debug.process.stdin?.write(`${command}\n`)
-    await waitForOutput(debug, /(break|step) in /)
+  debug.process.stdin?.write("sb('actors.ts', 35)\n")
+  await waitForOutput(debug, /not loaded yet/)
+  // The replay also stops before each handler.
+  for (let stops = 0; stops < 2; stops++) {
+    debug.process.stdin?.write('c\n')
+    await waitForOutput(debug, /break in /)
   }
-  await waitForOutput(debug, /step in actors\.ts:\d+.*handler\(.*^> ?\d+ +if \(state\.status/ms, 0)
+  await waitForOutput(debug, /break in \S*actors\.ts:35.*^> ?35 +yield\* flow\.all/ms, 0)
   debug.process.stdin?.write('.exit\n')
   await debug.exit
 
@@ -210,7 +216,12 @@ export async function deployUnderLoad(t: TestContext, project: string): Promise<
 
   assert.ok(customer.isRunning, customer.output)
   for (const [i, line] of customer.lines.entries()) {
-    const totals = [`${i + 1} cents`, `${(i + 1) / 100} dollars`]
-    assert.ok(totals.includes(line.replace(`call ${i + 1}: `, '')), customer.output)
+    const expected = `^order ${i + 1}: paid (250 cents|2.5 dollars), ${i + 1} sold$`
+    assert.match(line, new RegExp(expected), customer.output)
   }
+
+  await customer.stop('SIGKILL')
+  await shell(project, STEPS.order, { env })
+  edit(project, RENAME)
+  assertExcerpt(await shell(project, `${STEPS.deploy} 2>&1`, { code: 1 }), REFUSAL)
 }
