@@ -11,10 +11,14 @@ export async function startPaymentApi(port: number, key: string, failureRate = 0
   const answers = new Map<string, number>()
   const charges = new Map<string, number>()
   const refunded = new Set<string>()
+  const keys = new Map<string, Set<string>>()
 
-  async function apply(request: IncomingMessage): Promise<number> {
+  async function apply(request: IncomingMessage, isBusy: boolean): Promise<number> {
     const { order, cents } = (await json(request)) as { order: string; cents: number }
     const id = String(request.headers['idempotency-key'])
+    const call = `${request.url} ${order}`
+    keys.set(call, new Set(keys.get(call)).add(id))
+    if (isBusy) return 503
     if (answers.has(id)) return answers.get(id) as number
     const isDeclined = request.url === '/charges' && (cents % 100 === 13 || refunded.has(order))
     if (request.url === '/refunds') refunded.add(order)
@@ -26,7 +30,7 @@ export async function startPaymentApi(port: number, key: string, failureRate = 0
   const server = createServer(async (request, response) => {
     const luck = Math.random() / api.failureRate
     if (request.headers.authorization !== `Bearer ${key}`) response.statusCode = 401
-    else response.statusCode = luck < 0.5 ? 503 : await apply(request).catch(() => 400)
+    else response.statusCode = await apply(request, luck < 0.5).catch(() => 400)
     if (luck >= 0.5 && luck < 1) response.destroy()
     else response.end()
   })
@@ -34,7 +38,8 @@ export async function startPaymentApi(port: number, key: string, failureRate = 0
   const api = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
     failureRate,
-    answers,
+    /** The idempotency keys of all attempts, by path and order. */
+    keys,
     /** How often each order was charged. */
     charges,
     refunded,
