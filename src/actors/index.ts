@@ -9,6 +9,7 @@ export { z } from 'zod'
 export { strictJson } from '../base/json.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
+export type { Requester } from '../core/durable/deferred.ts'
 export type {
   ActorIam,
   ActorId,
@@ -54,7 +55,6 @@ export {
   type QueryContext,
   query,
   type Repeat,
-  type Requester,
   type RequestOptions,
   type Requests,
   type Result,

@@ -30,8 +30,9 @@ import {
 import type { RunOutcome, StepCursor, StepPage } from './status.ts'
 import { readSteps } from './step-page.ts'
 import type { Signals, Workflow, WorkflowOptions } from './types.ts'
-import { hashOf, store } from './values.ts'
+import { hashOf, load, store } from './values.ts'
 
+const CHECKED_SIGNALS = 16
 const MIN_KEEP_MS = 1000
 const WEEK_MS = 7 * 24 * 60 * 60 * 1000
 /** The replies of one handler, and the most that each adds to its value. */
@@ -51,7 +52,7 @@ const workflowOptions = z.strictObject({
     .refine((all) => new Set(all.map(onEffect)).size === all.length, 'two have the same name')
     .optional(),
   keepMs: z.number().min(MIN_KEEP_MS).max(MAX_DELAY_MS).optional(),
-  changedInputs: z.array(z.string()).optional(),
+  editedSteps: z.array(z.string()).optional(),
   iam: z.unknown().optional(),
   run: z.custom(
     (run) => Object(run).constructor.name === 'GeneratorFunction',
@@ -89,12 +90,28 @@ export function defineWorkflow<
     check(state, context) {
       if (!isLive(state)) return
       const execution = Execution.recall(workflow, state, context)
-      while (execution.replay(context.collections.journal) === 'more');
+      let progress = 'more'
+      while (progress === 'more') progress = execution.replay(context.collections.journal)
       if (execution.failure !== undefined) throw execution.failure
+      if (progress === 'done') checkSignals(workflow, context.collections)
     },
     ...(workflow.iam && { iam: workflow.iam }),
   })
   return { ...actor, isWorkflow: true } as never
+}
+
+/** Throws if the code could not take the first of the signals that have arrived early. */
+function checkSignals(
+  { signals = {} }: Settings,
+  rows: QueryContext<typeof collections>['collections'],
+) {
+  for (const {
+    key: [name],
+    value,
+  } of rows.signals.range({ limit: CHECKED_SIGNALS })) {
+    const problem = signals[name] ? load(signals[name], value).problem : 'it is not declared'
+    if (problem) throw new Error(`the run has yet to take the signal ${name}, but ${problem}`)
+  }
 }
 
 function handlersOf(workflow: Settings) {

@@ -29,6 +29,7 @@ const MAX_STACK_LENGTH = 1500
 const SHOWN_STEPS = 10
 /** A parked run looks for new code after this share of the time that it has waited. */
 const RETRY = { share: 0.1, minMs: 2000, maxMs: 300_000 }
+const REPLAY_BACKOFF_MS = 500
 const STALL = { firstMs: 10, maxMs: 10_000 }
 const SENDING = ['request', 'send', 'child', 'result', 'limit']
 const YEAR_MS = 365 * 24 * 60 * 60 * 1000
@@ -53,7 +54,6 @@ export function beginJournal(
   journal.clear()
   append(journal, [line])
   state.journal = (context.random() * 2 ** 53).toString(36)
-  state.isCancelled = undefined
   // It may be from a discarded handler, which had the same random numbers.
   context.memory.value = undefined
   return sizeOf(line)
@@ -78,7 +78,7 @@ class Driver {
   readonly #execution: Execution
   readonly #lines: string[] = []
   /** The oldest signal of each name, or `taken`. */
-  readonly #signals = new Map<string | undefined, StoredSignal | 'taken'>()
+  readonly #signals = new Map<string, StoredSignal | 'taken'>()
   readonly #cancelled = new Set<OpenStep>()
   readonly #taskBytes: number
   #spentBytes: number
@@ -102,9 +102,10 @@ class Driver {
     if (context.hasMissedRows) return
     if (!isReplayed) {
       if (entry !== undefined) append(journal, [lineOf(entry)])
-      context.setTimer('proceed', 0)
+      this.#continueReplay()
       return
     }
+    if (this.#state.replay) this.#state.replay = undefined
     // The memory is invalid if this handler throws before it has written what it applies.
     execution.reader.row = Infinity
     if (entry !== undefined) this.#record(entry)
@@ -115,6 +116,16 @@ class Driver {
     }
     append(journal, this.#lines)
     execution.reader.row = journal.count()
+  }
+
+  /** Replays that do not fit in memory together would evict each other forever, so they back off. */
+  #continueReplay(): void {
+    const { row } = this.#execution.reader
+    const { row: before = 0, losses = 0 } = this.#state.replay ?? {}
+    const isLost = row <= before
+    this.#state.replay = isLost ? { row: 0, losses: losses + 1 } : { row, losses }
+    const backoffMs = Math.min(RETRY.maxMs, REPLAY_BACKOFF_MS * 2 ** losses)
+    this.#context.setTimer('proceed', isLost ? backoffMs * this.#context.random() : 0)
   }
 
   #readAhead(): void {
@@ -203,27 +214,29 @@ class Driver {
 
   /** Goes by when signals arrived and sleeps were due, so that a late handler does not change who wins a race. */
   #endFirstWait(): Progress {
-    const { nowMs, collections } = this.#context
-    let first: { id: string; order: number; atMs: number; signal?: StoredSignal } | undefined
-    for (const { id, start } of this.#execution.steps.passive) {
-      const signal = this.#signals.get(start?.target)
+    const { waits } = this.#execution.steps
+    const atMs = this.#context.nowMs
+    let oldest: (StoredSignal & { id: string }) | undefined
+    for (const [name, signal] of this.#signals) {
+      const id = waits.firstFor(name)?.id
+      if (id === undefined) continue
       if (signal === 'taken') return 'later'
-      const wait = signal
-        ? { id, atMs: Math.min(signal.value.atMs, nowMs), order: signal.key[1], signal }
-        : { id, atMs: start?.dueMs ?? Infinity, order: Infinity }
-      const isFirst =
-        first === undefined || (wait.atMs - first.atMs || wait.order - first.order) < 0
-      if (wait.atMs <= nowMs && isFirst) first = wait
+      if (signal.key[1] < (oldest?.key[1] ?? Infinity)) oldest = { ...signal, id }
     }
-    if (first === undefined) return 'idle'
-    const { id, signal } = first
-    if (signal !== undefined) {
-      collections.signals.delete(signal.key)
-      this.#signals.set(signal.key[0], 'taken')
-      if (collections.signals.count() === 0) this.#signals.clear()
-    }
-    this.#record({ entry: 'end', id, ...signal?.value, atMs: nowMs })
+    const { id = '', dueMs = Infinity } = waits.firstSleep ?? {}
+    if (dueMs <= Math.min(atMs, oldest?.value.atMs ?? atMs))
+      this.#record({ entry: 'end', id, atMs })
+    else if (oldest !== undefined) this.#take(oldest.id, oldest)
+    else return 'idle'
     return 'acted'
+  }
+
+  #take(id: string, { key, value }: StoredSignal): void {
+    const { collections, nowMs } = this.#context
+    collections.signals.delete(key)
+    this.#signals.set(key[0], 'taken')
+    if (collections.signals.count() === 0) this.#signals.clear()
+    this.#record({ entry: 'end', id, ...value, atMs: nowMs })
   }
 
   /** The code gets the entry as a replay would read it. */
@@ -237,10 +250,8 @@ class Driver {
 
   #setWakeUp(): void {
     const context = this.#context
-    let dueMs = Infinity
-    for (const { start } of this.#execution.steps.passive)
-      dueMs = Math.min(dueMs, start?.dueMs ?? Infinity)
-    if (dueMs === Infinity) context.cancelTimer('wake')
+    const dueMs = this.#execution.steps.waits.firstSleep?.dueMs
+    if (dueMs === undefined) context.cancelTimer('wake')
     else context.setTimer('wake', Math.min(dueMs - context.nowMs, 50 * YEAR_MS))
   }
 
@@ -249,6 +260,9 @@ class Driver {
     if (error) throw withoutStack(new TypeError(`step "checkpoint": ${describeIssue(error)}`))
     beginJournal(this.#workflow, this.#state, this.#context, data)
     this.#lines.length = 0
+    const message = this.#execution.dueCancellation
+    if (message === undefined) this.#state.isCancelled = undefined
+    else this.#lines.push(lineOf({ entry: 'cancel', message }))
     this.#context.setTimer('proceed', 0)
   }
 

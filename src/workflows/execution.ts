@@ -52,11 +52,16 @@ export class Execution {
     this.#workflow = workflow
     this.#key = key
     this.#identity = identity
-    this.steps = new StepTable(this.#scheduler, workflow.changedInputs ?? [])
+    this.steps = new StepTable(this.#scheduler, workflow.editedSteps ?? [])
   }
 
   get failure(): Error | undefined {
     return this.#scheduler.failure
+  }
+
+  /** The message of a cancellation that the code has not seen. */
+  get dueCancellation(): string | undefined {
+    return this.#root?.dueCancellation
   }
 
   get bytes(): number {

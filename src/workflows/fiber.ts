@@ -16,7 +16,7 @@ const MAX_ID_LENGTH = 500
 export class Scheduler {
   /** The names of the steps that the running code has created, and not used yet. */
   readonly unused = new Map<object, string>()
-  /** A bug, or a journal that does not fit. No code runs after it, not even `finally`. */
+  /** A bug, or a journal that does not fit. No generator is resumed or closed after it. */
   failure: Error | undefined
   #current: Fiber | undefined
   readonly #ready: [Fiber, Outcome][] = []
@@ -85,8 +85,8 @@ export class Fiber {
   readonly path: string
   /** The depth of `uninterruptible`. */
   shields = 0
-  /** Its cancellation does not wait for the reply to a request. */
-  isImpatient = false
+  /** It is one step in a race. No other step can take its ID, and no code could use its late result. */
+  isLoneRacer = false
   /** Interrupts what it waits for. */
   onCancel: (() => void) | undefined
   readonly #scheduler: Scheduler

@@ -13,6 +13,7 @@ import type { Branch, Branches, Flow, Receiver, Step, Workflow, WorkflowOptions 
 export type Ending = Outcome | { readonly checkpoint: unknown }
 
 type Methods = Record<string, (input?: unknown) => number>
+type SleepArguments = [ms: number] | [name: string, ms: number]
 type Concurrency = { readonly concurrency?: number }
 
 /** `Flow` has the types and the documentation. */
@@ -77,9 +78,9 @@ export class RunFlow implements Record<keyof Flow, unknown> {
       begin: (context) => ({ value: invoke(context.send(actor, key), method, input) }),
     }))
 
-  readonly sleep = (ms: number) => this.#sleep(ms, (nowMs) => nowMs + ms)
+  readonly sleep = (...args: SleepArguments) => this.#sleep(args, (ms, nowMs) => nowMs + ms)
 
-  readonly sleepUntil = (unixMs: number) => this.#sleep(unixMs, () => unixMs)
+  readonly sleepUntil = (...args: SleepArguments) => this.#sleep(args, (unixMs) => unixMs)
 
   readonly signal = (name: string) => {
     const { signals = {} } = this.#workflow
@@ -95,7 +96,8 @@ export class RunFlow implements Record<keyof Flow, unknown> {
       task: invoke(context.request(workflow, key, { onResult: ON_RUN, data }), 'as-child', input),
       onStop: { kind: workflow.kind, key, handler: 'cancel' },
     })
-    return this.#command({ name, type: 'child', target, input, begin })
+    const command = { name, type: 'child', target, input, begin }
+    return this.#step(name, () => this.#child(command, workflow, key), true)
   }
 
   readonly result = (name: string, workflow: Workflow, key: string) => {
@@ -155,10 +157,12 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return this.#step('checkpoint', () => this.#checkpoint(input))
   }
 
-  #step(name: string, steps: () => Steps): Step<unknown> {
+  /** `isSingle`: it runs none of the user's code. */
+  #step(name: string, steps: () => Steps, isSingle = false): Step<unknown> {
     this.#require(typeof name === 'string' && name !== '', name, '')
     const { unused } = this.#scheduler
     const step = {
+      isSingle,
       [Symbol.iterator]() {
         unused.delete(step)
         return steps()
@@ -169,7 +173,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   }
 
   #command(command: Command): Step<unknown> {
-    return this.#step(command.name, () => this.#perform(command))
+    return this.#step(command.name, () => this.#perform(command), true)
   }
 
   *#perform(command: Command): Steps {
@@ -183,10 +187,13 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     return this.#table.ask(fiber.nextId(command.name), command)
   }
 
-  #sleep(ms: number, dueMsOf: (nowMs: number) => number): Step<unknown> {
-    this.#require(Number.isFinite(ms), 'sleep', `needs a number of milliseconds, not ${ms}`)
-    const begin: Command['begin'] = ({ nowMs }) => ({ dueMs: Math.ceil(dueMsOf(nowMs)) })
-    return this.#command({ name: 'sleep', type: 'sleep', begin })
+  #sleep(args: SleepArguments, dueMsOf: (ms: number, nowMs: number) => number): Step<unknown> {
+    const [name, ms] = args.length === 2 ? args : ['sleep', args[0]]
+    this.#require(Number.isFinite(ms), name, `needs a number of milliseconds, not ${ms}`)
+    const begin: Command['begin'] = ({ nowMs }) => ({ dueMs: Math.ceil(dueMsOf(ms, nowMs)) })
+    // Without a name, only its length tells it from a sleep that is added before it.
+    const input = args.length === 2 ? undefined : { ms }
+    return this.#command({ name, type: 'sleep', input, begin })
   }
 
   #methods(
@@ -219,8 +226,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     this.#require(concurrency >= 1, name, 'needs a concurrency of at least 1')
     const branches = Object.entries(given).map(([key, branch]) => ({
       name: key,
-      // A lone step has no code that could use a late reply.
-      isImpatient: isRace && this.#scheduler.unused.has(branch),
+      isLoneRacer: isRace && Object(branch).isSingle === true,
       steps: this.#stepsOf(name, branch),
     }))
     return { branches, concurrency }
@@ -255,6 +261,20 @@ export class RunFlow implements Record<keyof Flow, unknown> {
     this.#table.ask(id, { ...immediate(name, 'race', () => undefined), target: winner })
     yield SUSPENSION
     return { winner, [winner]: unwrap(outcome) }
+  }
+
+  /** A cancelled child compensates before its parent goes on. */
+  *#child(command: Command, workflow: Workflow, key: string): Steps {
+    try {
+      return yield* this.#perform(command)
+    } catch (error) {
+      const { reason, isUndetermined } = error as StepError
+      if (reason === 'cancelled' && isUndetermined && !this.#scheduler.current.isLoneRacer)
+        yield* this.allSettled(`${command.name}:cancelled`, {
+          child: this.result('end', workflow, key),
+        })
+      throw error
+    }
   }
 
   *#hold(command: Command, steps: () => Steps): Steps {

@@ -5,7 +5,7 @@ import type { StepError } from './step-error.ts'
 
 export interface GroupOptions {
   readonly id: string
-  readonly branches: readonly { name: string; steps: () => Steps; isImpatient: boolean }[]
+  readonly branches: readonly { name: string; steps: () => Steps; isLoneRacer: boolean }[]
   readonly concurrency: number
   /** Whether this outcome ends the group early. */
   isDecisive(outcome: Outcome): boolean
@@ -50,10 +50,10 @@ export class Group {
     while (!this.#isStopping && this.#running.size < concurrency) {
       const index = this.#started
       if (branches[index] === undefined) break
-      const { name, steps, isImpatient } = branches[index]
+      const { name, steps, isLoneRacer } = branches[index]
       const onEnd = (outcome: Outcome): void => this.#onEnd(fiber, index, name, outcome)
       const fiber = new Fiber(this.#scheduler, `${id}/${escapeName(name)}/`, steps(), onEnd)
-      fiber.isImpatient = isImpatient
+      fiber.isLoneRacer = isLoneRacer
       this.#running.add(fiber)
       this.#started++
     }

@@ -2,6 +2,7 @@
 
 import {
   type ActorId,
+  ApplicationError,
   collection,
   type DurableActor,
   type DurableContext,
@@ -45,7 +46,7 @@ export type Limiter = DurableActor<
 > & { readonly isLimiter: true }
 
 /** The places that one handler gives out or probes. */
-const BATCH = 50
+const BATCH = 32
 const SHOWN_HOLDERS = 20
 /** While others wait, holders are probed this soon after a request, and then ever more rarely. */
 const PROBE_MS = 5000
@@ -75,7 +76,8 @@ const collections = {
 type Context = DurableContext<'admit' | 'probe' | 'probe-more' | 'expire', typeof collections>
 
 /** An actor's key may be too long for that of a row. */
-const requestKey = ({ kind, key, id }: Requester): string => `${id} ${hashOf([kind, key])}`
+const requestKey = ({ kind, key, id }: ActorId & { id: number }): string =>
+  `${id} ${hashOf([kind, key])}`
 
 /** Defines a limiter. Export it like an actor. Throws a `TypeError` if an option is invalid. */
 export function defineLimiter(options: LimiterOptions): Limiter {
@@ -184,9 +186,12 @@ function grant(options: LimiterOptions, context: Context, ticket: number, to: Re
   context.reply(to, undefined)
 }
 
-function remove({ collections: { waiting, holders, tickets } }: Context, request: string): void {
+function remove(context: Context, request: string): void {
+  const { waiting, holders, tickets } = context.collections
   const ticket = tickets.get(request)
   if (ticket === undefined) return
+  const waiter = waiting.get(ticket)
+  if (waiter) context.reply(waiter, new ApplicationError('released', 'it has stopped waiting'))
   tickets.delete(request)
   waiting.delete(ticket)
   holders.delete(ticket)

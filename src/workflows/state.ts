@@ -18,6 +18,8 @@ export const runState = z.object({
   isCancelled: z.boolean().optional(),
   /** The message of a cancellation by force. */
   forced: z.string().optional(),
+  /** Of a replay that takes several handlers: its position, and how often it was evicted. */
+  replay: z.object({ row: z.int(), losses: z.int() }).optional(),
   lastSignal: z.int().default(0),
 })
 export type RunState = z.output<typeof runState>

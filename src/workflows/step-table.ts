@@ -4,10 +4,11 @@
  */
 
 import type { DurableContext, z } from 'plasma-cluster/actors'
-import { type Fiber, type Scheduler, withoutStack } from './fiber.ts'
+import { escapeName, type Fiber, type Scheduler, withoutStack } from './fiber.ts'
 import type { End, Start } from './journal.ts'
 import { StepError } from './step-error.ts'
 import { findDifference, load } from './values.ts'
+import { Waits } from './waits.ts'
 
 /** What a step leaves to wait for, or its value if it has ended at once. */
 export type Begun = Pick<Start, 'task' | 'dueMs' | 'onStop'> | { readonly value: unknown }
@@ -39,8 +40,6 @@ export interface OpenStep {
   isStopped?: boolean
 }
 
-/** Their IDs are not chosen by the user, so after a removal a later step would take the old result. */
-const UNNAMED = ['sleep', 'signal', 'now', 'random']
 /** A replay gives up after so many steps in a row that the code has not asked for. */
 const MAX_SKIPPED = 10_000
 const ADVICE = 'put a deliberate change behind flow.changed(), and keep the code deterministic'
@@ -48,10 +47,9 @@ const ADVICE = 'put a deliberate change behind flow.changed(), and keep the code
 export class StepTable {
   /** The steps to begin, and those with a `start` to stop, in order. */
   readonly todo = new Set<OpenStep>()
-  /** The sleeps and the waits for signals, which no result will end. */
-  readonly passive = new Set<OpenStep>()
+  readonly waits = new Waits()
   readonly #scheduler: Scheduler
-  readonly #changedInputs: readonly string[]
+  readonly #editedSteps: readonly string[]
   readonly #open = new Map<string, OpenStep>()
   /** The journal's steps that the code has not asked for. It may have removed or moved them. */
   readonly #unclaimed = new Set<OpenStep>()
@@ -64,9 +62,9 @@ export class StepTable {
   /** The `order` at which the code has ended. */
   #endOrder = Infinity
 
-  constructor(scheduler: Scheduler, changedInputs: readonly string[]) {
+  constructor(scheduler: Scheduler, editedSteps: readonly string[]) {
     this.#scheduler = scheduler
-    this.#changedInputs = changedInputs
+    this.#editedSteps = editedSteps.map(escapeName)
   }
 
   get size(): number {
@@ -93,7 +91,7 @@ export class StepTable {
   /** The code has no more use for a step. */
   abandon(step: OpenStep): void {
     step.waiter = undefined
-    this.passive.delete(step)
+    this.waits.delete(step.start)
     if (step.start === undefined || isFinished(step)) this.#remove(step)
     else this.todo.add(step)
   }
@@ -111,7 +109,7 @@ export class StepTable {
 
   onStart(start: Start): void {
     const { id } = start
-    while (!this.#open.has(id) && this.#passChange()) this.#scheduler.run()
+    while (!this.#open.has(id) && this.#passChange(id)) this.#scheduler.run()
     if (this.#passed.has(id)) this.mismatch(`a step just before "${id}" is missing`, 'keep it')
     const step = this.#open.get(id) ?? this.#add(id)
     step.start = start
@@ -141,10 +139,7 @@ export class StepTable {
   /** Halts the run unless the code can safely go on from the end of the journal. */
   verify(): void {
     this.verifyOrder()
-    for (const step of this.#unclaimed) {
-      if (!this.#isRemovable(step))
-        this.mismatch(`the run has step "${step.id}", which the code does not reach`)
-    }
+    for (const step of this.#unclaimed) this.#verifyRemoval(step)
     const [stranded] = this.#stranded
     if (stranded) this.mismatch(`the code needs step "${stranded.id}", which the run has given up`)
   }
@@ -183,20 +178,18 @@ export class StepTable {
     this.#skipped = 0
     if (command.type !== start.type || command.target !== start.target)
       this.mismatch(`step "${id}" was ${describe(start)}, but now is ${describe(command)}`)
-    const difference = findDifference(start.input, command.input)
-    if (difference !== undefined && !this.#changedInputs.includes(command.name)) {
-      const advice = `keep the code deterministic, or if that is intended, set changedInputs: ['${command.name}']`
-      this.mismatch(`step "${id}" had ${difference}`, advice)
-    }
+    const isExact = command.type === 'sleep' && step.waiter?.isLoneRacer
+    const difference = isExact ? undefined : findDifference(start.input, command.input)
+    if (difference !== undefined) this.#requireEdit(id, `step "${id}" had ${difference}`)
     if (step.isStopped) this.#stranded.add(step)
     if (step.end !== undefined) this.#deliver(step, step.end)
-    else if (start.type === 'sleep' || start.type === 'signal') this.passive.add(step)
+    else this.waits.add(start)
   }
 
   #deliver(step: OpenStep, end: End): void {
     const { id, waiter, command } = step
     step.waiter = undefined
-    this.passive.delete(step)
+    this.waits.delete(step.start)
     if (!holdsPlace(step)) this.#remove(step)
     if (end.error !== undefined) {
       waiter?.resume({ ok: false, error: new StepError(id, end.error) })
@@ -210,15 +203,16 @@ export class StepTable {
   #interrupt(step: OpenStep, fiber: Fiber): void {
     const type = step.start?.type
     // A request cannot be taken back, and the code needs its reply in order to compensate.
-    if (type === 'request' && !fiber.isImpatient) return
+    if (type === 'request' && !fiber.isLoneRacer) return
     const isUndetermined = type === 'run' || type === 'request' || type === 'child'
     this.abandon(step)
     fiber.resume({ ok: false, error: fiber.takeCancellation(step.id, isUndetermined) })
   }
 
   /** The journal goes on without a `changed` step, so older code has written it. Returns false if none waits. */
-  #passChange(): boolean {
-    const step = this.todo.values().find(({ command }) => command?.type === 'changed')
+  #passChange(nextId: string): boolean {
+    const changes = [...this.todo].filter(({ command }) => command?.type === 'changed')
+    const step = changes.find(({ waiter }) => nextId.startsWith(waiter?.path ?? '')) ?? changes[0]
     if (step === undefined) return false
     this.#remove(step)
     this.#passed.add(step.id)
@@ -226,11 +220,22 @@ export class StepTable {
     return true
   }
 
-  /** If the code still used the name, the counter would give this step's result to a later one. */
-  #isRemovable(step: OpenStep): boolean {
+  #verifyRemoval(step: OpenStep): void {
+    if (step.start?.type === 'changed') return
+    const problem = `the run has step "${step.id}", which the code does not reach`
     const first = this.#open.get(step.id.replace(/#\d+$/, ''))
+    // If the code still uses the name, the counter would give this step's result to a later one.
     const isNameUnused = first !== undefined && this.#unclaimed.has(first)
-    return isFinished(step) && isNameUnused && !UNNAMED.includes(step.start?.type ?? '')
+    if (isFinished(step) && isNameUnused) this.#requireEdit(step.id, problem)
+    else this.mismatch(problem)
+  }
+
+  /** Only the author can tell whether this difference is harmless. */
+  #requireEdit(id: string, problem: string): void {
+    const names = id.replace(/#\d+/g, '').split('/')
+    if (names.some((name) => this.#editedSteps.includes(name))) return
+    const option = `editedSteps: ['${decodeURIComponent(names.at(-1) ?? '')}']`
+    this.mismatch(problem, `keep the code deterministic, or after a deliberate edit, set ${option}`)
   }
 }
 

@@ -65,11 +65,14 @@ export interface Flow<S extends Signals = Record<never, never>, Input = never> {
     actor: A,
     key: string,
   ): Methods<A, 'result' | 'query', undefined>
+  /** With a name, or as a whole branch of a race, its length may change while runs are in flight. */
+  sleep(name: string, ms: number): Step<void>
   sleep(ms: number): Step<void>
+  sleepUntil(name: string, unixMs: number): Step<void>
   sleepUntil(unixMs: number): Step<void>
   /** Returns the oldest signal of this name that no step has taken. */
   readonly signal: <Name extends keyof S & string>(name: Name) => Step<z.output<S[Name]>>
-  /** Starts a run unless its key has one, and returns its result. Cancelling this step cancels that run. */
+  /** Starts a run unless its key has one, and returns its result. Cancelling this step cancels that run, and waits for it. */
   child<In, Value>(
     name: string,
     workflow: Workflow<In, Value>,
@@ -122,8 +125,8 @@ export interface WorkflowOptions<
   readonly effects?: readonly Effect[]
   /** How long a finished run is kept, or a signal whose run does not start. Default: 7 days. */
   readonly keepMs?: number
-  /** The names of steps whose inputs may differ from those in the journal. */
-  readonly changedInputs?: readonly string[]
+  /** The names of steps that you have removed, moved later, or given another input. A run that has one does not repeat it. */
+  readonly editedSteps?: readonly string[]
   /** As for an actor. */
   readonly iam?: ActorIam
   /** It is replayed, so it must depend only on its input and its steps. It returns a JSON value or nothing. */

@@ -76,8 +76,14 @@ export interface Stored {
 }
 
 /** `value` is the schema's output. */
-export const store = (schema: z.ZodType, value: unknown): Stored =>
-  schema.safeParse(value).success ? { value } : { value, isTransformed: true }
+export function store(schema: z.ZodType, value: unknown): Stored {
+  try {
+    schema.parse(value)
+    return { value }
+  } catch {
+    return { value, isTransformed: true }
+  }
+}
 
 /** Returns the value with the schema's present defaults, or why the schema rejects it. */
 export function load(schema: z.ZodType | undefined, { value, isTransformed }: Stored) {

@@ -15,6 +15,7 @@ const script = (text: string): Code =>
       const [name = '', value = name] = word.split('=')
       if (name === 'go') yield* flow.signal('go')
       else if (name === 'sleep') yield* flow.sleep(Number(value))
+      else if (name === 'nap') yield* flow.sleep(name, Number(value))
       else if (name === 'changed') values.push(yield* flow.changed('x'))
       else values.push(yield* flow.run(name, work, { value }))
     }
@@ -43,19 +44,21 @@ const echo = thenGo((flow, input) => flow.run('a', work, { value: input }))
 /** The old code, the new code, and the result with the effects that have run, or the error. */
 type Edit = [Code | string, Code | string, string | RegExp, Partial<WorkflowOptions>?]
 
+const EDITED = { editedSteps: ['a'] }
+
 const EDITS: Record<string, Edit> = {
   'a step ahead': ['a go', 'a go b', 'a b; a b'],
-  'a removed step': ['a b go', 'b go', 'b; a b'],
-  'a step removed from a loop': ['a b a b go', 'b b go', 'b b; a b a#2 b#2'],
+  'a removed step': ['a b go', 'b go', 'b; a b', EDITED],
+  'a step removed from a loop': ['a b a b go', 'b b go', 'b b; a b a#2 b#2', EDITED],
   'reordered steps': ['a b go', 'b a go', 'b a; a b'],
-  'a step moved ahead': ['a go', 'go a', 'a; a'],
-  'a longer sleep': ['sleep=1 a go', 'sleep=99999999 a go', 'a; a'],
+  'a step moved ahead': ['a go', 'go a', 'a; a', EDITED],
+  'a longer sleep': ['nap=1 a go', 'nap=99999999 a go', 'a; a'],
   'a passed change': ['a go', 'changed a go changed', 'false a false; a'],
   'a change just behind': ['a go', 'a changed go', 'a false; a'],
   'a change ahead': ['a go', 'a go changed', 'a true; a'],
   'a recorded change': ['changed a go', 'changed a go', 'true a; a'],
   'a removed change': ['changed a go', 'a go', 'a; a'],
-  'an allowed input': ['a=1 go', 'a=2 go', '1; a', { changedInputs: ['a'] }],
+  'an allowed input': ['a=1 go', 'a=2 go', '1; a', EDITED],
   'a further field': ['a go', thenGo((flow) => flow.run('a', work, { value: 'a', ms: 0 })), 'a; a'],
   'a further branch': [parallel('a go'), parallel('a go', 'b'), 'a,b; g/0/a g/1/b'],
   'a new default': [
@@ -71,8 +74,23 @@ const EDITS: Record<string, Edit> = {
   'a renamed step': ['a go', 'b go', /has step "b" where the run has step "a"/],
   'a step renamed in a branch': [parallel('a', 'b go'), parallel('c', 'b go'), /"g\/0\/c" where/],
   'a loop in another order': ['a=1 a=2 go', 'a=2 a=1 go', /"a" had value "1", but now has "2"/],
-  'one step less of a name': ['a a go a', 'a go a', /has step "a#2", which the code does not/],
+  'one step less of a name': [
+    'a a go a',
+    'a go a',
+    /has step "a#2", which the code does not/,
+    EDITED,
+  ],
   'a removed sleep': ['sleep=1 go sleep=1', 'go sleep=1', /has step "sleep", which/],
+  'a sleep before another': ['sleep=5 go', 'sleep=1 sleep=5 go', /"sleep" had ms 5, but now has 1/],
+  'a removal that is not confirmed': ['a go a', 'go a', /set editedSteps: \['a'\]/],
+  'a longer timeout': [
+    thenGo((flow) => flow.race('g', naps(flow))),
+    function* (flow) {
+      yield* flow.race('g', { short: flow.sleep(2), long: flow.sleep(2 * DAY) })
+      return yield* flow.signal('go')
+    },
+    'undefined; ',
+  ],
   'a removed wait': ['a go', 'a', /ends where the run has step "go"/],
   'a step removed before a change': ['a changed go', 'changed go', /before "changed:x"/],
   'another effect': [

@@ -46,6 +46,24 @@ it('a long journal is replayed once, in slices', async (t) => {
   assert.ok(Math.max(...counts) < 1000)
 })
 
+it('replays that do not fit in memory together take turns', async () => {
+  let executions = 0
+  const job = workflowOf(function* (flow) {
+    assert.ok(++executions < 200)
+    for (let i = 0; i < 5; i++) yield* flow.signal('other')
+    yield* flow.signal('go')
+  })
+  const world = new DurableWorld({ nodes: 1, actors: [job], durable: { cacheBytes: 1_000_000 } })
+  const runs = Array.from({ length: 24 }, (_, i) => `job/${i}`)
+  for (const run of runs) {
+    await world.call(run, 'start')
+    for (let i = 0; i < 5; i++) await world.call(run, 'other', 'x'.repeat(60_000))
+  }
+  await world.restartAll()
+  await Promise.all(runs.map((run) => world.call(run, 'go')))
+  for (const run of runs) assert.equal((await settle(world, run, '')).status, 'completed')
+})
+
 it('a fan-out may be wider than the limits of a handler and an outbox', async () => {
   const key = 'k'.repeat(500)
   let executions = 0

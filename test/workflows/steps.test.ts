@@ -236,6 +236,15 @@ describe('other runs', () => {
     },
   })
 
+  const slow = workflowOf(
+    (flow) => {
+      flow.onFailure(note(flow, 'child'))
+      flow.onFailure(flow.sleep(MINUTE))
+      return flow.signal('go')
+    },
+    { kind: 'slow' },
+  )
+
   it('can be children, or be started and awaited', async () => {
     const code: Code = function* (flow) {
       yield* flow.send('start', half, 'c').start(20)
@@ -262,6 +271,38 @@ describe('other runs', () => {
         { others: [half] },
       ))
   }
+
+  it('compensate before their parent does', () =>
+    play(
+      (flow) => {
+        flow.onFailure(note(flow, 'parent'))
+        return flow.child('a', slow, 'a', 0)
+      },
+      async ({ run, notes, sleep }) => {
+        await run.start()
+        await run.cancel()
+        await sleep(DAY)
+        assert.equal(await notes(), 'child parent')
+      },
+      { others: [slow] },
+    ))
+
+  it('fail all that wait for them when they are deleted', () =>
+    play(
+      (flow) =>
+        flow.allSettled(
+          'g',
+          Array.from({ length: 300 }, () => () => errorOf(flow.child('a', slow, 'a', 0))),
+        ),
+      async ({ run, sleep, cluster }) => {
+        await run.start()
+        await sleep(MINUTE)
+        await cluster.delete(slow, 'a')
+        await sleep(MINUTE)
+        assert.match(JSON.stringify(await run.status()), /g\/299\/a deleted undetermined/)
+      },
+      { others: [slow] },
+    ))
 
   it('answer any number of actors', async () => {
     const asker = defineDurableActor({
@@ -350,6 +391,26 @@ describe('a bug', () => {
         isBroken = false
         assert.equal(await run.resume(), true)
         assert.deepEqual(await run.result(), [1, { winner: 'late' }, 2])
+      },
+      { mayPark: true },
+    )
+  })
+
+  it('before a checkpoint does not lose a cancellation', async () => {
+    let isBroken = true
+    const code: Code = function* (flow, input) {
+      if (isBroken) throw new Error('oops')
+      return yield* input ? flow.signal('go') : flow.checkpoint(1)
+    }
+    await play(
+      code,
+      async ({ run, sleep }) => {
+        await run.start()
+        await run.cancel()
+        isBroken = false
+        await run.resume()
+        await sleep(MINUTE)
+        assert.equal((await run.status()).status, 'cancelled')
       },
       { mayPark: true },
     )

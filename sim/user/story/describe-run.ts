@@ -4,6 +4,7 @@ import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
 import { decodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { DEFERRED } from '../../../src/core/durable/deferred.ts'
 import { collectionRange, parseRow } from '../../../src/core/durable/keys.ts'
 import {
   type ActorRecord,
@@ -122,7 +123,7 @@ function* rowNotes(
     } else if (task && task.type === 'result') yield `cancels the wait of ${task.handler}`
     for (const { name, id } of after.collections) {
       const { from } = collectionRange(actor.row, id)
-      if (!row.startsWith(from)) continue
+      if (!row.startsWith(from) || name === DEFERRED) continue
       yield* showChanges(
         parse(old),
         parse(value),

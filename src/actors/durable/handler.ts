@@ -1,6 +1,7 @@
 /** The handlers of durable actors, and what they may use. */
 
 import { z } from 'zod'
+import type { Requester } from '../../core/durable/deferred.ts'
 import type { ActorId, DurableCaller, HandlerRole, ResultError } from '../../core/durable/types.ts'
 import type {
   CollectionDefinitions,
@@ -21,11 +22,6 @@ export interface ActorMemory {
   value: unknown
   /** Your estimate of its size, which counts towards the thread's cache of actors. */
   bytes: number
-}
-
-/** An actor that waits for a deferred reply, and the ID of its request. It is JSON, so you can store it. */
-export interface Requester extends ActorId {
-  readonly id: number
 }
 
 /** What a query may use besides its state. */
@@ -116,7 +112,7 @@ export interface DurableContext<
   ): Requests<A>
   /** Leaves the request that this handler serves unanswered, whatever the handler returns. Throws unless an actor has requested it. */
   defer(): Requester
-  /** Answers a deferred request. Only the first reply counts. */
+  /** Answers a deferred request with a value or an `ApplicationError`, unless it has its reply. Deleting this actor fails the rest. */
   reply(to: Requester, value: unknown): void
   /** Like `request`, but runs no code there. The reply is false if that actor has been deleted since its request. */
   probe(requester: Requester, options: ResultOptionsFor<R, null>): number

@@ -3,6 +3,7 @@
 import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { deferredValue, type Requester } from '../../../core/durable/deferred.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
 import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
@@ -48,12 +49,12 @@ import type {
   DurableContext,
   Receiver,
   Repeat,
-  Requester,
   RequestOptions,
   ResultOptions,
   Schemas,
 } from '../handler.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
+import { exceptionOf } from './exception.ts'
 import { repeatText } from './repeat.ts'
 import { RowAccess } from './row-access.ts'
 import { boundedJson, checkedJson } from './values.ts'
@@ -80,7 +81,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   readonly collections: RowAccess['collections']
   readonly memory: ActorMemory
   readonly #active: ActiveActor
-  readonly #requester: Requester | undefined
+  readonly #requester: Omit<Requester, 'number'> | undefined
   readonly #rows: RowAccess
   readonly #isQuery: boolean
   readonly #actor: DurableActor
@@ -172,21 +173,34 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 
   readonly defer = (): Requester => {
     this.#checkWritable()
+    if (this.#isDeferred) throw new TypeError('this handler has deferred its reply already')
     if (this.#requester === undefined)
       throw new TypeError('this handler defers its reply, so an actor must request it')
+    const requester = {
+      ...this.#requester,
+      number: nextSequence(this.#record, this.#services.nowMs),
+    }
+    this.#rows.setDeferred(requester, deferredValue(requester))
+    this.#record = { ...this.#record, lastSequence: requester.number }
     this.#isDeferred = true
-    return { ...this.#requester }
+    return requester
   }
 
-  readonly reply = (requester: Requester, value: unknown): void => {
-    const { id, ...to } = checkRequester(requester)
-    const reply = boundedJson(value, 'reply', MAX_REPLY_BYTES)
-    this.#add(newSend(to, '', outcomeOf({ type: 'returned', reply }, 'request'), id))
+  readonly reply = (to: Requester, value: unknown): void => {
+    const requester = checkRequester(to)
+    const { kind, key, id } = requester
+    const result =
+      value instanceof Error
+        ? ({ type: 'threw', ...exceptionOf(value) } as const)
+        : ({ type: 'returned', reply: boundedJson(value, 'reply', MAX_REPLY_BYTES) } as const)
+    // The requester ignores a second reply.
+    this.#add(newSend({ kind, key }, '', outcomeOf(result, 'request'), id))
+    this.#rows.setDeferred(requester, undefined)
   }
 
   readonly probe = (requester: Requester, options: ResultOptions): number => {
-    const { id, ...to } = checkRequester(requester)
-    return this.#request(newSend(to, PROBE, `${id}`), options)
+    const { kind, key, id } = checkRequester(requester)
+    return this.#request(newSend({ kind, key }, PROBE, `${id}`), options)
   }
 
   readonly run = (effect: Effect, input: unknown, options: ResultOptions): number => {
@@ -366,9 +380,10 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 
 /** Returns a copy. */
 function checkRequester(requester: Requester): Requester {
-  const { kind, key, id } = Object(requester) as Requester
+  const { kind, key, id, number } = Object(requester) as Requester
   const isActor = (checkKind(kind) ?? checkActorKey(key)) === undefined
-  if (isActor && Number.isSafeInteger(id) && id > 0) return { kind, key, id }
+  if (isActor && [id, number].every(Number.isSafeInteger) && id > 0)
+    return { kind, key, id, number }
   throw new TypeError('a requester must be what defer has returned')
 }
 

@@ -8,6 +8,7 @@ import {
   type RowKey,
 } from '../../../core/durable/collection-keys.ts'
 import { type CollectionTable, dropCollections } from '../../../core/durable/collections.ts'
+import { DEFERRED, deferredKey, type Requester } from '../../../core/durable/deferred.ts'
 import { collectionRange } from '../../../core/durable/keys.ts'
 import { MAX_COLLECTIONS, MAX_ROW_BYTES, ROW_LIMITS } from '../../../core/durable/limits.ts'
 import { rowRecord } from '../../../core/durable/record.ts'
@@ -72,6 +73,10 @@ export class RowAccess {
         rows.set(key, value)
       },
     }
+  }
+
+  setDeferred(requester: Requester, value: Bytes | undefined): void {
+    this.#set(DEFERRED, deferredKey(requester), value)
   }
 
   #find(name: string, isWrite: boolean) {

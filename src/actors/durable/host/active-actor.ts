@@ -19,6 +19,8 @@ import type { LiveState } from '../code/live-state.ts'
 const ACTOR_BYTES = 1024
 /** The memory of a parsed state and its text, per byte of that text. */
 const STATE_FACTOR = 8
+/** So that one wrong estimate does not empty the cache. */
+const MAX_MEMORY_BYTES = 16 * 1024 * 1024
 
 /** A call, a delivery, a wake-up or a chore. */
 export interface Job {
@@ -113,7 +115,7 @@ export class ActiveActor implements LoadedActor {
   /** Users' code sets it, so it may be anything. */
   get memoryBytes(): number {
     const bytes = this.state?.memory.bytes
-    return typeof bytes === 'number' && bytes > 0 ? Math.ceil(Math.min(bytes, 2 ** 32)) : 0
+    return typeof bytes === 'number' && bytes > 0 ? Math.ceil(Math.min(bytes, MAX_MEMORY_BYTES)) : 0
   }
 
   /**

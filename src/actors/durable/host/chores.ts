@@ -6,16 +6,17 @@
 import type { KeyText } from '../../../base/bytes.ts'
 import type { Batch, LoadedActor } from '../../../core/durable/batch.ts'
 import { sweep } from '../../../core/durable/collections.ts'
+import { lastReply } from '../../../core/durable/deferred.ts'
 import { overflowRow } from '../../../core/durable/keys.ts'
-import { canRefill, refill } from '../../../core/durable/outbox.ts'
+import { canRefill, enqueue, placeSends, refill } from '../../../core/durable/outbox.ts'
 import { overflowRecord } from '../../../core/durable/record.ts'
 import type { ActiveActor, Job } from './active-actor.ts'
 import type { HostEnvironment } from './environment.ts'
 
 /** Each loads up to a page of rows. */
 const MAX_ACTORS = 16
-/** Even with the longest keys, their deletion takes less space than a handler may. */
-const SWEEP_ROWS = 256
+/** Even with the longest keys, their deletion and their replies take less space than a handler may. */
+const SWEEP_ROWS = 224
 
 export class Chores {
   readonly #environment: HostEnvironment
@@ -54,8 +55,15 @@ export class Chores {
     } else {
       const sweepFrom = sweep(actor.row, record, rows, Math.min(SWEEP_ROWS, limits.pageRows))
       if (rows.hasMissed) return
+      const replies = [...rows.changes()].flatMap(([row, old]) =>
+        old ? lastReply(actor.row, row, old) : [],
+      )
+      if (placeSends(record, replies, false, this.#environment) !== 'outbox') {
+        rows.rollback()
+        return
+      }
       this.#environment.mark('durable.rows-swept')
-      batch.setRecord(actor, { ...record, sweepFrom })
+      batch.setRecord(actor, enqueue({ ...record, sweepFrom }, replies, nowMs))
     }
     rows.commit(batch.write)
   }
