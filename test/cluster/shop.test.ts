@@ -30,8 +30,9 @@ const page = defineEffect({ name: 'page', input: z.int(), output: z.string(), ru
 export const download = defineWorkflow({
   kind: 'download', input: z.void(), signals: { finish: z.void() }, effects: [page],
   *run(_, flow) {
-    let bytes = 0
-    for (let i = 0; i < 200; i++) bytes += (yield* flow.run('page', page, i)).length
+    const pages = Array.from({ length: 199 }, (_, i) => () => flow.run('page', page, i))
+    const text = (yield* flow.all('pages', pages, { concurrency: 20 })).join('')
+    const bytes = text.length + (yield* flow.run('last', page, 199)).length
     yield* flow.signal('finish')
     return bytes
   },
@@ -56,7 +57,9 @@ async function stop(): Promise<void> {
 
 /** Asserts the exit code, and returns the standard output, or the error of a failure. */
 async function shell(commands: string, expected = 0): Promise<string> {
-  const script = `plasma() { "${process.execPath}" "${PLASMA}" "$@"; }\n${commands}`
+  const script = commands
+    .replaceAll('plasma workflow', `$& --timeout ${WAIT_MS / 1000}`)
+    .replaceAll('plasma ', `"${process.execPath}" "${PLASMA}" `)
   const options = { cwd: cluster.directory, env: cluster.environment, timeoutMs: WAIT_MS }
   const { code, stdout, stderr } = await runProgram('sh', ['-ec', script], options)
   assert.equal(code, expected, `${commands}\n${stdout}${stderr}`)
@@ -99,6 +102,19 @@ async function reaches(kind: string, key: string, goal: string): Promise<void> {
       return seen.includes(goal)
     },
   )
+}
+
+/** Repeats the request as the HTTP guide says, because a node does not wait long for a leader. */
+async function post(url: string, input: unknown, limit = inTime()): Promise<unknown> {
+  const headers = { 'content-type': 'application/json', 'idempotency-key': url }
+  const response = await fetch(url, {
+    method: 'POST',
+    headers,
+    body: JSON.stringify(input),
+    ...limit,
+  })
+  const body = await response.json()
+  return [503, 504].includes(response.status) ? post(url, input, limit) : body
 }
 
 /** Returns `paid`, or the code of the run's error. */
@@ -174,9 +190,7 @@ describe('workflows on three nodes', () => {
     const [started, signalled, result, run] = output.split('\n').map((line) => JSON.parse(line))
     assert.deepEqual([started.applied, signalled.applied, result], [true, true, 'paid'])
     assert.deepEqual([run.status, run.steps.at(-1).id], ['completed', 'charge'])
-    const table = await shell(
-      `script -qec '"${process.execPath}" "${PLASMA}" workflow status checkout order-18' /dev/null`,
-    )
+    const table = await shell(`script -qec 'plasma workflow status checkout order-18' /dev/null`)
     assert.match(table, /order-18 completed: "paid".*charge +run charge +completed/s)
   })
 
@@ -192,18 +206,8 @@ describe('workflows on three nodes', () => {
   it('serves plain HTTP, with the event `ended`', async () => {
     const url = `http://${cluster.endpoints[0]}/v1/actors/checkout/http`
     const events = await fetch(`${url}/events?after=0`, inTime())
-    const headers = { 'content-type': 'application/json' }
-    for (const [name, input] of Object.entries({
-      start: { sku: 'tea', cents: 500 },
-      approve: true,
-    })) {
-      const response = await fetch(`${url}/${name}`, {
-        method: 'POST',
-        headers,
-        body: JSON.stringify(input),
-      })
-      assert.equal(await response.json(), true)
-    }
+    assert.equal(await post(`${url}/start`, { sku: 'tea', cents: 500 }), true)
+    assert.equal(await post(`${url}/approve`, true), true)
     let text = ''
     for await (const chunk of events.body ?? []) {
       text += Buffer.from(chunk)
@@ -248,8 +252,8 @@ describe('workflows on three nodes', () => {
     const run = client.actors.workflow('download', 'long')
     await run.start(undefined)
     await reaches('download', 'long', 'finish')
-    const undo = edit('download.ts', 'page, i)', 'page, i % 199)')
-    await assert.rejects(deploy('all').finally(undo), /"page#200".*such as "long"/s)
+    const undo = edit('download.ts', 'page, 199)', 'page, 200)')
+    await assert.rejects(deploy('all').finally(undo), /"last".*such as "long"/s)
     edit('download.ts', 'return bytes', 'return bytes / 1e6')
     await deploy('all')
     await workflow('signal download long finish')
