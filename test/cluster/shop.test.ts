@@ -178,7 +178,9 @@ async function expectStock(sku: string, expected: number): Promise<void> {
 
 describe('workflows on three nodes', () => {
   before(async () => {
-    use(await TestCluster.start({ sets: ['shards=1', 'userThreads=1'] }))
+    // A deployment fails if one read of its check times out.
+    const sets = ['shards=1', 'userThreads=1', 'limits.requestTimeoutMs=30000']
+    use(await TestCluster.start({ sets }))
     createProject()
     await deploy()
     await client.actor(stock, 'tea').add(10)
