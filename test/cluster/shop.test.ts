@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
 import { startPaymentApi } from '../../examples/shop/payment-api.ts'
 import { order, stock } from '../../examples/shop/shop.ts'
-import { bundleActors } from '../../src/cli/deploy/bundle.ts'
 import { connect as connectBrowser } from '../../src/client/browser/index.ts'
 import { type ActorError, connect, type PlasmaClient } from '../../src/client/index.ts'
 import { runProgram } from '../support/child.ts'
@@ -68,8 +67,8 @@ async function shell(commands: string, expected = 0): Promise<string> {
 
 const workflow = async (args: string) => JSON.parse(await shell(`plasma workflow ${args}`))
 const inProject = (file: string): string => join(cluster.directory, 'project', file)
-const deploy = async (check: 'quick' | 'all' = 'quick') =>
-  client.deployments.deploy(await bundleActors(inProject('all.ts')), { check })
+const deploy = (check = 'quick', code = 0) =>
+  shell(`plasma deploy project/all.ts --check ${check}`, code)
 const inTime = () => ({ signal: AbortSignal.timeout(WAIT_MS) })
 
 function createProject(): void {
@@ -235,7 +234,7 @@ describe('workflows on three nodes', () => {
     const input = { items: [{ sku: 'tea', count: 1 }], cents: NEEDS_APPROVAL }
     await client.workflow(order, 'waiting').start(input)
     t.after(edit('shop.ts', "request('reserve'", "request('take'"))
-    await assert.rejects(deploy('all'), /"items\/0\/reserve".*1 affected, such as "waiting"/s)
+    assert.match(await deploy('all', 1), /"items\/0\/reserve".*1 affected, such as "waiting"/s)
   })
 
   it('parks a run at a bug, and continues it when the fix is deployed', async () => {
@@ -255,7 +254,7 @@ describe('workflows on three nodes', () => {
     await run.start(undefined)
     await reaches('download', 'long', 'finish')
     const undo = edit('download.ts', 'page, 199)', 'page, 200)')
-    await assert.rejects(deploy('all').finally(undo), /"last".*such as "long"/s)
+    assert.match(await deploy('all', 1).finally(undo), /"last".*such as "long"/s)
     edit('download.ts', 'return bytes', 'return bytes / 1e6')
     await deploy('all')
     await workflow('signal download long finish')
@@ -300,7 +299,7 @@ it('refunds a restored order with the same key, and stores the secret nowhere', 
   t.after(() => original.stop())
   use(original)
   t.after(stop)
-  await client.deployments.deploy(await bundleActors(join(SHOP, 'shop.ts')))
+  await shell(`plasma deploy "${SHOP}/shop.ts"`)
   // No attempt of the refund succeeds before the backup.
   api.failureRate = Number.POSITIVE_INFINITY
   await client.workflow(order, 'restored').start({ items: [], cents: 500 })

@@ -13,7 +13,7 @@ import { timeOf } from '../actors/session.ts'
 import { parseCount } from '../flags.ts'
 import { useLocalNode } from '../local-node.ts'
 import { EXIT, escapeText, formatSize, type Output, printNotice } from '../output.ts'
-import { type ClusterFlags, withClusterFlags, withSession } from '../session.ts'
+import { type ClusterFlags, connectOptionsOf, withClusterFlags, withSession } from '../session.ts'
 import { bundleActors } from './bundle.ts'
 import { describeWarning } from './warnings.ts'
 
@@ -21,6 +21,12 @@ interface Flags extends ClusterFlags {
   readonly removeKinds?: boolean
   readonly check?: DeployOptions['check']
 }
+
+/** An upload may have to wait for an election, and for a slow link. */
+const uploadOptionsOf = async (flags: Flags) => ({
+  ...(await connectOptionsOf(flags)),
+  timeoutMs: 30_000,
+})
 
 export function defineCommand(deploy: Command): void {
   withClusterFlags(deploy)
@@ -45,7 +51,7 @@ export function defineCommand(deploy: Command): void {
           ...(await client.deployments.deploy(bundle, options)),
           warnings,
         }))
-      }),
+      }, uploadOptionsOf),
     )
   deploy
     .command('history')
