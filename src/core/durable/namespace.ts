@@ -3,7 +3,7 @@
  * are equal up to their first zero byte are always in one region.
  */
 
-import type { Bytes } from '../../../base/bytes.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import { RESERVED_NAMESPACE } from '../flaredb/region/reserved-namespace.ts'
 
 export const ACTORS_NAMESPACE = RESERVED_NAMESPACE.name
