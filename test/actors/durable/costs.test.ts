@@ -53,13 +53,16 @@ const subject: DurableActor = defineDurableActor({
       return 'a long reply'.repeat(1000)
     }),
   },
-results: {
+  results: {
     answered: { of: z.int(), run: (state) => void state.count++ },
-    next: { of: step, run(state, result, { run }) {
-      if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
-      else state.count++
-    } },
-},
+    next: {
+      of: step,
+      run(state, result, { run }) {
+        if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
+        else state.count++
+      },
+    },
+  },
 })
 
 /**

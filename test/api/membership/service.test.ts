@@ -78,7 +78,7 @@ it('a name that a replacement shares must be given as an ID', () => {
   const roster = { ...initial, members: [old, place, { ...place, id: 'c', name: nodeName('') }] }
   const find = (text: string) => {
     const found = findMember(roster, text)
-    return found.ok ? found.value.id : found.error.code
+    return found.ok ? found.value.id : found.problem.code
   }
   assert.deepEqual(['n1', 'AB', '00ab', '', 'n2'].map(find), [
     'invalid',

@@ -44,7 +44,7 @@ export class Splits {
   #attempt: Attempt | undefined
   #abortedMs = Number.NEGATIVE_INFINITY
 
-  constructor(replica: Replica, leadership: Leadership, groups: KeyGroups | undefined) {
+  constructor(replica: Replica, leadership: Leadership, groups?: KeyGroups) {
     this.#groups = groups
     this.#replica = replica
     this.#leadership = leadership
