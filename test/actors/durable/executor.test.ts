@@ -20,7 +20,7 @@ function createExecutor() {
       get: (rows: string[], done: Done) =>
         replies.push(() => done({ ok: true, value: new Map(rows.map((row) => [row, undefined])) })),
       confirm: (_: string, done: Done) => done({ ok: true, value: undefined }),
-      write: (...args: Done[]) => args.at(-1)?.({ ok: false, error: { reason: 'no-space' } }),
+      write: (...args: Done[]) => args.at(-1)?.({ ok: false, problem: { reason: 'no-space' } }),
     },
     environment: {
       limits: DURABLE_LIMITS,
