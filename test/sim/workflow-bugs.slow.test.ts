@@ -1,0 +1,51 @@
+/** Ten bugs in one application of workflows. Each report must show the steps that explain its bug. */
+
+import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { after, test } from 'node:test'
+import { type SimulationOptions, simulate } from 'plasma-cluster/sim'
+import { type Bug, studio } from './bugs/studio.ts'
+
+const directory = mkdtempSync(join(tmpdir(), 'plasma-workflow-bugs-'))
+after(() => rmSync(directory, { recursive: true, force: true }))
+
+/** Short runs, and fewer faults for the rare bugs, only save time: the defaults find these bugs too. */
+const cheap = { directory, operations: 3, shrinkMs: 0 }
+
+function testBug(bug: Bug, message: RegExp, options?: Pick<SimulationOptions, 'faults'>) {
+  test(`the report shows the bug ${bug}`, async () => {
+    await assert.rejects(simulate({ ...studio(bug), ...cheap, ...options }), { message })
+  })
+}
+
+testBug('wall-clock', /premiere\/\S+ called Date\.now\(\)/)
+testBug('random-name', /step "open" had input/, { faults: ['evict-actors'] })
+testBug('module-cache', /a cache in a module|step "login"/)
+testBug('late-compensation', /online: true.*step "publish" (fails|is stopped)/s, {
+  faults: ['lose-results'],
+})
+testBug('reused-child-key', /could not start a child.*step "sizes#2\/\d\/encode" fails/s)
+testBug('swallowed-cancellation', /ignored its cancellation.*step "caption" is stopped/s, {
+  faults: ['race-timers', 'delay-effects'],
+})
+testBug('forgetful-checkpoint', /was not announced.*starts again at its checkpoint/s)
+testBug('nested-limit', /has not ended.*step "turn" waits for the limit/s)
+testBug('interruptible-cleanup', /folders are left.*step "sleep" is stopped/s)
+testBug('raced-request', /credits are lost.*step "payment" is won by late/s, {
+  faults: ['delay-messages'],
+})
+
+test('the version without bugs passes', async () => {
+  await simulate({ ...studio(), ...cheap, seeds: 30 })
+})
+
+test('an upgrade may add a step only behind flow.changed', async () => {
+  const options = { ...cheap, upgrade: { from: studio().actors }, seeds: 20 }
+  await assert.rejects(
+    simulate({ ...studio(undefined, 'new-step'), ...options }),
+    /has step "login"/,
+  )
+  await simulate({ ...studio(undefined, 'guarded-step'), ...options })
+})
