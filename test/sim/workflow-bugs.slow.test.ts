@@ -14,11 +14,7 @@ after(() => rmSync(directory, { recursive: true, force: true }))
 /** Short runs, and fewer faults for the rare bugs, only save time: the defaults find these bugs too. */
 const cheap = { directory, operations: 3, shrinkMs: 0 }
 
-function testBug(
-  bug: Bug,
-  message: RegExp,
-  options?: Pick<SimulationOptions, 'faults' | 'shrinkMs'>,
-) {
+function testBug(bug: Bug, message: RegExp, options?: Pick<SimulationOptions, 'faults'>) {
   test(`the report shows the bug ${bug}`, async () => {
     await assert.rejects(simulate({ ...studio(bug), ...cheap, ...options }), { message })
   })
@@ -34,9 +30,8 @@ testBug('reused-child-key', /could not start a child.*step "sizes#2\/\d\/encode"
 testBug('forgetful-checkpoint', /was not announced.*starts again at its checkpoint/s)
 testBug('nested-limit', /has not ended.*step "turn" waits for the limit/s)
 testBug('interruptible-cleanup', /folders are left.*step "sleep" is stopped/s)
-testBug('raced-request', /credits are lost.*step "payment" is won by late/s, {
+testBug('raced-request', /credits are lost.*step "payment\/spend\/spend" ends/s, {
   faults: ['delay-messages'],
-  shrinkMs: 120_000,
 })
 
 test('a simulation finds the bug swallowed-cancellation', async () => {
