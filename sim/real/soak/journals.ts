@@ -1,17 +1,24 @@
-/** The durable actors of a soak test. A journal records its calls, and sends each to its copy. */
+/** The durable actors of a soak test. A journal records each call, sends it to its copy, and runs an effect. */
 
+import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { bundleActors } from '../../../src/cli/deploy/bundle.ts'
-import type { PlasmaClient } from '../../../src/client/connect.ts'
+import { connect, type PlasmaClient } from '../../../src/client/connect.ts'
 import type { History } from '../history.ts'
 import { AppliedOnce } from './applied-once.ts'
 
-const sourceOf = (release: number): string => `
-import { defineDurableActor, handler, query, z } from 'plasma-cluster/actors'
+const CALLS_PER_CLIENT = 4
+/** A client never acknowledges its last reply, which stays until it expires. It is 16 KiB in base64. */
+const LAST_REPLY_BYTES = 12 * 1024
 
-const state = z.object({ count: z.int().default(0), ids: z.array(z.int()).default([]) })
+const sourceOf = (release: number): string => `
+import { defineDurableActor, defineEffect, handler, query, resultHandler, z } from 'plasma-cluster/actors'
+
+const state = z.object({
+  count: z.int().default(0), ids: z.array(z.int()).default([]), openEffects: z.int().default(0),
+})
 const read = query(z.void(), (state) => state)
 const release = query(z.void(), () => ${release})
 function record(state, id) {
@@ -21,12 +28,17 @@ function record(state, id) {
 export const copy = defineDurableActor({
   kind: 'copy', state, handlers: { read, add: handler(z.int(), record) },
 })
-const add = handler(z.object({ key: z.string(), id: z.int() }), (state, { key, id }, context) => {
+const notify = defineEffect({ name: 'notify', input: z.int(), output: z.void(), async run() {} })
+const notified = resultHandler(notify, (state) => { state.openEffects-- })
+const call = z.object({ key: z.string(), id: z.int(), padding: z.string() })
+const add = handler(call, (state, { key, id, padding }, context) => {
   record(state, id)
   context.send(copy, key).add(id)
-  return state.ids.slice(-30)
+  state.openEffects++
+  context.run(notify, id, { onResult: 'notified' })
+  return { ids: state.ids.slice(-30), padding }
 })
-export const journal = defineDurableActor({ kind: 'journal', state, handlers: { read, release, add } })
+export const journal = defineDurableActor({ kind: 'journal', state, handlers: { read, release, add, notified } })
 `
 
 /** Each release is different code. */
@@ -39,14 +51,16 @@ export async function deployJournals(client: PlasmaClient, directory: string, re
 }
 
 export class Journal {
-  readonly #client: PlasmaClient
+  readonly #endpoints: readonly string[]
   readonly #history: History
   readonly #key: string
   readonly #checker = new AppliedOnce()
+  #client: PlasmaClient
   #calls = 0
 
-  constructor(client: PlasmaClient, history: History, key: string) {
-    this.#client = client
+  constructor(endpoints: readonly string[], history: History, key: string) {
+    this.#endpoints = endpoints
+    this.#client = connect({ endpoints })
     this.#history = history
     this.#key = key
   }
@@ -54,8 +68,16 @@ export class Journal {
   /** Resolves with whether the call succeeded. Make one call at a time. */
   async add(): Promise<boolean> {
     const [key, id] = [this.#key, ++this.#calls]
-    const send = () => this.#client.actors.call('journal', key, 'add', { key, id })
-    const outcome = await this.#history.call(true, send as () => Promise<number[]>)
+    const isLast = id % CALLS_PER_CLIENT === 0
+    const padding = randomBytes(isLast ? LAST_REPLY_BYTES : 0).toString('base64')
+    const outcome = await this.#history.call(true, async () => {
+      const reply = await this.#client.actors.call('journal', key, 'add', { key, id, padding })
+      return (reply as { ids: number[] }).ids
+    })
+    if (isLast) {
+      this.#client.close()
+      this.#client = connect({ endpoints: this.#endpoints })
+    }
     const problem = this.#checker.check(id, outcome)
     if (problem !== undefined) {
       const message = `journal ${key}: ${problem}`
@@ -64,11 +86,15 @@ export class Journal {
     return outcome.ok
   }
 
-  /** Rejects unless every message has been applied once. */
+  /** Rejects unless every message and every effect's result has been applied once. */
   async compareWithCopy(): Promise<void> {
     const read = (kind: string) => this.#client.actors.call(kind, this.#key, 'read')
     const states = [await read('journal'), await read('copy')]
     if (!isDeepStrictEqual(states[0], states[1]))
       throw new Error(`journal ${this.#key} and its copy differ: ${JSON.stringify(states)}`)
+  }
+
+  close(): void {
+    this.#client.close()
   }
 }

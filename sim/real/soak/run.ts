@@ -44,11 +44,12 @@ export async function runSoak(
 async function play(playing: Playing, durationUs: number, out: string) {
   const { schedule, cluster, clock, history, injector, goesOn } = playing
   const { directory } = cluster.local
-  const client = connect({ endpoints: cluster.members.map(({ local }) => local.endpoint) })
+  const endpoints = cluster.members.map(({ local }) => local.endpoint)
+  const client = connect({ endpoints })
   const [chainfire, actors] = [new History(clock), new History(clock)]
   const withoutFlare = { ...schedule, cluster: { ...schedule.cluster, flare: undefined } }
   const registers = new Workload(withoutFlare, cluster, clock, chainfire)
-  const journals = ['a', 'b'].map((key) => new Journal(client, actors, key))
+  const journals = ['a', 'b'].map((key) => new Journal(endpoints, actors, key))
   const services = { Chainfire: chainfire.calls, FlareDB: history.calls, actors: actors.calls }
   const samples = new Samples()
   let releases = 0
@@ -84,6 +85,7 @@ async function play(playing: Playing, durationUs: number, out: string) {
     await retryFor(SERVE_TIMEOUT_MS, () => journal.compareWithCopy()).catch(({ message }: Error) =>
       fail('actors.messages', message),
     )
+    journal.close()
   }
   client.close()
   const steps = schedule.timeline.map(({ fault }) => fault.kind)

@@ -25,6 +25,7 @@ export class Samples {
         // A killed process has none while it awaits its parent.
         if (memory === 0) continue
         this.#add('Disk, MiB', name, diskBytes(files.data) / MIB)
+        this.#add('LevelDB tables, MiB', name, diskBytes(files.data, '.ldb') / MIB)
         this.#add('Resident memory, MiB', name, memory / MIB)
         this.#add('File descriptors', name, readdirSync(`/proc/${pid}/fd`).length)
       } catch {
