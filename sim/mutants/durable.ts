@@ -62,8 +62,8 @@ export const DURABLE = [
     'a backup has every call that returned before one of its calls began',
     edit(
       'api/flaredb/router/backup-reader.ts',
-      'hasActors && leaseMs > 0',
-      'hasActors && leaseMs < 0',
+      'usesLeases && leaseMs > 0',
+      'usesLeases && leaseMs < 0',
     ),
   ),
   mutant(
@@ -78,16 +78,17 @@ export const DURABLE = [
   mutant(
     'actor-receipt-leased',
     'a message is not received at a lower timestamp than it was sent',
-    edit(
-      'actors/flaredb/region/commands.ts',
-      'needsNewTimestamp ? undefined :',
-      'false ? undefined :',
-    ),
+    edit('actors/durable/host/region-link.ts', 'this.#region.follow(request.clock)', ''),
+  ),
+  mutant(
+    'actor-acknowledgement-leased',
+    'a message does not leave its outbox at a lower timestamp than it was received',
+    edit('actors/durable/host/region-link.ts', 'this.#region.follow(reply.clock)', ''),
   ),
   mutant(
     'actor-rows-split',
     "an actor's rows stay in one region",
-    edit('core/flaredb/region/actors-namespace.ts', '!key.includes(0) && ', ''),
+    edit('core/durable/namespace.ts', '!key.includes(0) && ', ''),
   ),
   mutant(
     'actor-query-not-confirmed',

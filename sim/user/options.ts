@@ -116,13 +116,13 @@ export function checkOptions<T extends Options>(given: T): T {
   if (options.level === 'actor' && reason) throw invalidOptions(`${reason} needs level: 'cluster'`)
   const effects = [...new Set(effectNames([...options.actors, ...(options.upgrade?.from ?? [])]))]
   for (const name of Object.keys(options.effects ?? {}).filter((each) => !effects.includes(each))) {
-    const advice = effects.length > 0 ? suggest(name, effects) : 'no resultHandler names an effect'
+    const advice = effects.length > 0 ? suggest(name, effects) : 'no result handler names an effect'
     throw invalidOptions(`unknown effect ${name}; ${advice}`)
   }
   return options
 }
 
-const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''
+export const nameOf = ({ name, actors }: Options): string => name ?? actors[0]?.kind ?? ''
 
 /** Names an option that the model cannot serve. */
 function needsNodes({ nodes, faults = [] }: Options): string | undefined {

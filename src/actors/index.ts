@@ -6,12 +6,14 @@
  */
 
 export { z } from 'zod'
+export { strictJson } from '../base/json.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
 export type {
   ActorIam,
   ActorId,
   DurableCaller,
+  HandlerRole,
   ResultError,
   RetryOptions,
 } from '../core/durable/types.ts'
@@ -42,18 +44,21 @@ export {
   type EffectOptions,
 } from './durable/effect.ts'
 export {
-  type DeclareHandler,
+  type ActorMemory,
   type DurableContext,
   type Handler,
   handler,
   internalHandler,
   type Messages,
+  type None,
   type QueryContext,
   query,
   type Repeat,
+  type Requester,
   type RequestOptions,
   type Requests,
   type Result,
+  type ResultHandler,
   type ResultOptions,
   type ResultSource,
   resultHandler,

@@ -13,6 +13,21 @@ import type { Effect } from './effect.ts'
 export type None = Record<never, never>
 export type Schemas = Readonly<Record<string, z.ZodType>>
 
+/**
+ * A cache for what a handler can derive from stored data. It may be emptied at any time, and is not undone with a
+ * handler, so keep a counter in it and in the state to tell whether it is current.
+ */
+export interface ActorMemory {
+  value: unknown
+  /** Your estimate of its size, which counts towards the thread's cache of actors. */
+  bytes: number
+}
+
+/** An actor that waits for a deferred reply, and the ID of its request. It is JSON, so you can store it. */
+export interface Requester extends ActorId {
+  readonly id: number
+}
+
 /** What a query may use besides its state. */
 export interface QueryContext<C extends CollectionDefinitions = None> {
   /** The actor that runs the handler. */
@@ -25,13 +40,16 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   readonly collections: ReadonlyCollections<C>
   /** The number of the actor's last event, or 0. Return it, so that the caller can subscribe after it. */
   readonly lastEvent: number
+  readonly memory: ActorMemory
+  /** This run has read a row that is not loaded. It will be discarded and repeated, so it may as well return. */
+  readonly hasMissedRows: boolean
 }
 
 /** Names the handler that gets the result of an effect or a request. */
 export interface ResultOptions {
-  /** One of this actor's handlers, declared with `resultHandler`. */
+  /** One of this actor's `results`, which must be for that effect, or for a reply. */
   readonly onResult: string
-  /** A JSON value of up to 16 KiB, which that handler gets with the result. */
+  /** A JSON value of up to 16 KiB that matches that handler's `data`. It gets it with the result. */
   readonly data?: unknown
 }
 
@@ -40,21 +58,49 @@ export interface RequestOptions extends ResultOptions {
   readonly timeoutMs?: number
 }
 
+/** The default of `R`, an actor's result handlers. It allows any name, and every context is assignable to it. */
+// biome-ignore lint/suspicious/noExplicitAny: no other type is assignable in both directions
+type Unchecked = any
+
+/** The `ResultOptions` that fit an effect's name, or `null` for a reply. `R` has `{ effect, options }` by name. */
+type ResultOptionsFor<R, EffectName> = string extends keyof R
+  ? ResultOptions
+  : [Fitting<R[keyof R], EffectName>] extends [never]
+    ? {
+        onResult: {
+          error: `results has no handler for ${EffectName extends string ? EffectName : 'a reply'}`
+        }
+        data?: unknown
+      }
+    : Fitting<R[keyof R], EffectName>
+
+type Fitting<Each, EffectName> = Each extends { effect: infer Name; options: infer Options }
+  ? [Name & EffectName] extends [never]
+    ? never
+    : Options
+  : never
+
 /** A timer that runs until it is cancelled. Runs that were missed are not made up. */
 export type Repeat =
   | { readonly everyMs: number }
   /** Five fields, or six with seconds first. `timeZone` is an IANA name. Default: UTC. */
   | { readonly cron: string; readonly timeZone?: string }
 
-/** What a handler may use besides its state. Everything that it does is committed together with the state. */
+/**
+ * What a handler may use besides its state. Everything that it does is committed together with the state. A helper
+ * function can take a `DurableContext<TimerName, typeof collections, typeof events>`, or a `DurableContext<never>`.
+ */
 export interface DurableContext<
   Timer extends string = string,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 > extends Omit<QueryContext, 'collections'> {
   /** Short for `caller.actor`. */
   readonly sender: ActorId | undefined
   readonly collections: Collections<C>
+  /** Of the earlier messages that are not delivered yet. A handler that sends while there are many is discarded, and must wait. */
+  readonly unsentBytes: number
   /**
    * Sends a one-way message, as in `context.send(account, 'bob').deposit({ amount })`. It is applied
    * once, after the earlier messages from this actor to that one.
@@ -63,12 +109,22 @@ export interface DurableContext<
   /**
    * Like `send`, but a result handler gets the reply or the exception. Each method returns the ID of its request.
    */
-  request<A extends Receiver>(actor: A, key: string, options: RequestOptions): Requests<A>
+  request<A extends Receiver>(
+    actor: A,
+    key: string,
+    options: ResultOptionsFor<R, null> & Pick<RequestOptions, 'timeoutMs'>,
+  ): Requests<A>
+  /** Leaves the request that this handler serves unanswered, whatever the handler returns. Throws unless an actor has requested it. */
+  defer(): Requester
+  /** Answers a deferred request. Only the first reply counts. */
+  reply(to: Requester, value: unknown): void
+  /** Like `request`, but runs no code there. The reply is false if that actor has been deleted since its request. */
+  probe(requester: Requester, options: ResultOptionsFor<R, null>): number
   /** Starts an effect after the commit, and returns its ID. */
-  run<Input extends z.ZodType>(
-    effect: Effect<Input>,
+  run<Input extends z.ZodType, Name extends string>(
+    effect: Effect<Input, z.ZodType, Name>,
     input: z.input<Input>,
-    options: ResultOptions,
+    options: ResultOptionsFor<R, Name>,
   ): number
   /**
    * Stops an effect, or stops waiting for a reply. Its result handler then gets the reason `cancelled`. Does
@@ -89,6 +145,8 @@ export interface DurableContext<
    * effects and events still take place, but their results are dropped. The next call or message starts a new actor.
    */
   deleteSelf(): void
+  /** Logs and counts an unexpected exception that the handler has caught, and fails a simulation. The handler still commits. */
+  reportError(error: unknown): void
 }
 
 /** A function with the schema of its input. */
@@ -100,8 +158,9 @@ export interface Handler<
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
   Role extends HandlerRole = HandlerRole,
+  R = Unchecked,
 > {
-  (state: State, input: never, context: DurableContext<Timer, C, E>): Reply
+  (state: State, input: never, context: DurableContext<Timer, C, E, R>): Reply
   readonly input: z.ZodType<unknown, Input>
   readonly role: Role
   /** Of a result handler. */
@@ -117,21 +176,22 @@ type Synchronous<Reply> =
 export type Ignored = void | null | string | number | boolean | (object & { then?: never })
 
 /** The type of `handler` and `internalHandler`. */
-export type DeclareHandler<Role extends HandlerRole> = <
+type DeclareHandler<Role extends HandlerRole> = <
   State,
   Timer extends string,
   Input extends z.ZodType,
   Reply,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 >(
   input: Input,
   run: (
     state: State,
     input: z.output<Input>,
-    context: DurableContext<Timer, C, E>,
+    context: DurableContext<Timer, C, E, R>,
   ) => Synchronous<Reply>,
-) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role>
+) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role, R>
 
 /**
  * Declares a handler. `run` is synchronous, changes `state` in place, and returns a JSON value or
@@ -171,7 +231,6 @@ export type Result<Value, Data = undefined> = { readonly id: number; readonly da
   | { readonly ok: false; readonly error: ResultError }
 )
 
-/** An effect, another actor's handler such as `stock.handlers.reserve`, or the schema of a reply. */
 export type ResultSource = Effect | z.ZodType | ((...args: never) => unknown)
 
 type ValueOf<Source> = Source extends Effect
@@ -180,21 +239,42 @@ type ValueOf<Source> = Source extends Effect
     ? z.output<Source>
     : ReplyOf<Source>
 
-/** Declares a handler that runs once for each effect or request that names it in `onResult`. Nothing else can run it. */
+/** An entry of `results`. It runs once for each effect or request that names it in `onResult`. Nothing else can run it. */
+export interface ResultHandler<
+  State,
+  Context = DurableContext,
+  Source = ResultSource,
+  Data = z.ZodType,
+> {
+  /** An effect, another actor's handler such as `stock.handlers.reserve`, or the schema of a reply. */
+  readonly of: ResultSource
+  /** The schema of the `data` that is passed with `onResult`. Default: there is none. */
+  readonly data?: z.ZodType
+  readonly run: (
+    state: State,
+    result: Result<ValueOf<Source>, DataOf<Data>>,
+    context: Context,
+  ) => Ignored
+}
+
+type DataOf<Schema> = Schema extends z.ZodType ? z.output<Schema> : undefined
+
+/** Declares a result handler among `handlers`. Prefer `results`, whose effects and `data` the compiler checks. */
 export function resultHandler<
   State,
   Timer extends string,
   Source extends ResultSource,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 >(
   source: Source,
   run: (
     state: State,
     result: Result<ValueOf<Source>>,
-    context: DurableContext<Timer, C, E>,
+    context: DurableContext<Timer, C, E, R>,
   ) => Ignored,
-): Handler<State, Timer, unknown, unknown, C, E, 'result'>
+): Handler<State, Timer, unknown, unknown, C, E, 'result', R>
 /** The same, with the schema of the `data` that is attached. */
 export function resultHandler<
   State,
@@ -203,15 +283,16 @@ export function resultHandler<
   Data extends z.ZodType,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  R = Unchecked,
 >(
   source: Source,
   data: Data,
   run: (
     state: State,
     result: Result<ValueOf<Source>, z.output<Data>>,
-    context: DurableContext<Timer, C, E>,
+    context: DurableContext<Timer, C, E, R>,
   ) => Ignored,
-): Handler<State, Timer, unknown, unknown, C, E, 'result'>
+): Handler<State, Timer, unknown, unknown, C, E, 'result', R>
 export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown {
   const [data, run] = (rest.length > 1 ? rest : [z.void(), ...rest]) as [z.ZodType, Run]
   const effect = (source as Effect | undefined)?.isEffect ? (source as Effect) : undefined

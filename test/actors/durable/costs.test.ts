@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
+import { defineWorkflow } from 'plasma-cluster/workflows'
 import { RegionClient } from '../../../src/actors/durable/host/region-client.ts'
 import { GarbageCollector } from '../../../src/actors/flaredb/region/garbage-collector.ts'
+import { TimestampBatcher } from '../../../src/actors/flaredb/region/timestamp-batcher.ts'
 import {
   collection,
   type DurableActor,
@@ -11,7 +13,6 @@ import {
   defineEffect,
   handler,
   query,
-  resultHandler,
   z,
 } from '../../../src/actors/index.ts'
 import type { RowWrites } from '../../../src/core/durable/batch.ts'
@@ -23,6 +24,8 @@ const step = defineEffect({
   name: 'step',
   input: z.int(),
   output: z.int(),
+  // Each step of a chain then needs the place of the one before.
+  concurrency: 1,
   run: async (n) => n - 1,
 })
 
@@ -43,17 +46,23 @@ const subject: DurableActor = defineDurableActor({
     request: handler(z.void(), (_, __, { request, self }) => {
       request(subject, `${self.key}'s peer`, { onResult: 'answered' }).call?.()
     }),
-    answered: resultHandler(z.int(), (state) => void state.count++),
     effect: handler(z.void(), (_, __, { run }) => void run(step, 1, { onResult: 'next' })),
     chain: handler(z.void(), (_, __, { run }) => void run(step, 10, { onResult: 'next' })),
-    next: resultHandler(step, (state, result, { run }) => {
-      if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
-      else state.count++
-    }),
+    page: handler(z.void(), () => 'x'.repeat(1000)),
     fill: handler(z.void(), (state, _, { collections }) => {
       collections.rows.put(`${state.count++}`, 1)
       return 'a long reply'.repeat(1000)
     }),
+  },
+  results: {
+    answered: { of: z.int(), run: (state) => void state.count++ },
+    next: {
+      of: step,
+      run(state, result, { run }) {
+        if (result.ok && result.value > 0) run(step, result.value, { onResult: 'next' })
+        else state.count++
+      },
+    },
   },
 })
 
@@ -115,11 +124,10 @@ function countCosts(t: TestContext) {
     const commits = writes.mock.calls.map(({ arguments: [rows] }) => rows as RowWrites)
     const rows = commits.flatMap((each) => [...each])
     const bytes = rows.reduce((sum, [key, value]) => sum + key.length + (value?.length ?? 0), 0)
-    const awaited = writes.mock.calls.filter(({ arguments: all }) => all[2]?.needsNewTimestamp)
     const costs = [commits.length, read, rows.length, bytes]
     writes.mock.resetCalls()
     read = 0
-    return { costs, oracleRounds: awaited.length }
+    return costs
   }
 }
 
@@ -135,12 +143,75 @@ for (const key of ['new', 'old']) {
     for (const [operation, budget] of Object.entries(BUDGETS)) {
       await call(key, operation)
       await settle()
-      const { costs, oracleRounds } = take()
+      const costs = take()
       assert.ok(
         costs.every((cost, i) => cost <= (budget[i] as number)),
         `${operation} costs ${costs}; the budget is ${budget}`,
       )
-      assert.equal(oracleRounds, 0, operation)
     }
   })
 }
+
+/** Each signal is a number of steps. */
+const stepper = defineWorkflow({
+  kind: 'stepper',
+  input: z.void(),
+  signals: { take: z.int() },
+  effects: [step],
+  *run(_, flow) {
+    while (true) {
+      for (let left = yield* flow.signal('take'); left > 0; )
+        left = yield* flow.run('step', step, left)
+    }
+  },
+})
+
+for (const earlier of [1, 300]) {
+  test(`ten steps of a workflow after ${earlier} others are within their budget`, async (t) => {
+    const budget = [12, 10, 78, 9500]
+    const world = new DurableWorld({ nodes: 1, actors: [stepper] })
+    await world.call('stepper/a', 'start')
+    await world.call('stepper/a', 'take', earlier)
+    await world.cluster.world.advance(30_000)
+    const take = countCosts(t)
+    await world.call('stepper/a', 'take', 10)
+    await world.cluster.world.advance(12_000)
+    const costs = take()
+    assert.ok(
+      costs.every((cost, i) => cost <= (budget[i] as number)),
+      `they cost ${costs}`,
+    )
+  })
+}
+
+for (const regions of [1, 2]) {
+  test(`no operation waits for the oracle in ${regions} regions that are in use`, async (t) => {
+    const world = new DurableWorld({ nodes: 1, actors: [subject] })
+    const call = clientOf(world, await world.newCall('subject/any', 'call'))
+    await call('a', 'call')
+    if (regions === 2) await world.splitAt("subject/a's")
+    await call('a', 'call')
+    await call("a's peer", 'call')
+    const waits = t.mock.method(TimestampBatcher.prototype, 'add')
+    for (const operation of Object.keys(BUDGETS)) {
+      await call('a', operation)
+      await world.cluster.world.advance(100)
+      assert.equal(waits.mock.callCount(), 0, operation)
+    }
+    assert.deepEqual(await world.state("subject/a's peer"), { count: 3 })
+    assert.deepEqual((await world.snapshot('subject/a'))?.outbox, [])
+  })
+}
+
+test("a client's concurrent calls share a commit, also if their replies need a row", async (t) => {
+  const world = new DurableWorld({ nodes: 1, actors: [subject] })
+  await world.call('subject/a', 'call')
+  const first = await world.newCall('subject/a', 'page')
+  const calls = Array.from({ length: 40 }, (_, i) => ({
+    ...first,
+    id: { ...first.id, sequence: i + 1 },
+  }))
+  const take = countCosts(t)
+  for (const outcome of await world.sendAll(calls)) unwrap(outcome)
+  assert.equal(take()[0], 1)
+})

@@ -49,6 +49,18 @@ interface Shared {
 
 type Running = Pick<QueuedJob, 'actor' | 'replay'>
 
+const rowsOf = (current: () => ActiveActor): Environment['rows'] => ({
+  get actor() {
+    return current().row
+  },
+  get: (key) => current().rows.get(key),
+  set: (key, value) => current().rows.set(key, value),
+  scan: (scan, visit) => current().rows.scan(scan, visit),
+  get hasMissed() {
+    return current().usedRows?.hasMissed === true
+  },
+})
+
 export class HostEnvironment implements Environment {
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
@@ -86,18 +98,8 @@ export class HostEnvironment implements Environment {
     return this.#scheduler.fits(0) && batch.hasSpaceFor(queued.actor)
   }
 
-  get rows(): Environment['rows'] {
-    const { actor } = this.#running.queued
-    return {
-      actor: actor.row,
-      get: (key) => actor.rows.get(key),
-      set: (key, value) => actor.rows.set(key, value),
-      scan: (scan, visit) => actor.rows.scan(scan, visit),
-      get hasMissed() {
-        return actor.usedRows?.hasMissed === true
-      },
-    }
-  }
+  /** Those of the actor whose job is running. */
+  readonly rows = rowsOf(() => this.#running.queued.actor)
 
   get #running() {
     return must(this.#current, 'handlers run within a job')
@@ -122,6 +124,7 @@ export class HostEnvironment implements Environment {
     const replay = (isUsable && queued.replay) || { nowMs: context.wallMs, random: [], runs: 0 }
     queued.replay = undefined
     if (++replay.runs > MAX_RUNS) return TOO_MANY_RUNS
+    if (invocation.source === 'result') this.#claims.beforeResult(invocation, invocation.task ?? 0)
     let drawn = 0
     const random = (bound: number): number => (replay.random[drawn++] ??= context.random(bound))
     const { nowMs } = replay
@@ -138,6 +141,7 @@ export class HostEnvironment implements Environment {
     this.#scheduler.countHandler()
     if (result.type === 'returned' && record.state.length > LARGE_STATE_BYTES)
       this.#noteLargeState(invocation, record)
+    if (result.type === 'returned' && result.reported) this.#noteError(invocation, result.reported)
     // A call needs space only if it is recorded, which its job knows.
     const hasRun = result.type === 'returned' || result.type === 'threw'
     batch.needsSpace ||= hasRun && invocation.source !== 'call'
@@ -241,6 +245,11 @@ export class HostEnvironment implements Environment {
     if (outcome.type === 'rejected') {
       this.#log('actor handler postponed', invocation, { reason: outcome.text })
     }
+  }
+
+  #noteError(invocation: Invocation, { message, stack }: { message: string; stack: string }): void {
+    this.#context.meter.count(`plasma_actor_reported_errors_total{kind="${invocation.kind}"}`)
+    this.#log('actor reported an error', invocation, { error: message, stack })
   }
 
   #noteLargeState({ kind, key, handler }: Invocation, { state }: ActorRecord): void {

@@ -170,7 +170,7 @@ export class Executor implements Runnable {
 
   runBatch(): void {
     const { scheduler, region } = this.#options
-    const batch = new Batch(region.from, region.to)
+    const batch = new Batch(region.from)
     const finished: QueuedJob[] = []
     const postponed: QueuedJob[] = []
     const used = new Set<ActiveActor>()
@@ -255,14 +255,13 @@ export class Executor implements Runnable {
     const row = headerRow(region.from)
     if (!writes.has(row)) writes.set(row, numberRecord.encode(headerValue()))
     const fence = { row, version: this.#headerVersion }
-    const { needsNewTimestamp } = batch
-    region.write(writes, fence, { needsNewTimestamp, freesSpace }, (result) => {
-      if (!result.ok && result.error.reason === 'undetermined') {
+    region.write(writes, fence, freesSpace, (result) => {
+      if (!result.ok && result.problem.reason === 'undetermined') {
         context.mark('durable.commit-undetermined')
         onStale()
       } else if (!result.ok) {
         context.mark('durable.commit-rejected')
-        end(result.error)
+        end(result.problem)
         this.#confirm(queries, used)
       } else if (result.value === undefined) {
         context.mark('durable.commit-fenced')
@@ -283,7 +282,7 @@ export class Executor implements Runnable {
       return
     }
     region.confirm(headerRow(region.from), (result) => {
-      if (!result.ok) this.#finish(queries, used, result.error)
+      if (!result.ok) this.#finish(queries, used, result.problem)
       else if ((result.value ?? NO_TS) === this.#headerVersion)
         this.#finish(queries, used, undefined)
       else {
