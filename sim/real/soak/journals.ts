@@ -14,7 +14,7 @@ const CALLS_PER_CLIENT = 4
 const LAST_REPLY_BYTES = 12 * 1024
 
 const sourceOf = (release: number): string => `
-import { defineDurableActor, defineEffect, handler, query, resultHandler, z } from 'plasma-cluster/actors'
+import { defineDurableActor, defineEffect, handler, query, z } from 'plasma-cluster/actors'
 
 const state = z.object({
   count: z.int().default(0), ids: z.array(z.int()).default([]), openEffects: z.int().default(0),
@@ -29,7 +29,7 @@ export const copy = defineDurableActor({
   kind: 'copy', state, handlers: { read, add: handler(z.int(), record) },
 })
 const notify = defineEffect({ name: 'notify', input: z.int(), output: z.void(), async run() {} })
-const notified = resultHandler(notify, (state) => { state.openEffects-- })
+const results = { notified: { of: notify, run(state) { state.openEffects-- } } }
 const call = z.object({ key: z.string(), id: z.int(), padding: z.string() })
 const add = handler(call, (state, { key, id, padding }, context) => {
   record(state, id)
@@ -38,7 +38,7 @@ const add = handler(call, (state, { key, id, padding }, context) => {
   context.run(notify, id, { onResult: 'notified' })
   return { ids: state.ids.slice(-30), padding }
 })
-export const journal = defineDurableActor({ kind: 'journal', state, handlers: { read, release, add, notified } })
+export const journal = defineDurableActor({ kind: 'journal', state, handlers: { read, release, add }, results })
 `
 
 /** Each release is different code. */
