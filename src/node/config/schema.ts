@@ -319,10 +319,7 @@ const shards = z
     'Number of worker threads that run Raft and serve clients. auto uses half of the cores, at most 4, and none with up to two cores. With 0, the main thread does so',
   )
 
-/**
- * More threads than cores only add contention: on two cores, one worker slows puts by a fifth
- * (docs/performance.md).
- */
+/** More threads than cores only add contention: on two cores, one worker slows puts by a fifth. */
 export const shardsFor = (cores: number): number =>
   cores <= 2 ? 0 : Math.min(4, Math.floor(cores / 2))
 
