@@ -187,7 +187,7 @@ export const DURABLE = [
     'a request whose handler throws gets a reply',
     edit(
       'core/durable/run.ts',
-      "if (source === 'request') sends",
+      "if (source === 'request' && !isDeferred) sends",
       "if (source === 'request' && outcome.type === 'returned') sends",
     ),
   ),

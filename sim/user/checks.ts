@@ -6,6 +6,7 @@ import type { CommittedStates } from './states.ts'
 import { show } from './story/values.ts'
 import type { Tasks } from './tasks.ts'
 import type { InvariantContext, SimulationOptions } from './types.ts'
+import { isWorkflow, runSummary } from './workflows.ts'
 
 const MAX_STATES_TEXT = 1000
 
@@ -79,7 +80,8 @@ export class Checks<Shared> {
   describe(kinds: Set<DurableActor>): string {
     const lines = [...kinds].flatMap((actor) =>
       [...this.#committed.statesOf(actor)].map(
-        ([key, state]) => `\n    ${actor.kind}/${key} is ${show(state)}`,
+        ([key, state]) =>
+          `\n    ${actor.kind}/${key} is ${show(isWorkflow(actor) ? runSummary(state) : state)}`,
       ),
     )
     return clip(lines.join(''), MAX_STATES_TEXT)

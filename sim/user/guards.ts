@@ -20,9 +20,9 @@ type Source = 'clock' | 'random' | 'timer' | 'microtask' | 'io'
 /** What each kind of code should do instead. It may use a source that has no entry. */
 const ADVICE = {
   durable: {
-    clock: 'use context.nowMs',
-    random: 'use context.random()',
-    timer: 'use context.setTimer()',
+    clock: 'use context.nowMs, or flow.now() in a workflow',
+    random: 'use context.random(), or flow.random() in a workflow',
+    timer: 'use context.setTimer(), or flow.sleep() in a workflow',
     microtask: 'do the work in the handler, or use context.setTimer()',
     io: 'do the I/O in a client, and pass the result to a handler',
   },

@@ -268,8 +268,10 @@ export class Runs {
     { name, message, stack }: Exception & { stack: string },
   ): void {
     const isParked = isWorkflow(this.#options.definitionOf(invocation.kind))
-    const problem = `${nameOf(invocation)} ${isParked ? 'is parked by' : 'reported'} ${name}: ${message}`
-    const advice = "If this is intended, set allow: ['exceptions']."
+    const problem = isParked
+      ? message.replace('the run', () => nameOf(invocation))
+      : `${nameOf(invocation)} reported ${name}: ${message}`
+    const advice = `To test ${isParked ? 'runs that are parked' : 'such errors'}, set allow: ['exceptions'].`
     this.#addViolation(isParked ? 'parked' : 'exception', invocation, { problem, stack, advice })
   }
 

@@ -15,3 +15,10 @@ export function withoutExpiry(result: Returned): Returned {
   const timers = result.record.timers.filter(({ name }) => name !== 'expire')
   return { ...result, record: { ...result.record, timers } }
 }
+
+/** The part of a run's state that its user knows. */
+export function runSummary(state: unknown): object {
+  const { status, waitingFor, value, error } = Object(state)
+  if (error !== undefined) return { status, error: error.message }
+  return status === 'completed' ? { status, value } : { status, waitingFor }
+}

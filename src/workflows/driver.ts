@@ -279,9 +279,11 @@ class Driver {
   #park(error: Error): void {
     const [state, context] = [this.#state, this.#context]
     const message = shorten(`${error?.name}: ${error?.message}`, MAX_MESSAGE_LENGTH)
-    if (state.error?.message !== message) context.reportError(error)
+    const stack = userFrames(error)
+    if (state.error?.message !== message)
+      context.reportError(Object.assign(new Error(`the run is parked by ${message}`), { stack }))
     state.status = 'parked'
-    state.error = { message, stack: userFrames(error) }
+    state.error = { message, stack }
     state.waitingFor = []
     state.parkedMs ??= context.nowMs
     const delayMs = RETRY.share * (context.nowMs - state.parkedMs)

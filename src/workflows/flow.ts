@@ -310,7 +310,10 @@ export class RunFlow implements Record<keyof Flow, unknown> {
         problem ??= `${error instanceof StepError ? `step "${error.step}"` : 'a branch'} of onFailure has failed: ${error.message}`
       }
     }
-    if (problem) throw new Error(`${problem}; catch that error, or cancel the run by force`)
+    if (problem)
+      throw new Error(
+        `${problem}; catch that error or cancel the run by force, and give such effects attempts: Infinity`,
+      )
   }
 
   *#changed(name: string): Steps {

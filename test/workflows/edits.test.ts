@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { before, it } from 'node:test'
 import { z } from 'plasma-cluster/actors'
-import type { Flow, RunStatus, StepPage, WorkflowOptions } from 'plasma-cluster/workflows'
+import type { Flow, RunStatus, StepStatus, WorkflowOptions } from 'plasma-cluster/workflows'
 import { DurableWorld } from '../support/durable-world.ts'
 import { type Code, DAY, work, workflowOf } from './support.ts'
 
@@ -38,7 +38,7 @@ const parallel =
     )
 const naps = (flow: Flow) => ({ short: flow.sleep(1), long: flow.sleep(DAY) })
 const renamed = { ...work, name: 'toil' }
-const stricter = { ...work, output: z.number() }
+const stricter = { ...work, output: z.number(), run: async () => 1 }
 const echo = thenGo((flow, input) => flow.run('a', work, { value: input }))
 
 /** The old code, the new code, and the result with the effects that have run, or the error. */
@@ -146,7 +146,7 @@ before(async () => {
 for (const [i, [name, [, , expected]]] of Object.entries(EDITS).entries()) {
   it(`${name} ${typeof expected === 'string' ? 'fits' : 'parks the run'}`, async () => {
     const { status, value, error } = await statusOf(i)
-    const { steps } = (await world.call(`job${i}/a`, 'steps')) as StepPage
+    const { steps } = (await world.call(`job${i}/a`, 'steps')) as { steps: StepStatus[] }
     const effects = steps.filter(({ type }) => type === 'run').map(({ id }) => id)
     assert.equal(status, typeof expected === 'string' ? 'completed' : 'parked', error?.message)
     if (typeof expected === 'string') assert.equal(`${value}; ${effects.join(' ')}`, expected)

@@ -38,7 +38,7 @@ function* interpret(
   [type, ...parts]: Program,
   place: string,
   log: unknown[],
-): Step<unknown> {
+): Step<void> {
   const branches = parts.map((part, i) => () => interpret(flow, part, `${place}.${i}`, log))
   const effect = (fail = '') => flow.run('work', work, { value: [place, `${log}`.length], fail })
   const steps: Record<Program[0], () => Step<unknown>> = {

@@ -42,7 +42,7 @@ export const work = defineEffect({
   run: async ({ value }) => value,
 })
 
-export async function fakeWork(
+async function fakeWork(
   { value, ms, fail }: z.output<typeof order>,
   { sleep }: FakeContext<unknown>,
 ) {

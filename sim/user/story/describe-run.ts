@@ -5,6 +5,7 @@ import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
 import { decodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import { DEFERRED } from '../../../src/core/durable/deferred.ts'
+import { PROBE } from '../../../src/core/durable/deletion.ts'
 import { collectionRange, parseRow } from '../../../src/core/durable/keys.ts'
 import {
   type ActorRecord,
@@ -101,6 +102,7 @@ function* notesOf(run: Run, result: InvocationResult, definition: DurableActor |
 function* sendNotes({ sends }: Returned) {
   for (const { to, handler, input, task } of sends) {
     if (handler === '') yield `replies to ${nameOf(to)}`
+    else if (handler === PROBE) yield `asks whether ${nameOf(to)} still exists`
     else if (task === 0) yield `sends ${handler}(${showJson(input)}) to ${nameOf(to)}`
     else yield `requests ${handler}(${showJson(input)}) from ${nameOf(to)}`
   }

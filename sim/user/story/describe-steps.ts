@@ -15,15 +15,19 @@ export function describeSteps(run: Run, { record }: Returned) {
   const { status, value, error } = JSON.parse(run.actor.state?.text ?? '{}')
   const entries = newEntries(run, record)
   const notes = entries.flatMap((entry, i) => describeEntry(entry, entries[i - 1]))
+  const [first] = entries
   const [before, after] = [journalOf(run.record), journalOf(record)]
   if (before !== undefined && after !== undefined && before.id !== after.id)
-    notes.push('starts again at its checkpoint')
+    notes.push(
+      `starts again at a checkpoint, with ${show(first?.entry === 'input' && first.value)}`,
+    )
   if (status !== JSON.parse(run.record.state || '{}').status) {
     if (status === 'completed') notes.push(`completes with ${show(value)}`)
-    else if (error !== undefined) notes.push(`is ${status}: ${error.message}`)
+    else if (error !== undefined)
+      notes.push(`${status === 'failed' ? 'fails' : `is ${status}`}: ${error.message}`)
   }
   const isOwn = source === 'result' || source === 'timer'
-  const heading = isOwn ? { name: 'continues', detail: '' } : undefined
+  const heading = isOwn ? { name: 'continues', detail: '', isMinor: notes.length === 0 } : undefined
   return { heading, notes }
 }
 

@@ -1,6 +1,16 @@
 /** What the check of a deployment passes between the node, which reads the stored rows, and the new code. */
 
-import { bool, bytes, count, type Infer, list, optional, struct, text } from '../../base/schema.ts'
+import {
+  added,
+  bool,
+  bytes,
+  count,
+  type Infer,
+  list,
+  optional,
+  struct,
+  text,
+} from '../../base/schema.ts'
 import { abbreviate, MAX_ACTOR_KEY_BYTES, MAX_ERROR_LENGTH, MAX_RUNS } from './limits.ts'
 import { nameSchema } from './record.ts'
 
@@ -52,7 +62,7 @@ export const checkOutputSchema = struct({
   /** What the `check` of the actor at `stoppedAt` needs. */
   misses: list(struct({ from: keySchema, to: keySchema, reverse: bool, limit: count }), MAX_MISSES),
   /** That `check` uses its memory, so it should not need its earlier rows again. */
-  keepsPosition: bool,
+  keepsPosition: added(bool),
 })
 
 export const NOTHING_CHECKED: CheckOutput = {

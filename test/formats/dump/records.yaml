@@ -506,3 +506,5 @@ roster:
       removed: { (list 256): { id: text 16, name: text 256, key: text 64 } }
       secretAdmits: bool
       clusterVersion: count
+"workflow: summary of an input":
+  (sample): { (a): "1", (b): '["éééééééééééééééééééééééééééééééééééééé…1svcp6lmvefjn' }

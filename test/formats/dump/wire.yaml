@@ -132,6 +132,7 @@
           stoppedAt: { (optional): text 8192 }
           misses:
             (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
+          keepsPosition: { (added): bool }
     (error): never
   (request count-reports): { (body): {}, (reply): count, (error): never }
   (message done):
@@ -155,6 +156,7 @@
           stoppedAt: { (optional): text 8192 }
           misses:
             (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
+          keepsPosition: { (added): bool }
   (request follow):
     (body): {}
     (reply):
@@ -176,6 +178,7 @@
           stoppedAt: { (optional): text 8192 }
           misses:
             (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
+          keepsPosition: { (added): bool }
     (error): never
   (request load):
     (body): { hash: text 64 }
@@ -198,6 +201,7 @@
           stoppedAt: { (optional): text 8192 }
           misses:
             (list 64): { from: text 8192, to: text 8192, reverse: bool, limit: count }
+          keepsPosition: { (added): bool }
     (error): never
   (message report):
     report:

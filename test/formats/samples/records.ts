@@ -37,6 +37,7 @@ import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
 import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'
 import { idempotencyKeyOf } from '../../../src/node/actors/effects.ts'
+import { summarize } from '../../../src/workflows/values.ts'
 import { Section } from '../section.ts'
 import { counting, secret, value } from './values.ts'
 
@@ -176,3 +177,4 @@ records.output('durable actor: other keys', () => ({
   header: durableKeys.headerRow('start'),
   wake: durableKeys.wakeRow('start', 300, actor),
 }))
+records.output('workflow: summary of an input', () => summarize({ a: 1, b: ['é'.repeat(100)] }))
