@@ -177,7 +177,7 @@ async function expectStock(sku: string, expected: number): Promise<void> {
 
 describe('workflows on three nodes', () => {
   before(async () => {
-    // A deployment fails if one read of its check times out.
+    // Hundreds of orders start at once, on nodes that share their cores.
     const sets = ['shards=1', 'userThreads=1', 'limits.requestTimeoutMs=30000']
     use(await TestCluster.start({ sets }))
     createProject()

@@ -45,6 +45,8 @@ const PROGRESS_MS = 250
 /** Well below the time for which a node keeps the loaded code. */
 const KEEP_LOADED_MS = 20_000
 const STEP_TIMEOUT_MS = 45_000
+/** A read outlasts an election, so that a node's failure does not refuse the deployment. */
+const READ_TIMEOUT_MS = 20_000
 const PAGE_ROWS = 2000
 /** The ranges of one kind that take turns. */
 const MAX_RANGES = 16
@@ -189,7 +191,7 @@ class Check {
   #read<T>(start: (backoff: TracedBackoff, done: Done<T>) => void): Promise<T> {
     const { external, timeoutMs } = this.#deps
     return new Promise<FlareOutcome<T>>((done) =>
-      start(new Backoff(external, timeoutMs), done),
+      start(new Backoff(external, Math.max(timeoutMs, READ_TIMEOUT_MS)), done),
     ).then(unwrap)
   }
 
