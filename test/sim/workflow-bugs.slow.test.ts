@@ -27,7 +27,7 @@ testBug('late-compensation', /online: true.*step "publish" (fails|is stopped)/s,
   faults: ['lose-results'],
 })
 testBug('reused-child-key', /could not start a child.*step "sizes#2\/\d\/encode" fails/s)
-testBug('forgetful-checkpoint', /was not announced.*starts again at its checkpoint/s)
+testBug('forgetful-checkpoint', /was not announced.*starts again at a checkpoint/s)
 testBug('nested-limit', /has not ended.*step "turn" waits for the limit/s)
 testBug('interruptible-cleanup', /folders are left.*step "sleep" is stopped/s)
 testBug('raced-request', /credits are lost.*step "payment\/spend\/spend" ends/s, {
