@@ -146,21 +146,25 @@ export function applyQueue(
     rows.scan(scan, (row) => entries.push(parseQueueRow(row)))
     return entries
   }
+  // Also if the rows lack a task that the record counts, or the actor would be woken without pause.
+  const postpone = (record: ActorRecord, sinceMs: number) =>
+    setQueue(record, name, { wakeMs: waitUntilMs(sinceMs, environment) })
   // What is missed here is loaded together.
   for (const { id, dueMs } of first(before, QUEUE_STEPS + 1)) if (dueMs <= nowMs) readTask(rows, id)
   let record = before
   for (let steps = 0; ; steps++) {
     const [entry] = first(record, 1)
-    if (entry === undefined || rows.hasMissed) return record
+    if (rows.hasMissed || findQueue(record, name) === undefined) return record
+    if (entry === undefined) return postpone(record, nowMs)
     const { id, dueMs } = entry
     record = setQueue(record, name, { firstMs: dueMs, firstId: id, wakeMs: dueMs })
     if (dueMs > nowMs || steps === QUEUE_STEPS || (steps > 0 && !environment.hasBudget))
       return record
     const task = readTask(rows, id)
-    const next = task && applyDue(record, actor, task, environment)
+    if (rows.hasMissed) return record
+    const next = task ? applyDue(record, actor, task, environment) : 'blocked'
     if (next === undefined) return record
-    if (next === 'blocked')
-      return setQueue(record, name, { wakeMs: waitUntilMs(dueMs, environment) })
+    if (next === 'blocked') return postpone(record, dueMs)
     record = next
   }
 }
