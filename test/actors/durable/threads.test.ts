@@ -182,8 +182,8 @@ test('one slow job, as in a garbage collection, does not put its actor behind al
   assert.ok(runs.lastIndexOf('a') < 100, `it ran after ${runs.lastIndexOf('a')} others`)
 })
 
-test('a region splits by its rate of calls, although they share commits', async () => {
-  const { world } = createWorld({ region: { splitOps: 50 } })
+async function callOften(userThreads: number) {
+  const { world } = createWorld({ userThreads, region: { splitOps: 50 } })
   const keys = [...'abcdefghijklmnopqrst']
   await world.call('worker/a', 'work', 0)
   for (let round = 0; round < 60; round++) {
@@ -195,5 +195,15 @@ test('a region splits by its rate of calls, although they share commits', async 
     )
     await world.cluster.world.advance(200)
   }
-  await world.regions(2)
+  return world
+}
+
+test('a region splits by its rate of calls, although they share commits', async () => {
+  await (await callOften(2)).regions(2)
+})
+
+test('a hot region stays whole if no other thread could take a part', async () => {
+  const world = await callOften(1)
+  await world.cluster.world.advance(5000)
+  await world.regions(1)
 })

@@ -53,7 +53,7 @@ export class Splits {
   /** The region is due to split. If it gets no writes, or rejects them, nothing else keeps it ticking. */
   get waiting(): boolean {
     const { state, splittable, size, load } = this.#replica
-    const due = load.isBusy || (splittable && this.#fillRatio(size) >= 1)
+    const due = (load.isBusy && this.#canSpreadLoad) || (splittable && this.#fillRatio(size) >= 1)
     return due && !state.mode.sealed && this.#leadership.evaluator !== undefined
   }
 
@@ -71,7 +71,7 @@ export class Splits {
       if (!this.#useSlot()) return
       const parts = Math.min(MAX_PARTS, Math.floor(2 * fillRatio))
       this.#start({ target: parts, ids: undefined, driverEpoch: 0 })
-    } else if (hotKey !== undefined && this.#isInterior(hotKey)) {
+    } else if (hotKey !== undefined && this.#canSpreadLoad && this.#isInterior(hotKey)) {
       this.#start({ target: [hotKey], ids: undefined, driverEpoch: 0 })
     }
   }
@@ -95,6 +95,13 @@ export class Splits {
   stop(): void {
     this.#replica.load.forgetWork()
     this.#attempt = undefined
+  }
+
+  /** If the cluster has only one thread for both parts, a split costs a scan, and halves their batches. */
+  get #canSpreadLoad(): boolean {
+    const { descriptor, flare, options } = this.#replica
+    const isOnlyStore = descriptor.peers.length === 1 && flare.placement.replicas > 1
+    return !isOnlyStore || options.workers > 1 || options.userThreads > 1
   }
 
   /** A size as a multiple of the split threshold. */
