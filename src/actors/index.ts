@@ -13,7 +13,10 @@ export type { Requester } from '../core/durable/deferred.ts'
 export type {
   ActorIam,
   ActorId,
+  Connection,
   DurableCaller,
+  EndUser,
+  Operation,
   HandlerRole,
   ResultError,
   RetryOptions,
@@ -29,6 +32,8 @@ export {
   type ReadonlyCollection,
 } from './durable/collection.ts'
 export {
+  type AuthorizeRequest,
+  type BroadcastOf,
   type Calls,
   type DurableActor,
   type DurableActorOptions,
@@ -46,6 +51,7 @@ export {
 } from './durable/effect.ts'
 export {
   type ActorMemory,
+  type Connections,
   type DurableContext,
   type Handler,
   handler,

@@ -9,6 +9,8 @@ export const sha256: Digest = (bytes) => {
   return new Uint8Array(digest.buffer, digest.byteOffset, digest.byteLength)
 }
 
+export const sha256OfText = (text: string): string => hash('sha256', text, 'base64url')
+
 /** The DER prefixes of a 32-byte Ed25519 seed and public key (RFC 8410). */
 const PRIVATE_KEY_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 const PUBLIC_KEY_PREFIX = Buffer.from('302a300506032b6570032100', 'hex')

@@ -41,12 +41,14 @@ export class ReportRelay {
 
   send(report: AttemptReport): void {
     const row = actorRow(report.actor)
-    const id = `${row}\0${report.task}`
-    const bytes = REPORT_BYTES + 2 * row.length + 3 * report.text.length
+    const id = `${row}\0${report.task}${report.chunks ? ' chunks' : ''}`
+    const texts = report.chunks?.texts ?? [report.text]
+    const bytes = texts.reduce((sum, text) => sum + 3 * text.length, REPORT_BYTES + 2 * row.length)
     const item = { id, report, receiver: keyBytes(row), bytes, attempts: 0 }
     const earlier = this.#latest.get(id)
     if (earlier !== undefined) this.#forget(earlier)
-    if (this.#bytes >= MAX_BYTES) return
+    // Chunks must not displace results.
+    if (this.#bytes >= (report.chunks ? MAX_BYTES / 2 : MAX_BYTES)) return
     this.#latest.set(id, item)
     this.#bytes += bytes
     this.#sender.send([item])

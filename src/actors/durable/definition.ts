@@ -2,8 +2,8 @@
 
 import { z } from 'zod'
 import { checkDeclaration, checkDefinition } from '../../core/durable/check-definition.ts'
-import type { ActorIam, HandlerRole, RetryOptions } from '../../core/durable/types.ts'
-import type { CollectionDefinitions, Immutable } from './collection.ts'
+import type { ActorIam, Connection, EndUser, HandlerRole, Operation, RetryOptions } from '../../core/durable/types.ts'
+import type { CollectionDefinitions, Immutable, ReadonlyCollections } from './collection.ts'
 import type {
   Arguments,
   DurableContext,
@@ -25,7 +25,8 @@ type AnyHandlers<
   C extends CollectionDefinitions = Any,
   E extends Schemas = Any,
   R = Any,
-> = Record<string, Handler<State, Timer, unknown, unknown, C, E, HandlerRole, R>>
+  B extends Schemas = Any,
+> = Record<string, Handler<State, Timer, unknown, unknown, C, E, HandlerRole, R, B>>
 
 /** The names are inferred before the handlers, so their contexts can use them. */
 type NamedHandlers<Handlers, Name extends string, Bound> = Handlers & Record<Name, unknown> & Bound
@@ -63,6 +64,22 @@ type OptionsOf<Name, Schema> = Schema extends z.ZodType
     : { onResult: Name; data: z.input<Schema> }
   : { onResult: Name; data?: undefined }
 
+/** What `authorize` decides on. */
+export interface AuthorizeRequest<State = unknown, C extends CollectionDefinitions = None> {
+  readonly user: EndUser
+  readonly key: string
+  readonly operation: Operation
+  /** That of a new actor has the schema's defaults. */
+  readonly state: Immutable<State>
+  readonly collections: ReadonlyCollections<C>
+}
+
+type ConnectionHandler<State, Context> = (
+  state: State,
+  connection: Connection,
+  context: Context,
+) => Ignored
+
 export interface DurableActorOptions<
   Schema extends z.ZodType,
   Timer extends string,
@@ -72,6 +89,7 @@ export interface DurableActorOptions<
   Sources = None,
   Data = None,
   HandlerName extends string = string,
+  B extends Schemas = None,
   R = ResultsOf<Sources, Data, HandlerName>,
 > {
   /** Unique in the cluster: lowercase letters, digits and hyphens. It is stored with the state. */
@@ -85,6 +103,25 @@ export interface DurableActorOptions<
   readonly collections?: C
   /** What `emit` can publish: the schema of each event's data, by name. */
   readonly events?: E
+  /** What `broadcast` can send: the schema of each, by name. */
+  readonly broadcasts?: B
+  /** The broadcasts that a connected client may send to the others. */
+  readonly clientBroadcasts?: readonly NoInfer<keyof B & string>[]
+  /**
+   * Returns true to admit an end user. Without it, the kind is closed to them. It is asked again for an open
+   * subscription, watch, stream or connection when what it has read changes, and false then ends that.
+   */
+  readonly authorize?: (request: AuthorizeRequest<z.output<Schema>, NoInfer<C>>) => boolean
+  /** Runs when a client joins, which `context.connections` then includes. It throws to refuse the client. */
+  readonly onConnect?: ConnectionHandler<
+    z.output<Schema>,
+    DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
+  >
+  /** Runs once for each `onConnect` that has returned, unless the actor is deleted. It is retried like a message. */
+  readonly onDisconnect?: ConnectionHandler<
+    z.output<Schema>,
+    DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
+  >
   /** The version of the stored formats. Raise it with each incompatible change of a schema. Default: 1. */
   readonly version?: number
   /** `migrations[n]` converts a state of version n to version n + 1, when the actor is next used. */
@@ -101,19 +138,19 @@ export interface DurableActorOptions<
     readonly [Name in Timer]: (
       state: z.output<Schema>,
       id: string,
-      context: DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>,
+      context: DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>,
     ) => Ignored
   }
   /** What clients and actors can call, by name. Create each with `handler`, `internalHandler` or `query`. */
   readonly handlers: NamedHandlers<
     Handlers,
     HandlerName,
-    AnyHandlers<z.output<Schema>, NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>
+    AnyHandlers<z.output<Schema>, NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>
   >
   /** What `onResult` can name. The names are stored, and must differ from those of `handlers`. */
   readonly results?: ResultHandlers<
     z.output<Schema>,
-    DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>>,
+    DurableContext<NoInfer<Timer>, NoInfer<C>, NoInfer<E>, NoInfer<R>, NoInfer<B>>,
     Sources,
     Data
   >
@@ -140,12 +177,19 @@ export interface DurableActor<
   State = unknown,
   Handlers extends AnyHandlers = AnyHandlers,
   E extends Schemas = Schemas,
+  B extends Schemas = Schemas,
 > {
   readonly durable: true
   readonly kind: string
   readonly state: z.ZodType<State>
   readonly collections: CollectionDefinitions
   readonly events: E
+  /** Code that was bundled with Plasma 0.2.0 lacks it. */
+  readonly broadcasts?: B
+  readonly clientBroadcasts?: readonly string[]
+  readonly authorize?: (request: never) => unknown
+  readonly onConnect?: (state: never, connection: never, context: never) => unknown
+  readonly onDisconnect?: (state: never, connection: never, context: never) => unknown
   readonly version: number
   readonly migrations: Readonly<Record<number, (state: unknown) => unknown>>
   readonly reverseMigrations: Readonly<Record<number, (state: unknown) => unknown>>
@@ -171,13 +215,16 @@ export function defineDurableActor<
   Sources = None,
   Data = None,
   HandlerName extends string = string,
+  B extends Schemas = None,
 >(
-  options: DurableActorOptions<Schema, Timer, Handlers, C, E, Sources, Data, HandlerName>,
-): DurableActor<z.output<Schema>, Handlers, NoInfer<E>> {
+  options: DurableActorOptions<Schema, Timer, Handlers, C, E, Sources, Data, HandlerName, B>,
+): DurableActor<z.output<Schema>, Handlers, NoInfer<E>, NoInfer<B>> {
   const { version = 1, migrations = {}, timers = {}, collections = {}, events = {} } = options
   const retry = { attempts: 5, backoffMs: 1000, maxBackoffMs: 60_000, ...options.retry }
   const { reverseMigrations = {}, results = {}, ...others } = options
   const definition = {
+    broadcasts: {},
+    clientBroadcasts: [],
     ...others,
     version,
     migrations,
@@ -232,3 +279,24 @@ export type Calls<A extends DurableActor> = {
 export type EventOf<A extends DurableActor> = {
   [Name in keyof A['events']]: { number: number; name: Name; data: z.output<A['events'][Name]> }
 }[keyof A['events']]
+
+/** An actor's broadcasts, as its connections get them. `from` is the client that has sent one, without its claims. */
+export type BroadcastOf<A extends DurableActor, B = NonNullable<A['broadcasts']>> = {
+  [Name in keyof B]: {
+    name: Name
+    data: z.output<B[Name]>
+    from?: { connection: string; user?: string; principal?: string }
+  }
+}[keyof B]
+
+/** The name of one of an actor's broadcasts, and its data. */
+export type BroadcastArguments<A extends DurableActor, B = NonNullable<A['broadcasts']>> = {
+  [Name in keyof B]: [name: Name, data: z.input<B[Name]>]
+}[keyof B]
+
+/** An actor's queries. Each yields its result, and again whenever that has changed. */
+export type Watches<A extends DurableActor> = {
+  readonly [Name in keyof A['handlers'] as 'query' extends A['handlers'][Name]['role'] ? Name : never]: (
+    ...input: Arguments<A['handlers'][Name]['input']>
+  ) => AsyncGenerator<ReplyOf<A['handlers'][Name]>, void, void>
+}

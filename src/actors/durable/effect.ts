@@ -5,7 +5,7 @@ import { checkEffect } from '../../core/durable/check-definition.ts'
 import type { ActorId, RetryOptions } from '../../core/durable/types.ts'
 
 /** What an attempt of an effect gets besides its input. */
-export interface EffectContext<Secret extends string = never> {
+export interface EffectContext<Secret extends string = never, Chunk = unknown> {
   /** A UUID that is the same in every attempt. Pass it to the API, so that it does the work once. */
   readonly idempotencyKey: string
   /** Aborts at the timeout, and when the effect was cancelled or has its result. */
@@ -15,6 +15,8 @@ export interface EffectContext<Secret extends string = never> {
   /** The actor that has started the effect. */
   readonly actor: ActorId
   readonly secrets: Readonly<Record<Secret, string>>
+  /** Sends a chunk of up to 64 KiB to the clients that follow this effect. Throws unless it matches the effect's `chunk`. */
+  publish(chunk: Chunk): void
 }
 
 export interface EffectOptions<
@@ -22,12 +24,15 @@ export interface EffectOptions<
   Output extends z.ZodType,
   Secret extends string,
   Name extends string = string,
+  Chunk = unknown,
 > {
   /** Shown in logs and metrics, and names its fake in a simulation. */
   readonly name: Name
   readonly input: Input
   /** Only what this schema returns is stored, up to 64 KiB. Otherwise the result has the reason `invalid-output`. */
   readonly output: Output
+  /** What `publish` takes. Chunks are not stored. */
+  readonly chunk?: z.ZodType<unknown, Chunk> | undefined
   /** Per attempt. Default: 30 000. */
   readonly timeoutMs?: number
   /** Default: 8 attempts, with delays from 500 to 60 000 ms. */
@@ -37,7 +42,7 @@ export interface EffectOptions<
   /** Variables of the node's environment that `run` gets. They are removed from error messages, and an output with one is refused. */
   readonly secrets?: readonly Secret[]
   /** Returns a JSON value or nothing. It is retried if it throws anything but an `ApplicationError`. */
-  run(input: z.output<Input>, context: EffectContext<NoInfer<Secret>>): Promise<z.input<Output>>
+  run(input: z.output<Input>, context: EffectContext<NoInfer<Secret>, NoInfer<Chunk>>): Promise<z.input<Output>>
 }
 
 /** The result of `defineEffect`. */
@@ -56,11 +61,12 @@ export function defineEffect<
   Output extends z.ZodType,
   Secret extends string = never,
   Name extends string = string,
->(options: EffectOptions<Input, Output, Secret, Name>): Effect<Input, Output, Name> {
-  const { timeoutMs = 30_000, concurrency = 100, secrets = [] } = options
+  Chunk = never,
+>(options: EffectOptions<Input, Output, Secret, Name, Chunk>): Effect<Input, Output, Name> {
+  const { timeoutMs = 30_000, concurrency = 100, secrets = [], chunk } = options
   const retry = { attempts: 8, backoffMs: 500, maxBackoffMs: 60_000, ...options.retry }
-  const effect = { ...options, timeoutMs, concurrency, secrets, retry }
+  const effect = { ...options, timeoutMs, concurrency, secrets, retry, chunk }
   const error = checkEffect(effect)
   if (error !== undefined) throw new TypeError(`effect ${effect.name}: ${error}`)
-  return { ...effect, isEffect: true }
+  return { ...effect, isEffect: true } as Effect<Input, Output, Name>
 }

@@ -2,7 +2,7 @@
 
 import { z } from 'zod'
 import type { Requester } from '../../core/durable/deferred.ts'
-import type { ActorId, DurableCaller, HandlerRole, ResultError } from '../../core/durable/types.ts'
+import type { ActorId, Connection, DurableCaller, HandlerRole, ResultError } from '../../core/durable/types.ts'
 import type {
   CollectionDefinitions,
   Collections,
@@ -24,6 +24,14 @@ export interface ActorMemory {
   bytes: number
 }
 
+/** The clients that have joined an actor. They are read like the rows of a collection. */
+export interface Connections {
+  count(): number
+  get(id: string): Connection | undefined
+  /** In the order of their IDs. By default all, as far as a handler may read. */
+  list(page?: { readonly limit?: number; readonly after?: string }): Connection[]
+}
+
 /** What a query may use besides its state. */
 export interface QueryContext<C extends CollectionDefinitions = None> {
   /** The actor that runs the handler. */
@@ -34,6 +42,7 @@ export interface QueryContext<C extends CollectionDefinitions = None> {
   /** Returns a number in [0, 1). Use it instead of `Math.random()`. Not for secrets. */
   random(): number
   readonly collections: ReadonlyCollections<C>
+  readonly connections: Connections
   /** The number of the actor's last event, or 0. Return it, so that the caller can subscribe after it. */
   readonly lastEvent: number
   readonly memory: ActorMemory
@@ -91,6 +100,7 @@ export interface DurableContext<
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
   R = Unchecked,
+  B extends Schemas = None,
 > extends Omit<QueryContext, 'collections'> {
   /** Short for `caller.actor`. */
   readonly sender: ActorId | undefined
@@ -129,6 +139,12 @@ export interface DurableContext<
   cancel(id: number): void
   /** Publishes an event to the actor's subscribers after the commit. */
   emit<Name extends keyof E & string>(name: Name, ...data: Arguments<E[Name]>): void
+  /** Sends up to 64 KiB to all connections after the commit, or to the one with the ID `to`. It is not stored, and may be lost. */
+  broadcast<Name extends keyof B & string>(
+    name: Name,
+    data: z.input<B[Name]>,
+    options?: { readonly to?: string },
+  ): void
   /**
    * Runs the timer `name` once, at least so many milliseconds from now, or repeatedly. It replaces a pending timer
    * with the same name and `id`.
@@ -155,8 +171,9 @@ export interface Handler<
   E extends Schemas = None,
   Role extends HandlerRole = HandlerRole,
   R = Unchecked,
+  B extends Schemas = None,
 > {
-  (state: State, input: never, context: DurableContext<Timer, C, E, R>): Reply
+  (state: State, input: never, context: DurableContext<Timer, C, E, R, B>): Reply
   readonly input: z.ZodType<unknown, Input>
   readonly role: Role
   /** Of a result handler. */
@@ -180,14 +197,15 @@ type DeclareHandler<Role extends HandlerRole> = <
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
   R = Unchecked,
+  B extends Schemas = None,
 >(
   input: Input,
   run: (
     state: State,
     input: z.output<Input>,
-    context: DurableContext<Timer, C, E, R>,
+    context: DurableContext<Timer, C, E, R, B>,
   ) => Synchronous<Reply>,
-) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role, R>
+) => Handler<State, Timer, z.input<Input>, Reply, C, E, Role, R, B>
 
 /**
  * Declares a handler. `run` is synchronous, changes `state` in place, and returns a JSON value or
@@ -210,6 +228,7 @@ export function query<
   Reply,
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
+  B extends Schemas = None,
 >(
   input: Input,
   run: (
@@ -217,7 +236,7 @@ export function query<
     input: z.output<Input>,
     context: QueryContext<C>,
   ) => Synchronous<Reply>,
-): Handler<State, Timer, z.input<Input>, Reply, C, E, 'query'> {
+): Handler<State, Timer, z.input<Input>, Reply, C, E, 'query', Unchecked, B> {
   return declare('query', input, run)
 }
 
@@ -263,14 +282,15 @@ export function resultHandler<
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
   R = Unchecked,
+  B extends Schemas = None,
 >(
   source: Source,
   run: (
     state: State,
     result: Result<ValueOf<Source>>,
-    context: DurableContext<Timer, C, E, R>,
+    context: DurableContext<Timer, C, E, R, B>,
   ) => Ignored,
-): Handler<State, Timer, unknown, unknown, C, E, 'result', R>
+): Handler<State, Timer, unknown, unknown, C, E, 'result', R, B>
 /** The same, with the schema of the `data` that is attached. */
 export function resultHandler<
   State,
@@ -280,15 +300,16 @@ export function resultHandler<
   C extends CollectionDefinitions = None,
   E extends Schemas = None,
   R = Unchecked,
+  B extends Schemas = None,
 >(
   source: Source,
   data: Data,
   run: (
     state: State,
     result: Result<ValueOf<Source>, z.output<Data>>,
-    context: DurableContext<Timer, C, E, R>,
+    context: DurableContext<Timer, C, E, R, B>,
   ) => Ignored,
-): Handler<State, Timer, unknown, unknown, C, E, 'result', R>
+): Handler<State, Timer, unknown, unknown, C, E, 'result', R, B>
 export function resultHandler(source: ResultSource, ...rest: unknown[]): unknown {
   const [data, run] = (rest.length > 1 ? rest : [z.void(), ...rest]) as [z.ZodType, Run]
   const effect = (source as Effect | undefined)?.isEffect ? (source as Effect) : undefined

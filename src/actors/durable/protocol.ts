@@ -17,9 +17,22 @@ import {
   text,
   union,
 } from '../../base/schema.ts'
+import {
+  type AttachmentChange,
+  type AttachmentRequest,
+  MAX_CHANGES,
+  MAX_PUSH_BYTES,
+  MAX_PUSHES,
+  MAX_RECEIVERS,
+  type Push,
+} from '../../core/durable/attachments.ts'
+import { type ChunkRange, MAX_CHUNKS } from '../../core/durable/chunk-log.ts'
 import { MAX_PERMISSION_LENGTH, type RoutedCall } from '../../core/durable/iam.ts'
 import {
+  MAX_BROADCAST_BYTES,
   MAX_CALLS_PER_REQUEST,
+  MAX_CLAIMS_BYTES,
+  MAX_DATA_BYTES,
   MAX_DELIVERIES_PER_REQUEST,
   MAX_MESSAGES_PER_DELIVERY,
   MAX_PRINCIPAL_BYTES,
@@ -54,15 +67,20 @@ import {
 import { declareActor, message, request } from '../../runtime/index.ts'
 import { regionActor } from '../flaredb/region/protocol.ts'
 
+const access = optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool }))
+const principal = optional(text(MAX_PRINCIPAL_BYTES))
+const user = struct({ id: text(MAX_PRINCIPAL_BYTES), claims: text(MAX_CLAIMS_BYTES) })
+
 const call = struct<RoutedCall>({
   actor: actorIdSchema,
   handler: nameSchema,
   input: inputSchema,
   id: struct({ session: timestamp, sequence: count, ackedBelow: count }),
-  access: optional(struct({ permission: text(MAX_PERMISSION_LENGTH), lacksProject: bool })),
-  principal: optional(text(MAX_PRINCIPAL_BYTES)),
+  access,
+  principal,
   once: optional(struct({ hash: nameSchema, checksum: nameSchema })),
   deployment: optional(count),
+  user: added(user),
 })
 
 const errorCode: Schema<ActorErrorCode> = oneOf(
@@ -73,6 +91,7 @@ const errorCode: Schema<ActorErrorCode> = oneOf(
   'session-expired',
   'key-reused',
   'unavailable',
+  'denied',
 )
 
 const callOutcome: Schema<CallOutcome> = union('type', {
@@ -97,6 +116,38 @@ export const report = struct<AttemptReport>({
   attempt: count,
   afterMs: optional(count),
   text: resultSchema,
+  chunks: added(
+    struct<ChunkRange>({
+      name: nameSchema,
+      from: count,
+      texts: list(text(MAX_BROADCAST_BYTES), MAX_CHUNKS),
+      isWhole: bool,
+      isDone: bool,
+    }),
+  ),
+})
+
+const attachmentChange: Schema<AttachmentChange> = union('change', {
+  attach: struct({
+    id: count,
+    request: struct<AttachmentRequest>({
+      actor: actorIdSchema,
+      type: oneOf('connect', 'subscribe', 'watch', 'stream'),
+      name: nameSchema,
+      input: text(MAX_DATA_BYTES),
+      access,
+      principal,
+      user: optional(user),
+    }),
+  }),
+  detach: struct({ id: count }),
+  broadcast: struct({ id: count, name: nameSchema, data: text(MAX_BROADCAST_BYTES) }),
+})
+
+const push = struct<Push>({
+  to: list(count, MAX_RECEIVERS),
+  type: oneOf('value', 'broadcast', 'chunks', 'refused', 'ended'),
+  data: text(MAX_PUSH_BYTES),
 })
 
 /** The notices that a host keeps. */
@@ -125,10 +176,17 @@ const cursors = { reply: list(optional(count), MAX_DELIVERIES_PER_REQUEST), erro
 const clock = optional(regionClock)
 
 const reports = list(report, MAX_DELIVERIES_PER_REQUEST)
-/** For each report, whether its effect still had no outcome. Undefined if the report must be sent again. */
+/** For each report, whether its effect still had no outcome, or its chunks fit. Undefined if the report must be sent again. */
 const wanted = { reply: list(optional(bool), MAX_DELIVERIES_PER_REQUEST), error: writeError }
 const poll = { after: optional(noticePosition), waitMs: count }
 const notices = { reply: noticeReply, error: writeError }
+
+/** A router numbers its leases. It asks for a new one after any failure, so no request is ever repeated. */
+const lease = { router: timestamp, lease: count }
+const changes = { ...lease, isFirst: bool, changes: list(attachmentChange, MAX_CHANGES) }
+/** False or undefined if the host does not know the lease. */
+const accepted = { reply: bool, error: writeError }
+const pushes = { reply: optional(list(push, MAX_PUSHES)), error: writeError }
 
 /** What durable actors add to the protocol of a region. */
 export const linkProtocol = {
@@ -143,6 +201,9 @@ export const linkProtocol = {
   'report-attempts': request({ epoch, reports }, wanted),
   /** A long poll for the actors that have emitted events. */
   'await-events': request({ epoch, ...poll }, notices),
+  'change-attachments': request({ epoch, ...changes }, accepted),
+  /** A long poll, which renews the lease. */
+  'await-pushes': request({ epoch, ...lease, waitMs: count }, pushes),
   /** The others come from the region's host. See `CoprocessedRegion`. */
   'load-rows': request(
     { epoch, query: regionQuery, linearizable: bool },
@@ -171,7 +232,10 @@ const hostProtocol = {
   'deliver-messages': request({ region, deliveries }, cursors),
   'report-attempts': request({ region, reports }, wanted),
   'await-events': request({ region, ...poll }, notices),
+  'change-attachments': request({ region, ...changes }, accepted),
+  'await-pushes': request({ region, ...lease, waitMs: count }, pushes),
   /** From `StartAttempt`. */
+  'attempt-published': message({ token: count }),
   'attempt-ended': message({ token: count, result: attemptResult }),
   /** Starts no more effects, because the thread will be replaced. The reply is the number that still run. */
   retire: request({}, { reply: count }),

@@ -1,6 +1,15 @@
-/** Applies calls, messages and timers to an actor's record. */
+/** Applies calls, connections, messages and timers to an actor's record. */
 
+import {
+  addConnection,
+  CONNECT,
+  DISCONNECT,
+  hasSpaceForConnections,
+  readConnection,
+  removeConnection,
+} from './connections.ts'
 import { deleteState, endLife, isFormer } from './deletion.ts'
+import { type Authorizer, checkUser, denied, durableCallerOf } from './end-users.ts'
 import { DELETE, DISCARD, isRepair, type RoutedCall } from './iam.ts'
 import { keyRow } from './keys.ts'
 import { RETENTION_MS } from './limits.ts'
@@ -16,11 +25,11 @@ import {
   type Rejected,
   run,
 } from './run.ts'
-import { applyOutcome, consume, setAside } from './run-tasks.ts'
+import { applyOutcome, applyQueue, consume, setAside } from './run-tasks.ts'
 import { inlineBytes, storeTable, tableWith } from './session-rows.ts'
 import { addResult, lookUpResult } from './sessions.ts'
-import { addTask, NEW_TASK, takeDeadLetter } from './tasks.ts'
-import type { ActorId, CallResult } from './types.ts'
+import { addTask, HANDLER_QUEUE, NEW_TASK, takeDeadLetter } from './tasks.ts'
+import type { ActorId, CallResult, ClientIdentity } from './types.ts'
 
 const MISSED = { type: 'missed' } as const
 
@@ -42,6 +51,12 @@ const NO_ID: Rejected = {
   text: 'the input must be the ID of a dead letter',
 }
 
+const NO_COLLECTION: Rejected = {
+  type: 'rejected',
+  code: 'invalid',
+  text: 'connections take one collection, and this actor has none left',
+}
+
 /**
  * Also records a call that throws or changes nothing. Otherwise a delayed attempt could take effect
  * after the caller was told that the call had none. A query cannot take effect, and is not recorded.
@@ -50,16 +65,15 @@ export function applyCall(
   before: ActorRecord,
   call: RoutedCall,
   isQuery: boolean,
-  environment: Environment,
+  environment: Environment & Authorizer,
 ): Applied {
-  const { actor, handler, input, id, access, principal, once } = call
+  const { actor, handler, input, id, access, once } = call
   const { kind, key } = actor
-  const caller = { principal }
+  const caller = durableCallerOf(call)
   const invocation = { kind, key, handler, input, source: 'call', id, caller, access } as const
   if (isQuery) {
-    const result = environment.invoke(invocation, before)
-    environment.settle('undone')
-    return { record: before, outcome: outcomeFor(result, invocation) }
+    const denial = checkCaller(before, call, environment)
+    return { record: before, outcome: denial ?? runQuery(before, invocation, environment) }
   }
   const table = tableWith(id.session, before, environment)
   if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
@@ -70,6 +84,9 @@ export function applyCall(
   }
   const earlier = once && lookUpKey(once, environment)
   if (earlier !== undefined) return { record: before, outcome: earlier }
+  // Only now, because a retry must get its result even if the call itself has removed its user.
+  const denial = checkCaller(before, call, environment)
+  if (denial !== undefined) return { record: before, outcome: denial }
   const applied = (isRepair(handler) ? repair : run)(before, invocation, environment)
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return applied
@@ -78,6 +95,65 @@ export function applyCall(
   const stored = storeTable(added, record, environment)
   const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
   return { record: { ...stored, evictMs }, outcome }
+}
+
+function checkCaller(record: ActorRecord, call: RoutedCall, authorizer: Authorizer) {
+  const { actor, handler: name, input, user } = call
+  if (user === undefined) return undefined
+  if (isRepair(name)) return denied(`only an operator may call ${name}`)
+  return checkUser({ actor, type: 'call', name, input }, call, record, authorizer)
+}
+
+export function runQuery(
+  record: ActorRecord,
+  invocation: Invocation,
+  environment: Environment,
+): Applied['outcome'] {
+  const result = environment.invoke(invocation, record)
+  environment.settle('undone')
+  return outcomeFor(result, invocation)
+}
+
+/** Adds a connection and runs `onConnect`, unless the actor has it already. If that throws, there is no connection. */
+export function applyConnect(
+  before: ActorRecord,
+  id: string,
+  client: ClientIdentity & { readonly actor: ActorId },
+  environment: Environment & Authorizer,
+): Applied {
+  const { rows } = environment
+  const { actor } = client
+  if (readConnection(before, rows, id) !== undefined)
+    return { record: before, outcome: { type: 'returned', reply: '' } }
+  if (rows.hasMissed) return { record: before, outcome: MISSED }
+  const request = { actor, type: 'connect', name: '', input: '' } as const
+  const denial = checkUser(request, client, before, environment)
+  if (denial !== undefined) return { record: before, outcome: denial }
+  if (!hasSpaceForConnections(before)) return { record: before, outcome: NO_COLLECTION }
+  const caller = durableCallerOf(client)
+  const input = JSON.stringify({ id, ...caller })
+  const invocation = { ...actor, handler: CONNECT, input, source: 'connect', caller } as const
+  const { record, outcome } = run(addConnection(before, rows, id, input), invocation, environment)
+  if (outcome.type === 'returned') return { record, outcome }
+  if (record.failures === before.failures) return { record: before, outcome }
+  const { failures, iamVersion } = record
+  return { record: { ...before, failures, iamVersion }, outcome }
+}
+
+/** Removes a connection if the actor has it, and runs `onDisconnect` as a task. */
+export function applyDisconnect(
+  before: ActorRecord,
+  id: string,
+  actor: ActorId,
+  environment: Environment,
+): ActorRecord {
+  const { rows, nowMs: dueMs } = environment
+  const input = readConnection(before, rows, id)
+  if (input === undefined) return applyQueue(before, actor, HANDLER_QUEUE, environment)
+  const task = { ...newTask(before, environment), handler: DISCONNECT, input, dueMs }
+  const record = addTask(removeConnection(before, rows, id), rows, { ...task, type: 'message' })
+  environment.keepRows()
+  return applyQueue(record, actor, HANDLER_QUEUE, environment)
 }
 
 type Once = NonNullable<RoutedCall['once']>

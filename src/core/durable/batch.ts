@@ -1,10 +1,13 @@
 /**
  * The changes of one commit. It also maintains the wake-up index: an actor with work to do has an entry
  * there that is due no later than that work. An entry may be early or unnecessary, so most commits leave it alone.
+ * The presence index has the actors with connections.
  */
 
 import { type Bytes, EMPTY, type KeyText } from '../../base/bytes.ts'
-import { wakeRow } from './keys.ts'
+import type { Broadcast } from './attachments.ts'
+import { hasConnections } from './connections.ts'
+import { presenceRow, wakeRow } from './keys.ts'
 import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
@@ -44,6 +47,9 @@ export class Batch {
   needsSpace = false
   /** The actors that have emitted events. */
   readonly emitters = new Set<LoadedActor>()
+  /** The records that the changed actors had before it. */
+  readonly before = new Map<LoadedActor, ActorRecord>()
+  readonly broadcasts = new Map<LoadedActor, Broadcast[]>()
   readonly #start: KeyText
   readonly #writes: RowWrites = new Map()
   /** The actors whose index entry is used up, and whether they have timers that could not run. */
@@ -68,8 +74,17 @@ export class Batch {
     const bytes = recordBytes(record) + stateBytes + keyBytes
     this.#bytes += bytes - (this.changed.get(actor) ?? 0)
     this.changed.set(actor, bytes)
+    if (!this.before.has(actor)) this.before.set(actor, actor.record)
+    if (hasConnections(record) !== hasConnections(actor.record))
+      this.write(presenceRow(this.#start, actor.row), hasConnections(record) ? EMPTY : undefined)
     if (record.lastEvent !== actor.record.lastEvent) this.emitters.add(actor)
     actor.record = record
+  }
+
+  /** They are not written, but they take memory until the commit. */
+  broadcast(actor: LoadedActor, broadcasts: readonly Broadcast[]): void {
+    this.broadcasts.set(actor, [...(this.broadcasts.get(actor) ?? []), ...broadcasts])
+    for (const { data } of broadcasts) this.#bytes += ROW_BYTES + data.length
   }
 
   /** Writes a row other than a record. The index entries that `finish` derives take precedence. */

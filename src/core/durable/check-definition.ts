@@ -29,6 +29,11 @@ const OPTIONS = [
   'retry',
   'iam',
   'check',
+  'authorize',
+  'onConnect',
+  'onDisconnect',
+  'broadcasts',
+  'clientBroadcasts',
 ] as const
 type Options = Readonly<Partial<Record<(typeof OPTIONS)[number], unknown>>>
 
@@ -36,6 +41,7 @@ const EFFECT_OPTIONS = [
   'name',
   'input',
   'output',
+  'chunk',
   'timeoutMs',
   'retry',
   'concurrency',
@@ -58,10 +64,11 @@ const OWN_RESOURCES = ['actor', 'key', 'lease', 'namespace', 'system', 'federate
 
 /** Returns an error message if an option is invalid. */
 export function checkDefinition(options: Options): string | undefined {
-  if (options.check !== undefined && typeof options.check !== 'function')
-    return 'check must be a function'
   return (
     checkKnown(options, OPTIONS) ??
+    checkHooks(options) ??
+    checkSchemas('broadcasts', options.broadcasts) ??
+    checkClientBroadcasts(options.clientBroadcasts, options.broadcasts as object) ??
     checkKind(options.kind) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??
@@ -74,6 +81,22 @@ export function checkDefinition(options: Options): string | undefined {
     checkResults(options.results, options.handlers as object) ??
     checkIam(options.iam, options.kind, options.handlers as KindAccess['handlers'])
   )
+}
+
+function checkHooks(options: Options): string | undefined {
+  for (const name of ['check', 'authorize', 'onConnect', 'onDisconnect'] as const) {
+    const hook = options[name]
+    if (hook === undefined) continue
+    if (typeof hook !== 'function') return `${name} must be a function`
+    if (hook.constructor.name === 'AsyncFunction') return `${name} ${IS_ASYNC}`
+  }
+  return undefined
+}
+
+function checkClientBroadcasts(names: unknown, broadcasts: object): string | undefined {
+  if (Array.isArray(names) && names.every((name) => Object.hasOwn(broadcasts, name)))
+    return undefined
+  return `clientBroadcasts must list names from "broadcasts": ${Object.keys(broadcasts).join(', ') || 'it has none'}`
 }
 
 /** Returns an error message if an argument of `declareDurableActor` is invalid. */
@@ -90,6 +113,8 @@ export function checkEffect(options: Readonly<Record<string, unknown>>): string 
   if (!isSchema(input) || !isSchema(output)) {
     return 'input and output must be schemas; use z.void() for none'
   }
+  if (options.chunk !== undefined && !isSchema(options.chunk))
+    return 'chunk must be a schema, like z.string()'
   if (!Array.isArray(secrets) || !secrets.every((each) => typeof each === 'string')) {
     return "secrets must be names of environment variables, like ['API_KEY']"
   }

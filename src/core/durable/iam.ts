@@ -1,7 +1,7 @@
 /** The `iam` option of a durable actor: its keys, the permissions of its calls, and its checks on each node. */
 
 import type { ActorRecord } from './record.ts'
-import type { ActorCall, ActorIam, ActorProblem, HandlerRole } from './types.ts'
+import type { ActorCall, ActorIam, ActorProblem, ClientIdentity, HandlerRole } from './types.ts'
 
 /** The part of a definition that decides how its actors are authorized. */
 export interface KindAccess {
@@ -25,8 +25,7 @@ export interface CallAccess {
   readonly lacksProject: boolean
 }
 
-export interface RoutedCall extends Omit<ActorCall, 'idempotencyKey'> {
-  readonly principal?: string | undefined
+export interface RoutedCall extends Omit<ActorCall, 'idempotencyKey'>, ClientIdentity {
   /** Hashes of the principal with its idempotency key, and of the handler with its input. */
   readonly once?: { readonly hash: string; readonly checksum: string } | undefined
   /** Undefined if that node has no `iam` option for the kind. */

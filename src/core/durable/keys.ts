@@ -12,6 +12,7 @@
  *     kind/key \0 s id               a session that has left the record
  *     kind/key \0 t id               a task
  *     start \0 h                     the header of the region that begins at `start`
+ *     start \0 p kind/key            an entry of that region's presence index: an actor with connections
  *     start \0 w due kind/key        an entry of that region's wake-up index
  *
  * Actor keys and region bounds contain no zero byte. A row is therefore always in the same region as
@@ -117,6 +118,8 @@ export function afterGroup(row: KeyText): KeyText {
 
 export const headerRow = (start: KeyText): KeyText => `${start}\0h`
 
+export const presenceRow = (start: KeyText, actor: KeyText): KeyText => `${start}\0p${actor}`
+
 export const wakeRow = (start: KeyText, dueMs: number, actor: KeyText): KeyText =>
   `${start}\0w${hex(dueMs)}${actor}`
 
@@ -131,6 +134,7 @@ export function actorOfRow(row: KeyText): ActorId {
 export type ParsedRow =
   | { readonly type: 'record' | (typeof TYPES)[keyof typeof TYPES]; readonly actor: KeyText }
   | { readonly type: 'header'; readonly start: KeyText }
+  | { readonly type: 'presence'; readonly start: KeyText; readonly actor: KeyText }
   | {
       readonly type: 'wake'
       readonly start: KeyText
@@ -146,6 +150,7 @@ export function parseRow(key: Bytes): ParsedRow {
   const type = TYPES[row[end + 1] as keyof typeof TYPES] as (typeof TYPES)['c'] | undefined
   if (type !== undefined) return { type, actor: start }
   if (row[end + 1] === 'h') return { type: 'header', start }
+  if (row[end + 1] === 'p') return { type: 'presence', start, actor: row.slice(end + 2) }
   return {
     type: 'wake',
     start,

@@ -16,6 +16,14 @@ export const MAX_RESULT_BYTES = 96 * KIB
 export const MAX_EVENT_BYTES = 64 * KIB
 export const MAX_IDEMPOTENCY_KEY_BYTES = 256
 export const MAX_PRINCIPAL_BYTES = 2048
+/** An end user's claims as JSON text. */
+export const MAX_CLAIMS_BYTES = 12 * KIB
+/** A broadcast, or a chunk of an effect. */
+export const MAX_BROADCAST_BYTES = 64 * KIB
+/** The broadcasts of one handler. */
+export const MAX_HANDLER_BROADCAST_BYTES = MIB
+/** The latest chunks of one attempt. */
+export const MAX_STREAM_BYTES = 512 * KIB
 export const MAX_STATE_BYTES = 256 * KIB
 /** Pending timers per actor. */
 export const MAX_TIMERS = 256
@@ -93,7 +101,9 @@ export interface DurableLimits {
   readonly taskBytes: number
   /** The latest events of one actor. */
   readonly keptEvents: number
-  /** An effect is started again if its thread has not reported on it for this long. */
+  /** Per thread: the connections, watches and streams of clients, and as much again for what is pushed to them. */
+  readonly attachmentBytes: number
+  /** An effect is started again, and a connection ends, if its thread has not reported on it for this long. */
   readonly leaseMs: number
   /** The delay before an actor tries its messages and timers again. It grows to ten times as much. */
   readonly retryMs: number
@@ -116,6 +126,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   overflowBytes: 64 * MIB,
   taskBytes: 64 * MIB,
   keptEvents: 10_000,
+  attachmentBytes: 64 * MIB,
   leaseMs: 10_000,
   retryMs: 1000,
 }

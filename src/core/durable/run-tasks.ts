@@ -1,5 +1,6 @@
 /** Advances an actor's tasks: starts effects, passes outcomes to result handlers, and retries handlers that threw. */
 
+import type { ChunkRange } from './chunk-log.ts'
 import { isFormer } from './deletion.ts'
 import { leased } from './effects.ts'
 import { parseQueueRow, queueRow } from './keys.ts'
@@ -37,6 +38,8 @@ export interface AttemptReport {
   readonly afterMs: number | undefined
   /** Otherwise why the attempt has failed, or empty while it runs. */
   readonly text: string
+  /** A report with these says nothing else, and changes no row. */
+  readonly chunks?: ChunkRange | undefined
 }
 
 /** The tasks of one queue that one job handles. */

@@ -3,6 +3,7 @@
 import { must } from '../../base/assert.ts'
 import type { Bytes, KeyText } from '../../base/bytes.ts'
 import type { Mark } from '../../base/marks.ts'
+import type { Broadcast } from './attachments.ts'
 import { deleteState, endLife, isFormer, PROBE } from './deletion.ts'
 import { type EffectEnvironment, startEffects } from './effects.ts'
 import { writeEvents } from './events.ts'
@@ -25,8 +26,10 @@ import type {
 /** One run of a handler or timer. */
 export interface Invocation extends UserCodeLabel {
   readonly input: string
-  readonly source: 'call' | 'message' | 'request' | 'timer' | 'result'
+  readonly source: 'call' | 'message' | 'request' | 'timer' | 'result' | 'connect'
   readonly caller: DurableCaller
+  /** Is called if the handler looks at its caller. */
+  readonly onCallerRead?: (() => void) | undefined
   readonly access?: CallAccess | undefined
   /** Of a call. */
   readonly id?: ActorCall['id'] | undefined
@@ -57,6 +60,7 @@ export type InvocationResult =
       readonly record: ActorRecord
       readonly sends: readonly Send[]
       readonly events: readonly Bytes[]
+      readonly broadcasts: readonly Broadcast[]
       /** The IDs of its new effects, which are in no queue yet. */
       readonly effects: readonly number[]
       /** A later handler replies to the request. */
@@ -79,6 +83,8 @@ export interface Environment extends EffectEnvironment {
   readonly rows: TaskRows & Pick<RowCache, 'scan' | 'hasMissed'>
   /** Writes a row that the actor never reads. */
   write(row: KeyText, value: Bytes | undefined): void
+  /** Sends these once the batch is committed. */
+  broadcast(broadcasts: readonly Broadcast[]): void
   /** The state and the rows are changed in place, so `settle` must follow. A query has `answered`. */
   invoke(invocation: Invocation, record: ActorRecord): InvocationResult
   settle(outcome: 'kept' | 'deleted' | 'undone'): void
@@ -228,6 +234,7 @@ function keep(
   const isDeleted = record.stateVersion === 0
   environment.settle(isDeleted ? 'deleted' : 'kept')
   const lastEvent = writeEvents(record, result.events, environment)
+  if (result.broadcasts.length > 0) environment.broadcast(result.broadcasts)
   const iamVersion = environment.iamVersion(invocation.kind)
   const kept = { ...record, lastEvent, iamVersion, evictMs: undefined }
   if (!isDeleted) return kept
@@ -241,7 +248,7 @@ function addFailure(
   environment: Environment,
 ): ActorRecord {
   // A client's input may hold a secret, which the handler would not have stored.
-  const shown = source === 'call' ? '' : abbreviate(input)
+  const shown = source === 'call' || source === 'connect' ? '' : abbreviate(input)
   const failure = { handler, input: shown, ...exception, atMs: environment.nowMs }
   const others = record.failures.filter((each) => each.handler !== handler)
   const failures = [...others, failure].slice(-MAX_FAILURES)

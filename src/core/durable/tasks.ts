@@ -22,7 +22,7 @@ export const TASKS = '$tasks'
 export const DEAD_LETTERS = '$dead-letters'
 
 /** The queue of all tasks other than effects. */
-const HANDLER_QUEUE = ''
+export const HANDLER_QUEUE = ''
 
 const TASK_BYTES = 256
 

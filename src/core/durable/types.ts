@@ -19,10 +19,48 @@ export interface ActorCall {
   readonly idempotencyKey?: string | undefined
 }
 
-/** Who has caused a handler to run. Both are undefined for a timer and for an effect's result. */
-export interface DurableCaller {
-  /** The authenticated client, such as `user/ada`. Undefined with `access: open`. */
+/** A user of your application, as the token of its identity provider says. */
+export interface EndUser {
+  /** The token's `sub`. */
+  readonly id: string
+  readonly claims: Readonly<Record<string, unknown>>
+}
+
+/** An end user on its way to a host. Its claims are JSON text. */
+export interface VerifiedUser {
+  readonly id: string
+  readonly claims: string
+}
+
+/** Who has sent a request. At most one is set. */
+export interface ClientIdentity {
   readonly principal?: string | undefined
+  readonly user?: VerifiedUser | undefined
+}
+
+/** What an end user asks of an actor. Watching a query counts as calling it. */
+export type Operation =
+  /** `input` has not been checked against the handler's schema yet. */
+  | { readonly type: 'call'; readonly name: string; readonly input: unknown }
+  | { readonly type: 'subscribe' | 'connect' }
+  /** `name` is that of the broadcast, or of the effect. */
+  | { readonly type: 'broadcast' | 'stream'; readonly name: string }
+
+/** A client that has joined an actor. */
+export interface Connection {
+  /** Unique in the cluster. A client that reconnects gets another. */
+  readonly id: string
+  /** With the claims that it had when it connected. */
+  readonly user?: EndUser | undefined
+  readonly principal?: string | undefined
+}
+
+/** Who has caused a handler to run. All are undefined for a timer, an effect's result and `onDisconnect`. */
+export interface DurableCaller {
+  /** The client that IAM has authenticated, such as `user/ada`. Undefined with `access: open`. */
+  readonly principal?: string | undefined
+  /** The end user that `authorize` has admitted. */
+  readonly user?: EndUser | undefined
   /** The actor that has sent the message, the request or the reply. */
   readonly actor?: ActorId | undefined
 }
@@ -87,6 +125,8 @@ export type ActorErrorCode =
   | 'key-reused'
   /** The event that a subscriber needs next is no longer kept. */
   | 'fell-behind'
+  /** The kind's `authorize` does not admit this end user. */
+  | 'denied'
 
 export interface ActorProblem {
   readonly code: ActorErrorCode

@@ -3,12 +3,12 @@
 import { hash } from 'node:crypto'
 import { exceptionOf } from '../../actors/durable/code/exception.ts'
 import { parseWith } from '../../actors/durable/code/prototypes.ts'
-import { describeIssues, parseInput } from '../../actors/durable/code/values.ts'
+import { boundedJson, checkedJson, describeIssues, parseInput } from '../../actors/durable/code/values.ts'
 import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
 import type { Claim, StartAttempt } from '../../actors/durable/effects/attempt.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
 import { strictJson } from '../../base/json.ts'
-import { abbreviate, checkSize, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
+import { abbreviate, checkSize, MAX_BROADCAST_BYTES, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
 import type { ActorId, AttemptResult, RunUserCode } from '../../core/durable/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { Secrets } from './secrets.ts'
@@ -16,6 +16,8 @@ import { Secrets } from './secrets.ts'
 export interface EffectThread {
   readonly runUserCode: RunUserCode
   readonly environment: Readonly<Record<string, string | undefined>>
+  /** The attempt has appended chunks to its log. */
+  onPublished?(): void
   /** Default: the effect's own `run`. */
   run?(effect: Effect, input: unknown, context: EffectContext<string>): Promise<unknown>
 }
@@ -31,7 +33,8 @@ export const attemptStarter =
     const to = hostActor.ref(host.node, host.key)
     const done = (result: AttemptResult): void =>
       thread.external()?.send(to, { kind: 'attempt-ended', token, result })
-    return runAttempt(claim, done, thread)
+    const onPublished = (): void => thread.external()?.send(to, { kind: 'attempt-published', token })
+    return runAttempt(claim, done, { ...thread, onPublished })
   }
 
 /** Returns a function that aborts the attempt's signal. */
@@ -53,11 +56,12 @@ export function runAttempt(
 }
 
 async function perform(
-  { effect, actor, task }: Claim,
+  claim: Claim,
   signal: AbortSignal,
   thread: EffectThread,
   secrets: Secrets,
 ): Promise<AttemptResult> {
+  const { effect, actor, task } = claim
   const input = parseInput(effect.name, effect.input, task.input)
   if ('error' in input) throw new TypeError(input.error)
   const context = {
@@ -66,6 +70,7 @@ async function perform(
     attempt: task.attempts,
     actor: { ...actor },
     secrets: secrets.values(),
+    publish: publisher(claim, thread, secrets),
   }
   const output = await (thread.run?.(effect, input.value, context) ??
     effect.run(input.value, context))
@@ -75,6 +80,20 @@ async function perform(
   } catch (error) {
     const { message } = exceptionOf(error, (text) => secrets.hide(text))
     return invalidOutput(`${effect.name} has returned, but its output cannot be stored: ${message}`)
+  }
+}
+
+function publisher({ effect, chunks }: Claim, thread: EffectThread, secrets: Secrets) {
+  const { name, chunk: schema } = effect
+  return (chunk: unknown): void => {
+    if (schema === undefined) throw new TypeError(`${name} cannot publish; give it a "chunk" schema`)
+    const { value } = checkedJson(chunk, schema, 'chunk', name, MAX_BROADCAST_BYTES)
+    const text = boundedJson(value ?? null, 'chunk', MAX_BROADCAST_BYTES)
+    const secret = secrets.findIn(text)
+    if (secret) throw new TypeError(`a chunk of ${name} contains the secret ${secret}`)
+    // One message until the host has read the log, or a loop would fill its mailbox.
+    if (chunks?.isRead) thread.onPublished?.()
+    chunks?.append(text)
   }
 }
 

@@ -3,6 +3,7 @@
 import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { type Broadcast, broadcastText } from '../../../core/durable/attachments.ts'
 import { deferredValue, type Requester } from '../../../core/durable/deferred.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
@@ -10,6 +11,8 @@ import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
 import { checkActorKey, checkKind, eventRow, queueRow } from '../../../core/durable/keys.ts'
 import {
   checkSize,
+  MAX_BROADCAST_BYTES,
+  MAX_HANDLER_BROADCAST_BYTES,
   MAX_DATA_BYTES,
   MAX_EVENT_BYTES,
   MAX_INPUT_BYTES,
@@ -46,6 +49,7 @@ import type { DurableActor, DurableDeclaration } from '../definition.ts'
 import type { Effect } from '../effect.ts'
 import type {
   ActorMemory,
+  Connections,
   DurableContext,
   Receiver,
   Repeat,
@@ -57,12 +61,15 @@ import type { ActiveActor } from '../host/active-actor.ts'
 import { exceptionOf } from './exception.ts'
 import { repeatText } from './repeat.ts'
 import { RowAccess } from './row-access.ts'
-import { boundedJson, checkedJson } from './values.ts'
+import { boundedJson, checkedJson, observed } from './values.ts'
 
 /** The due time of a repeating timer that has just been set. */
 export const UNSCHEDULED = 0
 /** The part of a handler's messages that is kept for the reply to a request. */
 const REPLY_BYTES = MAX_REPLY_BYTES + 1024
+
+/** What a broadcast counts besides its data. */
+const BROADCAST_BYTES = 256
 
 export interface HandlerServices {
   /** Cluster time in Unix milliseconds. */
@@ -73,7 +80,7 @@ export interface HandlerServices {
 }
 
 /** Its methods are bound, so that a handler can destructure it. */
-export class HandlerContext implements DurableContext<string, Record<never, never>, Schemas> {
+export class HandlerContext implements DurableContext<string, Record<never, never>, Schemas, Record<string, unknown>, Schemas> {
   readonly self: ActorId
   readonly caller: DurableCaller
   readonly sender: ActorId | undefined
@@ -89,6 +96,8 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   readonly #services: HandlerServices
   readonly #sends: Send[] = []
   readonly #events: Bytes[] = []
+  readonly #broadcasts: Broadcast[] = []
+  #broadcastBytes = 0
   readonly #effects: number[] = []
   /** The names of the record's queues, and of those that the new effects need. */
   #queues: Set<string> | undefined
@@ -103,7 +112,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 
   constructor(
     actor: DurableActor,
-    { kind, key, caller, source, task = 0 }: Invocation,
+    { kind, key, caller, source, task = 0, onCallerRead }: Invocation,
     { record, active, isQuery }: { record: ActorRecord; active: ActiveActor; isQuery: boolean },
     services: HandlerServices,
     kinds: ReadonlyMap<string, DurableActor>,
@@ -119,7 +128,8 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     this.#isQuery = isQuery
     this.self = { kind, key }
     this.sender = caller.actor && { ...caller.actor }
-    this.caller = { principal: caller.principal, actor: this.sender }
+    const copy = { principal: caller.principal, user: caller.user, actor: this.sender }
+    this.caller = onCallerRead ? observed(copy, onCallerRead) : copy
     this.nowMs = services.nowMs
     this.#actor = actor
     this.#kinds = kinds
@@ -129,6 +139,10 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     this.memory = must(active.state, 'a handler has a state').memory
     if (source === 'request') this.#requester = caller.actor && { ...caller.actor, id: task }
     if (source === 'request') [this.#sendCount, this.#sendBytes] = [1, REPLY_BYTES]
+  }
+
+  get connections(): Connections {
+    return this.#rows.connections
   }
 
   get lastEvent(): number {
@@ -153,6 +167,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     return {
       record,
       ...work,
+      broadcasts: this.#broadcasts,
       isDeferred: this.#isDeferred,
       caught: this.#caught,
       incompatibility,
@@ -246,6 +261,19 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     const row = eventRow(this.#rows.tasks.actor, 0)
     this.#rows.charge('write', row + row, event, 2)
     this.#events.push(event)
+  }
+
+  readonly broadcast = (name: string, value: unknown, options?: { to?: string }): void => {
+    this.#checkWritable()
+    const to = options?.to
+    // A missing ID must not turn a private message into a public one.
+    if (options !== undefined && typeof to !== 'string')
+      throw new TypeError('"to" must be the ID of a connection; leave out the options to reach all')
+    const data = broadcastText(name, broadcastData(this.#actor, name, value))
+    this.#broadcastBytes += BROADCAST_BYTES + data.length + (to?.length ?? 0)
+    if (this.#broadcastBytes > MAX_HANDLER_BROADCAST_BYTES)
+      throw new RangeError(`a handler may broadcast at most ${MAX_HANDLER_BROADCAST_BYTES} bytes`)
+    this.#broadcasts.push({ to, data })
   }
 
   readonly setTimer = (name: string, when: number | Repeat, id = ''): void => {
@@ -376,6 +404,15 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   #checkOpen(): void {
     if (this.#closed) throw new TypeError('a context cannot be used after its handler has returned')
   }
+}
+
+/** Returns the JSON text of what the broadcast's schema lets through. */
+export function broadcastData({ kind, broadcasts = {} }: DurableActor, name: string, value: unknown) {
+  const schema = Object.hasOwn(broadcasts, name) ? broadcasts[name] : undefined
+  if (schema === undefined)
+    throw new TypeError(`${kind} has no broadcast ${name}; add it to "broadcasts"`)
+  const checked = checkedJson(value, schema, 'data', `broadcast ${name}`, MAX_BROADCAST_BYTES)
+  return boundedJson(checked.value, 'data', MAX_BROADCAST_BYTES)
 }
 
 /** Returns a copy. */

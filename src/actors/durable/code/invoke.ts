@@ -3,6 +3,7 @@
  * host's data.
  */
 
+import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
 import { abbreviate, MAX_REPLY_BYTES } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
@@ -72,6 +73,7 @@ export function invoke(
 /** Returns why the kind has no function for this work. */
 export function checkHandler(actor: DurableActor, source: Invocation['source'], handler: string) {
   const { kind } = actor
+  if (source === 'connect' || (source === 'message' && handler === DISCONNECT)) return undefined
   const functions = source === 'timer' ? actor.timers : actor.handlers
   if (!Object.hasOwn(functions, handler)) {
     const noun = source === 'timer' ? 'timer' : 'handler'
@@ -108,9 +110,9 @@ function run(
   const { kind, key, handler, source } = invocation
   const name = `${kind}.${handler}`
   const method = source === 'timer' ? undefined : actor.handlers[handler]
-  const input = method
-    ? parseInput(name, method.input, invocation.input)
-    : { value: invocation.input }
+  const { code, input } = method
+    ? { code: method, input: parseInput(name, method.input, invocation.input) }
+    : hookOf(actor, invocation)
   if ('error' in input) return rejected('invalid', input.error)
   try {
     active.state ??= loadState(actor, record)
@@ -130,8 +132,7 @@ function run(
   )
   let reply = ''
   try {
-    const code = method ?? actor.timers[handler]
-    const result = code?.(state.begin(isQuery) as never, input.value as never, context)
+    const result = code?.(state.begin(isQuery) as never, input.value as never, context as never)
     rejectPromise(name, result)
     state.endWrites()
     if (source === 'call' || source === 'request')
@@ -148,6 +149,13 @@ function run(
   if (changes.record.stateVersion > 0) state.check(actor.state, `${name} left an invalid state`)
   const reported = caught && { ...exceptionOf(caught.error), stack: stackOf(caught.error) }
   return { type: 'returned', reply, reported, ...changes }
+}
+
+/** The function for work that no handler takes: a timer, or a client that joins or leaves. */
+function hookOf(actor: DurableActor, { source, handler, input }: Invocation) {
+  if (source === 'timer') return { code: actor.timers[handler], input: { value: input } }
+  const code = handler === CONNECT ? actor.onConnect : actor.onDisconnect
+  return { code, input: { value: JSON.parse(input) as unknown } }
 }
 
 export function loadState(actor: DurableActor, { state, stateVersion }: ActorRecord): LiveState {
@@ -169,7 +177,7 @@ function scheduleTimers(record: ActorRecord, nowMs: number): ActorRecord {
   return { ...record, timers }
 }
 
-const rejected = (code: ActorErrorCode, text: string): Rejected => ({
+export const rejected = (code: ActorErrorCode, text: string): Rejected => ({
   type: 'rejected',
   code,
   text: abbreviate(text),

@@ -8,13 +8,16 @@ import {
   type RowKey,
 } from '../../../core/durable/collection-keys.ts'
 import { type CollectionTable, dropCollections } from '../../../core/durable/collections.ts'
+import { CONNECTIONS } from '../../../core/durable/connections.ts'
 import { DEFERRED, deferredKey, type Requester } from '../../../core/durable/deferred.ts'
 import { collectionRange } from '../../../core/durable/keys.ts'
 import { MAX_COLLECTIONS, MAX_ROW_BYTES, ROW_LIMITS } from '../../../core/durable/limits.ts'
 import { rowRecord } from '../../../core/durable/record.ts'
 import type { TaskRows } from '../../../core/durable/tasks.ts'
+import type { Connection } from '../../../core/durable/types.ts'
 import type { Collection, CollectionDefinition, RangeOptions } from '../collection.ts'
 import type { DurableActor } from '../definition.ts'
+import type { Connections } from '../handler.ts'
 import type { ActiveActor } from '../host/active-actor.ts'
 import { dropPrototypes } from './prototypes.ts'
 import { checkValue, loadValue } from './state.ts'
@@ -55,6 +58,17 @@ export class RowAccess {
           this.table = dropCollections(options.actor.row, this.table, name)
         },
       }
+    }
+  }
+
+  get connections(): Connections {
+    return {
+      count: () => this.#find(CONNECTIONS, false)?.count ?? 0,
+      get: (id) => this.#get(CONNECTIONS, id) as Connection | undefined,
+      list: (page) =>
+        this.#range(CONNECTIONS, { limit: Number.MAX_SAFE_INTEGER, ...page }).map(
+          ({ value }) => value as Connection,
+        ),
     }
   }
 
@@ -166,6 +180,7 @@ export class RowAccess {
   }
 
   #decode(name: string, key: KeyText, stored: Bytes): unknown {
+    if (name === CONNECTIONS) return JSON.parse(rowRecord.decode(stored).json)
     try {
       return loadRow(this.#options.definition, name, stored)
     } catch (error) {

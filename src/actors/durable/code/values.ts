@@ -63,3 +63,16 @@ export function rejectPromise(name: string, result: unknown): void {
     `${name} returned a promise, but must be synchronous; use an effect, a message or a timer for later work`,
   )
 }
+
+/** Returns a copy of an object, which reports each read of a member. */
+export function observed<T extends object>(object: T, onRead: (name: keyof T) => void): T {
+  const copy = {} as T
+  for (const name of Object.keys(object) as (keyof T)[]) {
+    const get = () => {
+      onRead(name)
+      return object[name]
+    }
+    Object.defineProperty(copy, name, { get, enumerable: true })
+  }
+  return copy
+}

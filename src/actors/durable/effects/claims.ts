@@ -2,7 +2,6 @@
 
 import type { Task } from '../../../core/durable/record.ts'
 import type { ActorId } from '../../../core/durable/types.ts'
-import type { Effect } from '../effect.ts'
 import type { Claim } from './attempt.ts'
 import type { EffectRunner } from './effect-runner.ts'
 
@@ -30,15 +29,16 @@ export class Claims {
   }
 
   /** See `Environment.claim`. */
-  claim(effect: Effect, actor: ActorId, task: Task) {
+  claim(claim: Claim) {
+    const { effect, actor, task } = claim
     // Its lease has ended because its reports could not be committed. Another attempt would repeat its work.
     if (this.#runner.has(actor, task.id)) return 'running'
     if (task.attempts > effect.retry.attempts + MAX_LOST_ATTEMPTS) return 'exhausted'
     if (this.#runner.acquire(effect, this.#resumed.has(queueId(actor, task)))) {
-      this.#claims.push({ effect, actor, task })
+      this.#claims.push(claim)
       return 'claimed'
     }
-    this.#blocked.push({ effect, actor, task })
+    this.#blocked.push(claim)
     return 'blocked'
   }
 

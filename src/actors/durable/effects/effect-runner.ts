@@ -22,6 +22,10 @@ import type { HostContext } from '../host/host-context.ts'
 import type { Claim, StartAttempt } from './attempt.ts'
 
 const RENEWALS_PER_LEASE = 3
+/** Chunks that follow each other within this time share a report. */
+const PUBLISH_MS = 20
+/** The next report makes up for one that is given up. */
+const PUBLISH_ATTEMPTS = 6
 const LOG_INTERVAL_MS = 1000
 /** Per effect. The other actors that wait for it are woken by their region's index. */
 const MAX_WAITING_BYTES = 8 * 1024 * 1024
@@ -50,6 +54,9 @@ interface Attempt extends Claim {
   abort: ReturnType<StartAttempt> | undefined
   latest: Report | undefined
   hasPlace: boolean
+  /** Of an effect that streams: the number of the next chunk to send. */
+  published: number
+  readonly publishTimer: Timer | undefined
 }
 
 interface Report extends BatchItem {
@@ -93,11 +100,13 @@ export class EffectRunner {
         return { kind: 'report-attempts', epoch, reports }
       },
       onReply: (report, isWanted) => {
+        if (report.content.chunks !== undefined) return this.#onPublished(report, isWanted)
         const isLast = report.of.abort === undefined && report.of.latest === report
         if (isWanted !== undefined && (isLast || !isWanted)) this.#end(report.of)
         return isWanted !== undefined
       },
-      shouldRetry: (report) => report.of.latest === report,
+      shouldRetry: (report) =>
+        report.content.chunks ? report.attempts < PUBLISH_ATTEMPTS : report.of.latest === report,
     })
   }
 
@@ -139,6 +148,7 @@ export class EffectRunner {
   reportThrough(forward: (report: AttemptReport) => void): void {
     this.#forward = forward
     for (const { latest } of [...this.#attempts.values()]) if (latest) this.#send(latest)
+    for (const attempt of this.#attempts.values()) this.#publish(attempt, 0)
   }
 
   get #used(): number {
@@ -162,7 +172,11 @@ export class EffectRunner {
       abort: this.#start?.(claim, context.self, token),
       latest: undefined,
       hasPlace: true,
+      published: 0,
+      publishTimer: claim.chunks && context.createTimer(() => this.#publish(attempt)),
     }
+    // Clients drop the chunks of the earlier attempt, even if this one has none.
+    if (claim.task.attempts > 1) this.#publish(attempt)
     if (claim.task.attempts > 1) context.mark('durable.effect-repeated')
     this.#attempts.set(token, attempt)
     this.#byTask.set(idOf(claim.actor, claim.task.id), attempt)
@@ -184,6 +198,12 @@ export class EffectRunner {
   onResult(actor: ActorId, task: number): void {
     const attempt = this.#byTask.get(idOf(actor, task))
     if (attempt !== undefined) this.#end(attempt)
+  }
+
+  onPublished(token: number): void {
+    const attempt = this.#attempts.get(token)
+    if (attempt?.abort === undefined || attempt.publishTimer?.pending) return
+    attempt.publishTimer?.start(PUBLISH_MS)
   }
 
   onEnded(token: number, result: AttemptResult): void {
@@ -224,6 +244,8 @@ export class EffectRunner {
   #onTimer(attempt: Attempt): void {
     if (this.#context.nowMs < attempt.deadlineMs) {
       this.#report(attempt, this.#limits.leaseMs, '')
+      // A new host has no chunks. It says so, unless this thread is retired and gets no replies.
+      this.#publish(attempt, this.#forward ? 0 : attempt.published)
       this.#startTimer(attempt)
       return
     }
@@ -240,6 +262,7 @@ export class EffectRunner {
     const { effect, actor, task } = attempt
     attempt.abort = undefined
     attempt.timer.cancel()
+    this.#publish(attempt)
     context.meter.count(`plasma_actor_effects_total{effect="${effect.name}",outcome="${label}"}`)
     const pool = this.#pool(effect)
     if (error !== undefined && context.nowMs >= pool.nextLogMs) {
@@ -261,6 +284,27 @@ export class EffectRunner {
     this.#send(of.latest)
   }
 
+  /** Sends the chunks from this number on. They are not stored, so the attempt's log is the only complete copy. */
+  #publish(of: Attempt, from = of.published): void {
+    const { actor, task, effect, chunks: log } = of
+    if (log === undefined) return
+    const chunks = { name: effect.name, ...log.since(from), isDone: of.abort === undefined }
+    const content = { actor, task: task.id, attempt: task.attempts, afterMs: 0, text: '', chunks }
+    const receiver = keyBytes(actorRow(actor))
+    const bytes = chunks.texts.reduce((sum, text) => sum + 3 * text.length, receiver.length)
+    of.published = log.end
+    of.publishTimer?.cancel()
+    if (this.#forward) this.#forward(content)
+    else this.#sender.send([{ content, of, receiver, bytes, attempts: 0 }])
+  }
+
+  /** `fits` is false if the host lacks earlier chunks. */
+  #onPublished({ of, content }: Report, fits: boolean | undefined): boolean {
+    const { from = 0, texts = [] } = content.chunks ?? {}
+    if (fits === false && from + texts.length === of.published) this.#publish(of, 0)
+    return fits !== undefined
+  }
+
   #send(report: Report): void {
     if (this.#forward === undefined) {
       this.#sender.send([report])
@@ -275,8 +319,10 @@ export class EffectRunner {
     if (!this.#attempts.delete(attempt.token)) return
     const id = idOf(attempt.actor, attempt.task.id)
     if (this.#byTask.get(id) === attempt) this.#byTask.delete(id)
-    attempt.abort?.('cancelled')
+    const { abort } = attempt
+    abort?.('cancelled')
     attempt.abort = undefined
+    if (abort !== undefined) this.#publish(attempt)
     attempt.latest = undefined
     attempt.timer.cancel()
     this.#leave(attempt)

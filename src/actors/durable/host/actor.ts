@@ -24,6 +24,7 @@ import { deployerActor } from '../../deployer/protocol.ts'
 import { DateVerification } from '../../flaredb/clock/verification.ts'
 import { regionSupervisorActor } from '../../flaredb/region-supervisor/protocol.ts'
 import { hasClusterVersion, type NodeActorDeps, type NodeActorOptions } from '../../options.ts'
+import { Budget } from '../audience/member.ts'
 import { EffectRunner } from '../effects/effect-runner.ts'
 import { type HostProtocol, hostActor } from '../protocol.ts'
 import { BatchSender } from './batch-sender.ts'
@@ -80,6 +81,13 @@ class HostActor implements Actor<HostProtocol> {
       this.#host(region, caller)?.report(reports, caller),
     'await-events': ({ region, after, waitMs }, caller) =>
       this.#host(region, caller)?.awaitEvents(after, waitMs, caller),
+    'change-attachments': (request, caller) => {
+      const host = this.#host(request.region, caller)
+      if (host !== undefined) caller.replyNow(host.leases.change(request))
+    },
+    'await-pushes': (request, caller) =>
+      this.#host(request.region, caller)?.leases.poll(request, request.waitMs, caller),
+    'attempt-published': ({ token }) => this.#services.effects.onPublished(token),
     'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
     retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
     'hand-over': (_, caller) => caller.replyNow(this.#handOver()),
@@ -109,6 +117,8 @@ class HostActor implements Actor<HostProtocol> {
       hasClusterVersion: (version) => hasClusterVersion(deps, version),
       scheduler: new Scheduler(context, limits),
       cache: new ActorCache(context, limits, kinds.keys()),
+      memberBudget: new Budget(limits.attachmentBytes),
+      pushBudget: new Budget(limits.attachmentBytes),
       waitMs: Math.max(requestTimeoutMs / 2, requestTimeoutMs - TIMEOUT_MARGIN_MS),
     }
     // The hosts of an earlier generation or thread are gone. This makes their regions open them again.

@@ -3,17 +3,24 @@
 import { must } from '../../../base/assert.ts'
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import type { Mark } from '../../../base/marks.ts'
+import type { Broadcast } from '../../../core/durable/attachments.ts'
+import { type AccessRequest, type Authorizer, type Decision, denied } from '../../../core/durable/end-users.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
+import { ChunkLog } from '../../../core/durable/chunk-log.ts'
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type {
   Environment,
   Invocation,
   InvocationResult,
+  Missed,
   Observed,
+  Threw,
 } from '../../../core/durable/run.ts'
 import { retryDelayMs } from '../../../core/durable/tasks.ts'
 import type { ActorId } from '../../../core/durable/types.ts'
+import { authorize, refusal } from '../code/authorize.ts'
 import { invoke, type UserCode } from '../code/invoke.ts'
 import { nextDueMs } from '../code/repeat.ts'
 import type { Claims } from '../effects/claims.ts'
@@ -32,7 +39,7 @@ const OUTCOME_LABELS = {
   dropped: 'dropped',
 } as const
 
-const TOO_MANY_RUNS: InvocationResult = {
+export const TOO_MANY_RUNS: Threw = {
   type: 'threw',
   name: 'RangeError',
   message: `the handler still needed more rows after ${MAX_RUNS} loads; read fewer rows whose keys depend on other rows, and use context.nowMs and context.random()`,
@@ -61,7 +68,7 @@ const rowsOf = (current: () => ActiveActor): Environment['rows'] => ({
   },
 })
 
-export class HostEnvironment implements Environment {
+export class HostEnvironment implements Environment, Authorizer {
   readonly limits: DurableLimits
   readonly hasClusterVersion: Environment['hasClusterVersion']
   readonly codeAgeMs: Environment['codeAgeMs']
@@ -159,6 +166,31 @@ export class HostEnvironment implements Environment {
     return result
   }
 
+  authorize(request: AccessRequest, record: ActorRecord): Decision | Missed {
+    const { queued } = this.#running
+    const { actor } = queued
+    if ((queued.replay?.runs ?? 0) >= MAX_RUNS) return refusal(denied(TOO_MANY_RUNS.message))
+    const { exception, ...decision } = authorize(this.#code, request, record, actor)
+    this.#scheduler.countHandler()
+    if (actor.usedRows?.hasMissed) {
+      queued.replay ??= { nowMs: this.nowMs, random: [], runs: 0 }
+      queued.replay.runs++
+      return { type: 'missed' }
+    }
+    if (exception !== undefined) {
+      const { kind } = request.actor
+      this.#context.meter.count(`plasma_actor_reported_errors_total{kind="${kind}"}`)
+      const site = { ...request.actor, handler: 'authorize', source: 'call' } as const
+      this.#log('actor handler threw', site, exception)
+    }
+    return decision
+  }
+
+  broadcast(broadcasts: readonly Broadcast[]): void {
+    const { queued, batch } = this.#running
+    batch.broadcast(queued.actor, broadcasts)
+  }
+
   settle(outcome: 'kept' | 'deleted' | 'undone'): void {
     const { queued, batch } = this.#running
     const { actor } = queued
@@ -211,7 +243,8 @@ export class HostEnvironment implements Environment {
       input: task.input,
     })
     if (suspension !== undefined) return { missing: suspension }
-    const claim = this.#claims.claim(effect, actor, task)
+    const canStream = effect.chunk !== undefined && this.hasClusterVersion(VERSION_0_3)
+    const claim = this.#claims.claim({ effect, actor, task, chunks: canStream ? new ChunkLog() : undefined })
     this.#running.batch.needsSpace ||= claim === 'claimed'
     return claim
   }
@@ -261,7 +294,7 @@ export class HostEnvironment implements Environment {
   }
 
   /** Once per second for each phrase and handler. */
-  #log(phrase: string, invocation: Invocation, fields: object): void {
+  #log(phrase: string, invocation: Omit<Invocation, 'input' | 'caller'>, fields: object): void {
     const { log, nowMs } = this.#context
     const { kind, key, handler, source } = invocation
     if (nowMs >= this.#loggedUntilMs) this.#logged.clear()

@@ -20,6 +20,8 @@ export interface Item<Result> {
   readonly actor: KeyText
   readonly bytes: number
   readonly isQuery?: boolean
+  /** Replaces `run` for an item that needs no data of its actor. */
+  readonly immediate?: (() => Result) | undefined
   /** Returns undefined if it has missed rows. */
   run(batch: Batch, actor: ActiveActor): Result | undefined
 }
@@ -61,7 +63,8 @@ export class HostRequest<Result> {
   start(waitMs: number): void {
     this.#timer.start(waitMs)
     for (const [index, item] of this.#options.items.entries()) {
-      if (this.#executor.hasSpaceFor(item.actor)) this.#submit(item, index)
+      if (item.immediate !== undefined) this.#results[index] = item.immediate()
+      else if (this.#executor.hasSpaceFor(item.actor)) this.#submit(item, index)
       else {
         this.#context.mark('durable.queue-full')
         this.#results[index] = this.#options.whenFull

@@ -13,6 +13,8 @@ import { type AttemptReport, applyQueue, applyReport } from '../../../core/durab
 import { NO_TS } from '../../../core/flaredb/region/timestamps.ts'
 import type { RegionWriteError, ResultRow } from '../../../core/flaredb/region/types.ts'
 import type { Caller, Context } from '../../../runtime/index.ts'
+import { type AudienceBudgets, Audiences } from '../audience/audiences.ts'
+import { Leases } from '../audience/leases.ts'
 import type { UserCode } from '../code/invoke.ts'
 import { Claims } from '../effects/claims.ts'
 import type { EffectRunner } from '../effects/effect-runner.ts'
@@ -41,7 +43,7 @@ const QUEUE_FULL: CallOutcome = {
 }
 
 /** What the hosts of a thread share. */
-export interface HostServices {
+export interface HostServices extends AudienceBudgets {
   readonly code: UserCode
   readonly limits: DurableLimits
   readonly scheduler: Scheduler
@@ -64,6 +66,7 @@ export interface HostOptions extends HostServices {
 }
 
 export class Host {
+  readonly leases: Leases
   readonly #options: HostOptions
   readonly #environment: HostEnvironment
   readonly #executor: Executor
@@ -72,6 +75,7 @@ export class Host {
   readonly #chores: Chores
   readonly #claims: Claims
   readonly #notices: EventNotices
+  readonly #audiences: Audiences
 
   constructor(options: HostOptions) {
     const { context, region, header, limits, effects } = options
@@ -97,7 +101,11 @@ export class Host {
     this.#options = options
     this.#environment = environment
     this.#executor = executor
-    this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit })
+    const audiences = new Audiences({ ...options, environment, submit })
+    const onIndexed = (): void => this.leases.onIndexed()
+    this.#audiences = audiences
+    this.leases = new Leases({ ...options, audiences, submit })
+    this.#index = new WakeIndex({ context, region, environment, indexedVersion, submit, onIndexed })
     this.#sender = new MessageSender(context, region.descriptor.id, limits, submit)
     this.#chores = new Chores(environment, submit)
     this.#notices = new EventNotices(context, submit)
@@ -111,7 +119,7 @@ export class Host {
         roleOf(this.#options.code.kinds.get(call.actor.kind), call.handler) === 'query'
       return {
         actor: row,
-        bytes: ITEM_BYTES + row.length + call.input.length,
+        bytes: ITEM_BYTES + row.length + call.input.length + (call.user?.claims.length ?? 0),
         isQuery: asksOnly,
         run: (batch, actor) => {
           const { record, outcome } = applyCall(actor.record, call, asksOnly, this.#environment)
@@ -142,6 +150,7 @@ export class Host {
       (report): Item<boolean> => ({
         actor: actorRow(report.actor),
         bytes: ITEM_BYTES + report.text.length,
+        immediate: report.chunks && (() => this.#audiences.publish(report)),
         run: (batch, actor) => {
           const after = applyReport(actor.record, report, this.#environment)
           if (after !== undefined) batch.setRecord(actor, after.record)
@@ -162,6 +171,8 @@ export class Host {
 
   /** Fails the pending requests. The context must be closed too. */
   close(): void {
+    this.#audiences.close()
+    this.leases.close()
     this.#claims.close()
     this.#executor.close()
     this.#notices.close()
@@ -176,7 +187,7 @@ export class Host {
       const { kind, key } = actorOfRow(actor.row)
       shown[`${kind}/${key}`] = { ...snapshot, state: JSON.parse(snapshot.state) }
     }
-    return { actors: shown, queuedJobs, deliveries: this.#sender.deliveries }
+    return { actors: shown, queuedJobs, deliveries: this.#sender.deliveries, attachments: this.#audiences.size }
   }
 
   #serve<Result>(request: RequestOptions<Result>): void {
@@ -187,7 +198,9 @@ export class Host {
     else new HostRequest(context, this.#executor, request).start(waitMs)
   }
 
-  #onCommitted({ changed, emitters, firstWakeRow }: Batch): void {
+  #onCommitted(batch: Batch): void {
+    const { changed, emitters, firstWakeRow } = batch
+    this.#audiences.onCommitted(batch)
     this.#notices.add(emitters)
     this.#index.onAdded(firstWakeRow)
     for (const actor of changed.keys()) {

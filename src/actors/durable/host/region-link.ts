@@ -45,7 +45,7 @@ const ITEM_BYTES = 256
 
 type Forwarded = MessageOf<
   HostProtocol,
-  'call-actors' | 'deliver-messages' | 'report-attempts' | 'await-events'
+  | 'call-actors' | 'deliver-messages' | 'report-attempts' | 'await-events' | 'change-attachments' | 'await-pushes'
 >
 type Replier<Reply> = Pick<Caller<Reply, RegionWriteError>, 'replyNow' | 'rejectNow'>
 type AnyCaller = Replier<never>
@@ -91,10 +91,16 @@ class RegionLink implements AttachedCoprocessor {
     },
     'send-messages': (request, caller) => this.#send(request, caller),
     'report-attempts': ({ kind, epoch, reports }, caller) => {
-      const items = reports.map(({ text }) => ({ input: text }))
+      const items = reports.map(({ text, chunks }) => ({ input: chunks?.texts.join('') ?? text }))
       this.#forward({ kind, region: this.#id, reports }, epoch, items, caller)
     },
     'await-events': ({ epoch, ...poll }, caller) =>
+      this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
+    'change-attachments': ({ epoch, ...request }, caller) => {
+      const items = request.changes.map((each) => ({ input: 'data' in each ? each.data : '' }))
+      this.#forward({ ...request, region: this.#id }, epoch, items, caller)
+    },
+    'await-pushes': ({ epoch, ...poll }, caller) =>
       this.#forward({ ...poll, region: this.#id }, epoch, [{ input: '' }], caller),
     'load-rows': ({ epoch, query, linearizable }, caller) =>
       this.#region.read({ epoch, query }, linearizable, caller),

@@ -3,16 +3,18 @@
  * wake-up index, which is sorted by time, and keeps only its position in memory.
  *
  * The index is stored at the region's start key. After a split or merge it is therefore rebuilt from the
- * actors' records; the header names the epoch version for which it is complete.
+ * actors' records; the header names the epoch version for which it is complete. The same scan rebuilds the presence index.
  */
 
 import { EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
+import { hasConnections } from '../../../core/durable/connections.ts'
 import {
   afterType,
   dueOf,
   headerRow,
   parseRow,
+  presenceRow,
   wakeRange,
   wakeRow,
 } from '../../../core/durable/keys.ts'
@@ -39,6 +41,8 @@ export interface WakeIndexOptions {
   /** The header's value, or 0 if there is no header. */
   readonly indexedVersion: number
   submit(job: Job): void
+  /** Both indexes are complete. */
+  onIndexed(): void
 }
 
 export class WakeIndex {
@@ -82,6 +86,7 @@ export class WakeIndex {
     const { region, environment } = this.#options
     const { nowMs, limits } = environment
     const untilMs = nowMs + MAX_WAIT_FACTOR * limits.retryMs
+    this.#options.onIndexed()
     this.#sleep()
     this.#resumeBlocked(wakeRow(region.from, nowMs, ''), wakeRow(region.from, untilMs + 1, ''))
   }
@@ -189,16 +194,16 @@ export class WakeIndex {
     })
   }
 
-  /** Adds the entry for a record, or deletes what belongs to another range. Returns the key's size. */
+  /** Adds the entries for a record, or deletes what belongs to another range. Returns the keys' size. */
   #repair({ key, value }: ResultRow, writes: RowWrites): number {
     const { region } = this.#options
     const row = parseRow(key)
     if (row.type === 'record') {
-      const { wakeMs } = actorRecord.decode(value)
-      if (wakeMs === undefined) return 0
-      const entry = wakeRow(region.from, wakeMs, row.actor)
-      writes.set(entry, EMPTY)
-      return entry.length
+      const record = actorRecord.decode(value)
+      const entries = hasConnections(record) ? [presenceRow(region.from, row.actor)] : []
+      if (record.wakeMs !== undefined) entries.push(wakeRow(region.from, record.wakeMs, row.actor))
+      for (const entry of entries) writes.set(entry, EMPTY)
+      return entries.join('').length
     }
     if (!('start' in row)) return 0
     if (row.start === region.from && (row.type === 'header' || region.contains(row.actor))) return 0

@@ -1,0 +1,219 @@
+/**
+ * The attachments of one host. Those that routers have declared are the truth, and the stored connections follow
+ * them: one that lacks a row gets `onConnect`, and a row that lacks one gets `onDisconnect`.
+ */
+
+import type { KeyText } from '../../../base/bytes.ts'
+import { applyConnect, applyDisconnect } from '../../../core/durable/apply.ts'
+import {
+  type AttachmentChange,
+  type AttachmentRequest,
+  attachmentId,
+  broadcastText,
+} from '../../../core/durable/attachments.ts'
+import type { Batch } from '../../../core/durable/batch.ts'
+import { denied } from '../../../core/durable/end-users.ts'
+import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
+import type { Applied, CallOutcome } from '../../../core/durable/run.ts'
+import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
+import { rejected, type UserCode } from '../code/invoke.ts'
+import type { Job } from '../host/active-actor.ts'
+import type { HostEnvironment } from '../host/environment.ts'
+import type { HostContext } from '../host/host-context.ts'
+import { Audience, type AudienceServices, NO_MEMORY } from './audience.ts'
+import { checkBroadcast } from './check.ts'
+import type { Budget, Member } from './member.ts'
+import type { Outlet } from './outlet.ts'
+import { Streams } from './streams.ts'
+
+const MEMBER_BYTES = 768
+const RETRY_MS = 200
+const NO_SPACE = rejected('no-space', 'a disk or the quota is full, so no connection can be stored')
+
+/** What the hosts of a thread share. */
+export interface AudienceBudgets {
+  readonly memberBudget: Budget
+  readonly pushBudget: Budget
+}
+
+export interface AudiencesOptions extends AudienceBudgets {
+  readonly context: HostContext
+  readonly environment: HostEnvironment
+  readonly code: UserCode
+  submit(job: Job): void
+}
+
+const bytesOf = ({ actor, input, user }: AttachmentRequest): number =>
+  MEMBER_BYTES + actor.key.length + input.length + (user?.claims.length ?? 0)
+
+export class Audiences {
+  readonly #options: AudiencesOptions
+  readonly #services: AudienceServices
+  readonly #streams: Streams
+  /** By ID. A connection enters its audience once it is stored. */
+  readonly #members = new Map<string, Member>()
+  readonly #audiences = new Map<KeyText, Audience>()
+  #isClosed = false
+
+  constructor(options: AudiencesOptions) {
+    const { context, environment, pushBudget } = options
+    this.#options = options
+    this.#streams = new Streams(context, pushBudget, environment.limits.leaseMs)
+    this.#services = {
+      ...options,
+      retry: (again) => this.#isClosed || context.createTimer(again).start(RETRY_MS),
+      end: (member, outcome) => this.#end(member, outcome),
+    }
+  }
+
+  get size(): number {
+    return this.#members.size
+  }
+
+  has(id: string): boolean {
+    return this.#members.has(id)
+  }
+
+  change(router: bigint, outlet: Outlet, change: AttachmentChange): void {
+    const id = attachmentId(router, change.id)
+    const member = this.#members.get(id)
+    if (member !== undefined && member.outlet.lease > outlet.lease) return
+    if (change.change === 'attach') {
+      if (member === undefined) this.#attach({ id, number: change.id, outlet }, change.request)
+      else this.#update(member, outlet, change.request)
+    } else if (member === undefined) return
+    else if (change.change === 'detach') this.#detach(member)
+    else this.#relay(member, change.name, change.data)
+  }
+
+  /** Ends the attachments of a router that is gone. */
+  closeOutlet(outlet: Outlet): void {
+    for (const member of outlet.members) this.#detach(member)
+    outlet.close()
+  }
+
+  /** Ends a stored connection, unless it is attached by then. */
+  disconnect(row: KeyText, id: string): void {
+    const { environment, submit } = this.#options
+    if (this.#isClosed) return
+    submit({
+      actor: row,
+      bytes: 0,
+      run: (batch, actor) => {
+        if (this.has(id)) return
+        batch.setRecord(actor, applyDisconnect(actor.record, id, actorOfRow(row), environment))
+      },
+      done: (error) => error && this.#services.retry(() => this.disconnect(row, id)),
+    })
+  }
+
+  /** Returns false if the host lacks the chunks before these. */
+  publish(report: AttemptReport): boolean {
+    const view = report.chunks && this.#streams.add(report, report.chunks)
+    if (typeof view === 'object') this.#audiences.get(actorRow(report.actor))?.publish(view)
+    return view !== 'gap'
+  }
+
+  onCommitted({ before, broadcasts }: Batch): void {
+    if (this.#audiences.size === 0) return
+    for (const [actor, record] of before) {
+      this.#audiences.get(actor.row)?.onCommit(record, actor.record, broadcasts.get(actor) ?? [])
+    }
+  }
+
+  /** The stored connections stay, and the routers declare them to the next host. Each outlet must be closed too. */
+  close(): void {
+    this.#isClosed = true
+    this.#streams.close()
+  }
+
+  #attach(origin: Pick<Member, 'id' | 'number' | 'outlet'>, request: AttachmentRequest): void {
+    const { memberBudget } = this.#options
+    const member: Member = { ...origin, request, grant: undefined }
+    this.#members.set(member.id, member)
+    member.outlet.add(member)
+    memberBudget.bytes += bytesOf(request)
+    if (!memberBudget.fits(0)) this.#end(member, NO_MEMORY)
+    else if (request.type === 'connect') this.#connect(member)
+    else this.#enter(member)
+  }
+
+  /** Its router has a new lease, or its user a new token. */
+  #update(member: Member, outlet: Outlet, request: AttachmentRequest): void {
+    this.#options.memberBudget.bytes += bytesOf(request) - bytesOf(member.request)
+    member.request = request
+    if (member.outlet !== outlet) {
+      member.outlet.remove(member)
+      member.outlet = outlet
+      outlet.add(member)
+    }
+    if (this.#audienceOf(member)?.has(member)) this.#enter(member)
+  }
+
+  #connect(member: Member): void {
+    const { environment, submit } = this.#options
+    const isAttached = (): boolean => this.#members.get(member.id) === member
+    let outcome: Applied['outcome'] | undefined
+    const run: Job['run'] = (batch, actor) => {
+      if (!isAttached()) return
+      const applied = applyConnect(actor.record, member.id, member.request, environment)
+      batch.setRecord(actor, applied.record)
+      outcome = applied.outcome
+    }
+    const done: Job['done'] = (error) => {
+      if (!isAttached()) return
+      if (error?.reason === 'no-space' || error?.reason === 'quota') this.#end(member, NO_SPACE)
+      else if (error !== undefined) this.#services.retry(() => this.#connect(member))
+      else if (outcome?.type === 'returned') this.#enter(member)
+      else this.#end(member, outcome as CallOutcome)
+    }
+    submit({ actor: actorRow(member.request.actor), bytes: 0, run, done })
+  }
+
+  #enter(member: Member): void {
+    const row = actorRow(member.request.actor)
+    const audience =
+      this.#audiences.get(row) ??
+      new Audience(row, this.#services, () => this.#streams.viewsOf(row))
+    this.#audiences.set(row, audience)
+    audience.add(member)
+  }
+
+  #relay(member: Member, name: string, data: string): void {
+    const { id, grant, request, outlet } = member
+    if (grant === undefined) return
+    const checked = grant.broadcasts.includes(name)
+      ? checkBroadcast(this.#options.code, request.actor, name, data)
+      : denied(`this client may not broadcast ${name}; see clientBroadcasts and authorize`)
+    if (typeof checked !== 'string') {
+      outlet.offer('refused', [member], JSON.stringify(checked))
+      return
+    }
+    const from = { connection: id, user: request.user?.id, principal: request.principal }
+    this.#audienceOf(member)?.broadcast([{ data: broadcastText(name, checked, from), except: id }])
+  }
+
+  #end(member: Member, outcome: CallOutcome): void {
+    member.outlet.end(member.number, outcome)
+    this.#detach(member)
+  }
+
+  #detach(member: Member): void {
+    const { id, request, outlet } = member
+    const row = actorRow(request.actor)
+    const audience = this.#audiences.get(row)
+    this.#members.delete(id)
+    this.#options.memberBudget.bytes -= bytesOf(request)
+    outlet.remove(member)
+    audience?.remove(member)
+    if (audience?.size === 0) {
+      audience.close()
+      this.#audiences.delete(row)
+    }
+    if (request.type === 'connect') this.disconnect(row, id)
+  }
+
+  #audienceOf({ request }: Member): Audience | undefined {
+    return this.#audiences.get(actorRow(request.actor))
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * The routers that have attachments at one host. Each holds a lease, which its long poll renews. Nothing of it is stored,
+ * so an idle connection costs no write. A new host waits for one lease, and then ends the stored connections that no
+ * router has declared.
+ */
+
+import { type KeyText, keyText } from '../../../base/bytes.ts'
+import type { AttachmentChange, Push } from '../../../core/durable/attachments.ts'
+import { decodeRowKey } from '../../../core/durable/collection-keys.ts'
+import { connectionRange } from '../../../core/durable/connections.ts'
+import { afterType, presenceRow } from '../../../core/durable/keys.ts'
+import type { DurableLimits } from '../../../core/durable/limits.ts'
+import type { RegionWriteError } from '../../../core/flaredb/region/types.ts'
+import type { Caller, Context, Task, Timer } from '../../../runtime/index.ts'
+import type { Job } from '../host/active-actor.ts'
+import { NOT_READY, type RegionClient } from '../host/region-client.ts'
+import type { Audiences } from './audiences.ts'
+import type { Budget } from './member.ts'
+import { Outlet } from './outlet.ts'
+
+/** Time is counted in ticks, so that a pause of this process ends no lease. */
+const TICKS_PER_LEASE = 10
+const POLLS_PER_LEASE = 4
+
+type Poller = Caller<readonly Push[] | undefined, RegionWriteError>
+
+export interface LeaseId {
+  readonly router: bigint
+  readonly lease: number
+}
+
+interface Lease {
+  readonly outlet: Outlet
+  silentTicks: number
+  poll: { readonly caller: Poller; readonly timer: Timer } | undefined
+}
+
+export interface LeasesOptions {
+  readonly context: Context
+  readonly region: RegionClient
+  readonly limits: DurableLimits
+  readonly audiences: Audiences
+  readonly pushBudget: Budget
+  submit(job: Job): void
+}
+
+const keyOf = ({ router, lease }: LeaseId): string => `${router} ${lease}`
+
+export class Leases {
+  readonly #options: LeasesOptions
+  readonly #leases = new Map<string, Lease>()
+  /** Those with new pushes. A task answers them, so that the pushes of one turn share a reply. */
+  readonly #due = new Set<Lease>()
+  readonly #flush: Task
+  readonly #ticker: Timer
+  /** Since the host has opened. */
+  #ticks = 0
+  #sweep: 'unindexed' | 'waiting' | 'begun' = 'unindexed'
+
+  constructor(options: LeasesOptions) {
+    const { context } = options
+    this.#options = options
+    this.#ticker = context.createTimer(() => this.#tick())
+    this.#flush = context.createTask('normal', () => {
+      for (const lease of this.#due) this.#answer(lease, undefined)
+      this.#due.clear()
+    })
+    this.#startTicker()
+  }
+
+  /** Call it once the presence index is complete. */
+  onIndexed(): void {
+    this.#sweep = 'waiting'
+    this.#startTicker()
+  }
+
+  /** Returns false if the lease has ended. */
+  change(request: LeaseId & { isFirst: boolean; changes: readonly AttachmentChange[] }): boolean {
+    const known = this.#leases.get(keyOf(request))
+    const lease = known ?? (request.isFirst ? this.#grant(request) : undefined)
+    if (lease === undefined) return false
+    lease.silentTicks = 0
+    for (const change of request.changes)
+      this.#options.audiences.change(request.router, lease.outlet, change)
+    return true
+  }
+
+  poll(id: LeaseId, waitMs: number, caller: Poller): void {
+    const { context, limits, submit } = this.#options
+    const lease = this.#leases.get(keyOf(id))
+    if (lease === undefined || lease.poll !== undefined) {
+      caller.replyNow(undefined)
+      return
+    }
+    // A host that was replaced without knowing it must not claim that nothing has happened.
+    const done: Job['done'] = (error) => lease.poll?.caller === caller && this.#answer(lease, error)
+    const timer = context.createTimer(() => submit({ bytes: 0, isQuery: true, run() {}, done }))
+    lease.silentTicks = 0
+    lease.poll = { caller, timer }
+    if (lease.outlet.isEmpty) timer.start(Math.min(waitMs, limits.leaseMs / POLLS_PER_LEASE))
+    else this.#answer(lease, undefined)
+  }
+
+  close(): void {
+    for (const key of this.#leases.keys()) this.#end(key)
+  }
+
+  #grant(id: LeaseId): Lease {
+    const outlet = new Outlet(id.lease, this.#options.pushBudget, () => {
+      this.#due.add(lease)
+      this.#flush.schedule()
+    })
+    const lease: Lease = { outlet, silentTicks: 0, poll: undefined }
+    this.#leases.set(keyOf(id), lease)
+    this.#startTicker()
+    return lease
+  }
+
+  #answer(lease: Lease, error: RegionWriteError | undefined): void {
+    const { poll, outlet } = lease
+    lease.poll = undefined
+    poll?.timer.cancel()
+    if (error === undefined) poll?.caller.replyNow(outlet.take())
+    else poll?.caller.rejectNow(error)
+  }
+
+  #end(key: string): void {
+    const lease = this.#leases.get(key) as Lease
+    this.#leases.delete(key)
+    this.#answer(lease, NOT_READY)
+    this.#options.audiences.closeOutlet(lease.outlet)
+  }
+
+  #startTicker(): void {
+    if (!this.#ticker.pending) this.#ticker.start(this.#options.limits.leaseMs / TICKS_PER_LEASE)
+  }
+
+  #tick(): void {
+    for (const [key, lease] of this.#leases) {
+      if (++lease.silentTicks <= TICKS_PER_LEASE) continue
+      this.#options.context.mark('durable.lease-expired')
+      this.#end(key)
+    }
+    if (++this.#ticks >= TICKS_PER_LEASE && this.#sweep === 'waiting') {
+      this.#sweep = 'begun'
+      this.#sweepIndex(presenceRow(this.#options.region.from, ''))
+    }
+    if (this.#leases.size > 0 || this.#sweep !== 'begun') this.#startTicker()
+  }
+
+  /** Sweeps the actors of one page of the presence index, and then goes on. After a failure, the next tick begins again. */
+  #sweepIndex(from: KeyText): void {
+    const { region, limits } = this.#options
+    const start = presenceRow(region.from, '')
+    const scan = { from, to: afterType(start), limit: limits.pageRows, reverse: false }
+    region.scan(scan, (result) => {
+      if (!result.ok) return this.onIndexed()
+      const { rows, next } = result.value
+      let pending = rows.length + 1
+      const done = (): void => {
+        if (--pending === 0 && next !== undefined) this.#sweepIndex(next)
+      }
+      for (const { key } of rows) this.#sweepActor(keyText(key).slice(start.length), '', done)
+      done()
+    })
+  }
+
+  /** Ends the connections without an attachment, from the key `from` on. */
+  #sweepActor(row: KeyText, from: KeyText, onDone: () => void): void {
+    const { context, audiences, limits, submit } = this.#options
+    const limit = limits.pageRows
+    let keys: KeyText[] = []
+    const run: Job['run'] = (_, { record, rows }) => {
+      const { from: start, to } = connectionRange(row, record)
+      keys = []
+      const scan = { from: start + from, to, limit, reverse: false }
+      rows.scan(scan, (key) => keys.push(key.slice(start.length)))
+    }
+    const done: Job['done'] = (error) => {
+      if (error !== undefined) return this.onIndexed()
+      for (const id of keys.map((key) => decodeRowKey(key) as string)) {
+        if (audiences.has(id)) continue
+        context.mark('durable.connection-swept')
+        audiences.disconnect(row, id)
+      }
+      if (keys.length < limit) onDone()
+      else this.#sweepActor(row, `${keys.at(-1)}\0`, onDone)
+    }
+    submit({ actor: row, bytes: 0, run, done })
+  }
+}

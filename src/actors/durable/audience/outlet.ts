@@ -1,0 +1,175 @@
+/**
+ * The pushes that wait for one router. A slow router costs little: a member's value replaces the one before it, chunks
+ * stay in their stream, and broadcasts are dropped. Members that get the same text share one push.
+ */
+
+import { Fifo } from '../../../base/fifo.ts'
+import { MAX_PUSHES, MAX_RECEIVERS, type Push } from '../../../core/durable/attachments.ts'
+import type { CallOutcome } from '../../../core/durable/run.ts'
+import { type Budget, LOSSY_SHARE, type Member } from './member.ts'
+import type { Stream, StreamView } from './stream.ts'
+
+/** A reply ends with the push that reaches this size. */
+const REPLY_BYTES = 256 * 1024
+/** So that a dead router does not take the whole budget before its lease ends. */
+const MAX_QUEUE_BYTES = 4 * 1024 * 1024
+const PUSH_BYTES = 128
+const RECEIVER_BYTES = 8
+
+/** The text of a query's result, and what tells it from other results. */
+export interface Value {
+  readonly text: string
+  readonly digest: string
+}
+
+/** What a member has got through this outlet, and what it has yet to get. */
+interface Progress {
+  digest: string | undefined
+  unsent: string | undefined
+  positions: WeakMap<Stream, number> | undefined
+}
+
+const bytesOf = ({ to, data }: Push): number =>
+  PUSH_BYTES + RECEIVER_BYTES * to.length + data.length
+
+export class Outlet {
+  /** The number of the router's lease. A member never moves to an earlier one. */
+  readonly lease: number
+  readonly #budget: Budget
+  readonly #onPush: () => void
+  readonly #members = new Map<Member, Progress>()
+  readonly #values = new Map<string, Set<Member>>()
+  readonly #chunks = new Map<Member, Map<Stream, StreamView>>()
+  readonly #queue = new Fifo<Push>()
+  #queueBytes = 0
+
+  /** `onPush` must not take the pushes before it returns. */
+  constructor(lease: number, budget: Budget, onPush: () => void) {
+    this.lease = lease
+    this.#budget = budget
+    this.#onPush = onPush
+  }
+
+  get members(): Member[] {
+    return [...this.#members.keys()]
+  }
+
+  get isEmpty(): boolean {
+    return this.#values.size + this.#chunks.size + this.#queue.size === 0
+  }
+
+  add(member: Member): void {
+    this.#members.set(member, { digest: undefined, unsent: undefined, positions: undefined })
+  }
+
+  remove(member: Member): void {
+    this.#dropValue(member)
+    this.#chunks.delete(member)
+    this.#members.delete(member)
+  }
+
+  /** Does nothing if the member has this value already. Returns false if there is no memory for it. */
+  setValue(member: Member, { text, digest }: Value): boolean {
+    const progress = this.#members.get(member)
+    if (progress === undefined || progress.digest === digest) return true
+    this.#dropValue(member)
+    if (!this.#values.has(text)) {
+      if (!this.#budget.fits(text.length)) return false
+      this.#budget.bytes += text.length
+      this.#values.set(text, new Set())
+    }
+    this.#values.get(text)?.add(member)
+    progress.digest = digest
+    progress.unsent = text
+    this.#onPush()
+    return true
+  }
+
+  setChunks(member: Member, view: StreamView): void {
+    const views = this.#chunks.get(member) ?? new Map<Stream, StreamView>()
+    this.#chunks.set(member, views.set(view.stream, view))
+    this.#onPush()
+  }
+
+  /** It is dropped if memory is short. */
+  offer(type: 'broadcast' | 'refused', members: readonly Member[], data: string): void {
+    for (let start = 0; start < members.length; start += MAX_RECEIVERS) {
+      const to = members.slice(start, start + MAX_RECEIVERS).map(({ number }) => number)
+      const push = { type, to, data }
+      if (this.#queueBytes >= MAX_QUEUE_BYTES || !this.#budget.fits(bytesOf(push), LOSSY_SHARE))
+        return
+      this.#enqueue(push)
+    }
+  }
+
+  end(number: number, outcome: CallOutcome): void {
+    this.#enqueue({ type: 'ended', to: [number], data: JSON.stringify(outcome) })
+  }
+
+  /** Removes and returns the pushes for one reply. */
+  take(): Push[] {
+    const pushes: Push[] = []
+    let bytes = 0
+    for (const push of this.#drain()) {
+      bytes += bytesOf(push)
+      if (pushes.push(push) === MAX_PUSHES || bytes >= REPLY_BYTES) break
+    }
+    return pushes
+  }
+
+  /** Frees its memory. It must have no members. */
+  close(): void {
+    while (this.#queue.size > 0) this.#dequeue()
+  }
+
+  /** Values come first, because one tells a client that it has joined. */
+  *#drain(): Generator<Push> {
+    for (const [data, group] of this.#values) {
+      const members = group.values().take(MAX_RECEIVERS).toArray()
+      for (const member of members) this.#dropValue(member)
+      yield { type: 'value', to: members.map(({ number }) => number), data }
+    }
+    while (this.#queue.size > 0) yield this.#dequeue()
+    for (const [member, views] of this.#chunks) {
+      for (const view of views.values()) yield this.#takeChunks(member, view)
+    }
+  }
+
+  #takeChunks(member: Member, view: StreamView): Push {
+    const { stream } = view
+    const progress = this.#members.get(member) as Progress
+    const views = this.#chunks.get(member)
+    views?.delete(stream)
+    if (views?.size === 0) this.#chunks.delete(member)
+    progress.positions ??= new WeakMap()
+    const data = stream.render(view, progress.positions.get(stream) ?? 0)
+    progress.positions.set(stream, view.end)
+    return { type: 'chunks', to: [member.number], data }
+  }
+
+  #dropValue(member: Member): void {
+    const progress = this.#members.get(member)
+    const text = progress?.unsent
+    if (progress === undefined || text === undefined) return
+    progress.unsent = undefined
+    const group = this.#values.get(text)
+    group?.delete(member)
+    if (group?.size !== 0) return
+    this.#values.delete(text)
+    this.#budget.bytes -= text.length
+  }
+
+  #enqueue(push: Push): void {
+    this.#queue.push(push)
+    this.#queueBytes += bytesOf(push)
+    this.#budget.bytes += bytesOf(push)
+    this.#onPush()
+  }
+
+  #dequeue(): Push {
+    const push = this.#queue.shift() as Push
+    this.#queueBytes -= bytesOf(push)
+    this.#budget.bytes -= bytesOf(push)
+    return push
+  }
+}

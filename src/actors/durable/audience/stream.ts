@@ -1,0 +1,49 @@
+/** A host's copy of the chunks of one attempt. It is rebuilt from the attempt's own log if the host is lost. */
+
+import { ChunkLog, type ChunkRange } from '../../../core/durable/chunk-log.ts'
+
+/** A stream as it was at some moment. */
+export interface StreamView {
+  readonly stream: Stream
+  readonly end: number
+  readonly isDone: boolean
+}
+
+export class Stream {
+  readonly name: string
+  readonly task: number
+  readonly attempt: number
+  #log = new ChunkLog()
+  /** Most members are at the same position. */
+  #rendered: { readonly view: StreamView; readonly from: number; readonly text: string } | undefined
+
+  constructor(name: string, task: number, attempt: number) {
+    this.name = name
+    this.task = task
+    this.attempt = attempt
+  }
+
+  get bytes(): number {
+    return this.#log.bytes
+  }
+
+  /** Returns undefined if chunks before these are missing. */
+  merge({ from, texts, isWhole, isDone }: ChunkRange): StreamView | undefined {
+    if (from > this.#log.end && !isWhole) return undefined
+    if (from > this.#log.end) this.#log = new ChunkLog(from)
+    for (const text of texts.slice(this.#log.end - from)) this.#log.append(text)
+    return { stream: this, end: this.#log.end, isDone }
+  }
+
+  /** The `data` of a push with the view's chunks from `position` on. */
+  render(view: StreamView, position: number): string {
+    const known = this.#rendered
+    if (known?.view === view && known.from === position) return known.text
+    const { from, texts } = this.#log.since(position)
+    const chunks = texts.slice(0, Math.max(0, view.end - from)).join(',')
+    const head = `"id":${this.task},"attempt":${this.attempt},"from":${from}`
+    const text = `{${head},"chunks":[${chunks}],"isDone":${view.isDone}}`
+    this.#rendered = { view, from: position, text }
+    return text
+  }
+}
