@@ -16,7 +16,7 @@ import type { Grantor } from '../../core/iam/policy/escalation.ts'
 import type { RecordSource } from '../../core/iam/policy/record-source.ts'
 import { parseSubject, subjectOf } from '../../core/iam/token/claims.ts'
 import type { CredentialRecord, IssuerRecord } from '../../core/iam/token/records.ts'
-import { parseScope } from '../../core/iam/token/scope.ts'
+import { parseNewScope } from '../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../core/iam/types.ts'
 import { InvalidField, timeOf } from '../../formats/iam/fields.ts'
 import { keyIdOf } from '../../formats/iam/keys.ts'
@@ -42,7 +42,7 @@ function parsePrincipalField(text: string): PrincipalRef {
 
 function parseScopeField(scope: string): string {
   try {
-    if (scope !== '') parseScope(scope)
+    if (scope !== '') parseNewScope(scope)
     return scope
   } catch (error) {
     if (error instanceof MalformedPolicy) throw new InvalidField('scope', error.message)

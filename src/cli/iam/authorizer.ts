@@ -14,6 +14,7 @@ import {
 import { decide } from '../../core/iam/decide.ts'
 import { type Explanation, explain } from '../../core/iam/explain.ts'
 import { MalformedPolicy } from '../../core/iam/pattern.ts'
+import { recordsOf } from '../../core/iam/policy/records.ts'
 import { parseResource } from '../../core/iam/resource-id.ts'
 import { type WhatCan, type WhoCan, whatCan, whoCan } from '../../core/iam/reverse.ts'
 import { Snapshot } from '../../core/iam/snapshot.ts'
@@ -23,6 +24,7 @@ import type {
   PrincipalRef,
   ResourceRef,
 } from '../../core/iam/types.ts'
+import { unmatchableIn } from '../../core/iam/unmatchable.ts'
 import { loadPolicy } from '../../node/config/policy-file.ts'
 import { NodeError } from '../../node/error.ts'
 
@@ -86,7 +88,12 @@ export const clusterAuthorizer = (iam: Iam): Authorizer => ({
 
 function snapshotOf(policy: string): Snapshot {
   try {
-    const snapshot = new Snapshot(loadPolicy(policy))
+    const loaded = loadPolicy(policy)
+    const snapshot = new Snapshot(loaded)
+    for (const each of recordsOf(loaded)) {
+      for (const { field, text } of unmatchableIn(each))
+        console.error(`plasma: ${policy}: ${each.of} ${each.record.id}: ${field}: ${text}`)
+    }
     for (const id of snapshot.dangling) {
       console.error(`plasma: binding ${id} refers to a role that is not defined in ${policy}`)
     }

@@ -12,7 +12,7 @@ import {
   streamEndMs,
   subjectOf,
 } from '../../../core/iam/token/claims.ts'
-import { isScopeWithin, parseScope } from '../../../core/iam/token/scope.ts'
+import { isScopeWithin, parseNewScope, parseScope } from '../../../core/iam/token/scope.ts'
 import type { PrincipalRef } from '../../../core/iam/types.ts'
 import type { IssuedToken, TokenMinter, TokenVerifier } from './access-tokens.ts'
 import { type ScopedPrincipal, STALE_POLICY, type TokenDeps } from './deps.ts'
@@ -202,7 +202,7 @@ const INTROSPECT = 'iam:token:introspect'
 const narrowScope = (held: string, requestedScope: string): Outcome<string | undefined> =>
   catchInvalidScope(() => {
     if (requestedScope === '') return success(held === '' ? undefined : held)
-    const requested = parseScope(requestedScope)
+    const requested = parseNewScope(requestedScope, held)
     const isNarrower = held === '' || isScopeWithin(requested, parseScope(held))
     return isNarrower ? success(requestedScope) : SCOPE_TOO_WIDE
   })

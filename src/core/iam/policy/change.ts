@@ -7,6 +7,7 @@ import type { Problem } from '../outcome.ts'
 import { ownershipFor } from '../restrictions.ts'
 import { ESCALATION_ACTIONS } from '../rules.ts'
 import type { Binding } from '../types.ts'
+import { firstNew, unmatchableIn } from '../unmatchable.ts'
 import { isBuiltIn } from './built-in-roles.ts'
 import { EscalationGuard, type Grantor } from './escalation.ts'
 import { checkAdministratorRemains } from './lockout.ts'
@@ -70,7 +71,11 @@ function applyOperation(
   const id = operation.type === 'delete' ? operation.id : operation.record.record.id
   const before = findRecord(draft, kind, id)
   checkPreconditions(operation, kind, id, before, store)
-  if (after !== undefined) validateRecord(after, draft)
+  if (after !== undefined) {
+    validateRecord(after, draft)
+    const problem = firstNew(unmatchableIn(after), before ? unmatchableIn(before) : [])
+    if (problem !== undefined) throw new ChangeRejected('invalid', problem.text, problem.field)
+  }
   if (guard !== undefined) {
     const overrideAction = kind === 'role' ? ESCALATION_ACTIONS.escalate : ESCALATION_ACTIONS.bind
     for (const required of requirementsOf(before, after, { records: draft, nowMs: guard.nowMs })) {

@@ -1,7 +1,7 @@
 /** The claims of access tokens (RFC 9068), their narrowing by exchange, and their revocation. */
 
 import { PRINCIPAL_KINDS, type PrincipalRef } from '../types.ts'
-import { formatScope, isScopeWithin, parseScope } from './scope.ts'
+import { formatScope, isScopeWithin, parseNewScope, parseScope } from './scope.ts'
 
 /** Times are Unix time in seconds. */
 export interface AccessClaims {
@@ -75,7 +75,7 @@ export function downscope(
   token: AccessClaims,
   { scope, actor }: DownscopeRequest,
 ): DownscopeResult {
-  const requested = scope === '' ? undefined : parseScope(scope)
+  const requested = scope === '' ? undefined : parseNewScope(scope, token.scope)
   const held = token.scope === undefined ? undefined : parseScope(token.scope)
   if (requested !== undefined && held !== undefined && !isScopeWithin(requested, held)) {
     return { ok: false, reason: 'scope-too-wide' }

@@ -6,6 +6,7 @@
 import { MalformedPolicy } from '../pattern.ts'
 import { compilePermission, covers } from '../rules.ts'
 import type { Permission } from '../types.ts'
+import { firstNew, unmatchableInPermissions } from '../unmatchable.ts'
 
 const MAX_ENTRIES = 64
 const MAX_SCOPE_LENGTH = 4096
@@ -21,6 +22,15 @@ export function parseScope(scope: string): readonly Permission[] {
     )
   }
   return entries.map(parseEntry)
+}
+
+/** Parses the scope of a new key or token. Also rejects a pattern that never matches, unless `held` has it. */
+export function parseNewScope(scope: string, held = ''): readonly Permission[] {
+  const permissions = parseScope(scope)
+  const before = held === '' ? [] : unmatchableInPermissions(parseScope(held))
+  const problem = firstNew(unmatchableInPermissions(permissions), before)
+  if (problem !== undefined) throw new MalformedPolicy(problem.text)
+  return permissions
 }
 
 export const formatScope = (permissions: readonly Permission[]): string =>
