@@ -1,7 +1,7 @@
 /** The production client, with think times, pauses and crashes, and a history of its calls. */
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
-import { strictJson } from '../../src/base/json.ts'
+import { parseJson, strictJson } from '../../src/base/json.ts'
 import {
   ActorClient,
   type CallOptions,
@@ -294,5 +294,5 @@ function jsonOf(value: unknown): string {
 
 function copy(value: unknown): unknown {
   const json = typeof value === 'object' ? jsonOf(value) : ''
-  return json === '' ? value : JSON.parse(json)
+  return json === '' ? value : parseJson(json)
 }

@@ -11,6 +11,7 @@ import { regionActor } from '../../src/actors/flaredb/region/protocol.ts'
 import { versionOf } from '../../src/actors/flaredb/rows/keyspace.ts'
 import { readVersionRow } from '../../src/actors/flaredb/rows/region.ts'
 import { type Bytes, type KeyText, keyText } from '../../src/base/bytes.ts'
+import { parseJson } from '../../src/base/json.ts'
 import type { RowWrites } from '../../src/core/durable/batch.ts'
 import { decodeRowKey, type RowKey } from '../../src/core/durable/collection-keys.ts'
 import { actorOfRow, actorRow, collectionRange, parseRow } from '../../src/core/durable/keys.ts'
@@ -79,10 +80,12 @@ class Committed {
 function load(format: ValueFormat | undefined, json: string, version: number): unknown {
   const isOther = format !== undefined && version !== format.version
   const isMigrated = isOther && (version < format.version || format.reverseMigrations[version - 1])
-  return freeze(isMigrated ? loadValue(format, json, version) : JSON.parse(json))
+  return freeze(isMigrated ? loadValue(format, json, version) : parseJson(json))
 }
 
 function freeze(value: unknown): unknown {
+  // Bytes cannot be frozen.
+  if (value instanceof Uint8Array) return value
   if (typeof value === 'object' && value !== null) Object.values(value).forEach(freeze)
   return Object.freeze(value)
 }

@@ -6,7 +6,7 @@
  */
 
 export { z } from 'zod'
-export { strictJson } from '../base/json.ts'
+export { parseJson, strictJson, stringifyJson } from '../base/json.ts'
 export { ApplicationError } from '../core/durable/application-error.ts'
 export type { RowKey } from '../core/durable/collection-keys.ts'
 export type { Requester } from '../core/durable/deferred.ts'
@@ -18,6 +18,7 @@ export type {
   ResultError,
   RetryOptions,
 } from '../core/durable/types.ts'
+export { bytes } from './durable/bytes.ts'
 export {
   type Collection,
   type CollectionDefinition,

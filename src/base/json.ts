@@ -1,7 +1,20 @@
 /**
  * Strict JSON, the rule for users' values in every client and protocol: whatever `JSON.stringify` or
  * `JSON.parse` would silently change is rejected. Browsers run this file too.
+ *
+ * A `Uint8Array` is written as `{"$bytes":"<base64>"}`. So that any string stays a safe key, an object whose only key
+ * is `$bytes`, `$$bytes` and so on is written with one more `$`.
  */
+
+declare function atob(base64: string): string
+declare function btoa(binary: string): string
+
+type Members = Record<string, unknown>
+
+const MARKER = '$bytes'
+const MARKER_KEY = /^\$+bytes$/
+/** The arguments of one call. */
+const CHUNK_BYTES = 8192
 
 /** Also stops cycles. */
 export const MAX_DEPTH = 100
@@ -15,15 +28,102 @@ const MAX_QUOTED_LENGTH = 200
  */
 export function strictJson(value: unknown, name: string, depth = 0): string {
   if (value === undefined) return ''
-  const problem = findProblem(value, depth)
-  if (problem === undefined) return JSON.stringify(value)
+  const seen = { hasMarker: false }
+  const problem = findProblem(value, depth, seen)
+  if (problem === undefined) return JSON.stringify(seen.hasMarker ? marked(value) : value)
   if (problem.found === undefined) {
     throw new TypeError(`${name} is circular, or nested more than ${MAX_DEPTH} levels deep`)
   }
   throw new TypeError(
     `${name}${problem.path} is ${problem.found}, which JSON cannot represent; ` +
-      'use strings, finite numbers, booleans, null, arrays and plain objects',
+      'use strings, finite numbers, booleans, null, arrays, plain objects and Uint8Arrays',
   )
+}
+
+/** Like `strictJson`, but checks nothing. */
+export const stringifyJson = (value: unknown): string => JSON.stringify(markBytes(value)) ?? ''
+
+/** The inverse of `strictJson`. Throws a `SyntaxError` if `text` is neither JSON nor empty. */
+export function parseJson(text: string): unknown {
+  if (text === '') return undefined
+  const value: unknown = JSON.parse(text)
+  return mayHaveMarker(text) ? reviveJson(value) : value
+}
+
+/** A name may be written with escapes. */
+const mayHaveMarker = (text: string): boolean => text.includes(MARKER) || text.includes('\\u00')
+
+/**
+ * Restores the bytes in a result of `JSON.parse`, which it changes in place. A marker without canonical base64
+ * stays an object, and is passed to `onMalformed`.
+ */
+export function reviveJson(value: unknown, onMalformed?: (path: string) => void): unknown {
+  if (typeof value !== 'object' || value === null) return value
+  const members = value as Members
+  const keys = Object.keys(members)
+  const marker = soleMarker(keys)
+  if (marker === MARKER) {
+    const bytes = fromBase64(members[marker])
+    if (bytes !== undefined) return bytes
+    onMalformed?.('')
+  }
+  for (const key of keys) {
+    const step = Array.isArray(value) ? `[${key}]` : `.${key}`
+    members[key] = reviveJson(members[key], onMalformed && ((path) => onMalformed(step + path)))
+  }
+  return marker === undefined || marker === MARKER ? value : { [marker.slice(1)]: members[marker] }
+}
+
+/** Returns what `JSON.stringify` must get instead of `value`. */
+export const markBytes = (value: unknown): unknown => (needsMarker(value) ? marked(value) : value)
+
+/** Whether it has bytes, or a key that may have to be escaped. */
+export function needsMarker(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  if (Array.isArray(value)) return value.some(needsMarker)
+  if (value instanceof Uint8Array) return true
+  return Object.keys(value).some((key) => isMarker(key) || needsMarker((value as Members)[key]))
+}
+
+function marked(value: unknown): unknown {
+  if (value instanceof Uint8Array) return { [MARKER]: toBase64(value) }
+  if (Array.isArray(value)) return value.map(marked)
+  if (typeof value !== 'object' || value === null) return value
+  if (typeof (value as Members).toJSON === 'function') return value
+  const entries = Object.entries(value).filter(([, member]) => member !== undefined)
+  const prefix = soleMarker(entries.map(([key]) => key)) === undefined ? '' : '$'
+  return Object.fromEntries(entries.map(([key, member]) => [prefix + key, marked(member)]))
+}
+
+export const isMarker = (key: string): boolean => key[0] === '$' && MARKER_KEY.test(key)
+
+const soleMarker = (keys: readonly string[]): string | undefined =>
+  keys.length === 1 ? keys.find(isMarker) : undefined
+
+function toBase64(bytes: Uint8Array): string {
+  let binary = ''
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES)
+    binary += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + CHUNK_BYTES))
+  return btoa(binary)
+}
+
+/** Returns undefined unless `toBase64` could have written it. */
+function fromBase64(text: unknown): Uint8Array | undefined {
+  if (typeof text !== 'string') return undefined
+  try {
+    const binary = atob(text)
+    if (btoa(binary) !== text) return undefined
+    const bytes = new Uint8Array(binary.length)
+    for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i)
+    return bytes
+  } catch {
+    return undefined
+  }
+}
+
+/** What `needsMarker` would find, noted by the check to save a second pass. */
+interface Seen {
+  hasMarker: boolean
 }
 
 interface Problem {
@@ -32,7 +132,7 @@ interface Problem {
   readonly found: string | undefined
 }
 
-function findProblem(value: unknown, depth: number): Problem | undefined {
+function findProblem(value: unknown, depth: number, seen: Seen): Problem | undefined {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return undefined
   if (typeof value === 'number' || value === undefined) {
     return Number.isFinite(value) ? undefined : { path: '', found: String(value) }
@@ -40,8 +140,11 @@ function findProblem(value: unknown, depth: number): Problem | undefined {
   if (typeof value !== 'object') return { path: '', found: `a ${typeof value}` }
   if (depth >= MAX_DEPTH) return { path: '', found: undefined }
   const found = describeUnlessPlain(value)
-  if (found !== undefined) return { path: '', found }
-  return Array.isArray(value) ? findInArray(value, depth) : findInObject(value, depth)
+  if (found === undefined)
+    return Array.isArray(value) ? findInArray(value, depth, seen) : findInObject(value, depth, seen)
+  if (!(value instanceof Uint8Array)) return { path: '', found }
+  seen.hasMarker = true
+  return undefined
 }
 
 const isEmpty = (prototype: object): boolean =>
@@ -62,19 +165,20 @@ function describeUnlessPlain(object: object): string | undefined {
   return undefined
 }
 
-function findInArray(items: readonly unknown[], depth: number): Problem | undefined {
+function findInArray(items: readonly unknown[], depth: number, seen: Seen): Problem | undefined {
   for (let index = 0; index < items.length; index++) {
-    const problem = findProblem(items[index], depth + 1)
+    const problem = findProblem(items[index], depth + 1, seen)
     if (problem !== undefined) return { ...problem, path: `[${index}]${problem.path}` }
   }
   const hasNames = Object.keys(items).length > items.length
   return hasNames ? { path: '', found: 'an array with named properties' } : undefined
 }
 
-function findInObject(object: object, depth: number): Problem | undefined {
+function findInObject(object: object, depth: number, seen: Seen): Problem | undefined {
   for (const key of Object.keys(object)) {
-    const member = (object as Record<string, unknown>)[key]
-    const problem = member === undefined ? undefined : findProblem(member, depth + 1)
+    const member = (object as Members)[key]
+    seen.hasMarker ||= isMarker(key)
+    const problem = member === undefined ? undefined : findProblem(member, depth + 1, seen)
     if (problem !== undefined) return { ...problem, path: `.${key}${problem.path}` }
   }
   return undefined
@@ -85,9 +189,21 @@ function findInObject(object: object, depth: number): Problem | undefined {
  * JSON, and a `TypeError` that names the first value that parsing would change or drop.
  */
 export function parseStrictJson(text: string, name: string): unknown {
+  const value = parsePlainJson(text, name)
+  if (!mayHaveMarker(text)) return value
+  return reviveJson(value, (path) => {
+    throw new TypeError(
+      `${name}${shortened(path)}.$bytes must be base64 with padding; for a key of that name, write $$bytes`,
+    )
+  })
+}
+
+/** Like `parseStrictJson`, for an API that has no bytes. */
+export function parsePlainJson(text: string, name: string): unknown {
   const value: unknown = JSON.parse(text)
+  const problem = findProblem(value, 0, { hasMarker: false })
   // Most texts were written by `JSON.stringify`, and need no scan.
-  if (findProblem(value, 0) === undefined && JSON.stringify(value) === text) return value
+  if (problem === undefined && JSON.stringify(value) === text) return value
   const open: Container[] = []
   const fail = (reason: string): never => {
     const steps = open.map(({ names, key }) => (names ? `.${key}` : `[${key}]`))

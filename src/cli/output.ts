@@ -2,6 +2,7 @@
 
 import Table from 'cli-table3'
 import colors from 'picocolors'
+import { markBytes } from '../base/json.ts'
 import type { Text } from '../client/flaredb/index.ts'
 import { NodeError } from '../node/error.ts'
 
@@ -114,7 +115,9 @@ export function formatTable(
 
 /** Encodes bigints as strings, as the protobuf JSON mapping does. */
 export const jsonOf = (object: object): string =>
-  JSON.stringify(object, (_, value) => (typeof value === 'bigint' ? String(value) : value))
+  JSON.stringify(markBytes(object), (_, value) =>
+    typeof value === 'bigint' ? String(value) : value,
+  )
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 

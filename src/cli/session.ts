@@ -1,6 +1,7 @@
 /** Runs a command with a client: connection flags, authentication, error reporting and exit codes. */
 
 import type { Command } from 'commander'
+import { stringifyJson } from '../base/json.ts'
 import { ActorError, type ActorFailureCode } from '../client/actors/error.ts'
 import { type ConnectOptions, connect, type PlasmaClient } from '../client/connect.ts'
 import { CallFailed } from '../client/failure.ts'
@@ -102,7 +103,7 @@ export function printActorError(
     console.error(jsonOf({ error: { reason: code, text: message, ...exception, callId } }))
     return
   }
-  const data = thrown?.data === undefined ? '' : `\ndata: ${JSON.stringify(thrown.data)}`
+  const data = thrown?.data === undefined ? '' : `\ndata: ${stringifyJson(thrown.data)}`
   const verb = thrown?.code ? `refused with ${thrown.code}` : `threw ${thrown?.name}`
   const text = thrown ? `the handler ${verb}: ${message}${data}` : message
   for (const line of text.split('\n')) console.error(`plasma: ${escapeBytes(Buffer.from(line))}`)

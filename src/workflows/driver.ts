@@ -6,7 +6,14 @@
  * sends nothing into a full outbox.
  */
 
-import { type ApplicationError, declareDurableActor, strictJson, z } from 'plasma-cluster/actors'
+import {
+  type ApplicationError,
+  declareDurableActor,
+  parseJson,
+  strictJson,
+  stringifyJson,
+  z,
+} from 'plasma-cluster/actors'
 import { Execution } from './execution.ts'
 import { type Outcome, withoutStack } from './fiber.ts'
 import { append, type Entry, lineOf, type Start } from './journal.ts'
@@ -69,7 +76,7 @@ export function advance(
   if (isLive(state)) new Driver(workflow, state, context, spentBytes).advance(entry)
 }
 
-export const sizeOf = (value: unknown): number => byteLength(JSON.stringify(value) ?? '')
+export const sizeOf = (value: unknown): number => byteLength(stringifyJson(value))
 
 class Driver {
   readonly #workflow: Settings
@@ -245,7 +252,7 @@ class Driver {
     this.#lines.push(line)
     this.#spentBytes += sizeOf(line)
     this.#execution.reader.length += line.length
-    this.#execution.apply(JSON.parse(line))
+    this.#execution.apply(parseJson(line) as Entry)
   }
 
   #setWakeUp(): void {
@@ -303,7 +310,7 @@ function outcomeOf(outcome: Outcome): RunOutcome {
     ? { status: 'completed', value: outcome.value }
     : failureOf(outcome.error as ApplicationError)
   const text = strictJson(ended, 'result')
-  if (byteLength(text) <= MAX_OUTCOME_BYTES) return JSON.parse(text)
+  if (byteLength(text) <= MAX_OUTCOME_BYTES) return parseJson(text) as RunOutcome
   throw withoutStack(new RangeError('the result exceeds 60 kB; store it, and return a reference'))
 }
 

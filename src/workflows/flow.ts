@@ -1,6 +1,6 @@
 /** The `flow` that a workflow's function gets. Each of its steps becomes a command, or a group of branches. */
 
-import { type DurableContext, type Effect, strictJson } from 'plasma-cluster/actors'
+import { type DurableContext, type Effect, parseJson, strictJson } from 'plasma-cluster/actors'
 import { type Outcome, type Scheduler, type Steps, SUSPENSION } from './fiber.ts'
 import { Group, type GroupOptions } from './group.ts'
 import type { Limiter } from './limiter.ts'
@@ -351,8 +351,7 @@ export class RunFlow implements Record<keyof Flow, unknown> {
   /** The code may change the value before the step begins. */
   #copy(name: string, value: unknown): unknown {
     try {
-      const text = strictJson(value, `in step "${name}", input`)
-      return text === '' ? undefined : JSON.parse(text)
+      return parseJson(strictJson(value, `in step "${name}", input`))
     } catch (error) {
       throw this.#scheduler.halt(error)
     }

@@ -3,7 +3,14 @@
  * has several rows to itself, so that a step's value may be as large as a row.
  */
 
-import type { ActorId, Collection, ReadonlyCollection, ResultError } from 'plasma-cluster/actors'
+import {
+  type ActorId,
+  type Collection,
+  parseJson,
+  type ReadonlyCollection,
+  type ResultError,
+  stringifyJson,
+} from 'plasma-cluster/actors'
 import type { Stored } from './values.ts'
 
 export interface Start {
@@ -41,11 +48,11 @@ export type JournalRows = ReadonlyCollection<number, string>
 const ROW_LENGTH = 8000
 const PAGE_ROWS = 32
 
-export const lineOf = (entry: Entry): string => `${JSON.stringify(entry)}\n`
+export const lineOf = (entry: Entry): string => `${stringifyJson(entry)}\n`
 
 export function parseLines(text: string): Entry[] {
   const lines = text.split('\n').slice(0, -1)
-  return lines.map((line) => JSON.parse(line))
+  return lines.map((line) => parseJson(line) as Entry)
 }
 
 export function append(journal: Collection<number, string>, lines: readonly string[]): void {

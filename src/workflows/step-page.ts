@@ -1,5 +1,6 @@
 /** Lists a run's steps from its journal. It runs no code, so it works for any run. */
 
+import { stringifyJson } from 'plasma-cluster/actors'
 import { type Entry, JournalReader, type JournalRows } from './journal.ts'
 import type { StepCursor, StepEnd, StepPage, StepStatus } from './status.ts'
 import { byteLength, summarize } from './values.ts'
@@ -19,7 +20,7 @@ export function readSteps(rows: JournalRows, { journal, row }: StepCursor): Step
       if ('type' in change) steps.set(change.id, change)
       else if (step === undefined) ends.push(change)
       else if (step.status === 'running') Object.assign(step, change)
-      bytes += byteLength(JSON.stringify(change))
+      bytes += byteLength(stringifyJson(change))
     }
     if (bytes >= PAGE_BYTES || reader.length >= MAX_READ_LENGTH) break
   }

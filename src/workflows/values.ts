@@ -1,6 +1,6 @@
 /** How the journal stores values, and compares them with what later code has. */
 
-import type { z } from 'plasma-cluster/actors'
+import { stringifyJson, type z } from 'plasma-cluster/actors'
 
 type Members = Record<string, unknown>
 
@@ -8,7 +8,10 @@ const MAX_FIELDS = 32
 const MAX_TEXT_LENGTH = 80
 
 const isObject = (value: unknown): value is Members =>
-  typeof value === 'object' && value !== null && !Array.isArray(value)
+  typeof value === 'object' &&
+  value !== null &&
+  !Array.isArray(value) &&
+  !(value instanceof Uint8Array)
 
 const encoder = new TextEncoder()
 
@@ -21,7 +24,7 @@ export const shorten = (text: string, length: number): string =>
 /** JSON with sorted names. */
 function canonical(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonical)}]`
-  if (!isObject(value)) return JSON.stringify(value) ?? ''
+  if (!isObject(value)) return stringifyJson(value)
   const names = Object.keys(value).sort()
   return `{${names.map((name) => `${JSON.stringify(name)}:${canonical(value[name])}`)}}`
 }
@@ -100,7 +103,7 @@ function withDefaults(value: unknown, parsed: unknown): unknown {
   // A copy, because other runs get the same default.
   if (value === undefined) return structuredClone(parsed)
   if (typeof value !== 'object' || value === null || typeof parsed !== 'object') return value
-  if (value === parsed) return value
+  if (value === parsed || value instanceof Uint8Array) return value
   const members = value as Members
   for (const [name, each] of Object.entries(parsed ?? {})) {
     if (name in members || !Array.isArray(value)) members[name] = withDefaults(members[name], each)

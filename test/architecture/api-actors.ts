@@ -15,6 +15,7 @@ export const OUTLINE = {
     'RowKey',
     'KeyPart',
   ],
+  Values: ['bytes', 'parseJson', 'stringifyJson'],
   'For libraries': ['ActorMemory', 'Requester', 'strictJson'],
   'Types of an actor': ['StateOf', 'EventOf'],
 }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { parseStrictJson, strictJson } from '../../src/base/json.ts'
+import { parseJson, parseStrictJson, strictJson, stringifyJson } from '../../src/base/json.ts'
 
 const nested = (depth: number): string => '['.repeat(depth) + ']'.repeat(depth)
 
@@ -39,4 +39,38 @@ test('parseStrictJson accepts ordinary numbers, and all that JSON.stringify writ
   accept(` ${nested(100)}`)
   const values = fc.tuple(fc.jsonValue(), fc.double({ noNaN: true, noDefaultInfinity: true }))
   fc.assert(fc.property(values, (value) => accept(JSON.stringify(value, null, 1))))
+})
+
+test('bytes have a marker, and a key that looks like it is escaped', () => {
+  const text = strictJson([Buffer.from('hi'), { $bytes: 'aGk=', a: undefined }], 'v')
+  assert.equal(text, '[{"$bytes":"aGk="},{"$$bytes":"aGk="}]')
+  const [{ buffer }] = parseJson(text) as [Uint8Array]
+  assert.equal(buffer.byteLength, 2)
+  assert.deepEqual(parseJson('{"\\u0024bytes":"AQ=="}'), Uint8Array.of(1))
+  for (const value of [new ArrayBuffer(1), new Int8Array(1)])
+    assert.throws(() => strictJson(value, 'v'), /v is an instance of .* Uint8Arrays/)
+  const key = fc.constantFrom('$bytes', '$$bytes', 'bytes', '__proto__')
+  const { value } = fc.letrec((tie) => ({
+    value: fc.oneof(
+      fc.uint8Array(),
+      fc.base64String(),
+      fc.array(tie('value'), { maxLength: 2 }),
+      fc.dictionary(key, tie('value'), { maxKeys: 2, noNullPrototype: true }),
+    ),
+  }))
+  fc.assert(
+    fc.property(value, (each) => {
+      const json = strictJson(each, 'v')
+      assert.equal(stringifyJson(each), json)
+      assert.deepEqual([parseJson(json), parseStrictJson(json, 'v')], [each, each])
+    }),
+  )
+})
+
+test('a marker without canonical base64 is invalid as an input, and an object if it is stored', () => {
+  for (const $bytes of ['AQ', 'AR==', ' AQ==', '_-8=', 1]) {
+    const text = JSON.stringify({ a: [{ $bytes }] })
+    assert.throws(() => parseStrictJson(text, 'v'), /v\.a\[0\]\.\$bytes must be base64/)
+    assert.deepEqual(parseJson(text), { a: [{ $bytes }] })
+  }
 })

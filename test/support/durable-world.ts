@@ -7,6 +7,7 @@ import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
+import { parseJson, stringifyJson } from '../../src/base/json.ts'
 import type { ActorTask } from '../../src/client/index.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import type {
@@ -78,7 +79,7 @@ export class DurableWorld extends FlareWorld {
       await this.request((router, done) => router.openSession(done), node),
     )
     const id = { session, sequence: 1, ackedBelow: 0 }
-    return { actor: { kind, key }, handler, input: JSON.stringify(input) ?? '', id }
+    return { actor: { kind, key }, handler, input: stringifyJson(input), id }
   }
 
   send(call: ActorCall, node?: NodeName): Promise<ActorOutcome<CallResult>> {
@@ -104,7 +105,7 @@ export class DurableWorld extends FlareWorld {
   async call(actor: string, handler: string, input?: unknown, node?: NodeName): Promise<unknown> {
     const result = unwrap(await this.send(await this.newCall(actor, handler, input, node), node))
     assert.ok(result.type === 'returned', inspect(result))
-    return result.reply === '' ? undefined : JSON.parse(result.reply)
+    return parseJson(result.reply)
   }
 
   async snapshot(actor: string, node?: NodeName): Promise<ActorSnapshot | undefined> {
@@ -114,7 +115,7 @@ export class DurableWorld extends FlareWorld {
 
   /** Reads the state without involving the host. */
   async state(actor: string, node?: NodeName): Promise<unknown> {
-    return JSON.parse((await this.snapshot(actor, node))?.state ?? 'null')
+    return parseJson((await this.snapshot(actor, node))?.state ?? 'null')
   }
 
   /** The first page of an actor's tasks or dead letters. */

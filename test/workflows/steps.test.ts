@@ -55,6 +55,15 @@ describe('a run', () => {
     assert.deepEqual(errors, ['a declined', 'a#2 threw undetermined', 'b refused'])
   })
 
+  it('keeps bytes in its journal and its result', async () => {
+    const value = Uint8Array.of(0, 255)
+    const result = await resultOf(function* (flow) {
+      const output = yield* flow.run('a', work, { value })
+      return [output, output instanceof Uint8Array]
+    })
+    assert.deepEqual(result, [value, true])
+  })
+
   it('sleeps for a time, or until one', async () => {
     const minutes = await resultOf(function* (flow) {
       const startMs = yield* flow.now()

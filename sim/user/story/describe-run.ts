@@ -3,6 +3,7 @@
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
+import { parseJson } from '../../../src/base/json.ts'
 import { decodeRowKey } from '../../../src/core/durable/collection-keys.ts'
 import { DEFERRED } from '../../../src/core/durable/deferred.ts'
 import { PROBE } from '../../../src/core/durable/deletion.ts'
@@ -67,7 +68,10 @@ export function describeRun(
 function showInput({ source, input }: Invocation): string {
   if (source === 'timer') return input && show(input)
   if (source !== 'result') return showJson(input)
-  const { id: _, ...result } = JSON.parse(input)
+  const { id: _, ...result } = parseJson(input) as {
+    id: number
+    error?: Partial<Record<string, unknown>>
+  }
   // The reason says the same, and the data must not be cut off.
   if (result.error?.reason !== 'threw') delete result.error?.message
   return Object.entries(result)
@@ -114,7 +118,7 @@ function* rowNotes(
   definition: DurableActor | undefined,
 ) {
   const parse = (stored: Bytes | undefined): unknown =>
-    stored && JSON.parse(rowRecord.decode(stored).json)
+    stored && parseJson(rowRecord.decode(stored).json)
   for (const { name, id } of record.collections) {
     if (!after.collections.some((each) => each.id === id)) yield `clears ${name}`
   }

@@ -1,6 +1,7 @@
 /** Describes a handler of a workflow by what it has added to the journal, and not by its rows and timers. */
 
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
+import { reviveJson } from '../../../src/base/json.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
 import { type ActorRecord, rowRecord } from '../../../src/core/durable/record.ts'
 import type { InvocationResult } from '../../../src/core/durable/run.ts'
@@ -22,7 +23,7 @@ export function describeSteps(run: Run, { record }: Returned) {
       `starts again at a checkpoint, with ${show(first?.entry === 'input' && first.value)}`,
     )
   if (status !== JSON.parse(run.record.state || '{}').status) {
-    if (status === 'completed') notes.push(`completes with ${show(value)}`)
+    if (status === 'completed') notes.push(`completes with ${show(reviveJson(value))}`)
     else if (error !== undefined)
       notes.push(`${status === 'failed' ? 'fails' : `is ${status}`}: ${error.message}`)
   }

@@ -1,6 +1,7 @@
 /** Turns a journal into the text of a report, and into a trace with a lane for each client, actor and effect. */
 
 import type { DurableActor } from '../../../src/actors/durable/definition.ts'
+import { parseJson } from '../../../src/base/json.ts'
 import { formatTime } from '../../engine/trace/event-log.ts'
 import type { Trace, TraceEvent } from '../../engine/trace/types.ts'
 import { type Entry, SHARED } from './journal.ts'
@@ -34,7 +35,7 @@ export function retell(
   }
   const events = entries.map((entry, id): TraceEvent => {
     const { atUs, lane, type, name, detail, notes = [], cause, invoke } = entry
-    const state = entry.state ? JSON.parse(entry.state) : undefined
+    const state = parseJson(entry.state ?? '')
     const changes = state === undefined ? [] : changesOf(lane, state)
     const isNew = entry.state !== undefined && (changes.length > 0 || !state || !latest.get(lane))
     if (isNew) latest.set(lane, state)

@@ -1,6 +1,7 @@
 /** Shows users' values, and the differences between them. */
 
 import { inspect } from 'node:util'
+import { parseJson, stringifyJson } from '../../../src/base/json.ts'
 import { clip } from '../../engine/trace/describe.ts'
 import { formatTime } from '../../engine/trace/event-log.ts'
 
@@ -18,10 +19,10 @@ export const showDuration = (ms: number): string =>
   formatTime(ms * 1000, 3).replace(/ 0\.000s$|\.000(?=s)/, '')
 
 /** Empty text stands for no value. */
-export const showJson = (json: string): string => json && show(JSON.parse(json))
+export const showJson = (json: string): string => json && show(parseJson(json))
 
 const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null
+  typeof value === 'object' && value !== null && !(value instanceof Uint8Array)
 
 /** Returns a line such as `cart.total: 3 → 5` for each part that differs. Undefined is an absent value. */
 export function showChanges(before: unknown, after: unknown, root = ''): string[] {
@@ -31,10 +32,10 @@ export function showChanges(before: unknown, after: unknown, root = ''): string[
 }
 
 function* changesOf(before: unknown, after: unknown, path: string): Generator<string> {
-  const [old, text] = [JSON.stringify(before), JSON.stringify(after)]
+  const [old, text] = [stringifyJson(before), stringifyJson(after)]
   if (old === text) return
   const isList = Array.isArray(before)
-  const isShort = isList && Math.max(old.length, text?.length ?? 0) <= SHORT_LIST
+  const isShort = isList && Math.max(old.length, text.length) <= SHORT_LIST
   if (isShort || !isObject(before) || !isObject(after) || isList !== Array.isArray(after)) {
     const [from, to] = [before, after].map((value) => (value === undefined ? 'none' : show(value)))
     yield `${path && `${path}: `}${from} → ${to}`
@@ -55,6 +56,7 @@ export function snapshotOf(root: unknown): string {
   let left = MAX_SNAPSHOT_VALUES
   const copy = (value: unknown, depth: number): unknown => {
     if (typeof value === 'bigint') return String(value)
+    if (value instanceof Uint8Array) return show(value)
     if (!isObject(value)) return value
     if (depth > MAX_SNAPSHOT_DEPTH || left <= 0) return '…'
     const isList = Array.isArray(value) || value instanceof Set

@@ -4,7 +4,11 @@ import type { z } from 'zod'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
 
 /** A value that a query may not change. */
-export type Immutable<T> = T extends object ? { readonly [K in keyof T]: Immutable<T[K]> } : T
+export type Immutable<T> = T extends Uint8Array
+  ? T
+  : T extends object
+    ? { readonly [K in keyof T]: Immutable<T[K]> }
+    : T
 
 /** A key, or the first parts of a tuple. */
 type KeyPrefix<Key> = Key extends readonly unknown[] ? Readonly<Partial<Key>> : Key

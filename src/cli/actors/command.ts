@@ -1,6 +1,7 @@
 /** `plasma actor`: calls, lists, inspects and follows the actors that the nodes have loaded. */
 
 import type { Command } from 'commander'
+import { stringifyJson } from '../../base/json.ts'
 import { ActorError, type ActorTask, type InspectedActor } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseCount } from '../flags.ts'
@@ -150,14 +151,14 @@ async function subscribe(session: Session, kind: string, key: string) {
   // The subscription itself would wait for a misspelled kind, and for a cluster that is down.
   await checkLoaded(session, kind)
   for await (const event of actors.subscribe(kind, key, { after })) {
-    const data = JSON.stringify(event.data) ?? ''
+    const data = stringifyJson(event.data)
     out.result(event, escapeText(`${event.number} ${event.name} ${data}`.trimEnd()))
   }
   return EXIT.ok
 }
 
 function printRows(out: Output, { rows, more }: Required<InspectedActor>['page']): void {
-  const cells = rows.map(({ key, value }) => [JSON.stringify(key), JSON.stringify(value)])
+  const cells = rows.map(({ key, value }) => [JSON.stringify(key), stringifyJson(value)])
   if (out.json) for (const row of rows) out.line(row)
   else if (rows.length === 0) out.print('no rows')
   else printTable(out, ['key', 'value'], cells)

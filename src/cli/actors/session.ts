@@ -1,7 +1,7 @@
 /** What the subcommands of `plasma actor` and `plasma workflow` share. */
 
 import type { Command } from 'commander'
-import { parseStrictJson } from '../../base/json.ts'
+import { markBytes, parseStrictJson, stringifyJson } from '../../base/json.ts'
 import { ActorError, type Actors } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { MAX_TIMEOUT_SECONDS, parseDurationMs, withConnectionFlags } from '../flags.ts'
@@ -94,13 +94,13 @@ export function printTable(
 export const timeOf = (ms: number): string => new Date(ms).toJSON() ?? String(ms)
 
 export function printReply(out: Output, reply: unknown): void {
-  if (out.json) console.log(JSON.stringify(reply ?? null))
+  if (out.json) console.log(stringifyJson(reply ?? null))
   else console.log(reply === undefined ? 'ok' : indentedJson(reply))
 }
 
 /** Also escapes the control characters that JSON allows, which a terminal would interpret. */
 export const indentedJson = (value: unknown): string =>
-  JSON.stringify(value, null, 2).replace(
+  JSON.stringify(markBytes(value), null, 2).replace(
     /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g,
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )

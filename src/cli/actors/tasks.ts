@@ -1,6 +1,7 @@
 /** Shows tasks, and repairs actors: lists, replays and discards dead letters, and deletes an actor. */
 
 import type { Command } from 'commander'
+import { stringifyJson } from '../../base/json.ts'
 import { ActorError, type ActorTask } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
 import { parseCount } from '../flags.ts'
@@ -46,7 +47,7 @@ export function printTasks(out: Output, title: string, tasks: readonly ActorTask
     id,
     type,
     escapeText(handler),
-    out.cell(Buffer.from(JSON.stringify(input) ?? '')),
+    out.cell(Buffer.from(stringifyJson(input))),
     peer && escapeText(`${peer.kind}/${peer.key}`),
     attempts,
     timeOf(createdMs),

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Command, Option } from 'commander'
+import { stringifyJson } from '../../base/json.ts'
 import { ActorError } from '../../client/index.ts'
 import { NodeError } from '../../node/error.ts'
 import type { RunStatus, StepStatus } from '../../workflows/status.ts'
@@ -162,7 +163,7 @@ function printSteps(out: Output, steps: StepStatus[]): void {
   const rows = steps.slice(-TERMINAL_LIMIT).map((step) => {
     const { id, type, target = '', status, startedMs, dueMs, value, error } = step
     const due = status === 'running' && dueMs !== undefined ? `due at ${timeOf(dueMs)}` : ''
-    const outcome = Buffer.from(error?.message ?? JSON.stringify(value) ?? due)
+    const outcome = Buffer.from(error?.message ?? (stringifyJson(value) || due))
     return [id, `${type} ${target}`, status, timeOf(startedMs), out.cell(outcome)]
   })
   if (steps.length > rows.length) printNotice('earlier steps are omitted; use --json')
@@ -208,7 +209,7 @@ function describe(kind: string, key: string, run: RunStatus): string {
 
 function detailOf({ error, value, waitingFor }: RunStatus): string {
   if (waitingFor.length > 0) return `waiting for ${waitingFor.join(', ')}`
-  if (error === undefined) return JSON.stringify(value) ?? ''
+  if (error === undefined) return stringifyJson(value)
   const parts = new Set([error.step && `step "${error.step}"`, error.code, error.message])
   return [...parts].filter(Boolean).join(': ')
 }

@@ -4,7 +4,7 @@
  */
 
 import type { Calls, DurableActor, EventOf, StateOf } from '../../actors/durable/definition.ts'
-import { strictJson } from '../../base/json.ts'
+import { parseJson, strictJson } from '../../base/json.ts'
 import { type CallNumber, Sequencer } from '../../base/sequencer.ts'
 import type { RowKey } from '../../core/durable/collection-keys.ts'
 import { DELETE, DISCARD, REPLAY } from '../../core/durable/iam.ts'
@@ -171,7 +171,7 @@ export class ActorClient {
     const snapshot = await this.#read((timeoutMs) => this.#transport.inspect(actor, timeoutMs))
     if (snapshot === undefined) return undefined
     const { state, page, ...rest } = snapshot
-    return { state: JSON.parse(state), ...rest, ...(page && { page: JSON.parse(page) }) }
+    return { state: parseJson(state), ...rest, ...(page && { page: parseJson(page) }) }
   }
 
   /** Yields the keys of a kind's actors in order. Each page is a separate read. */
@@ -217,7 +217,7 @@ export class ActorClient {
         if (!page.ok) break
         for (const event of page.value.events) {
           if (signal?.aborted) return
-          yield { ...event, data: decodeJson(event.data) }
+          yield { ...event, data: parseJson(event.data) }
         }
         after = page.value.last
         isResumed = true
@@ -397,13 +397,11 @@ function encodeInput(input: unknown): string {
 
 /** Returns the handler's reply, or throws its exception as an `ActorError`. */
 function decodeResult(result: CallResult): unknown {
-  if (result.type === 'returned') return decodeJson(result.reply)
+  if (result.type === 'returned') return parseJson(result.reply)
   const { name, message, code, data = '' } = result
-  const thrown = { name, message, ...(code && { code, data: decodeJson(data) }) }
+  const thrown = { name, message, ...(code && { code, data: parseJson(data) }) }
   throw new ActorError('threw', message, { thrown })
 }
-
-const decodeJson = (text: string): unknown => (text === '' ? undefined : JSON.parse(text))
 
 /** Fails over from a node that is paused or partitioned. */
 const ATTEMPT_TIMEOUT_MS = 4000

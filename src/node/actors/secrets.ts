@@ -33,11 +33,14 @@ export class Secrets {
     return hidden
   }
 
-  /** Returns the name of a secret in a string or a number of this JSON text. */
+  /** Returns the name of a secret in a string, a number or the bytes of this JSON text. */
   findIn(json: string): string | undefined {
     if (this.#names.length === 0) return undefined
     const tokens = json.match(/"(?:[^"\\]|\\.)*"|[-\d.]+/g) ?? []
-    const text = tokens.map((each) => (each.startsWith('"') ? JSON.parse(each) : each)).join('\0')
+    const parts = tokens.map((each) => (each.startsWith('"') ? JSON.parse(each) : each))
+    for (const [, base64 = ''] of json.matchAll(/\{"\$bytes":"([^"]*)"\}/g))
+      parts.push(Buffer.from(base64, 'base64').toString())
+    const text = parts.join('\0')
     return this.#names.find((name) => this.#formsOf(name).some((form) => contains(text, form)))
   }
 

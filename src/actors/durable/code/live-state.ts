@@ -5,7 +5,7 @@
  */
 
 import type { z } from 'zod'
-import { strictJson } from '../../../base/json.ts'
+import { isMarker, needsMarker, parseJson, strictJson, stringifyJson } from '../../../base/json.ts'
 import { checkSize, MAX_STATE_BYTES, utf8Length } from '../../../core/durable/limits.ts'
 import type { ActorMemory } from '../handler.ts'
 import { addMember, dropPrototypes, IS_PROXY } from './prototypes.ts'
@@ -39,6 +39,8 @@ class Tracker implements ProxyHandler<Members> {
   #children: Map<string, Tracker> | undefined
   /** The order of the members before the first deletion. */
   #order: string[] | undefined
+  /** The bytes that a query has read. */
+  #copies: Map<string, Uint8Array> | undefined
 
   constructor(run: Run, target: Members, parent?: Tracker, name = '') {
     this.target = target
@@ -57,6 +59,7 @@ class Tracker implements ProxyHandler<Members> {
     if (this.#run.phase === 'checking' || typeof value !== 'object' || value === null) return value
     // What the handler has stored is its own, or a proxy already.
     if (this.before.has(key)) return value
+    if (value instanceof Uint8Array) return this.#copyBytes(key, value)
     this.#children ??= new Map()
     const child = this.#children.get(key) ?? new Tracker(this.#run, value as Members, this, key)
     this.#children.set(key, child)
@@ -109,6 +112,14 @@ class Tracker implements ProxyHandler<Members> {
     }
   }
 
+  /** No proxy sees a write into bytes, so reading them counts as storing a copy. */
+  #copyBytes(key: string, bytes: Uint8Array): Uint8Array {
+    const copy = this.#copies?.get(key) ?? bytes.slice()
+    if (this.#run.isReadOnly) this.#copies = (this.#copies ?? new Map()).set(key, copy)
+    else this.set(this.target, key, copy)
+    return copy
+  }
+
   #keepOrder(): void {
     if (!Array.isArray(this.target)) this.#order ??= Object.keys(this.target)
   }
@@ -143,15 +154,18 @@ export class LiveState {
   memory: ActorMemory = emptyMemory()
   readonly #value: Members
   #isUnsaved = false
+  /** While it is false, a commit need not search the state for bytes. */
+  #mayNeedMarker: boolean
   /** By a migration or a default, which is saved only once a handler returns. */
   #differsFromRecord: boolean
   #current: { readonly run: Run; readonly root: Tracker; readonly bytes: number } | undefined
 
   /** `value` must match the schema. `stored` is the record's text. */
   constructor(value: unknown, stored: string) {
-    const text = JSON.stringify(value)
-    this.bytes = utf8Length(text)
     this.#value = value as Members
+    this.#mayNeedMarker = needsMarker(value)
+    const { text } = this
+    this.bytes = utf8Length(text)
     this.#differsFromRecord = text !== stored
   }
 
@@ -175,12 +189,13 @@ export class LiveState {
     const onDefault: OnDefault = (parent, key, bytes) => {
       run.defaults.push([parent, key])
       this.bytes += bytes
+      this.#noteMember(parent, key)
     }
     // Only a check of the whole state has the final word, and the right error message.
     if (!isValid(schema, root, onDefault))
       checkValue(schema, this.#value, 'state', problem, onDefault)
     if (this.bytes <= MAX_STATE_BYTES) return
-    const text = JSON.stringify(this.#value)
+    const { text } = this
     const error = checkSize('the state', text, MAX_STATE_BYTES)
     if (error !== undefined) throw new RangeError(error)
     this.bytes = utf8Length(text)
@@ -200,7 +215,7 @@ export class LiveState {
   }
 
   get text(): string {
-    return JSON.stringify(this.#value)
+    return this.#mayNeedMarker ? stringifyJson(this.#value) : JSON.stringify(this.#value)
   }
 
   takeText(): string | undefined {
@@ -214,6 +229,10 @@ export class LiveState {
   #end(): void {
     if (this.#current !== undefined) this.#current.run.phase = 'ended'
     this.#current = undefined
+  }
+
+  #noteMember(parent: Members, key: string): void {
+    this.#mayNeedMarker ||= isMarker(key) || needsMarker(parent[key])
   }
 
   /** Replaces what the handler has stored with copies, so that the state is as if it had been reloaded. */
@@ -237,7 +256,8 @@ export class LiveState {
         continue
       }
       const text = strictJson(value, pathOf(key), depth)
-      setMember(target, key, JSON.parse(text))
+      setMember(target, key, parseJson(text))
+      this.#noteMember(target, key)
       this.bytes += utf8Length(text) + (isArray ? 1 : 6 * key.length + 4)
     }
   }

@@ -4,7 +4,7 @@
  */
 
 import type { z } from 'zod'
-import { MAX_DEPTH } from '../../../base/json.ts'
+import { MAX_DEPTH, stringifyJson } from '../../../base/json.ts'
 
 /** True for the proxies of a state, which hide what they inherit by themselves. */
 export const IS_PROXY = Symbol('is proxy')
@@ -49,7 +49,7 @@ export function dropPrototypes<T>(value: T, depth = 0): T {
 /** Applies a schema. zod silently drops a member named `__proto__`, so that one passes under another name. */
 export function parseWith(schema: z.ZodType, value: unknown): z.ZodSafeParseResult<unknown> {
   if (!hasProto(value, 0)) return schema.safeParse(value)
-  const longest = JSON.stringify(value)
+  const longest = stringifyJson(value)
     .match(/__proto_+/g)
     ?.sort()
     .at(-1)

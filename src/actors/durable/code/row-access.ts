@@ -1,6 +1,7 @@
 /** The rows of one handler. It checks what the handler passes, and limits how much it touches. */
 
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
+import { parseJson } from '../../../base/json.ts'
 import {
   decodeRowKey,
   encodeRowKey,
@@ -159,7 +160,7 @@ export class RowAccess {
     if (schemas.key !== undefined) checkValue(schemas.key, key, 'key', problem)
     else if (typeof key !== 'string') throw new TypeError(`${problem}: its key must be a string`)
     if (value === undefined) throw new TypeError(`${problem}: its value is undefined; use null`)
-    const copy = JSON.parse(boundedJson(value, 'value', MAX_ROW_BYTES))
+    const copy = parseJson(boundedJson(value, 'value', MAX_ROW_BYTES))
     checkValue(schemas.value, copy, 'value', problem)
     const json = boundedJson(copy, 'value', MAX_ROW_BYTES)
     return rowRecord.encode({ version: this.#options.definition.version, json })

@@ -5,7 +5,7 @@
  */
 
 import type { z } from 'zod'
-import { strictJson } from '../../../base/json.ts'
+import { parseJson, strictJson } from '../../../base/json.ts'
 import { utf8Length } from '../../../core/durable/limits.ts'
 import type { DurableActor } from '../definition.ts'
 import { exceptionOf } from './exception.ts'
@@ -29,7 +29,7 @@ export interface ValueFormat {
 /** Returns a new copy of a value in the current version. Throws if there is none. */
 export function loadValue(format: ValueFormat, text: string, storedVersion: number): unknown {
   const { name, schema, migrations, reverseMigrations } = format
-  let value: unknown = JSON.parse(text)
+  let value: unknown = parseJson(text)
   const convert = (label: string, migrate: ValueFormat['migrations'][number] | undefined): void => {
     if (migrate === undefined) return
     try {
@@ -41,7 +41,7 @@ export function loadValue(format: ValueFormat, text: string, storedVersion: numb
     rejectPromise(label, value)
     if (value === undefined) throw new TypeError(`${label} must return the new ${name}`)
     // It may have returned an object that other actors get too.
-    value = JSON.parse(strictJson(value, name))
+    value = parseJson(strictJson(value, name))
   }
   for (let version = storedVersion; version < format.version; version++) {
     convert(`migration ${version}`, migrations[version])
@@ -153,7 +153,7 @@ function findChange(value: unknown, parsed: unknown, onDefault?: OnDefault): str
     if (!Object.hasOwn(before, key)) {
       // A copy, because other actors get the same default.
       const text = strictJson(after[key], `the default of ${key}`)
-      before[key] = JSON.parse(text)
+      before[key] = parseJson(text)
       onDefault?.(before, key, utf8Length(text) + 6 * key.length + 4)
       continue
     }

@@ -1,7 +1,7 @@
 /** Checks of the values that pass between user code and the host. */
 
 import type { z } from 'zod'
-import { strictJson } from '../../../base/json.ts'
+import { parseJson, strictJson } from '../../../base/json.ts'
 import { checkSize } from '../../../core/durable/limits.ts'
 import { parseWith } from './prototypes.ts'
 
@@ -23,7 +23,7 @@ export function parseInput(
 ): { readonly value: unknown } | { readonly error: string } {
   let json: unknown
   try {
-    json = text === '' ? undefined : JSON.parse(text)
+    json = parseJson(text)
   } catch (error) {
     return { error: `the input of ${name} is not JSON: ${(error as Error).message}` }
   }
@@ -41,7 +41,7 @@ export function checkedJson(
   maxBytes: number,
 ): { readonly text: string; readonly value: unknown } {
   const text = boundedJson(value, role, maxBytes)
-  const parsed = parseWith(schema, text === '' ? undefined : JSON.parse(text))
+  const parsed = parseWith(schema, parseJson(text))
   if (parsed.success) return { text, value: parsed.data }
   throw new TypeError(`the ${role} of ${owner} is invalid: ${describeIssues(role, parsed.error)}`)
 }

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import type { Bytes } from '../../../base/bytes.ts'
-import { parseStrictJson } from '../../../base/json.ts'
+import { parsePlainJson } from '../../../base/json.ts'
 import { InvalidField } from '../../../formats/iam/fields.ts'
 import { Code, Status } from '../../../rpc/grpc/status.ts'
 import { type HttpResponse, json, PRIVATE_HEADERS, urlOf } from '../../../rpc/http.ts'
@@ -118,7 +118,7 @@ function parseBody(body: Buffer | Status, type = ''): JsonFields {
 
 function parseJson(text: string): unknown {
   try {
-    return parseStrictJson(text, 'body')
+    return parsePlainJson(text, 'body')
   } catch (error) {
     throw new InvalidField('body', `is not valid JSON: ${(error as Error).message}`)
   }
