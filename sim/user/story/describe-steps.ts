@@ -1,11 +1,11 @@
 /** Describes a handler of a workflow by what it has added to the journal, and not by its rows and timers. */
 
 import type { Intercept } from '../../../src/actors/durable/code/invoke.ts'
-import { reviveJson } from '../../../src/base/json.ts'
+import { parseJson, reviveJson } from '../../../src/base/json.ts'
 import { collectionRange } from '../../../src/core/durable/keys.ts'
 import { type ActorRecord, rowRecord } from '../../../src/core/durable/record.ts'
 import type { InvocationResult } from '../../../src/core/durable/run.ts'
-import { type End, type Entry, parseLines, type Start } from '../../../src/workflows/journal.ts'
+import type { End, Entry, Start } from '../../../src/workflows/journal.ts'
 import { show, showDuration } from './values.ts'
 
 type Run = Parameters<Intercept>[0]
@@ -40,7 +40,8 @@ function newEntries({ actor }: Run, record: ActorRecord): Entry[] {
   const texts = [...(actor.usedRows?.changes() ?? [])].map(([row, , value]) =>
     value && row.startsWith(from) ? JSON.parse(rowRecord.decode(value).json) : '',
   )
-  return parseLines(texts.join(''))
+  const lines = texts.join('').split('\n').slice(0, -1)
+  return lines.map((line) => parseJson(line) as Entry)
 }
 
 function describeEntry(entry: Entry, previous: Entry | undefined): string[] {
