@@ -241,6 +241,6 @@ export const DURABLE = [
   mutant(
     'actor-key-forgotten',
     'calls with one idempotency key are applied once',
-    edit('core/durable/apply.ts', 'if (once !== undefined) storeKey(', 'if (false) storeKey('),
+    edit('core/durable/apply.ts', 'if (once !== undefined || needsRow)', 'if (needsRow)'),
   ),
 ]

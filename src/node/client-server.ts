@@ -1,5 +1,6 @@
 /** Wires up and opens the client server of one thread. */
 
+import { hasClusterVersion } from '../actors/options.ts'
 import { dashboardPages } from '../api/admin/dashboard.ts'
 import type { Check } from '../api/admin/health.ts'
 import { publicPages } from '../api/admin/pages.ts'
@@ -15,6 +16,7 @@ import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
+import { VERSION_0_3 } from '../base/versions.ts'
 import type { Roster } from '../core/membership/roster.ts'
 import { Http2Transport } from '../rpc/h2/transport.ts'
 import type { HttpGuard } from '../rpc/http.ts'
@@ -30,6 +32,7 @@ import {
 } from './access-control.ts'
 import { type BackupThread, backupDeps } from './backup/wiring.ts'
 import type { ClientUrls } from './cluster/client-urls.ts'
+import type { RosterAccess } from './cluster/roster-channel.ts'
 import { packageFile } from './config/own-files.ts'
 import { startEtcdAuth } from './etcd-auth.ts'
 import { ticketContacts } from './join/contacts.ts'
@@ -108,7 +111,7 @@ export async function startClientServer(
   spec: NodeSpec,
   shard: number,
   ready: ReadyShard,
-  thread: BackupThread & { readonly memory: MemoryBudget },
+  thread: BackupThread & Pick<RosterAccess, 'confirmedRoster'> & { readonly memory: MemoryBudget },
 ): Promise<NodeClientServer> {
   const { roster } = thread
   const { tree, client } = spec
@@ -135,6 +138,7 @@ export async function startClientServer(
       timeoutMs: routerTimeoutMs(tree),
       hasFlare: tree.flare !== undefined,
       secrets: spec.tokens.secrets,
+      isUpgrading: () => !hasClusterVersion(thread, VERSION_0_3),
     }),
     deployRefusal: spec.deployed.refusal,
     policy,

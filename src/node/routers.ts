@@ -56,16 +56,17 @@ interface ActorServiceOptions {
   readonly hasFlare: boolean
   readonly secrets: readonly string[]
   readonly catalog: Catalog
+  isUpgrading?(): boolean
 }
 
 export function actorServiceDeps(
   external: ExternalCaller,
   options: ActorServiceOptions,
 ): ActorServiceDeps {
-  const { node, timeoutMs, catalog, secrets } = options
+  const { node, timeoutMs, catalog, secrets, isUpgrading } = options
   return {
     durable: options.hasFlare
-      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog })
+      ? DurableRouter.create(external, { node, timeoutMs, kinds: catalog, isUpgrading })
       : undefined,
     catalog,
     secrets,

@@ -11,7 +11,7 @@ import {
   resultHandler,
   z,
 } from 'plasma-cluster/actors'
-import { advance, beginJournal, type Settings, sizeOf } from './driver.ts'
+import { advance, beginJournal, type Settings, SMALL_BYTES, sizeOf } from './driver.ts'
 import { Execution } from './execution.ts'
 import type { End } from './journal.ts'
 import { checkOptions, MAX_DELAY_MS } from './options.ts'
@@ -162,6 +162,7 @@ const signal =
     if (state.status === 'none') context.setTimer('expire', workflow.keepMs)
     else if (!isLive(state)) return false
     const stored = { ...store(schema, value), atMs: context.nowMs }
+    if (sizeOf(stored) > SMALL_BYTES) throw new RangeError(`the signal ${name} exceeds 64 KiB`)
     context.collections.signals.put([name, ++state.lastSignal], stored)
     advance(workflow, state, context, { spentBytes: sizeOf(value) })
     return true

@@ -31,6 +31,10 @@ const TASK_BYTES = 400
 const MAX_CANCELS = 32
 /** It must fit in the reply of `status`. */
 const MAX_OUTCOME_BYTES = 62_000
+/** An input of 1 MiB in the journal, whose rows escape it again. */
+const MAX_INPUT_LINE_BYTES = 2_100_000
+/** A handler reads one signal of each name, and the tasks that it cancels. So only one of all those may be larger. */
+export const SMALL_BYTES = 65_536
 const MAX_MESSAGE_LENGTH = 1000
 const MAX_STACK_LENGTH = 1500
 const SHOWN_STEPS = 10
@@ -56,7 +60,7 @@ export function beginJournal(
   const { journal } = context.collections
   strictJson(input, 'input')
   const line = lineOf({ entry: 'input', ...store(workflow.input, input) })
-  if (sizeOf(line) > 2 * MAX_OUTCOME_BYTES)
+  if (sizeOf(line) > MAX_INPUT_LINE_BYTES)
     throw new RangeError('the input is too large; keep the data in an actor, and pass its key')
   journal.clear()
   append(journal, [line])
@@ -154,6 +158,7 @@ class Driver {
       this.#context.cancel(task)
       this.#cancelled.add(step)
       this.#spentBytes += this.#taskBytes + sizeOf(step.id)
+      if (step.start?.isLarge) return
     }
   }
 
@@ -201,12 +206,13 @@ class Driver {
     const atMs = this.#context.nowMs
     const begun = command.begin(this.#context, [this.#state.journal, id])
     const start = { entry: 'start', id, atMs, type, target, input: summarize(input) } as const
+    const bytes = sizeOf([id, target, input])
     // Messages have half the space of rows.
-    this.#spentBytes += this.#taskBytes + (type === 'run' ? 1 : 2) * sizeOf([id, target, input])
+    this.#spentBytes += this.#taskBytes + (type === 'run' ? 1 : 2) * bytes
     if ('value' in begun) {
       this.#record(start)
       this.#record({ entry: 'end', id, atMs, value: begun.value })
-    } else this.#record({ ...start, ...begun })
+    } else this.#record({ ...start, ...begun, ...(bytes > SMALL_BYTES && { isLarge: true }) })
   }
 
   #stop({ id, onStop }: Start): void {

@@ -23,6 +23,8 @@ export interface Start {
   readonly input?: unknown
   /** The ID of its effect or request. */
   readonly task?: number
+  /** That task has a large input. */
+  readonly isLarge?: boolean
   readonly dueMs?: number
   /** The message to send if it is stopped. */
   readonly onStop?: ActorId & { readonly handler: string; readonly input?: unknown }
@@ -50,7 +52,7 @@ const PAGE_ROWS = 32
 
 export const lineOf = (entry: Entry): string => `${stringifyJson(entry)}\n`
 
-export function parseLines(text: string): Entry[] {
+function parseLines(text: string): Entry[] {
   const lines = text.split('\n').slice(0, -1)
   return lines.map((line) => parseJson(line) as Entry)
 }

@@ -37,6 +37,7 @@ const INPUTS: readonly { value?: unknown; text?: string; error?: RegExp }[] = [
   { value: new Map([[1, 2]]), error: /input is an instance of Map/ },
   { value: 1790000000000000123n, text: '1790000000000000123', error: /input is .*string/ },
   { value: [Number.POSITIVE_INFINITY], text: '[1e999]', error: /input\[0\] is .*string/ },
+  { text: '{"$bytes": "AQ"}', error: /input\.\$bytes must be base64/ },
   { text: '{"a": 1, "a": 2}', error: /input\.a appears twice/ },
 ]
 
@@ -127,6 +128,7 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
       ['inspect inbox a', 0, inspected, AS_TERMINAL],
       ['discard inbox a', 1, /or --all/],
       ['call inbox b receive "z"', 3, /with closed: cannot take z\nplasma: data: {"text":"z"}/],
+      ['call inbox a echo {"$bytes":"AQ=="}', 0, /^{"\$bytes":"AQ=="}\n$/],
       ['call inbox a crash --idempotency-key k --json', 3, /"reason":"key-reused"/],
       ['subscribe inbox a --after 7', 2, /event/],
     ]

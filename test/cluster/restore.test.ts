@@ -8,6 +8,7 @@ import { after, before, describe, it, type TestContext } from 'node:test'
 import { connect as connectFlare, textOf } from '../../src/client/flaredb/index.ts'
 import { connect } from '../../src/client/index.ts'
 import { bankAccount } from '../support/bank-actors.ts'
+import { blob, largestBytes } from '../support/blob-actors.ts'
 import { runProgram } from '../support/child.ts'
 import { TestCluster, until } from '../support/cluster.ts'
 import { ETCDCTL, unlessEtcd } from '../support/etcd.ts'
@@ -15,12 +16,17 @@ import { createFirstAdministrator, startIamCluster } from '../support/iam-cluste
 import { PLASMA } from '../support/program.ts'
 
 const WAIT_MS = 60_000
-const ACTORS = `actors=["${join(import.meta.dirname, '../support/bank-actors.ts')}"]`
+const FILES = ['bank', 'blob'].map((name) =>
+  join(import.meta.dirname, `../support/${name}-actors.ts`),
+)
+const ACTORS = `actors=${JSON.stringify(FILES)}`
+const BLOB = largestBytes()
 const ACCOUNTS = ['a', 'b', 'c', 'd']
 /** No account can run out, so every transfer succeeds. */
 const BALANCE = 1_000_000
 const TOTAL = ACCOUNTS.length * BALANCE
 
+const isBlob = (value: Uint8Array | undefined) => !!value && Buffer.compare(value, BLOB) === 0
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)
 const amountOf = ({ value }: { value: Uint8Array }): number => Number(textOf(value))
 
@@ -118,6 +124,26 @@ describe('a backup under load', { timeout: 300_000 }, () => {
     assert.equal(saved.code, 0, saved.stderr)
   }
 
+  /** Through every node, so that some cross a link. */
+  async function uploadBlobs({ endpoints }: TestCluster, { client }: Bank): Promise<void> {
+    const headers = { authorization: `Bearer ${apiKey}` }
+    const body = JSON.stringify({ $bytes: Buffer.from(BLOB).toString('base64') })
+    for (const endpoint of endpoints) {
+      const post = (handler: string, body: string) =>
+        fetch(`http://${endpoint}/v1/actors/blob/http/${handler}`, {
+          method: 'POST',
+          headers,
+          body,
+        })
+      assert.equal((await post('upload', body)).status, 204)
+      assert.ok((await (await post('download', '"input"')).text()) === body)
+    }
+    const actor = client.actor(blob, 'client')
+    await Promise.all(endpoints.map(() => actor.upload(BLOB)))
+    const copies = await Promise.all(Array.from({ length: 48 }, () => actor.download('input')))
+    assert.ok(copies.every(isBlob))
+  }
+
   before(async () => {
     const iam = await startIamCluster({ sets: ['shards=0', ACTORS] })
     const { cluster } = iam
@@ -127,6 +153,7 @@ describe('a backup under load', { timeout: 300_000 }, () => {
       bank = new Bank(cluster, apiKey)
       const { client, db, transfers } = bank
       await bank.open()
+      await uploadBlobs(cluster, bank)
       const { id: lease } = await client.lease.grant(600)
       await client.kv.put('leased', 'v', { lease })
       await cluster.invite(0, '--role', 'store')
@@ -179,6 +206,8 @@ describe('a backup under load', { timeout: 300_000 }, () => {
     assert.notEqual(clusterId, old.clusterId)
     for (let i = nodes - 1; i >= 0; i--) await cluster.startNode(i)
     await bank.check()
+    for (const key of ['http', 'client'])
+      assert.ok(isBlob(await bank.client.actor(blob, key).download('input')))
     const { revision, kvs } = await bank.client.kv.get('after the backup')
     assert.ok(kvs.length === 0 && revision > old.revision)
     assert.ok((await bank.db.timestamps(1)).first > old.timestamp)

@@ -8,6 +8,7 @@ import { DurableRouter } from '../../src/api/durable/router.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
 import { parseJson, stringifyJson } from '../../src/base/json.ts'
+import { VERSION_0_3 } from '../../src/base/versions.ts'
 import type { ActorTask } from '../../src/client/index.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import type {
@@ -63,6 +64,7 @@ export class DurableWorld extends FlareWorld {
       node,
       timeoutMs: 15_000,
       kinds: this.routerKinds,
+      isUpgrading: () => this.cluster.roster(node).clusterVersion < VERSION_0_3,
     })
     return this.cluster.resolve(new Promise((resolve) => send(router, resolve)), 60_000)
   }
@@ -87,7 +89,7 @@ export class DurableWorld extends FlareWorld {
   }
 
   /** Sends the calls together, and returns their outcomes in the same order. */
-  async sendAll(calls: readonly ActorCall[]): Promise<ActorOutcome<CallResult>[]> {
+  async sendAll(calls: readonly ActorCall[], node?: NodeName): Promise<ActorOutcome<CallResult>[]> {
     const outcomes: ActorOutcome<CallResult>[] = []
     const all = await this.request<typeof outcomes>((router, done) => {
       let pending = calls.length
@@ -97,7 +99,7 @@ export class DurableWorld extends FlareWorld {
           if (--pending === 0) done({ ok: true, value: outcomes })
         })
       }
-    })
+    }, node)
     return unwrap(all)
   }
 

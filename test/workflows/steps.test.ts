@@ -64,6 +64,30 @@ describe('a run', () => {
     assert.deepEqual(result, [value, true])
   })
 
+  it('takes an input of 1 MiB, passes it through steps, and cancels many such steps', async () => {
+    // The journal escapes each of these twice.
+    const text = '"'.repeat(520_000)
+    const code: Code = function* (flow, value) {
+      const output = yield* flow.run('echo', work, { value })
+      const slow = Array.from({ length: 6 }, (_, i) => [
+        i,
+        flow.run('slow', work, { value, ms: DAY / 2 }),
+      ])
+      yield* flow.race('race', { ...Object.fromEntries(slow), soon: flow.sleep('soon', MINUTE) })
+      return output === text
+    }
+    await play(
+      code,
+      async ({ run, sleep }) => {
+        await run.start(text)
+        await assert.rejects(run.go(text), /the signal go exceeds 64 KiB/)
+        await sleep(2 * MINUTE)
+        assert.equal((await run.status()).value, true)
+      },
+      { mayPark: true },
+    )
+  })
+
   it('sleeps for a time, or until one', async () => {
     const minutes = await resultOf(function* (flow) {
       const startMs = yield* flow.now()

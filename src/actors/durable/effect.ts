@@ -26,7 +26,7 @@ export interface EffectOptions<
   /** Shown in logs and metrics, and names its fake in a simulation. */
   readonly name: Name
   readonly input: Input
-  /** Only what this schema returns is stored, up to 64 KiB. Otherwise the result has the reason `invalid-output`. */
+  /** Only what this schema returns is stored, up to 1 MiB. Otherwise the result has the reason `invalid-output`. */
   readonly output: Output
   /** Per attempt. Default: 30 000. */
   readonly timeoutMs?: number

@@ -25,6 +25,7 @@ import {
   parseRow,
 } from '../../core/durable/keys.ts'
 import {
+  checkOldSize,
   checkSize,
   MAX_IDEMPOTENCY_KEY_BYTES,
   MAX_INPUT_BYTES,
@@ -66,6 +67,8 @@ export interface DurableRouterOptions {
   readonly timeoutMs: number
   /** The durable kinds that this node has loaded. */
   readonly kinds: readonly Kind[] | Catalog
+  /** Whether the cluster version is below 22, so that an actor's node may be unable to read a large input. */
+  readonly isUpgrading?: (() => boolean) | undefined
 }
 
 export interface ClientCall extends ActorCall {
@@ -84,7 +87,7 @@ export interface ListRequest extends ListOptions {
 type Kind = KindAccess & { readonly collections: object }
 
 /** What the views of a router share. */
-interface Shared extends CallDeps {
+interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading'> {
   known(): KnownKinds<Kind>
   readonly subscriptions: Subscriptions
 }
@@ -108,7 +111,7 @@ export class DurableRouter {
   }
 
   static create(external: ExternalCaller, options: DurableRouterOptions): DurableRouter {
-    const { node, timeoutMs } = options
+    const { node, timeoutMs, isUpgrading } = options
     const clients = createClients(external, node)
     const [catalog, list] =
       'current' in options.kinds ? [options.kinds, []] : [undefined, options.kinds]
@@ -120,7 +123,10 @@ export class DurableRouter {
       (kind, record) => checkStoredIam(kind, known().kinds.get(kind), record),
     )
     const batcher = new CallBatcher(clients)
-    return new DurableRouter({ clients, catalog, known, batcher, subscriptions }, timeoutMs)
+    return new DurableRouter(
+      { clients, catalog, known, batcher, subscriptions, isUpgrading },
+      timeoutMs,
+    )
   }
 
   get timeoutMs(): number {
@@ -163,7 +169,8 @@ export class DurableRouter {
     const once = onceOf(request, principal)
     const call = { actor, handler, input, id, access, principal, once, deployment }
     const isQuery = roleOf(definition, handler) === 'query'
-    this.#begin(checkCall(request), done, (backoff) =>
+    const tooEarly = this.#shared.isUpgrading?.() ? checkOldSize('the input', input) : undefined
+    this.#begin(checkCall(request) ?? tooEarly, done, (backoff) =>
       new PendingCall(this.#shared, call, isQuery, backoff, done).start(),
     )
   }

@@ -2,8 +2,8 @@
 
 import { deleteState, endLife, isFormer } from './deletion.ts'
 import { DELETE, DISCARD, isRepair, type RoutedCall } from './iam.ts'
-import { keyRow } from './keys.ts'
-import { RETENTION_MS } from './limits.ts'
+import { hashOfCall, keyRow } from './keys.ts'
+import { isLarge, RETENTION_MS } from './limits.ts'
 import { type Delivery, nextSequence, sentMsOf } from './outbox.ts'
 import { type ActorRecord, exists, keyRecord, type PendingTimer } from './record.ts'
 import {
@@ -23,6 +23,9 @@ import { addTask, NEW_TASK, takeDeadLetter } from './tasks.ts'
 import type { ActorId, CallResult } from './types.ts'
 
 const MISSED = { type: 'missed' } as const
+
+/** What a session has instead of a large reply, which has a row of its own. It is not JSON. */
+const IN_ROW = { type: 'returned', reply: '$' } as const
 
 const SESSION_EXPIRED: Rejected = {
   type: 'rejected',
@@ -64,6 +67,7 @@ export function applyCall(
   const table = tableWith(id.session, before, environment)
   if (environment.rows.hasMissed) return { record: before, outcome: MISSED }
   const known = lookUpResult(table, id)
+  if (isInRow(known)) return { record: before, outcome: lookUpLargeReply(call, environment) }
   if (known !== 'new') {
     environment.mark(known === 'expired' ? 'durable.session-expired' : 'durable.duplicate-call')
     return { record: before, outcome: known === 'expired' ? SESSION_EXPIRED : known }
@@ -73,14 +77,27 @@ export function applyCall(
   const applied = (isRepair(handler) ? repair : run)(before, invocation, environment)
   const { record, outcome } = applied
   if (outcome.type === 'rejected' || outcome.type === 'missed') return applied
-  if (once !== undefined) storeKey(once, outcome, environment)
-  const added = addResult(table, id, outcome, environment.limits, inlineBytes(environment))
+  const needsRow = outcome.type === 'returned' && isLarge(outcome.reply)
+  if (once !== undefined || needsRow) storeKey(keyOf(call), outcome, environment)
+  const result = needsRow ? IN_ROW : outcome
+  const added = addResult(table, id, result, environment.limits, inlineBytes(environment))
   const stored = storeTable(added, record, environment)
   const evictMs = record.evictMs === undefined ? undefined : nextEvictMs(environment)
   return { record: { ...stored, evictMs }, outcome }
 }
 
 type Once = NonNullable<RoutedCall['once']>
+
+const keyOf = ({ once, id }: RoutedCall): Once => once ?? { hash: hashOfCall(id), checksum: '' }
+
+const isInRow = (known: ReturnType<typeof lookUpResult>): boolean =>
+  typeof known === 'object' && known.type === 'returned' && known.reply === IN_ROW.reply
+
+function lookUpLargeReply(call: RoutedCall, environment: Environment): Applied['outcome'] {
+  const found = lookUpKey(keyOf(call), environment)
+  // The call was applied, so no other error may suggest that it was not.
+  return found === undefined || found === KEY_REUSED ? SESSION_EXPIRED : found
+}
 
 function lookUpKey({ hash, checksum }: Once, environment: Environment) {
   const { rows, nowMs } = environment

@@ -9,7 +9,7 @@ import { hasOverflow } from './outbox.ts'
 import { type ActorRecord, actorRecord, recordBytes } from './record.ts'
 import { expiryMsOf } from './session-rows.ts'
 
-/** With the largest changes of one more handler, a commit stays below FlareDB's limit for a write. */
+/** With the largest changes of one more handler, a commit stays below FlareDB's limit for it. */
 const BATCH_BYTES = 176 * 1024
 const ROW_BYTES = 48
 const MAX_RETRY_FACTOR = 10

@@ -6,6 +6,7 @@
  *     kind/key \0 d id               a dead letter
  *     kind/key \0 e number           an event
  *     kind/key \0 k hash             the result of a call with an idempotency key
+ *     kind/key \0 k $ call           the large reply of any other call
  *     kind/key \0 o number           messages that did not fit in the actor's outbox
  *     kind/key \0 q name \0 due id   an entry of a queue of tasks
  *     kind/key \0 r id key           a row of one of the actor's collections
@@ -19,8 +20,15 @@
  */
 
 import { type Bytes, type KeyText, keyText } from '../../base/bytes.ts'
-import { checkSize, MAX_ACTOR_KEY_BYTES, MAX_NAME_LENGTH, utf8Length } from './limits.ts'
-import type { ActorId } from './types.ts'
+import {
+  checkSize,
+  LARGE_REPLY_MS,
+  MAX_ACTOR_KEY_BYTES,
+  MAX_NAME_LENGTH,
+  RETENTION_MS,
+  utf8Length,
+} from './limits.ts'
+import type { ActorCall, ActorId } from './types.ts'
 
 const NUMBER_DIGITS = 14
 const TYPES = {
@@ -77,6 +85,10 @@ export const eventRow = (actor: KeyText, number: number): KeyText => `${actor}\0
 
 export const keyRow = (actor: KeyText, hash: string): KeyText => `${actor}\0k${hash}`
 
+/** Takes the place of the hash for a call without an idempotency key. */
+export const hashOfCall = ({ session, sequence }: ActorCall['id']): string =>
+  `$${session.toString(16)}-${sequence}`
+
 export const sessionRow = (actor: KeyText, id: bigint): KeyText =>
   `${actor}\0s${id.toString(16).padStart(16, '0')}`
 
@@ -90,10 +102,12 @@ export const parseQueueRow = (row: KeyText) => ({
   id: Number.parseInt(row.slice(-NUMBER_DIGITS), 16),
 })
 
-/** Events and the results under idempotency keys, which FlareDB deletes after their retention. */
-export function expires(row: KeyText): boolean {
+/** When FlareDB deletes an event or the result of a call. 0 for the other rows. */
+export function ttlMsOf(row: KeyText): number {
   const end = row.indexOf('\0')
-  return end >= 0 && (row[end + 1] === 'e' || row[end + 1] === 'k')
+  if (end < 0) return 0
+  if (row.startsWith('k$', end + 1)) return LARGE_REPLY_MS
+  return row[end + 1] === 'e' || row[end + 1] === 'k' ? RETENTION_MS : 0
 }
 
 /** The rows of one collection. Their keys continue `from`. */

@@ -1,4 +1,4 @@
-/** The limits of durable actors. Together they keep an actor's record below FlareDB's 1 MiB per value. */
+/** The limits of durable actors. Together they keep an actor's record below 1 MiB, and a commit within a log entry. */
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -6,13 +6,17 @@ const MIB = 1024 * KIB
 /** Kinds, handlers and timers. */
 export const MAX_NAME_LENGTH = 63
 export const MAX_ACTOR_KEY_BYTES = 512
-/** As JSON text. */
-export const MAX_INPUT_BYTES = 64 * KIB
-export const MAX_REPLY_BYTES = 64 * KIB
+/** Of calls and effects, as JSON text. */
+export const MAX_INPUT_BYTES = MIB
+export const MAX_REPLY_BYTES = MIB
+/** A larger value never enters a record, and needs cluster version 22. */
+export const SMALL_VALUE_BYTES = 64 * KIB
+/** An input or a reply between actors. It waits in its sender's record, which every commit rewrites. */
+export const MAX_MESSAGE_BYTES = SMALL_VALUE_BYTES
 /** What a handler attaches to an effect or a request, and the data of an `ApplicationError`. */
 export const MAX_DATA_BYTES = 16 * KIB
-/** A reply or an error, with that data. */
-export const MAX_RESULT_BYTES = 96 * KIB
+/** What a result adds to its value: that data, and its other fields. */
+export const RESULT_EXTRA_BYTES = 32 * KIB
 export const MAX_EVENT_BYTES = 64 * KIB
 export const MAX_IDEMPOTENCY_KEY_BYTES = 256
 export const MAX_PRINCIPAL_BYTES = 2048
@@ -35,17 +39,21 @@ export const MAX_STACK_BYTES = 1500
 export const MAX_QUEUES = 64
 /** How long events, and the results of calls with an idempotency key, are kept. */
 export const RETENTION_MS = 24 * 60 * 60 * 1000
+/** How long any other large reply is kept for retries. */
+export const LARGE_REPLY_MS = 20 * 60 * 1000
 
 /** Per actor. */
 export const MAX_COLLECTIONS = 32
 export const MAX_ROW_KEY_BYTES = 512
 /** A row's value as JSON text. */
-export const MAX_ROW_BYTES = 64 * KIB
-/** What one handler may touch in its collections, tasks and events. Keys count as bytes too. */
+export const MAX_ROW_BYTES = MIB
+/** What one handler may touch in its collections, tasks, events and large reply. Keys count as bytes too. */
 export const ROW_LIMITS = {
   read: { rows: 10_000, bytes: 4 * MIB },
-  write: { rows: 2048, bytes: 256 * KIB },
+  write: { rows: 2048, bytes: 2 * MIB + 256 * KIB },
 } as const
+/** What it may write before cluster version 22. */
+export const SMALL_WRITE_BYTES = 256 * KIB
 /** How often a handler is run in order to find out which rows it needs. */
 export const MAX_RUNS = 256
 
@@ -53,8 +61,9 @@ export const MAX_RUNS = 256
 export const MAX_SESSION_RESULTS = 256
 export const MAX_RESULTS = 2048
 
-/** The replies to one request must fit in a frame. */
 export const MAX_CALLS_PER_REQUEST = 48
+/** The replies to one request must fit in a frame, so they end with the one that reaches this size. */
+export const RESPONSE_BYTES = 2 * MIB
 export const MAX_DELIVERIES_PER_REQUEST = 128
 export const MAX_MESSAGES_PER_DELIVERY = 64
 /** A request, or a delivery, ends with the item that reaches this size. */
@@ -139,6 +148,17 @@ export function checkSize(what: string, text: string, maxBytes: number): string 
   if (3 * text.length <= maxBytes) return undefined
   const bytes = utf8Length(text)
   return bytes > maxBytes ? `${what} has ${bytes} bytes; the limit is ${maxBytes}` : undefined
+}
+
+export const isLarge = (text: string): boolean =>
+  3 * text.length > SMALL_VALUE_BYTES && utf8Length(text) > SMALL_VALUE_BYTES
+
+export const UNTIL_FINALIZED = 'until the upgrade is finalized; run plasma upgrade finalize'
+
+/** Like `checkSize`, for a cluster in which Plasma 0.2.0 may still run. */
+export function checkOldSize(what: string, text: string): string | undefined {
+  const error = checkSize(what, text, SMALL_VALUE_BYTES)
+  return error && `${error} ${UNTIL_FINALIZED}`
 }
 
 /** Shortens a text to `MAX_ERROR_LENGTH` characters. */

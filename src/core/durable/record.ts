@@ -24,11 +24,11 @@ import {
   MAX_EVENT_BYTES,
   MAX_FAILURES,
   MAX_INPUT_BYTES,
+  MAX_MESSAGE_BYTES,
   MAX_NAME_LENGTH,
   MAX_QUEUES,
   MAX_REPEAT_BYTES,
   MAX_REPLY_BYTES,
-  MAX_RESULT_BYTES,
   MAX_RESULTS,
   MAX_ROW_BYTES,
   MAX_SENDS,
@@ -37,6 +37,7 @@ import {
   MAX_STATE_BYTES,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
+  RESULT_EXTRA_BYTES,
 } from './limits.ts'
 import type { ActorId, ActorSnapshot, CallResult, Exception } from './types.ts'
 
@@ -49,7 +50,7 @@ export const actorIdSchema: Schema<ActorId> = struct({
   kind: nameSchema,
   key: text(MAX_ACTOR_KEY_BYTES),
 })
-export const resultSchema = text(MAX_RESULT_BYTES)
+export const resultSchema = text(MAX_REPLY_BYTES + RESULT_EXTRA_BYTES)
 export const callResults = {
   returned: struct({ reply: text(MAX_REPLY_BYTES) }),
   threw: struct<Exception>({
@@ -64,7 +65,7 @@ const callResultSchema: Schema<CallResult> = union('type', callResults)
 export const messageFields = {
   /** Empty for a reply. Its input is then the outcome of the request. */
   handler: nameSchema,
-  input: resultSchema,
+  input: text(MAX_MESSAGE_BYTES + RESULT_EXTRA_BYTES),
   /** Of a request and its reply: the ID of the requester's task. Otherwise 0. */
   task: count,
 }

@@ -197,7 +197,7 @@ test('an effect whose output cannot be stored is not run again', async () => {
     secrets: ['TOKEN', 'PIN'],
   })
   const cases = [
-    ['x'.repeat(100_000), /has 100002 bytes; the limit is 65536/],
+    ['x'.repeat(1_100_000), /has 1100002 bytes; the limit is 1048576/],
     [5, /output: Invalid input/],
     [new Date(0), /an instance of Date/],
     ['Bearer s3cret/key', /contains the secret TOKEN/],

@@ -132,7 +132,7 @@ test('invalid requests and evicted sessions get their error codes', async () => 
     [{ handler: 'toString' }, 'not-found'],
     [{ input: '1' }, 'invalid'],
     [{ input: '{' }, 'invalid'],
-    [{ input: JSON.stringify('x'.repeat(70_000)) }, 'invalid'],
+    [{ input: JSON.stringify('x'.repeat(2 ** 20)) }, 'invalid'],
     [{ id: { ...call.id, session: future } }, 'invalid'],
     [{}, 'ok'],
   ] as const) {

@@ -95,7 +95,7 @@ test('a handler that breaks a rule fails with a message that names the rule', ()
     [() => assert.fail('x'.repeat(9000)), /^x{499}…$/],
     [() => Promise.reject(new Error('unhandled')), /a.run returned a promise/],
     [() => Number.NaN, /^reply is NaN/],
-    [() => 'é'.repeat(33_000), /the reply has 66002 bytes; the limit is 65536/],
+    [() => 'é'.repeat(530_000), /the reply has 1060002 bytes; the limit is 1048576/],
     [(value) => void Object.assign(value, { any: new Map() }), /state.any is an instance of Map/],
     [(value) => void Object.assign(value, { any: value }), /circular/],
     [(value) => void Object.assign(value, { any: 'x'.repeat(270_000) }), /the state has \d+ bytes/],

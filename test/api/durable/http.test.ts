@@ -168,7 +168,7 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
           ['400 invalid', 'a/note', '1'],
           ['400 invalid', 'a/note', Buffer.from([0x22, 0xff, 0x22])],
           ['400 invalid', 'a/note', '['.repeat(60_000)],
-          ['413 invalid', 'a/note', `"${'x'.repeat(70_000)}"`],
+          ['413 invalid', 'a/note', `"${'x'.repeat(2 ** 20)}"`],
           ['400 invalid', '%ff/who'],
           ['400 invalid', '%/who'],
           ['400 invalid', 'a%00/who'],

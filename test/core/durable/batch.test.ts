@@ -11,7 +11,10 @@ import {
   overflowRecord,
 } from '../../../src/core/durable/record.ts'
 import { addResult, evict } from '../../../src/core/durable/sessions.ts'
-import { MAX_VALUE_BYTES, MAX_WRITE_BYTES } from '../../../src/core/flaredb/region/limits.ts'
+import {
+  MAX_RESERVED_WRITE_BYTES,
+  MAX_VALUE_BYTES,
+} from '../../../src/core/flaredb/region/limits.ts'
 import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 
 const NOW = 2 ** 41
@@ -87,7 +90,7 @@ test("the largest record and the largest batch are within FlareDB's limits", () 
   batch.write('a/0\0o0', overflowRecord.encode(largest.outbox.slice(limits.MAX_SENDS)))
   let bytes = 0
   for (const [row, value] of batch.finish(NOW, 1000)) bytes += row.length + (value?.length ?? 0)
-  assert.ok(bytes > MAX_VALUE_BYTES && bytes <= MAX_WRITE_BYTES, `${bytes} bytes`)
+  assert.ok(bytes > 3 * MAX_VALUE_BYTES && bytes <= MAX_RESERVED_WRITE_BYTES, `${bytes} bytes`)
 })
 
 test('an index entry moves only to an earlier time or when it is used up, and never into the past', () => {

@@ -285,7 +285,21 @@ deployments:
     - checksum: text 63
       result:
         (union):
-          returned: { (tag): 0, reply: text 65536 }
+          returned: { (tag): 0, reply: text 1048576 }
+          threw:
+            (tag): 1
+            name: text 63
+            message: text 500
+            code: { (optional): text 63 }
+            data: { (optional): text 16384 }
+      atMs: count
+"durable actor: large reply":
+  (sample): { (key): "kind/kÃ©\0k$c-13", (value): "0x0193a274319200a2743203" }
+  (schemas):
+    - checksum: text 63
+      result:
+        (union):
+          returned: { (tag): 0, reply: text 1048576 }
           threw:
             (tag): 1
             name: text 63
@@ -361,7 +375,7 @@ deployments:
               result:
                 (optional):
                   (union):
-                    returned: { (tag): 0, reply: text 65536 }
+                    returned: { (tag): 0, reply: text 1048576 }
                     threw:
                       (tag): 1
                       name: text 63
@@ -397,7 +411,7 @@ deployments:
   (sample):
     (key): "kind/kÃ©\0r0000000000000ctsÃ©\0ÿ\0n@\aÿÿÿÿÿÿnÀ\0\0\0\0\0\0\0"
     (value): "0x019201a27432"
-  (schemas): [ { version: count, json: text 65536 } ]
+  (schemas): [ { version: count, json: text 1048576 } ]
 "durable actor: session":
   (sample):
     (key): "kind/kÃ©\0s000000000000000c"
@@ -412,7 +426,7 @@ deployments:
             result:
               (optional):
                 (union):
-                  returned: { (tag): 0, reply: text 65536 }
+                  returned: { (tag): 0, reply: text 1048576 }
                   threw:
                     (tag): 1
                     name: text 63
@@ -429,7 +443,7 @@ deployments:
     - id: count
       type: { (one of): { effect: 0, request: 1, result: 2, message: 3, timer: 4 } }
       handler: text 63
-      input: text 98304
+      input: text 1081344
       data: text 16384
       peer: { (optional): { kind: text 63, key: text 512 } }
       attempts: count

@@ -209,14 +209,14 @@
       task: count
       attempt: count
       afterMs: { (optional): count }
-      text: text 98304
+      text: text 1081344
 (actor durable-host):
   (placement): each-shard user
   (message attempt-ended):
     token: count
     result:
       (union):
-        returned: { (tag): 0, reply: text 65536 }
+        returned: { (tag): 0, reply: text 1048576 }
         threw:
           (tag): 1
           name: text 63
@@ -277,7 +277,7 @@
         (list 48):
           actor: { kind: text 63, key: text 512 }
           handler: text 63
-          input: text 65536
+          input: text 1048576
           id: { session: id, sequence: count, ackedBelow: count }
           access: { (optional): { permission: text 256, lacksProject: bool } }
           principal: { (optional): text 2048 }
@@ -287,7 +287,7 @@
       (list 48):
         (optional):
           (union):
-            returned: { (tag): 0, reply: text 65536 }
+            returned: { (tag): 0, reply: text 1048576 }
             threw:
               (tag): 1
               name: text 63
@@ -421,7 +421,7 @@
           task: count
           attempt: count
           afterMs: { (optional): count }
-          text: text 98304
+          text: text 1081344
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"
@@ -3620,7 +3620,7 @@
         (list 48):
           actor: { kind: text 63, key: text 512 }
           handler: text 63
-          input: text 65536
+          input: text 1048576
           id: { session: id, sequence: count, ackedBelow: count }
           access: { (optional): { permission: text 256, lacksProject: bool } }
           principal: { (optional): text 2048 }
@@ -3630,7 +3630,7 @@
       (list 48):
         (optional):
           (union):
-            returned: { (tag): 0, reply: text 65536 }
+            returned: { (tag): 0, reply: text 1048576 }
             threw:
               (tag): 1
               name: text 63
@@ -4898,7 +4898,7 @@
           task: count
           attempt: count
           afterMs: { (optional): count }
-          text: text 98304
+          text: text 1081344
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"

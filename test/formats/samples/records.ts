@@ -33,6 +33,7 @@ import {
   taskRecord,
 } from '../../../src/core/durable/record.ts'
 import type { StateChange } from '../../../src/core/flaredb/placement/records.ts'
+import { timestamp } from '../../../src/core/flaredb/region/types.ts'
 import { signCheckpoint } from '../../../src/core/iam/audit/chain.ts'
 import type { TokenChange, TokenRecordKind } from '../../../src/core/iam/token/records.ts'
 import * as keys from '../../../src/formats/iam/keys.ts'
@@ -164,6 +165,14 @@ row('durable actor: task', durableKeys.taskRow(actor, 12), taskRecord)
 row('durable actor: session', durableKeys.sessionRow(actor, 12n), sessionRecord)
 row('durable actor: event', durableKeys.eventRow(actor, 12), eventRecord)
 row('durable actor: idempotency key', durableKeys.keyRow(actor, 'hash'), keyRecord)
+row(
+  'durable actor: large reply',
+  durableKeys.keyRow(
+    actor,
+    durableKeys.hashOfCall({ session: timestamp(12n), sequence: 13, ackedBelow: 0 }),
+  ),
+  keyRecord,
+)
 records.output('durable actor: idempotency', () => ({
   call: onceOf({ handler: 'pay', input: '{"b": 1, "a": 2}', idempotencyKey: 'é' }, 'user/ada'),
   effect: idempotencyKeyOf({ kind: 'kind', key: 'ké' }, 12),

@@ -3,6 +3,7 @@
 import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
+import { strictJson } from '../../../base/json.ts'
 import { deferredValue, type Requester } from '../../../core/durable/deferred.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
@@ -10,9 +11,11 @@ import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
 import { checkActorKey, checkKind, eventRow, queueRow } from '../../../core/durable/keys.ts'
 import {
   checkSize,
+  isLarge,
   MAX_DATA_BYTES,
   MAX_EVENT_BYTES,
   MAX_INPUT_BYTES,
+  MAX_MESSAGE_BYTES,
   MAX_QUEUES,
   MAX_REPLY_BYTES,
   MAX_SEND_BYTES,
@@ -20,6 +23,7 @@ import {
   MAX_TIMER_DELAY_MS,
   MAX_TIMER_ID_BYTES,
   MAX_TIMERS,
+  utf8Length,
 } from '../../../core/durable/limits.ts'
 import { newSend, nextSequence } from '../../../core/durable/outbox.ts'
 import {
@@ -62,12 +66,14 @@ import { boundedJson, checkedJson } from './values.ts'
 /** The due time of a repeating timer that has just been set. */
 export const UNSCHEDULED = 0
 /** The part of a handler's messages that is kept for the reply to a request. */
-const REPLY_BYTES = MAX_REPLY_BYTES + 1024
+const REPLY_BYTES = MAX_MESSAGE_BYTES + 1024
 
 export interface HandlerServices {
   /** Cluster time in Unix milliseconds. */
   readonly nowMs: number
   readonly recoveredMs?: number | undefined
+  /** The cluster version is below 22, so the limits of Plasma 0.2.0 apply. */
+  readonly isUpgrading?: boolean
   /** Returns an integer in [0, bound). */
   random(bound: number): number
 }
@@ -113,6 +119,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
       definition: actor,
       actor: active,
       table: { collections, lastCollectionId, sweepFrom },
+      isUpgrading: services.isUpgrading,
       check: (isWrite) => (isWrite ? this.#checkWritable() : this.#checkOpen()),
     })
     this.collections = this.#rows.collections
@@ -141,6 +148,16 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 
   get hasMissedRows(): boolean {
     return this.#active.usedRows?.hasMissed === true
+  }
+
+  /** Encodes what the handler of a call or a request has returned. Throws if it cannot be sent or stored. */
+  encodeReply(value: unknown): string {
+    if (this.#requester !== undefined) return replyToActor(value)
+    const reply = boundedJson(value, 'reply', MAX_REPLY_BYTES)
+    this.#rows.checkUpgraded('the reply', reply)
+    const needsRow = !this.#isQuery && isLarge(reply)
+    if (needsRow) this.#rows.charge('write', '', { length: utf8Length(reply) })
+    return reply
   }
 
   /** Returns what the handler has done. From now on, the other methods throw. */
@@ -192,7 +209,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     const result =
       value instanceof Error
         ? ({ type: 'threw', ...exceptionOf(value) } as const)
-        : ({ type: 'returned', reply: boundedJson(value, 'reply', MAX_REPLY_BYTES) } as const)
+        : ({ type: 'returned', reply: replyToActor(value) } as const)
     // The requester ignores a second reply.
     this.#add(newSend({ kind, key }, '', outcomeOf(result, 'request'), id))
     this.#rows.setDeferred(requester, undefined)
@@ -206,6 +223,7 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
   readonly run = (effect: Effect, input: unknown, options: ResultOptions): number => {
     if (effect?.isEffect !== true) throw new TypeError('run needs the result of defineEffect')
     const { text } = checkedJson(input, effect.input, 'input', effect.name, MAX_INPUT_BYTES)
+    this.#rows.checkUpgraded('the input', text)
     const task = this.#newTask(options, effect)
     const queues = this.#queues ?? new Set(this.#record.queues.map(({ name }) => name))
     if (queues.size >= MAX_QUEUES - 1 && !queues.has(task.handler)) {
@@ -314,7 +332,8 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
         ) {
           throw new TypeError(`${to.kind} declares ${name}, but has no such handler; add it`)
         }
-        const { text } = checkedJson(input, schema, 'input', `${to.kind}.${name}`, MAX_INPUT_BYTES)
+        const { text } = checkedJson(input, schema, 'input', `${to.kind}.${name}`, Infinity)
+        checkMessage('the input', text)
         return add(newSend(to, name, text))
       }
     }
@@ -377,6 +396,15 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
     if (this.#closed) throw new TypeError('a context cannot be used after its handler has returned')
   }
 }
+
+function checkMessage(what: string, json: string): string {
+  const error = checkSize(what, json, MAX_MESSAGE_BYTES)
+  if (error === undefined) return json
+  throw new RangeError(`${error} between actors; send it in parts`)
+}
+
+const replyToActor = (value: unknown): string =>
+  checkMessage('the reply', strictJson(value, 'reply'))
 
 /** Returns a copy. */
 function checkRequester(requester: Requester): Requester {

@@ -4,7 +4,7 @@
  */
 
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
-import { abbreviate, MAX_REPLY_BYTES } from '../../../core/durable/limits.ts'
+import { abbreviate } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
 import type { Invocation, InvocationResult, Rejected } from '../../../core/durable/run.ts'
 import type { ActorErrorCode, RunUserCode, UserCodeLabel } from '../../../core/durable/types.ts'
@@ -15,7 +15,7 @@ import { HandlerContext, type HandlerServices, UNSCHEDULED } from './handler-con
 import { LiveState } from './live-state.ts'
 import { nextDueMs } from './repeat.ts'
 import { loadValue } from './state.ts'
-import { boundedJson, parseInput, rejectPromise } from './values.ts'
+import { parseInput, rejectPromise } from './values.ts'
 
 export interface UserCode {
   readonly kinds: ReadonlyMap<string, DurableActor>
@@ -134,8 +134,7 @@ function run(
     const result = code?.(state.begin(isQuery) as never, input.value as never, context)
     rejectPromise(name, result)
     state.endWrites()
-    if (source === 'call' || source === 'request')
-      reply = boundedJson(result, 'reply', MAX_REPLY_BYTES)
+    if (source === 'call' || source === 'request') reply = context.encodeReply(result)
   } catch (error) {
     if (context.close().incompatibility === undefined) throw error
   }

@@ -11,7 +11,14 @@ import {
 import { type CollectionTable, dropCollections } from '../../../core/durable/collections.ts'
 import { DEFERRED, deferredKey, type Requester } from '../../../core/durable/deferred.ts'
 import { collectionRange } from '../../../core/durable/keys.ts'
-import { MAX_COLLECTIONS, MAX_ROW_BYTES, ROW_LIMITS } from '../../../core/durable/limits.ts'
+import {
+  checkOldSize,
+  MAX_COLLECTIONS,
+  MAX_ROW_BYTES,
+  ROW_LIMITS,
+  SMALL_WRITE_BYTES,
+  UNTIL_FINALIZED,
+} from '../../../core/durable/limits.ts'
 import { rowRecord } from '../../../core/durable/record.ts'
 import type { TaskRows } from '../../../core/durable/tasks.ts'
 import type { Collection, CollectionDefinition, RangeOptions } from '../collection.ts'
@@ -27,6 +34,7 @@ export interface RowAccessOptions {
   readonly definition: DurableActor
   readonly actor: Pick<ActiveActor, 'row' | 'rows'>
   readonly table: CollectionTable
+  readonly isUpgrading?: boolean | undefined
   /** Throws unless the handler is running and, for a write, is not a query. */
   check(isWrite: boolean): void
 }
@@ -163,6 +171,7 @@ export class RowAccess {
     const copy = parseJson(boundedJson(value, 'value', MAX_ROW_BYTES))
     checkValue(schemas.value, copy, 'value', problem)
     const json = boundedJson(copy, 'value', MAX_ROW_BYTES)
+    this.checkUpgraded('the value', json)
     return rowRecord.encode({ version: this.#options.definition.version, json })
   }
 
@@ -175,15 +184,29 @@ export class RowAccess {
     }
   }
 
+  /** Throws a `RangeError` if a member of the cluster may be unable to read so large a value. */
+  checkUpgraded(what: string, json: string): void {
+    const error = this.#options.isUpgrading ? checkOldSize(what, json) : undefined
+    if (error !== undefined) throw new RangeError(error)
+  }
+
   /** Throws a `RangeError` once the handler has touched too much. */
-  charge(access: 'read' | 'write', key: KeyText, value: Bytes | undefined, rows = 1): void {
+  charge(
+    access: 'read' | 'write',
+    key: KeyText,
+    value: Pick<Bytes, 'length'> | undefined,
+    rows = 1,
+  ): void {
     const used = this.#used[access]
     const limit = ROW_LIMITS[access]
     used.rows += rows
     used.bytes += key.length + (value?.length ?? 0)
-    if (used.rows <= limit.rows && used.bytes <= limit.bytes) return
+    const isOld = access === 'write' && this.#options.isUpgrading
+    const maxBytes = isOld ? SMALL_WRITE_BYTES : limit.bytes
+    if (used.rows <= limit.rows && used.bytes <= maxBytes) return
+    const bytes = isOld ? `${maxBytes} bytes ${UNTIL_FINALIZED}, or` : `${maxBytes} bytes;`
     this.excess = new RangeError(
-      `a handler may ${access} at most ${limit.rows} rows and ${limit.bytes} bytes; do the rest in another call, or from a timer`,
+      `a handler may ${access} at most ${limit.rows} rows and ${bytes} do the rest in another call, or from a timer`,
     )
     throw this.excess
   }

@@ -3,8 +3,10 @@
  * and they share its time and memory. A host rejects requests until it has read its region's header.
  */
 
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import { headerRow } from '../../../core/durable/keys.ts'
-import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
+import { checkOldSize, DURABLE_LIMITS } from '../../../core/durable/limits.ts'
+import type { AttemptResult } from '../../../core/durable/types.ts'
 import type {
   RegionDescriptor,
   RegionId,
@@ -80,7 +82,8 @@ class HostActor implements Actor<HostProtocol> {
       this.#host(region, caller)?.report(reports, caller),
     'await-events': ({ region, after, waitMs }, caller) =>
       this.#host(region, caller)?.awaitEvents(after, waitMs, caller),
-    'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
+    'attempt-ended': ({ token, result }) =>
+      this.#services.effects.onEnded(token, this.#storable(result)),
     retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
     'hand-over': (_, caller) => caller.replyNow(this.#handOver()),
     'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
@@ -120,6 +123,12 @@ class HostActor implements Actor<HostProtocol> {
   inspect(): object {
     const regions = [...this.#regions].map(([id, { host }]) => [id, host?.inspect() ?? {}])
     return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
+  }
+
+  #storable(result: AttemptResult): AttemptResult {
+    if (result.type !== 'returned' || this.#services.hasClusterVersion(VERSION_0_3)) return result
+    const message = checkOldSize('the output', result.reply)
+    return message === undefined ? result : { type: 'invalid-output', message }
   }
 
   #handOver(): number {

@@ -3,6 +3,7 @@
 import { must } from '../../../base/assert.ts'
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import type { Mark } from '../../../base/marks.ts'
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
@@ -130,7 +131,8 @@ export class HostEnvironment implements Environment {
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const { actor } = queued
-    const services = { nowMs, random, recoveredMs: this.recoveredMs }
+    const isUpgrading = !this.hasClusterVersion(VERSION_0_3)
+    const services = { nowMs, random, recoveredMs: this.recoveredMs, isUpgrading }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
     const seconds = (context.stopwatchUs() - startUs) / 1e6

@@ -27,6 +27,7 @@ import { HostRequest, type Item, type RequestCaller, type RequestOptions } from 
 import { runDelivery } from './jobs.ts'
 import { MessageSender } from './message-sender.ts'
 import { NOT_READY, type RegionClient } from './region-client.ts'
+import { ResponseSize } from './response-size.ts'
 import type { Scheduler } from './scheduler.ts'
 import { WakeIndex } from './wake-index.ts'
 
@@ -105,6 +106,7 @@ export class Host {
   }
 
   call(calls: readonly RoutedCall[], caller: RequestCaller<CallOutcome>): void {
+    const response = new ResponseSize()
     const items = calls.map((call): Item<CallOutcome> => {
       const row = actorRow(call.actor)
       const asksOnly =
@@ -114,7 +116,10 @@ export class Host {
         bytes: ITEM_BYTES + row.length + call.input.length,
         isQuery: asksOnly,
         run: (batch, actor) => {
+          // A call that is left out is sent again.
+          if (!response.hasSpaceFor(call)) return undefined
           const { record, outcome } = applyCall(actor.record, call, asksOnly, this.#environment)
+          if (outcome.type === 'returned') response.add(call, outcome.reply)
           batch.needsSpace ||= record !== actor.record
           batch.setRecord(actor, record)
           return outcome.type === 'missed' ? undefined : outcome

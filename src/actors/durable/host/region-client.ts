@@ -3,8 +3,7 @@
 import { type Bytes, EMPTY, type KeyText, keyBytes, keyText } from '../../../base/bytes.ts'
 import type { Result } from '../../../base/result.ts'
 import type { RowWrites } from '../../../core/durable/batch.ts'
-import { expires } from '../../../core/durable/keys.ts'
-import { RETENTION_MS } from '../../../core/durable/limits.ts'
+import { ttlMsOf } from '../../../core/durable/keys.ts'
 import type { RowScan } from '../../../core/durable/row-cache.ts'
 import { unpackRows } from '../../../core/flaredb/region/packed-rows.ts'
 import type {
@@ -158,6 +157,6 @@ const writeOp = (
   key: keyBytes(row),
   action: value === undefined ? 'delete' : 'put',
   value: value ?? EMPTY,
-  ttlMs: value !== undefined && expires(row) ? RETENTION_MS : 0,
+  ttlMs: value === undefined ? 0 : ttlMsOf(row),
   expect,
 })

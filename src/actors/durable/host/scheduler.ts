@@ -25,6 +25,9 @@ export interface Runnable {
   load(): void
 }
 
+/** What one job counts towards its actor's limit, so that a large input does not keep out all others. */
+const MAX_JOB_SHARE_BYTES = 256 * 1024
+
 export class Scheduler {
   /** The size of all jobs on the thread. */
   jobBytes = 0
@@ -64,7 +67,7 @@ export class Scheduler {
 
   addJob(actor: ActiveActor, bytes: number): void {
     this.jobBytes += bytes
-    actor.jobBytes += bytes
+    actor.jobBytes += Math.min(bytes, MAX_JOB_SHARE_BYTES)
     if (actor.jobs++ > 0) return
     this.#busyActors++
     // An actor that was idle has saved no time.
@@ -73,7 +76,7 @@ export class Scheduler {
 
   removeJob(actor: ActiveActor, bytes: number): void {
     this.jobBytes -= bytes
-    actor.jobBytes -= bytes
+    actor.jobBytes -= Math.min(bytes, MAX_JOB_SHARE_BYTES)
     if (--actor.jobs === 0) this.#busyActors--
   }
 

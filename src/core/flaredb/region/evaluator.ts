@@ -42,6 +42,7 @@ import {
 import { checkBlocked, evaluateWrite } from './evaluate/write.ts'
 import {
   MAX_RESERVATION_MS,
+  MAX_RESERVED_WRITE_BYTES,
   MAX_TASK_BYTES,
   MAX_TASKS,
   MAX_WAITERS_PER_KEY,
@@ -49,6 +50,7 @@ import {
 } from './limits.ts'
 import { lockInfo } from './lock-table.ts'
 import type { RegionReplica } from './replica.ts'
+import { RESERVED_NAMESPACE } from './reserved-namespace.ts'
 import type { VersionRow, VersionSpan } from './rows.ts'
 import { earlierTs, laterTs, MAX_TS, NO_TS } from './timestamps.ts'
 import type {
@@ -338,8 +340,10 @@ export class Evaluator {
 
   #checkAdmission({ command, bytes, keyTexts }: Task): RegionError | undefined {
     if (this.#frozen) return NOT_READY
-    if (bytes > MAX_WRITE_BYTES) return { reason: 'too-large' }
     const { descriptor } = this.#replica
+    const isReserved = descriptor.namespace === RESERVED_NAMESPACE.id
+    if (bytes > (isReserved ? MAX_RESERVED_WRITE_BYTES : MAX_WRITE_BYTES))
+      return { reason: 'too-large' }
     if (!keysOf(command).every((key) => containsKey(descriptor, key))) return STALE_EPOCH
     const full =
       this.#tasks.size >= MAX_TASKS ||

@@ -9,6 +9,8 @@ export const MAX_KEY_BYTES = 8 * 1024
 export const MAX_VALUE_BYTES = 1024 * 1024
 /** Total key and value bytes of one atomic write or one prewrite. */
 export const MAX_WRITE_BYTES = 1536 * 1024
+/** The same in the reserved namespace. With its rows' headers, such a write still fits in a log entry. */
+export const MAX_RESERVED_WRITE_BYTES = 3840 * 1024
 
 /** Commands waiting for latches, reads or the log. */
 export const MAX_TASKS = 8192

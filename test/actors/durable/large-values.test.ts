@@ -1,0 +1,183 @@
+/** Values of up to 1 MiB, on every path that they take. */
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import {
+  collection,
+  declareDurableActor,
+  defineDurableActor,
+  defineEffect,
+  handler,
+  query,
+  z,
+} from 'plasma-cluster/actors'
+import { strictJson } from '../../../src/base/json.ts'
+import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
+import { LARGE_REPLY_MS } from '../../../src/core/durable/limits.ts'
+import type { ActorOutcome, CallResult } from '../../../src/core/durable/types.ts'
+import { blob, largestBytes } from '../../support/blob-actors.ts'
+import { DurableWorld } from '../../support/durable-world.ts'
+
+/** With its quotes, such a string has 1 MiB. */
+const MAX = 2 ** 20 - 2
+const text = (length: number): string => 'x'.repeat(length)
+
+const produce = defineEffect({
+  name: 'produce',
+  input: z.tuple([z.int(), z.string()]),
+  output: z.string(),
+  run: async ([length]) => text(length),
+})
+const self = declareDurableActor('sizes', { take: z.string() })
+const lengths = z
+  .object({
+    rows: z.array(z.int()),
+    reply: z.int(),
+    input: z.int(),
+    output: z.int(),
+    message: z.int(),
+  })
+  .partial()
+
+const sizes = defineDurableActor({
+  kind: 'sizes',
+  state: z.object({ padding: z.string().default(''), result: z.string().default('') }),
+  collections: { rows: collection(z.string()) },
+  handlers: {
+    make: handler(lengths, (state, { rows = [], reply = 0, input, output, message }, context) => {
+      state.padding = text(260_000)
+      for (const [i, length] of rows.entries()) context.collections.rows.put(`${i}`, text(length))
+      if (input ?? output)
+        context.run(produce, [output ?? 0, text(input ?? 0)], { onResult: 'produced' })
+      for (let i = 0; message && i < 3; i++) context.send(self, 'other').take(text(message))
+      return text(reply)
+    }),
+    take: handler(z.string(), () => {}),
+    read: query(z.void(), () => '€'.repeat(MAX / 3)),
+  },
+  results: {
+    produced: {
+      of: produce,
+      run(state, result) {
+        state.result = result.ok ? `${result.value.length}` : result.error.message
+      },
+    },
+  },
+})
+
+function setUp(nodes: number) {
+  const world = new DurableWorld({ nodes, actors: [blob, sizes] })
+  const advance = (ms: number) => world.cluster.world.advance(ms)
+  const attempt = async (handler: string, input: unknown) =>
+    textOf(await world.send(await world.newCall('sizes/a', handler, input)))
+  const result = async () => {
+    await advance(1000)
+    return ((await world.state('sizes/a')) as { result: string }).result
+  }
+  /** A node whose requests cross a link. */
+  const follower = async () => {
+    const leader = await world.leader()
+    return world.cluster.names.find((name) => name !== leader)
+  }
+  return { world, advance, attempt, result, follower }
+}
+
+function textOf(outcome: ActorOutcome<CallResult>): string {
+  if (!outcome.ok) return `${outcome.problem.code}: ${outcome.problem.text}`
+  return outcome.value.type === 'returned' ? outcome.value.reply : outcome.value.message
+}
+
+/** A failure must not print megabytes. */
+const assertSame = (actual: string | undefined, expected: string) =>
+  assert.ok(actual === expected, actual?.slice(0, 200))
+
+test('the largest input becomes a row and an effect, whose output becomes a row', async () => {
+  const { world, advance, follower } = setUp(3)
+  await world.call('blob/a', 'download', 'input')
+  const data = largestBytes()
+  await world.call('blob/a', 'upload', data, await follower())
+  await advance(2000)
+  await world.restartAll()
+  const download = async (key: string) =>
+    strictJson(await world.call('blob/a', 'download', key), '')
+  assertSame(await download('input'), strictJson(data, ''))
+  assertSame(
+    await download('output'),
+    strictJson(
+      data.map((byte) => ~byte),
+      '',
+    ),
+  )
+})
+
+test('a handler commits all that is within its limits, and fails clearly beyond them', async () => {
+  const { attempt, result } = setUp(3)
+  const most = { rows: [MAX, 261_000], reply: MAX, message: 65_000 }
+  assertSame(await attempt('make', most), `"${text(MAX)}"`)
+  assert.equal(await attempt('make', { output: MAX }), '""')
+  assert.equal(await result(), `${MAX}`)
+  assert.match(await attempt('take', text(MAX + 1)), /^invalid: .* the limit is 1048576$/)
+  for (const input of [{ rows: [MAX + 1] }, { reply: MAX + 1 }, { input: MAX }])
+    assert.match(await attempt('make', input), /the limit is 1048576$/)
+  assert.match(await attempt('make', { rows: [MAX, MAX], reply: MAX }), /may write at most/)
+  assert.match(await attempt('make', { message: 70_000 }), /limit is 65536 between actors/)
+})
+
+test('retries get their large replies after a failover, until those expire', async () => {
+  const { world, advance, follower } = setUp(3)
+  const first = await world.newCall('blob/a', 'generate')
+  const second = { ...first, id: { ...first.id, sequence: 2 } }
+  const keyed = { ...first, id: { ...first.id, sequence: 3 }, idempotencyKey: 'k' }
+  const calls = [first, second, keyed]
+  for (const call of calls) await world.send(call)
+  const [leader, node] = [await world.leader(), await follower()]
+  world.cluster.crash(leader)
+  for (const [i, call] of calls.entries())
+    assertSame(textOf(await world.send(call, node)), strictJson(largestBytes(i + 1), ''))
+  world.cluster.start(leader)
+  await advance(LARGE_REPLY_MS + 60_000)
+  await world.restartAll()
+  assert.match(textOf(await world.send(first)), /^session-expired/)
+  assertSame(textOf(await world.send(keyed)), strictJson(largestBytes(3), ''))
+  assert.deepEqual(await world.state('blob/a'), { calls: 3 })
+})
+
+test('48 calls in one request each get the largest reply', async () => {
+  const { world, follower } = setUp(3)
+  await world.call('sizes/a', 'take', '')
+  const replies = { read: '€'.repeat(MAX / 3), make: text(MAX) }
+  for (const [handler, reply] of Object.entries(replies)) {
+    const call = await world.newCall(
+      'sizes/a',
+      handler,
+      handler === 'make' ? { reply: MAX } : undefined,
+    )
+    const calls = Array.from({ length: 48 }, (_, i) => ({
+      ...call,
+      id: { ...call.id, sequence: i + 1 },
+    }))
+    for (const outcome of await world.sendAll(calls, await follower()))
+      assertSame(textOf(outcome), `"${reply}"`)
+  }
+})
+
+test('the old limits apply until the upgrade is finalized', async () => {
+  const { world, attempt, result } = setUp(1)
+  const [node = assert.fail()] = world.cluster.names
+  const setVersion = (clusterVersion: number) =>
+    world.cluster.setRoster(node, { ...world.cluster.roster(node), clusterVersion })
+  const cases = [
+    ['take', text(70_000)],
+    ['make', { rows: [70_000] }],
+    ['make', { rows: Array(5).fill(60_000) }],
+    ['make', { reply: 70_000 }],
+    ['make', { input: 70_000 }],
+  ] as const
+  setVersion(FIRST_VERSION)
+  for (const [handler, input] of cases)
+    assert.match(await attempt(handler, input), /run plasma upgrade finalize/)
+  await attempt('make', { output: 70_000 })
+  assert.match(await result(), /run plasma upgrade finalize/)
+  setVersion(VERSION_0_3)
+  for (const [handler, input] of cases) assert.match(await attempt(handler, input), /^("x*")?$/)
+})
