@@ -6,7 +6,14 @@
  * sends nothing into a full outbox.
  */
 
-import { type ApplicationError, declareDurableActor, strictJson, z } from 'plasma-cluster/actors'
+import {
+  type ApplicationError,
+  declareDurableActor,
+  parseJson,
+  strictJson,
+  stringifyJson,
+  z,
+} from 'plasma-cluster/actors'
 import { Execution } from './execution.ts'
 import { type Outcome, withoutStack } from './fiber.ts'
 import { append, type Entry, lineOf, type Start } from './journal.ts'
@@ -24,6 +31,10 @@ const TASK_BYTES = 400
 const MAX_CANCELS = 32
 /** It must fit in the reply of `status`. */
 const MAX_OUTCOME_BYTES = 62_000
+/** An input of 1 MiB in the journal, whose rows escape it again. */
+const MAX_INPUT_LINE_BYTES = 2_100_000
+/** A handler reads one signal of each name, and the tasks that it cancels. So only one of all those may be larger. */
+export const SMALL_BYTES = 65_536
 const MAX_MESSAGE_LENGTH = 1000
 const MAX_STACK_LENGTH = 1500
 const SHOWN_STEPS = 10
@@ -49,7 +60,7 @@ export function beginJournal(
   const { journal } = context.collections
   strictJson(input, 'input')
   const line = lineOf({ entry: 'input', ...store(workflow.input, input) })
-  if (sizeOf(line) > 2 * MAX_OUTCOME_BYTES)
+  if (sizeOf(line) > MAX_INPUT_LINE_BYTES)
     throw new RangeError('the input is too large; keep the data in an actor, and pass its key')
   journal.clear()
   append(journal, [line])
@@ -69,7 +80,7 @@ export function advance(
   if (isLive(state)) new Driver(workflow, state, context, spentBytes).advance(entry)
 }
 
-export const sizeOf = (value: unknown): number => byteLength(JSON.stringify(value) ?? '')
+export const sizeOf = (value: unknown): number => byteLength(stringifyJson(value))
 
 class Driver {
   readonly #workflow: Settings
@@ -147,6 +158,7 @@ class Driver {
       this.#context.cancel(task)
       this.#cancelled.add(step)
       this.#spentBytes += this.#taskBytes + sizeOf(step.id)
+      if (step.start?.isLarge) return
     }
   }
 
@@ -194,12 +206,13 @@ class Driver {
     const atMs = this.#context.nowMs
     const begun = command.begin(this.#context, [this.#state.journal, id])
     const start = { entry: 'start', id, atMs, type, target, input: summarize(input) } as const
+    const bytes = sizeOf([id, target, input])
     // Messages have half the space of rows.
-    this.#spentBytes += this.#taskBytes + (type === 'run' ? 1 : 2) * sizeOf([id, target, input])
+    this.#spentBytes += this.#taskBytes + (type === 'run' ? 1 : 2) * bytes
     if ('value' in begun) {
       this.#record(start)
       this.#record({ entry: 'end', id, atMs, value: begun.value })
-    } else this.#record({ ...start, ...begun })
+    } else this.#record({ ...start, ...begun, ...(bytes > SMALL_BYTES && { isLarge: true }) })
   }
 
   #stop({ id, onStop }: Start): void {
@@ -245,7 +258,7 @@ class Driver {
     this.#lines.push(line)
     this.#spentBytes += sizeOf(line)
     this.#execution.reader.length += line.length
-    this.#execution.apply(JSON.parse(line))
+    this.#execution.apply(parseJson(line) as Entry)
   }
 
   #setWakeUp(): void {
@@ -303,7 +316,7 @@ function outcomeOf(outcome: Outcome): RunOutcome {
     ? { status: 'completed', value: outcome.value }
     : failureOf(outcome.error as ApplicationError)
   const text = strictJson(ended, 'result')
-  if (byteLength(text) <= MAX_OUTCOME_BYTES) return JSON.parse(text)
+  if (byteLength(text) <= MAX_OUTCOME_BYTES) return parseJson(text) as RunOutcome
   throw withoutStack(new RangeError('the result exceeds 60 kB; store it, and return a reference'))
 }
 

@@ -7,6 +7,8 @@ import { FLARE_OPTIONS } from '../../src/actors/flaredb/options.ts'
 import { DurableRouter } from '../../src/api/durable/router.ts'
 import { keyBytes, keyText } from '../../src/base/bytes.ts'
 import type { NodeName } from '../../src/base/ids.ts'
+import { parseJson, stringifyJson } from '../../src/base/json.ts'
+import { VERSION_0_3 } from '../../src/base/versions.ts'
 import type { ActorTask } from '../../src/client/index.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import type {
@@ -62,6 +64,7 @@ export class DurableWorld extends FlareWorld {
       node,
       timeoutMs: 15_000,
       kinds: this.routerKinds,
+      isUpgrading: () => this.cluster.roster(node).clusterVersion < VERSION_0_3,
     })
     return this.cluster.resolve(new Promise((resolve) => send(router, resolve)), 60_000)
   }
@@ -78,7 +81,7 @@ export class DurableWorld extends FlareWorld {
       await this.request((router, done) => router.openSession(done), node),
     )
     const id = { session, sequence: 1, ackedBelow: 0 }
-    return { actor: { kind, key }, handler, input: JSON.stringify(input) ?? '', id }
+    return { actor: { kind, key }, handler, input: stringifyJson(input), id }
   }
 
   send(call: ActorCall, node?: NodeName): Promise<ActorOutcome<CallResult>> {
@@ -86,7 +89,7 @@ export class DurableWorld extends FlareWorld {
   }
 
   /** Sends the calls together, and returns their outcomes in the same order. */
-  async sendAll(calls: readonly ActorCall[]): Promise<ActorOutcome<CallResult>[]> {
+  async sendAll(calls: readonly ActorCall[], node?: NodeName): Promise<ActorOutcome<CallResult>[]> {
     const outcomes: ActorOutcome<CallResult>[] = []
     const all = await this.request<typeof outcomes>((router, done) => {
       let pending = calls.length
@@ -96,7 +99,7 @@ export class DurableWorld extends FlareWorld {
           if (--pending === 0) done({ ok: true, value: outcomes })
         })
       }
-    })
+    }, node)
     return unwrap(all)
   }
 
@@ -104,7 +107,7 @@ export class DurableWorld extends FlareWorld {
   async call(actor: string, handler: string, input?: unknown, node?: NodeName): Promise<unknown> {
     const result = unwrap(await this.send(await this.newCall(actor, handler, input, node), node))
     assert.ok(result.type === 'returned', inspect(result))
-    return result.reply === '' ? undefined : JSON.parse(result.reply)
+    return parseJson(result.reply)
   }
 
   async snapshot(actor: string, node?: NodeName): Promise<ActorSnapshot | undefined> {
@@ -114,7 +117,7 @@ export class DurableWorld extends FlareWorld {
 
   /** Reads the state without involving the host. */
   async state(actor: string, node?: NodeName): Promise<unknown> {
-    return JSON.parse((await this.snapshot(actor, node))?.state ?? 'null')
+    return parseJson((await this.snapshot(actor, node))?.state ?? 'null')
   }
 
   /** The first page of an actor's tasks or dead letters. */

@@ -29,7 +29,7 @@ export interface EffectOptions<
   /** Shown in logs and metrics, and names its fake in a simulation. */
   readonly name: Name
   readonly input: Input
-  /** Only what this schema returns is stored, up to 64 KiB. Otherwise the result has the reason `invalid-output`. */
+  /** Only what this schema returns is stored, up to 1 MiB. Otherwise the result has the reason `invalid-output`. */
   readonly output: Output
   /** What `publish` takes. Chunks are not stored. */
   readonly chunk?: z.ZodType<unknown, Chunk> | undefined

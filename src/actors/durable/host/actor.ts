@@ -3,8 +3,10 @@
  * and they share its time and memory. A host rejects requests until it has read its region's header.
  */
 
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import { headerRow } from '../../../core/durable/keys.ts'
-import { DURABLE_LIMITS } from '../../../core/durable/limits.ts'
+import { checkOldSize, DURABLE_LIMITS } from '../../../core/durable/limits.ts'
+import type { AttemptResult } from '../../../core/durable/types.ts'
 import type {
   RegionDescriptor,
   RegionId,
@@ -88,7 +90,8 @@ class HostActor implements Actor<HostProtocol> {
     'await-pushes': (request, caller) =>
       this.#host(request.region, caller)?.leases.poll(request, request.waitMs, caller),
     'attempt-published': ({ token }) => this.#services.effects.onPublished(token),
-    'attempt-ended': ({ token, result }) => this.#services.effects.onEnded(token, result),
+    'attempt-ended': ({ token, result }) =>
+      this.#services.effects.onEnded(token, this.#storable(result)),
     retire: (_, caller) => caller.replyNow(this.#services.effects.retire()),
     'hand-over': (_, caller) => caller.replyNow(this.#handOver()),
     'thread-load': ({ busyMs }, { key }) => this.#meter.onThreadLoad(Number(key), busyMs),
@@ -130,6 +133,12 @@ class HostActor implements Actor<HostProtocol> {
   inspect(): object {
     const regions = [...this.#regions].map(([id, { host }]) => [id, host?.inspect() ?? {}])
     return { regions: Object.fromEntries(regions), cacheBytes: this.#services.cache.bytes }
+  }
+
+  #storable(result: AttemptResult): AttemptResult {
+    if (result.type !== 'returned' || this.#services.hasClusterVersion(VERSION_0_3)) return result
+    const message = checkOldSize('the output', result.reply)
+    return message === undefined ? result : { type: 'invalid-output', message }
   }
 
   #handOver(): number {

@@ -137,7 +137,8 @@ export class HostEnvironment implements Environment, Authorizer {
     const { nowMs } = replay
     const startUs = context.stopwatchUs()
     const { actor } = queued
-    const services = { nowMs, random, recoveredMs: this.recoveredMs }
+    const isUpgrading = !this.hasClusterVersion(VERSION_0_3)
+    const services = { nowMs, random, recoveredMs: this.recoveredMs, isUpgrading }
     const run = () => invoke(this.#code, invocation, record, actor, services)
     const result = this.#code.intercept?.({ invocation, record, actor, nowMs }, run) ?? run()
     const seconds = (context.stopwatchUs() - startUs) / 1e6
