@@ -94,6 +94,7 @@ const LAYERS = {
     'src/node/actors/effects.ts',
     'src/node/os/directories.ts',
     'src/client/actors',
+    'src/client/browser',
     'src/workflows/journal.ts',
   ],
   bench: [
@@ -175,6 +176,7 @@ const PACKAGES = {
   croner: ['src/actors/durable/code/repeat.ts'],
   '@bufbuild/protobuf': ['src/rpc'],
   jose: ['src/formats/iam', 'src/api/iam'],
+  ws: ['src/api/durable/socket/server.ts'],
   'prom-client': ['src/api/admin'],
   '@grpc/grpc-js': ['src/client', 'bench/clients'],
   pino: ['src/node'],

@@ -47,7 +47,10 @@ type FinalStates = Map<string, LedgerState>
 /** Each seed lowers about half of the limits. */
 function generateLimits(random: RandomStream): DurableLimits {
   // The checkers expect that no message fails for lack of space, and that no actor is deleted.
-  const small: Omit<DurableLimits, 'overflowBytes' | 'inlineSessionBytes' | 'resultsMs'> = {
+  const small: Omit<
+    DurableLimits,
+    'overflowBytes' | 'inlineSessionBytes' | 'resultsMs' | 'attachmentBytes'
+  > = {
     cacheBytes: random.pick([1, 16 * 1024]),
     idleMs: 200,
     rowCacheBytes: 1,

@@ -16,8 +16,8 @@ export type {
   Connection,
   DurableCaller,
   EndUser,
-  Operation,
   HandlerRole,
+  Operation,
   ResultError,
   RetryOptions,
 } from '../core/durable/types.ts'

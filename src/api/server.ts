@@ -41,9 +41,11 @@ import { deployService } from './deploy/service.ts'
 import { DeploymentStore } from './deploy/store.ts'
 import { BATCH_PATH, CallBatch } from './durable/call-batch.ts'
 import { type ActorServiceDeps, actorService, ProjectAccess } from './durable/service.ts'
+import { SocketServer } from './durable/socket/server.ts'
 import type { AsyncFlareRouter } from './flaredb/router/async-router.ts'
 import { FlareRequestMetrics, flareHealthChecks, flareServices } from './flaredb/services.ts'
 import { withCatalog } from './gate/catalog-gate.ts'
+import { type EndUserOptions, withEndUsers } from './gate/end-user-gate.ts'
 import type { EtcdAuth } from './gate/etcd-auth.ts'
 import { iamServices } from './iam/services.ts'
 import type { AuditClient } from './iam/state/audit-client.ts'
@@ -77,6 +79,8 @@ export interface ClientServerOptions {
   readonly backup: SnapshotDeps
   readonly random: Random
   readonly gate: Gate
+  /** Absent unless the config has `users`. */
+  readonly endUsers?: EndUserOptions | undefined
   /** The HTTP/2 implementation. */
   readonly Transport: new (
     options: TransportOptions,
@@ -118,7 +122,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   const grpcOptions: GrpcServerOptions = {
     maxMessageBytes: limits.maxRequestBytes + ENVELOPE_BYTES,
     maxResponseBytes: limits.maxResponseBytes,
-    messageInterceptor: withCatalog(deps.gate, deps.actors.catalog),
+    messageInterceptor: withCatalog(withEndUsers(deps.gate, deps.endUsers), deps.actors.catalog),
     callInterceptor: etcdInterceptor(leaders, meter),
     onCompleted(call, nowMs) {
       slowLog.record(call, nowMs)
@@ -159,7 +163,13 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
   }
   const transport = new deps.Transport(options, open)
   const gateway = { handles: (path: string) => gatewayOf(path) !== undefined, open }
-  const listener = await Listener.open({ ...deps, transport, gateway, slots })
+  const sockets = new SocketServer({
+    ...{ server, slots, meter, allowedOrigins: deps.allowedOrigins, isOpen: !authorizer },
+    gate: grpcOptions.messageInterceptor,
+    router: deps.actors.durable,
+  })
+  const webSocket = { path: '/v1/socket', accept: sockets.accept.bind(sockets) }
+  const listener = await Listener.open({ ...deps, transport, gateway, webSocket, slots })
   void leaders.run()
   return {
     port: listener.port,
@@ -167,6 +177,7 @@ export async function openClientServer(deps: ClientServerOptions): Promise<Clien
     renew: (identity) => listener.renew(identity),
     async close() {
       server.stop()
+      sockets.close()
       leaders.close()
       await listener.close(GRACE_MS)
     },

@@ -14,6 +14,7 @@ import {
 import { Origins } from '../api/durable/http/origins.ts'
 import type { AsyncFlareRouter } from '../api/flaredb/router/async-router.ts'
 import { isFlareHealthy } from '../api/flaredb/services.ts'
+import { fetchJson } from '../api/iam/tokens/guarded-fetch.ts'
 import { InviteStore } from '../api/membership/invite-store.ts'
 import { type ClientServer, type ClientServerOptions, openClientServer } from '../api/server.ts'
 import { VERSION_0_3 } from '../base/versions.ts'
@@ -153,6 +154,10 @@ export async function startClientServer(
     backup: { ...backupDeps(spec, ready.external, thread), audit: audit && policy.store, log },
     random: platform.random,
     ...startGate(spec, shard, access, ready, roster),
+    endUsers: spec.users && {
+      ...spec.users,
+      ...{ clock: platform.clock, fetch: fetchJson, meter, ownIssuer: spec.tokens.issuer },
+    },
     Transport: Http2Transport,
     limits: spec.clientLimits,
     allowedOrigins: spec.allowedOrigins,

@@ -95,6 +95,7 @@ export interface NodeSpec {
   readonly audit: AuditBufferOptions
   readonly clientLimits: ClientLimits
   readonly allowedOrigins: readonly string[]
+  readonly users: NodeConfig['users']
   readonly logLevel: LogLevel
   readonly faults: boolean
 }
@@ -175,6 +176,7 @@ export function buildNodeSpec(input: NodeSpecInput): NodeSpec {
     hashLock: createHashLock(),
     authMarker: new AuthMarker().memory,
     allowedOrigins: config.client.allowedOrigins,
+    users: config.users,
     clientLimits: { ...clientLimits(config), maxConnections: input.maxConnections.client },
     logLevel: config.log.level,
     faults: config.debug.faults,

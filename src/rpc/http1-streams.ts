@@ -54,6 +54,13 @@ export class Http1Connections {
     })
   }
 
+  /** Gives up a connection that changes its protocol. Returns undefined if an earlier request is still in progress. */
+  release(socket: Socket): Peer | undefined {
+    const connection = this.#connections.get(socket)
+    this.#connections.delete(socket)
+    return connection?.isIdle ? connection.peer : undefined
+  }
+
   /** Serves a request as a transport stream. */
   serveStream(request: IncomingMessage, response: ServerResponse, open: StreamHandler): void {
     const connection = this.#connections.get(request.socket)
@@ -92,6 +99,10 @@ class Http1Connection implements Holder {
     this.#socket = socket
     this.peer = new SocketPeer(socket, account)
     account.attach(this)
+  }
+
+  get isIdle(): boolean {
+    return this.#queue.length === 0
   }
 
   get hasStreams(): boolean {

@@ -17,7 +17,7 @@ import { Http1Connections } from './http1-streams.ts'
 import type { JsonGateway } from './json/gateway.ts'
 import { type Holder, MemoryAccount, MemoryBudget, threadMemoryBytes } from './memory-budget.ts'
 import { isTls, TlsAcceptor, type TlsIdentity } from './tls.ts'
-import { connectionBytes, connectionId, type Transport } from './transport.ts'
+import { connectionBytes, connectionId, type Peer, type Transport } from './transport.ts'
 
 /** OpenSSL buffers a handshake message of up to this size. */
 const HANDSHAKE_BYTES = 128 * 1024
@@ -77,6 +77,11 @@ export interface ListenerOptions {
   readonly httpHandler: RequestListener
   /** Serves the HTTP/1.1 requests for its paths, in place of `httpHandler`. */
   readonly gateway?: Pick<JsonGateway, 'handles' | 'open'> | undefined
+  /** Takes over the connections that ask for a WebSocket at this path. */
+  readonly webSocket?: {
+    readonly path: string
+    accept(request: IncomingMessage, socket: Socket, head: Buffer, peer: Peer): void
+  }
   /** If absent, connections are not limited. */
   readonly slots?: ConnectionSlots
   /** Shared by the listeners of a thread. If absent, the listener has its own. */
@@ -96,21 +101,35 @@ export class Listener {
   readonly #pending = new Map<string, MemoryAccount>()
   readonly #http1 = new Http1Connections()
 
-  private constructor({ transport, httpHandler, gateway, tls, slots, memory }: ListenerOptions) {
+  private constructor(options: ListenerOptions) {
+    const { transport, httpHandler, gateway, webSocket, tls, slots, memory } = options
     this.#memory =
       memory ??
       new MemoryBudget({ limitBytes: threadMemoryBytes(0, 0), meter: NOOP_METER, log: NOOP_LOG })
     this.#transport = transport
-    this.#httpServer = createHttpServer(HTTP_OPTIONS, (request, response) => {
-      // The gRPC server pins the connections of the gateway's calls, once they are authorized.
-      if (gateway?.handles(request.url ?? '')) {
-        this.#http1.serveStream(request, response, (stream) => gateway.open(stream))
-        return
-      }
-      this.#http1.serve(request, response, () => {
-        httpHandler(request, response)
-        if (slots) pin(slots, request, response)
-      })
+    // Any other request is served as if it had no Upgrade header, such as that of `curl --http2`.
+    const shouldUpgradeCallback = ({ url, headers }: IncomingMessage): boolean =>
+      webSocket !== undefined &&
+      url === webSocket.path &&
+      /^websocket$/i.test(headers.upgrade ?? '')
+    this.#httpServer = createHttpServer(
+      { ...HTTP_OPTIONS, shouldUpgradeCallback },
+      (request, response) => {
+        // The gRPC server pins the connections of the gateway's calls, once they are authorized.
+        if (gateway?.handles(request.url ?? '')) {
+          this.#http1.serveStream(request, response, (stream) => gateway.open(stream))
+          return
+        }
+        this.#http1.serve(request, response, () => {
+          httpHandler(request, response)
+          if (slots) pin(slots, request, response)
+        })
+      },
+    )
+    this.#httpServer.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+      const peer = this.#http1.release(socket)
+      if (peer === undefined) socket.destroy()
+      else webSocket?.accept(request, socket, head, peer)
     })
     // As in etcd, an idle connection of the client port stays open: closing it can race with the
     // client's next request. The slots limit the number of connections.

@@ -54,6 +54,7 @@ const workflowOptions = z.strictObject({
   keepMs: z.number().min(MIN_KEEP_MS).max(MAX_DELAY_MS).optional(),
   editedSteps: z.array(z.string()).optional(),
   iam: z.unknown().optional(),
+  authorize: z.unknown().optional(),
   run: z.custom(
     (run) => Object(run).constructor.name === 'GeneratorFunction',
     'it must be a generator without async, as in *run(input, flow) { … }',
@@ -96,6 +97,7 @@ export function defineWorkflow<
       if (progress === 'done') checkSignals(workflow, context.collections)
     },
     ...(workflow.iam && { iam: workflow.iam }),
+    ...(workflow.authorize && { authorize: workflow.authorize as never }),
   })
   return { ...actor, isWorkflow: true } as never
 }
@@ -146,6 +148,7 @@ function start(workflow: Settings, state: RunState, input: unknown, context: Run
     throw new ApplicationError('already-started', text)
   }
   Object.assign(state, { status: 'running', startedMs: context.nowMs, inputHash })
+  state.startedBy = context.caller.user?.id
   context.cancelTimer('expire')
   advance(workflow, state, context, { spentBytes: beginJournal(workflow, state, context, input) })
   return true

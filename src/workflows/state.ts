@@ -10,6 +10,7 @@ export const runState = z.object({
   value: z.unknown().optional(),
   error: z.custom<RunError>().optional(),
   startedMs: z.number().optional(),
+  startedBy: z.string().optional(),
   parkedMs: z.number().optional(),
   endedMs: z.number().optional(),
   inputHash: z.string().optional(),

@@ -1,6 +1,13 @@
 /** The types that users write workflows with. */
 
-import type { ActorIam, ApplicationError, DurableActor, Effect, z } from 'plasma-cluster/actors'
+import type {
+  ActorIam,
+  ApplicationError,
+  AuthorizeRequest,
+  DurableActor,
+  Effect,
+  z,
+} from 'plasma-cluster/actors'
 import type { Suspension } from './fiber.ts'
 import type { Limiter } from './limiter.ts'
 import type { Method } from './method.ts'
@@ -129,6 +136,13 @@ export interface WorkflowOptions<
   readonly editedSteps?: readonly string[]
   /** As for an actor. */
   readonly iam?: ActorIam
+  /** As for an actor. `startedBy` is the ID of the end user who has started the run. */
+  readonly authorize?: (
+    request: Omit<
+      AuthorizeRequest<Pick<RunStatus, 'status'> & { startedBy?: string }>,
+      'collections'
+    >,
+  ) => boolean
   /** It is replayed, so it must depend only on its input and its steps. It returns a JSON value or nothing. */
   run(
     input: z.output<Input>,

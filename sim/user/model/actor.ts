@@ -155,6 +155,7 @@ export class ModelActor {
 
   /** Returns whether the effect had no outcome yet. */
   report(report: AttemptReport): boolean | undefined {
+    if (report.chunks !== undefined) return true
     return this.#run((batch, actor) => {
       const after = applyReport(actor.record, report, this.#environment)
       if (after !== undefined) batch.setRecord(actor, after.record)

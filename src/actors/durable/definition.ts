@@ -2,7 +2,14 @@
 
 import { z } from 'zod'
 import { checkDeclaration, checkDefinition } from '../../core/durable/check-definition.ts'
-import type { ActorIam, Connection, EndUser, HandlerRole, Operation, RetryOptions } from '../../core/durable/types.ts'
+import type {
+  ActorIam,
+  Connection,
+  EndUser,
+  HandlerRole,
+  Operation,
+  RetryOptions,
+} from '../../core/durable/types.ts'
 import type { CollectionDefinitions, Immutable, ReadonlyCollections } from './collection.ts'
 import type {
   Arguments,
@@ -296,7 +303,9 @@ export type BroadcastArguments<A extends DurableActor, B = NonNullable<A['broadc
 
 /** An actor's queries. Each yields its result, and again whenever that has changed. */
 export type Watches<A extends DurableActor> = {
-  readonly [Name in keyof A['handlers'] as 'query' extends A['handlers'][Name]['role'] ? Name : never]: (
+  readonly [Name in keyof A['handlers'] as 'query' extends A['handlers'][Name]['role']
+    ? Name
+    : never]: (
     ...input: Arguments<A['handlers'][Name]['input']>
   ) => AsyncGenerator<ReplyOf<A['handlers'][Name]>, void, void>
 }

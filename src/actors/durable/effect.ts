@@ -42,7 +42,10 @@ export interface EffectOptions<
   /** Variables of the node's environment that `run` gets. They are removed from error messages, and an output with one is refused. */
   readonly secrets?: readonly Secret[]
   /** Returns a JSON value or nothing. It is retried if it throws anything but an `ApplicationError`. */
-  run(input: z.output<Input>, context: EffectContext<NoInfer<Secret>, NoInfer<Chunk>>): Promise<z.input<Output>>
+  run(
+    input: z.output<Input>,
+    context: EffectContext<NoInfer<Secret>, NoInfer<Chunk>>,
+  ): Promise<z.input<Output>>
 }
 
 /** The result of `defineEffect`. */

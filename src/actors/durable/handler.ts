@@ -2,7 +2,13 @@
 
 import { z } from 'zod'
 import type { Requester } from '../../core/durable/deferred.ts'
-import type { ActorId, Connection, DurableCaller, HandlerRole, ResultError } from '../../core/durable/types.ts'
+import type {
+  ActorId,
+  Connection,
+  DurableCaller,
+  HandlerRole,
+  ResultError,
+} from '../../core/durable/types.ts'
 import type {
   CollectionDefinitions,
   Collections,

@@ -4,6 +4,8 @@
  * interfaces, because the implementations in `../gate` import the services.
  */
 
+import type { ClientIdentity, VerifiedUser } from '../../core/durable/types.ts'
+import { subjectOf } from '../../core/iam/token/claims.ts'
 import type { Permission, PrincipalRef, Scope } from '../../core/iam/types.ts'
 import type { InterceptedCall, MessageInterceptor, Rejection } from '../../rpc/grpc/interceptor.ts'
 import type { Status } from '../../rpc/grpc/status.ts'
@@ -36,6 +38,24 @@ export interface Authorizer extends KeyAuthorizer {
 /** The identity that the gate attached to an admitted call. Undefined with `access: open`, and for anonymous methods. */
 export const callerOf = (call: { readonly caller: unknown }): Caller | undefined =>
   call.caller as Caller | undefined
+
+/** What the gate attaches to the call of an end user, which only the service of actors ever gets. */
+export interface EndUserCaller {
+  readonly user: VerifiedUser
+  /** In Unix milliseconds. */
+  readonly expiresMs: number
+  /** Counts a request of this size towards the user's rate. Returns false if that is used up. */
+  spend(bytes: number): boolean
+}
+
+export const endUserCallerOf = ({ caller }: { readonly caller: unknown }) =>
+  (caller as Partial<EndUserCaller> | undefined)?.user && (caller as EndUserCaller)
+
+export function identityOf(call: { readonly caller: unknown }): ClientIdentity {
+  if (call.caller === undefined) return {}
+  const user = endUserCallerOf(call)?.user
+  return user ? { user } : { principal: subjectOf((call.caller as Caller).principal) }
+}
 
 /** Makes the connection one of the last to be evicted when memory is scarce. */
 export function trustPeer({ account }: Peer): void {

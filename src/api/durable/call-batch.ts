@@ -27,7 +27,7 @@ import {
 } from '../../rpc/transport.ts'
 
 export const BATCH_PATH = `/${ActorBatchesDefinition.fullName}/${ActorBatchesDefinition.methods.call.name}`
-const CALL_PATH = `/${ActorsDefinition.fullName}/${ActorsDefinition.methods.call.name}`
+export const CALL_PATH = `/${ActorsDefinition.fullName}/${ActorsDefinition.methods.call.name}`
 
 const encodeResponse = encoderOf(ActorBatchesDefinition.methods.call)
 const EMPTY = Buffer.alloc(0)
@@ -163,7 +163,7 @@ function callsIn(message: Bytes): readonly Bytes[] {
 }
 
 /** Turns the response to one call into its result. */
-class CallStream implements TransportStream {
+export class CallStream implements TransportStream {
   readonly fields: HeaderFields
   readonly peer: Peer
   isEnded = false

@@ -17,6 +17,7 @@ import {
   type SubscribeActorRequest,
   type SubscribeActorResponse,
 } from '../../rpc/proto/plasma/v1/actors.ts'
+import { identityOf } from '../access/gate.ts'
 import type { DurableRouter } from './router.ts'
 import { statusOf } from './status.ts'
 import type { Subscription } from './subscriptions.ts'
@@ -60,7 +61,7 @@ class EventStream {
   }
 
   open(router: DurableRouter, request: SubscribeActorRequest): void {
-    router.subscribe(request, (opened) => {
+    router.subscribe({ ...request, ...identityOf(this.#call) }, (opened) => {
       if (!opened.ok) return this.#onPage(opened)
       this.#subscription = opened.value
       if (this.#status === 'closed') return this.close()

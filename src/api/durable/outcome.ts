@@ -16,7 +16,10 @@ const CODES: Partial<Record<ProblemReason, ActorErrorCode>> = {
 export const UNKNOWN_CODE =
   'this node cannot tell which code is deployed; a majority of the voters must be running'
 
-export const problem = (code: ActorErrorCode, text: string): ActorOutcome<never> => ({
+export const problem = (
+  code: ActorErrorCode,
+  text: string,
+): Extract<ActorOutcome<never>, { ok: false }> => ({
   ok: false,
   problem: { code, text },
 })

@@ -6,6 +6,8 @@
 import { keyBytes, keyText } from '../../base/bytes.ts'
 import type { NodeName } from '../../base/ids.ts'
 import { parseStrictJson } from '../../base/json.ts'
+import type { AttachmentRequest } from '../../core/durable/attachments.ts'
+import { clientNameOf } from '../../core/durable/end-users.ts'
 import {
   checkCallable,
   checkProjectKey,
@@ -27,10 +29,12 @@ import {
 import {
   checkOldSize,
   checkSize,
+  MAX_DATA_BYTES,
   MAX_IDEMPOTENCY_KEY_BYTES,
   MAX_INPUT_BYTES,
   MAX_NAME_LENGTH,
   MAX_PRINCIPAL_BYTES,
+  UNTIL_FINALIZED,
 } from '../../core/durable/limits.ts'
 import { ACTORS_NAMESPACE, ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
 import { actorRecord, exists, NEW_RECORD, snapshotOf } from '../../core/durable/record.ts'
@@ -41,6 +45,7 @@ import type {
   ActorPage,
   ActorSnapshot,
   CallResult,
+  ClientIdentity,
   InspectRequest,
   ListOptions,
   SubscribeRequest,
@@ -53,8 +58,10 @@ import { type Clients, createClients } from '../flaredb/router/clients.ts'
 import { andThen } from '../flaredb/router/outcome.ts'
 import { Reader } from '../flaredb/router/reader.ts'
 import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import { type Attachment, Attachments, endedBy, type OnPush } from './attachments.ts'
 import { CallBatcher } from './call-batcher.ts'
 import type { Catalog, KnownKinds } from './catalog.ts'
+import { GuardedSubscription } from './guarded-subscription.ts'
 import { onceOf } from './idempotency.ts'
 import { type Done, failWith, NEW_PERMISSION, problem } from './outcome.ts'
 import { readPage, selectRows } from './pages.ts'
@@ -71,10 +78,9 @@ export interface DurableRouterOptions {
   readonly isUpgrading?: (() => boolean) | undefined
 }
 
-export interface ClientCall extends ActorCall {
+export interface ClientCall extends ActorCall, ClientIdentity {
   /** For a kind with the `iam` option: the key's project does not exist. */
   readonly lacksProject?: boolean
-  readonly principal?: string | undefined
 }
 
 /** Whether a list shows a key. Undefined if that cannot be decided at present, which fails the list. */
@@ -90,8 +96,10 @@ type Kind = KindAccess & { readonly collections: object }
 interface Shared extends CallDeps, Pick<DurableRouterOptions, 'isUpgrading'> {
   known(): KnownKinds<Kind>
   readonly subscriptions: Subscriptions
+  readonly attachments: Attachments
 }
 
+const NOT_FINALIZED = `end users, connections, watches and streams are refused ${UNTIL_FINALIZED}`
 const MAX_POLL_MS = 10_000
 const PAGE_ROWS = 1000
 const SCAN = { limit: PAGE_ROWS, reverse: false, keysOnly: false, readTs: undefined }
@@ -123,8 +131,9 @@ export class DurableRouter {
       (kind, record) => checkStoredIam(kind, known().kinds.get(kind), record),
     )
     const batcher = new CallBatcher(clients)
+    const attachments = new Attachments(clients)
     return new DurableRouter(
-      { clients, catalog, known, batcher, subscriptions, isUpgrading },
+      { clients, catalog, known, batcher, subscriptions, attachments, isUpgrading },
       timeoutMs,
     )
   }
@@ -155,9 +164,10 @@ export class DurableRouter {
 
   /** After any problem but `undetermined`, this request has not applied the call. */
   call(request: ClientCall, done: Done<CallResult>): void {
-    const { actor, handler, input, id, principal, lacksProject = false } = request
+    const { actor, handler, input, id, principal, user, lacksProject = false } = request
     const definition = this.#kinds.get(actor.kind)
-    const rejection = isRepair(handler) ? undefined : checkCallable(definition, request)
+    // An end user learns the names of the handlers only once `authorize` has admitted it.
+    const rejection = isRepair(handler) || user ? undefined : checkCallable(definition, request)
     if (rejection !== undefined) {
       done({ ok: false, problem: rejection })
       return
@@ -166,11 +176,10 @@ export class DurableRouter {
     const permission = definition && permissionOf(definition, handler)
     const access = permission === undefined ? undefined : { permission, lacksProject }
     const deployment = this.#known.deploymentOf(actor.kind) || undefined
-    const once = onceOf(request, principal)
-    const call = { actor, handler, input, id, access, principal, once, deployment }
+    const once = onceOf(request, clientNameOf(request))
+    const call = { actor, handler, input, id, access, principal, user, once, deployment }
     const isQuery = roleOf(definition, handler) === 'query'
-    const tooEarly = this.#shared.isUpgrading?.() ? checkOldSize('the input', input) : undefined
-    this.#begin(checkCall(request) ?? tooEarly, done, (backoff) =>
+    this.#begin(checkCall(request) ?? this.#checkFinalized(request), done, (backoff) =>
       new PendingCall(this.#shared, call, isQuery, backoff, done).start(),
     )
   }
@@ -200,24 +209,58 @@ export class DurableRouter {
   }
 
   /** The caller must close the subscription. */
-  subscribe({ after, isResumed, ...actor }: SubscribeRequest, done: Done<Subscription>): void {
+  subscribe(request: SubscribeRequest & ClientIdentity, done: Done<Subscription>): void {
+    const { kind, key, after, isResumed, user } = request
+    const actor = { kind, key }
     const isValid = after === undefined || (Number.isSafeInteger(after) && after >= 0)
     const error = isValid ? this.#checkRead(actor) : '"after" must be the number of an event, or 0'
-    if (error === undefined && !this.#kinds.has(actor.kind)) {
-      done(problem('not-found', `there is no actor kind ${actor.kind}`))
-      return
-    }
-    const permission = (): string => {
-      const { read, resource } = this.#shared.known().kinds.get(actor.kind)?.iam ?? {}
-      return `${read} ${resource}`
-    }
-    const admitted = permission()
-    this.#begin(error, done, () => {
-      const { read, close } = this.#shared.subscriptions.open(actor, { after, isResumed })
-      const checked: Subscription['read'] = (onPage) =>
-        read((page) => onPage(permission() === admitted ? page : NEW_PERMISSION))
-      done({ ok: true, value: { read: checked, close } })
+    const isPermitted = this.#watchPermission(kind, '')
+    this.#beginStream(kind, error ?? this.#checkFinalized({ user, input: '' }), done, () => {
+      const events = this.#shared.subscriptions.open(actor, { after, isResumed })
+      const guard = { actor, type: 'subscribe', name: '', input: '', user } as const
+      const attach = (onPush: OnPush) => this.#shared.attachments.open(guard, onPush)
+      const read: Subscription['read'] = (onPage) =>
+        events.read((page) => onPage(isPermitted() ? page : NEW_PERMISSION))
+      const value = user ? new GuardedSubscription(events, attach) : { read, close: events.close }
+      done({ ok: true, value })
     })
+  }
+
+  /** Begins a connection, a watch or a stream. The caller must close it. */
+  attach(request: AttachmentRequest, onPush: OnPush, done: Done<Attachment>): void {
+    const { actor, name } = request
+    const definition = this.#kinds.get(actor.kind)
+    const permission = definition && permissionOf(definition, name)
+    const access = permission === undefined ? undefined : { permission, lacksProject: false }
+    const isPermitted = this.#watchPermission(actor.kind, name)
+    const tooEarly = this.#shared.isUpgrading?.() ? NOT_FINALIZED : undefined
+    const error = this.#checkRead(actor) ?? checkAttachment(request) ?? tooEarly
+    const checked: OnPush = (push) => onPush(isPermitted() ? push : endedBy(NEW_PERMISSION.problem))
+    this.#beginStream(actor.kind, error, done, () =>
+      done({ ok: true, value: this.#shared.attachments.open({ ...request, access }, checked) }),
+    )
+  }
+
+  /** Returns a function that tells whether the kind still requires the permissions that it does now. */
+  #watchPermission(kind: string, handler: string): () => boolean {
+    const permissions = (): string => {
+      const definition = this.#shared.known().kinds.get(kind)
+      const { read, resource } = definition?.iam ?? {}
+      return definition?.iam ? `${read} ${resource} ${permissionOf(definition, handler)}` : ''
+    }
+    const admitted = permissions()
+    return () => permissions() === admitted
+  }
+
+  /** A node of Plasma 0.2.0 could not read the request. */
+  #checkFinalized({ user, input }: Pick<ClientCall, 'user' | 'input'>): string | undefined {
+    if (!this.#shared.isUpgrading?.()) return undefined
+    return user ? NOT_FINALIZED : checkOldSize('the input', input)
+  }
+
+  #beginStream(kind: string, error: string | undefined, done: Done<never>, run: () => void): void {
+    if (error !== undefined || this.#kinds.has(kind)) this.#begin(error, done, run)
+    else done(problem('not-found', `there is no actor kind ${kind}`))
   }
 
   /** Lists keys in the order of their UTF-8 bytes. Only the last page can be empty. */
@@ -328,17 +371,27 @@ export function checkCall(call: ClientCall): string | undefined {
     checkSize('the input', input, MAX_INPUT_BYTES) ??
     checkSize('the idempotency key', idempotencyKey ?? '', MAX_IDEMPOTENCY_KEY_BYTES) ??
     checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES) ??
-    checkInput(call)
+    checkJson(`the input of ${actor.kind}.${handler}`, input)
   )
 }
 
-/** Only calls need this: the inputs of messages were written by `strictJson`. */
-function checkInput({ actor, handler, input }: ClientCall): string | undefined {
+export function checkAttachment({ name, input, principal = '' }: AttachmentRequest) {
+  if (name.length > MAX_NAME_LENGTH || !/^[\w-]*$/.test(name))
+    return 'the name of the query or the effect is invalid'
+  return (
+    checkSize('the input of a watch', input, MAX_DATA_BYTES) ??
+    checkSize("the principal's name", principal, MAX_PRINCIPAL_BYTES) ??
+    checkJson(`the input of ${name}`, input)
+  )
+}
+
+/** Only what clients send needs this: the inputs of messages were written by `strictJson`. */
+export function checkJson(what: string, input: string): string | undefined {
   try {
     if (input !== '') parseStrictJson(input, 'input')
     return undefined
   } catch (error) {
     const problem = error instanceof SyntaxError ? 'is not JSON' : 'is invalid'
-    return `the input of ${actor.kind}.${handler} ${problem}: ${(error as Error).message}`
+    return `${what} ${problem}: ${(error as Error).message}`
   }
 }

@@ -4,6 +4,7 @@ import { createHmac, createSecretKey, type KeyObject, timingSafeEqual } from 'no
 import type { Bytes } from '../../base/bytes.ts'
 import { GenerationCache } from '../../base/generation-cache.ts'
 import type { Meter } from '../../base/ports.ts'
+import { clientNameOf } from '../../core/durable/end-users.ts'
 import {
   actionOf,
   callableHandlers,
@@ -13,14 +14,13 @@ import {
 import { NODE_LOCAL_REMOVED } from '../../core/durable/keys.ts'
 import type { ActorIam, ActorOutcome, CallResult } from '../../core/durable/types.ts'
 import { type Timestamp, timestamp } from '../../core/flaredb/region/types.ts'
-import { subjectOf } from '../../core/iam/token/claims.ts'
 import { responseOf, SESSION_BYTES, SESSION_ID_BYTES, storedActorOf } from '../../formats/actors.ts'
 import { deriveKey, keyOfSecret } from '../../formats/iam/keys.ts'
 import { type Call, type Method, service } from '../../rpc/grpc/service.ts'
 import { Status } from '../../rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
 import type { Authorizer } from '../access/gate.ts'
-import { callerOf } from '../access/gate.ts'
+import { identityOf } from '../access/gate.ts'
 import { budgetMsOf } from '../flaredb/calls.ts'
 import type { PolicyCache } from '../iam/state/policy-cache.ts'
 import { toNumber } from '../limits.ts'
@@ -39,7 +39,7 @@ export interface ActorServiceDeps {
   readonly secrets: readonly string[]
 }
 
-const DISABLED = statusOf(
+export const DISABLED = statusOf(
   'disabled',
   'durable actors are stored in FlareDB, which is disabled; set flare.enabled to true',
 )
@@ -67,11 +67,6 @@ function respond<T, Response>(
 function countersOf(kind: string) {
   const name = (outcome: string) => `plasma_actor_calls_total{kind="${kind}",outcome="${outcome}"}`
   return { returned: name('returned'), threw: name('threw'), failed: name('failed') }
-}
-
-function principalOf(call: Call): string {
-  const caller = callerOf(call)
-  return caller === undefined ? '' : subjectOf(caller.principal)
 }
 
 /** `projects` is undefined with `access: open`. */
@@ -118,15 +113,15 @@ export function actorService(
       const router = routerFor(call)
       if (router instanceof Status) return router
       return respond(router.openSession.bind(router), (session) => ({
-        session: signer.sign(session, principalOf(call)),
+        session: signer.sign(session, clientNameOf(identityOf(call))),
       }))
     },
 
     async call({ kind, key, handler, input, ...request }, call) {
       const router = routerFor(call)
       if (router instanceof Status) return router
-      const principal = principalOf(call)
-      const session = signer.verify(request.session, principal)
+      const identity = identityOf(call)
+      const session = signer.verify(request.session, clientNameOf(identity))
       const sequence = toNumber(request.sequence)
       // A caller that numbers its calls relies on a session of its own.
       if (session === undefined && request.session.length + sequence > 0) return FOREIGN_SESSION
@@ -139,7 +134,7 @@ export function actorService(
         handler,
         input,
         lacksProject,
-        principal: principal || undefined,
+        ...identity,
         idempotencyKey: request.idempotencyKey || undefined,
       }
       return respondToCall(kind, (done) => {

@@ -14,6 +14,7 @@ const CODES: Readonly<Record<ActorErrorCode | 'disabled', CodeNumber>> = {
   'session-expired': Code.FAILED_PRECONDITION,
   'key-reused': Code.ALREADY_EXISTS,
   'fell-behind': Code.OUT_OF_RANGE,
+  denied: Code.PERMISSION_DENIED,
   disabled: Code.FAILED_PRECONDITION,
 }
 

@@ -24,6 +24,7 @@ import type {
   ActorProblem,
   EventPage,
   SubscribeRequest,
+  VerifiedUser,
 } from '../../core/durable/types.ts'
 import type { RegionDescriptor } from '../../core/flaredb/region/types.ts'
 import { Backoff } from '../backoff.ts'
@@ -48,6 +49,8 @@ export interface Subscription {
    * follows a problem.
    */
   read(done: Done<EventPage>): void
+  /** Of an end user, who has a new token. */
+  renew?(user: VerifiedUser): void
   /** A read in progress then never ends. */
   close(): void
 }

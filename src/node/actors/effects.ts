@@ -3,12 +3,22 @@
 import { hash } from 'node:crypto'
 import { exceptionOf } from '../../actors/durable/code/exception.ts'
 import { parseWith } from '../../actors/durable/code/prototypes.ts'
-import { boundedJson, checkedJson, describeIssues, parseInput } from '../../actors/durable/code/values.ts'
+import {
+  boundedJson,
+  checkedJson,
+  describeIssues,
+  parseInput,
+} from '../../actors/durable/code/values.ts'
 import type { Effect, EffectContext } from '../../actors/durable/effect.ts'
 import type { Claim, StartAttempt } from '../../actors/durable/effects/attempt.ts'
 import { hostActor } from '../../actors/durable/protocol.ts'
 import { strictJson } from '../../base/json.ts'
-import { abbreviate, checkSize, MAX_BROADCAST_BYTES, MAX_REPLY_BYTES } from '../../core/durable/limits.ts'
+import {
+  abbreviate,
+  checkSize,
+  MAX_BROADCAST_BYTES,
+  MAX_REPLY_BYTES,
+} from '../../core/durable/limits.ts'
 import type { ActorId, AttemptResult, RunUserCode } from '../../core/durable/types.ts'
 import type { ExternalCaller } from '../../runtime/index.ts'
 import { Secrets } from './secrets.ts'
@@ -33,7 +43,8 @@ export const attemptStarter =
     const to = hostActor.ref(host.node, host.key)
     const done = (result: AttemptResult): void =>
       thread.external()?.send(to, { kind: 'attempt-ended', token, result })
-    const onPublished = (): void => thread.external()?.send(to, { kind: 'attempt-published', token })
+    const onPublished = (): void =>
+      thread.external()?.send(to, { kind: 'attempt-published', token })
     return runAttempt(claim, done, { ...thread, onPublished })
   }
 
@@ -86,7 +97,8 @@ async function perform(
 function publisher({ effect, chunks }: Claim, thread: EffectThread, secrets: Secrets) {
   const { name, chunk: schema } = effect
   return (chunk: unknown): void => {
-    if (schema === undefined) throw new TypeError(`${name} cannot publish; give it a "chunk" schema`)
+    if (schema === undefined)
+      throw new TypeError(`${name} cannot publish; give it a "chunk" schema`)
     const { value } = checkedJson(chunk, schema, 'chunk', name, MAX_BROADCAST_BYTES)
     const text = boundedJson(value ?? null, 'chunk', MAX_BROADCAST_BYTES)
     const secret = secrets.findIn(text)

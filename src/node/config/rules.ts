@@ -81,6 +81,21 @@ const RULES: readonly Rule[] = [
       fix: 'use the URL at which they reach the HTTP ports',
     }
   },
+  ({ users }) => {
+    const url = users && URL.parse(users.jwks ?? users.issuer)
+    const isLocal = /^http:\/\/(127\.0\.0\.1|localhost|\[::1\])(:|$)/.test(url?.origin ?? '')
+    if (users === undefined || url?.protocol === 'https:' || isLocal) return undefined
+    return {
+      path: ['users', users.jwks === undefined ? 'issuer' : 'jwks'],
+      message: 'is no URL from which the keys can be fetched safely',
+      fix: 'set users.jwks to an https URL, or to an http URL of 127.0.0.1',
+    }
+  },
+  ({ users, iam }) => {
+    if (users === undefined || users.issuer !== iam.issuer) return undefined
+    const fix = "name your application's identity provider"
+    return { path: ['users', 'issuer'], message: 'is the same as iam.issuer', fix }
+  },
   ({ tls }) => {
     if (tls === undefined || tls.ca !== undefined || clientAuthOf(tls) === 'none') return undefined
     const message = `is ${tls.clientAuth}, but tls.ca is not set`

@@ -272,6 +272,31 @@ const iam = z.strictObject({
     ),
 })
 
+const webUrl = z.url({ protocol: /^https?$/, error: 'must be a URL, like https://id.example' })
+
+const users = z
+  .strictObject({
+    issuer: z
+      .string()
+      .min(1)
+      .describe("The iss claim of end users' tokens, exactly as it is written there"),
+    audience: z.string().min(1).describe('What their aud claim must contain'),
+    jwks: webUrl
+      .optional()
+      .describe(
+        "URL of the issuer's key set. Default: the one in its OpenID Connect discovery document",
+      ),
+    requestsPerSecond: integer(1, 1_000_000)
+      .default(100)
+      .describe('Rate limit per user on each thread of a node. Each 16 KiB counts as a request'),
+    connections: integer(2, 1_000_000)
+      .default(128)
+      .describe(
+        'Open sockets, connections, subscriptions, watches and streams per user on each thread',
+      ),
+  })
+  .describe("The identity provider of the end users, whom a kind's authorize function may admit")
+
 const audit = z
   .strictObject({
     allows: integer(0, 1_000_000)
@@ -360,6 +385,7 @@ export const configSchema = z.strictObject({
   tls: tls.optional(),
   access,
   iam: iam.prefault({}),
+  users: users.optional(),
   audit: audit.prefault({}),
   links,
   actors: z

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { beforeEach, test } from 'node:test'
 import { applyCall, applyMessages, applyTimers } from '../../../src/core/durable/apply.ts'
+import type { Authorizer } from '../../../src/core/durable/end-users.ts'
 import { DURABLE_LIMITS } from '../../../src/core/durable/limits.ts'
 import { enqueue, newSend, refill } from '../../../src/core/durable/outbox.ts'
 import { type ActorRecord, NEW_RECORD } from '../../../src/core/durable/record.ts'
@@ -23,7 +24,7 @@ function takeInputs(): string {
 beforeEach(takeInputs)
 
 /** The handler's name selects what else happens. */
-const environment: Environment = {
+const environment: Environment & Authorizer = {
   nowMs: 100,
   limits: { ...DURABLE_LIMITS, outboxMessages: 1, overflowBytes: 1000 },
   hasBudget: true,
@@ -33,6 +34,8 @@ const environment: Environment = {
   rows: { actor: 'a/k', hasMissed: false, get: () => undefined, set() {}, scan() {} },
   write() {},
   keepRows() {},
+  broadcast() {},
+  authorize: () => assert.fail('no call is from an end user'),
   retryDelayMs: () => undefined,
   nextDueMs: () => undefined,
   claim: () => 'blocked',
@@ -55,6 +58,7 @@ const environment: Environment = {
       reply: '',
       record: { ...record, stateVersion: 1, timers: handler === 'cancel' ? [] : record.timers },
       events: [],
+      broadcasts: [],
       effects: [],
       sends: handler === 'send' ? [newSend(actor, 'add', input)] : [],
     }

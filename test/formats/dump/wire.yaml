@@ -210,6 +210,13 @@
       attempt: count
       afterMs: { (optional): count }
       text: text 1081344
+      chunks:
+        (added):
+          name: text 63
+          from: count
+          texts: { (list 32768): text 65536 }
+          isWhole: bool
+          isDone: bool
 (actor durable-host):
   (placement): each-shard user
   (message attempt-ended):
@@ -224,6 +231,7 @@
           code: { (optional): text 63 }
           data: { (optional): text 16384 }
         invalid-output: { (tag): 2, message: text 500 }
+  (message attempt-published): { token: count }
   (request await-events):
     (body):
       region: count
@@ -232,6 +240,52 @@
     (reply):
       next: { host: count, position: count }
       notices: { (optional): { (list 1024): { actor: text 1024, lastEvent: count } } }
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
+  (request await-pushes):
+    (body): { region: count, router: id, lease: count, waitMs: count }
+    (reply):
+      (optional):
+        (list 1024):
+          to: { (list 16384): count }
+          type: { (one of): { value: 0, broadcast: 1, chunks: 2, refused: 3, ended: 4 } }
+          data: text 1310720
     (error):
       (sample): "0xc0"
       (schemas):
@@ -283,6 +337,7 @@
           principal: { (optional): text 2048 }
           once: { (optional): { hash: text 63, checksum: text 63 } }
           deployment: { (optional): count }
+          user: { (added): { id: text 2048, claims: text 12288 } }
     (reply):
       (list 48):
         (optional):
@@ -305,7 +360,69 @@
                   session-expired: 4
                   key-reused: 5
                   unavailable: 6
+                  denied: 7
               text: text 500
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
+  (request change-attachments):
+    (body):
+      region: count
+      router: id
+      lease: count
+      isFirst: bool
+      changes:
+        (list 512):
+          (union):
+            attach:
+              (tag): 0
+              id: count
+              request:
+                actor: { kind: text 63, key: text 512 }
+                type: { (one of): { connect: 0, subscribe: 1, watch: 2, stream: 3 } }
+                name: text 63
+                input: text 16384
+                access: { (optional): { permission: text 256, lacksProject: bool } }
+                principal: { (optional): text 2048 }
+                user: { (optional): { id: text 2048, claims: text 12288 } }
+            detach: { (tag): 1, id: count }
+            broadcast: { (tag): 2, id: count, name: text 63, data: text 65536 }
+    (reply): bool
     (error):
       (sample): "0xc0"
       (schemas):
@@ -422,6 +539,13 @@
           attempt: count
           afterMs: { (optional): count }
           text: text 1081344
+          chunks:
+            (added):
+              name: text 63
+              from: count
+              texts: { (list 32768): text 65536 }
+              isWhole: bool
+              isDone: bool
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"
@@ -3560,6 +3684,56 @@
               strong-namespace: { (tag): 9 }
               mode-changes: { (tag): 10 }
               future-version: { (tag): 11 }
+  (request await-pushes):
+    (body):
+      epoch: { version: count, confVer: count }
+      router: id
+      lease: count
+      waitMs: count
+    (reply):
+      (optional):
+        (list 1024):
+          to: { (list 16384): count }
+          type: { (one of): { value: 0, broadcast: 1, chunks: 2, refused: 3, ended: 4 } }
+          data: text 1310720
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
   (request begin-repair):
     (body):
       from: bytes 16385
@@ -3626,6 +3800,7 @@
           principal: { (optional): text 2048 }
           once: { (optional): { hash: text 63, checksum: text 63 } }
           deployment: { (optional): count }
+          user: { (added): { id: text 2048, claims: text 12288 } }
     (reply):
       (list 48):
         (optional):
@@ -3648,6 +3823,7 @@
                   session-expired: 4
                   key-reused: 5
                   unavailable: 6
+                  denied: 7
               text: text 500
     (error):
       (sample): "0xc0"
@@ -3689,6 +3865,67 @@
               future-version: { (tag): 11 }
   (message campaign): {}
   (message campaign-in-turn): {}
+  (request change-attachments):
+    (body):
+      epoch: { version: count, confVer: count }
+      router: id
+      lease: count
+      isFirst: bool
+      changes:
+        (list 512):
+          (union):
+            attach:
+              (tag): 0
+              id: count
+              request:
+                actor: { kind: text 63, key: text 512 }
+                type: { (one of): { connect: 0, subscribe: 1, watch: 2, stream: 3 } }
+                name: text 63
+                input: text 16384
+                access: { (optional): { permission: text 256, lacksProject: bool } }
+                principal: { (optional): text 2048 }
+                user: { (optional): { id: text 2048, claims: text 12288 } }
+            detach: { (tag): 1, id: count }
+            broadcast: { (tag): 2, id: count, name: text 63, data: text 65536 }
+    (reply): bool
+    (error):
+      (sample): "0xc0"
+      (schemas):
+        - (optional):
+            (union):
+              not-leader: { (tag): 0, leader: { (optional): text 64 } }
+              epoch:
+                (tag): 1
+                regions:
+                  (list 1024):
+                    descriptor:
+                      id: count
+                      namespace: count
+                      from: bytes 16384
+                      to: bytes 16384
+                      epoch: { version: count, confVer: count }
+                      peers:
+                        (list 64):
+                          peer: count
+                          store: text 64
+                          incarnation: text 64
+                          role: { (one of): { voter: 0, learner: 1 } }
+                      recoveredMs: { (added): count }
+                    leader: { (optional): text 64 }
+              not-here: { (tag): 2 }
+              busy: { (tag): 3, retryMs: count }
+              not-ready: { (tag): 4 }
+              no-space: { (tag): 5 }
+              quota:
+                (tag): 6
+                namespace: text 64
+                limit: { (one of): { bytes: 0, keys: 1 } }
+                max: count
+              eventual-namespace: { (tag): 7 }
+              too-large: { (tag): 8 }
+              strong-namespace: { (tag): 9 }
+              mode-changes: { (tag): 10 }
+              future-version: { (tag): 11 }
   (request changes):
     (body):
       epoch: { version: count, confVer: count }
@@ -4899,6 +5136,13 @@
           attempt: count
           afterMs: { (optional): count }
           text: text 1081344
+          chunks:
+            (added):
+              name: text 63
+              from: count
+              texts: { (list 32768): text 65536 }
+              isWhole: bool
+              isDone: bool
     (reply): { (list 128): { (optional): bool } }
     (error):
       (sample): "0xc0"

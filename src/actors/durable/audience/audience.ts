@@ -241,6 +241,8 @@ export class Audience {
   }
 
   #admitted(type: Member['request']['type']): Member[] {
-    return [...this.#members.values()].filter(({ request, grant }) => grant && request.type === type)
+    return [...this.#members.values()].filter(
+      ({ request, grant }) => grant && request.type === type,
+    )
   }
 }

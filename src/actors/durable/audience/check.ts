@@ -1,6 +1,7 @@
 /** Runs users' code for a member: whether it may stay, what its value is, and whether its broadcast is valid. */
 
 import { sha256OfText } from '../../../base/crypto.ts'
+import { parseJson } from '../../../base/json.ts'
 import { runQuery } from '../../../core/durable/apply.ts'
 import { readConnection } from '../../../core/durable/connections.ts'
 import { type AccessRequest, durableCallerOf } from '../../../core/durable/end-users.ts'
@@ -82,7 +83,9 @@ function checkTarget(definition: DurableActor, { request: { type, name } }: Memb
   const { kind, handlers } = definition
   if (type === 'watch' && roleOf(definition, name) !== 'query')
     return rejected('not-found', `${kind} has no query ${name}; only a query can be watched`)
-  const streams = Object.values(handlers).flatMap(({ effect }) => (effect?.chunk ? effect.name : []))
+  const streams = Object.values(handlers).flatMap(({ effect }) =>
+    effect?.chunk ? effect.name : [],
+  )
   if (type === 'stream' && !streams.includes(name)) {
     const known = [...new Set(streams)].join(', ') || 'none'
     return rejected('not-found', `${kind} has no effect ${name} with a chunk; it has: ${known}`)
@@ -123,7 +126,7 @@ export function checkBroadcast(code: UserCode, actor: ActorId, name: string, dat
   if (suspension !== undefined) return rejected('unavailable', suspension)
   const definition = code.kinds.get(actor.kind) as DurableActor
   try {
-    return code.run(label, () => broadcastData(definition, name, data === '' ? undefined : JSON.parse(data)))
+    return code.run(label, () => broadcastData(definition, name, parseJson(data)))
   } catch (error) {
     return rejected('invalid', exceptionOf(error).message)
   }

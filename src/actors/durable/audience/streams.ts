@@ -35,10 +35,7 @@ export class Streams {
   }
 
   /** Returns the stream with these chunks, or `gap` if earlier ones are missing, or undefined if nothing is new. */
-  add(
-    { actor, task, attempt }: AttemptReport,
-    chunks: ChunkRange,
-  ): StreamView | 'gap' | undefined {
+  add({ actor, task, attempt }: AttemptReport, chunks: ChunkRange): StreamView | 'gap' | undefined {
     const row = actorRow(actor)
     const known = this.#entries.get(row)?.get(task)?.view
     if (known !== undefined && known.stream.attempt > attempt) return undefined

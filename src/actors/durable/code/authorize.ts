@@ -1,5 +1,6 @@
 /** Asks a kind's `authorize` function about an end user's request. Whatever goes wrong, the request is refused. */
 
+import { parseJson } from '../../../base/json.ts'
 import {
   type AccessRequest,
   type Decision,
@@ -94,7 +95,7 @@ function decide(
 }
 
 function operationOf({ type, name, input }: AccessRequest): Operation {
-  if (type === 'call') return { type, name, input: input === '' ? undefined : JSON.parse(input) }
+  if (type === 'call') return { type, name, input: parseJson(input) }
   return type === 'broadcast' || type === 'stream' ? { type, name } : { type }
 }
 

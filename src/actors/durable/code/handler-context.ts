@@ -3,8 +3,8 @@
 import type { z } from 'zod'
 import { must } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
-import { type Broadcast, broadcastText } from '../../../core/durable/attachments.ts'
 import { strictJson } from '../../../base/json.ts'
+import { type Broadcast, broadcastText } from '../../../core/durable/attachments.ts'
 import { deferredValue, type Requester } from '../../../core/durable/deferred.ts'
 import { PROBE } from '../../../core/durable/deletion.ts'
 import { lastEventAfter } from '../../../core/durable/events.ts'
@@ -12,11 +12,11 @@ import { checkProjectKey, roleOf } from '../../../core/durable/iam.ts'
 import { checkActorKey, checkKind, eventRow, queueRow } from '../../../core/durable/keys.ts'
 import {
   checkSize,
-  MAX_BROADCAST_BYTES,
-  MAX_HANDLER_BROADCAST_BYTES,
   isLarge,
+  MAX_BROADCAST_BYTES,
   MAX_DATA_BYTES,
   MAX_EVENT_BYTES,
+  MAX_HANDLER_BROADCAST_BYTES,
   MAX_INPUT_BYTES,
   MAX_MESSAGE_BYTES,
   MAX_QUEUES,
@@ -86,7 +86,9 @@ export interface HandlerServices {
 }
 
 /** Its methods are bound, so that a handler can destructure it. */
-export class HandlerContext implements DurableContext<string, Record<never, never>, Schemas, Record<string, unknown>, Schemas> {
+export class HandlerContext
+  implements DurableContext<string, Record<never, never>, Schemas, Record<string, unknown>, Schemas>
+{
   readonly self: ActorId
   readonly caller: DurableCaller
   readonly sender: ActorId | undefined
@@ -426,7 +428,11 @@ export class HandlerContext implements DurableContext<string, Record<never, neve
 }
 
 /** Returns the JSON text of what the broadcast's schema lets through. */
-export function broadcastData({ kind, broadcasts = {} }: DurableActor, name: string, value: unknown) {
+export function broadcastData(
+  { kind, broadcasts = {} }: DurableActor,
+  name: string,
+  value: unknown,
+) {
   const schema = Object.hasOwn(broadcasts, name) ? broadcasts[name] : undefined
   if (schema === undefined)
     throw new TypeError(`${kind} has no broadcast ${name}; add it to "broadcasts"`)

@@ -3,11 +3,16 @@
 import { must } from '../../../base/assert.ts'
 import type { Bytes, KeyText } from '../../../base/bytes.ts'
 import type { Mark } from '../../../base/marks.ts'
+import { VERSION_0_3 } from '../../../base/versions.ts'
 import type { Broadcast } from '../../../core/durable/attachments.ts'
-import { type AccessRequest, type Authorizer, type Decision, denied } from '../../../core/durable/end-users.ts'
 import type { Batch } from '../../../core/durable/batch.ts'
 import { ChunkLog } from '../../../core/durable/chunk-log.ts'
-import { VERSION_0_3 } from '../../../base/versions.ts'
+import {
+  type AccessRequest,
+  type Authorizer,
+  type Decision,
+  denied,
+} from '../../../core/durable/end-users.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
 import type {
@@ -245,7 +250,12 @@ export class HostEnvironment implements Environment, Authorizer {
     })
     if (suspension !== undefined) return { missing: suspension }
     const canStream = effect.chunk !== undefined && this.hasClusterVersion(VERSION_0_3)
-    const claim = this.#claims.claim({ effect, actor, task, chunks: canStream ? new ChunkLog() : undefined })
+    const claim = this.#claims.claim({
+      effect,
+      actor,
+      task,
+      chunks: canStream ? new ChunkLog() : undefined,
+    })
     this.#running.batch.needsSpace ||= claim === 'claimed'
     return claim
   }

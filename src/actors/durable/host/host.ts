@@ -192,7 +192,12 @@ export class Host {
       const { kind, key } = actorOfRow(actor.row)
       shown[`${kind}/${key}`] = { ...snapshot, state: JSON.parse(snapshot.state) }
     }
-    return { actors: shown, queuedJobs, deliveries: this.#sender.deliveries, attachments: this.#audiences.size }
+    return {
+      actors: shown,
+      queuedJobs,
+      deliveries: this.#sender.deliveries,
+      attachments: this.#audiences.size,
+    }
   }
 
   #serve<Result>(request: RequestOptions<Result>): void {

@@ -45,7 +45,12 @@ const ITEM_BYTES = 256
 
 type Forwarded = MessageOf<
   HostProtocol,
-  | 'call-actors' | 'deliver-messages' | 'report-attempts' | 'await-events' | 'change-attachments' | 'await-pushes'
+  | 'call-actors'
+  | 'deliver-messages'
+  | 'report-attempts'
+  | 'await-events'
+  | 'change-attachments'
+  | 'await-pushes'
 >
 type Replier<Reply> = Pick<Caller<Reply, RegionWriteError>, 'replyNow' | 'rejectNow'>
 type AnyCaller = Replier<never>

@@ -17,6 +17,14 @@ const MAX_SUBJECT_LENGTH = 460
  */
 const AMBIGUOUS = /[\p{Cc}\p{Cs}\uFFFD]/u
 
+export const isSubject = (value: unknown): value is string =>
+  typeof value === 'string' &&
+  value !== '' &&
+  value.length <= MAX_SUBJECT_LENGTH &&
+  !AMBIGUOUS.test(value)
+
+export const NO_SUBJECT = `the token's subject must be printable text of at most ${MAX_SUBJECT_LENGTH} characters`
+
 /** The subject is kept exactly as it is, so two subjects never share a principal. `id` names the issuer. */
 export function federatedPrincipal(
   id: string,
@@ -44,12 +52,7 @@ export function federatedPrincipal(
       `the token's claim ${subjectClaim} must be one string that names the subject`,
     )
   }
-  if (subject.length > MAX_SUBJECT_LENGTH || AMBIGUOUS.test(subject)) {
-    return failure(
-      'denied',
-      `the token's subject must be printable text of at most ${MAX_SUBJECT_LENGTH} characters`,
-    )
-  }
+  if (!isSubject(subject)) return failure('denied', NO_SUBJECT)
   // Cognito sends the flag as a string.
   if (subjectClaim === 'email' && verified !== true && verified !== 'true') {
     return failure('denied', "the token's email address is not verified")

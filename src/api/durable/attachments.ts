@@ -1,0 +1,302 @@
+/**
+ * The attachments of one thread. For each region in which it has one, it holds a lease at the host: one request at a time
+ * takes its changes there, and a long poll brings the pushes back. After any failure it declares all of them again
+ * under a new lease, so no request is repeated, and no broadcast arrives twice.
+ */
+
+import { hostedRegion } from '../../actors/durable/protocol.ts'
+import { type Bytes, keyBytes } from '../../base/bytes.ts'
+import { Fifo } from '../../base/fifo.ts'
+import {
+  type AttachmentChange,
+  type AttachmentRequest,
+  MAX_CHANGES,
+  type Push,
+} from '../../core/durable/attachments.ts'
+import { actorRow } from '../../core/durable/keys.ts'
+import { REQUEST_BYTES } from '../../core/durable/limits.ts'
+import { ACTORS_NAMESPACE_ID } from '../../core/durable/namespace.ts'
+import type { ActorProblem, VerifiedUser } from '../../core/durable/types.ts'
+import type { RoutedRegion, Timestamp } from '../../core/flaredb/region/types.ts'
+import { Backoff } from '../backoff.ts'
+import type { Clients } from '../flaredb/router/clients.ts'
+import { andThen, errorOutcome, type Failure } from '../flaredb/router/outcome.ts'
+import type { OnResponse } from '../flaredb/router/region-sender.ts'
+import type { TracedBackoff } from '../flaredb/router/request-trace.ts'
+import { failWith } from './outcome.ts'
+
+const POLL_MS = 2500
+/** A handler can keep the host from answering for about this long. */
+const BUSY_MS = 1500
+/** Attachments end if their region cannot be reached for this long, so that their clients try another node. */
+const PATIENCE_MS = 12_000
+/** Beyond this, the broadcasts for a region are dropped. */
+const MAX_UNSENT_BYTES = 2 * 1024 * 1024
+const CHANGE_BYTES = 64
+const LEASE_ENDED = errorOutcome('unavailable', "the actor's host does not keep this node's lease")
+
+export type OnPush = (push: Omit<Push, 'to'>) => void
+
+export interface Attachment {
+  /** Of a connection. `data` is JSON text. */
+  broadcast(name: string, data: string): void
+  /** The same user has a new token, so `authorize` decides again. */
+  renew(user: VerifiedUser): void
+  /** No push follows. Idempotent, and not needed after `ended`. */
+  close(): void
+}
+
+interface Entry {
+  readonly id: number
+  request: AttachmentRequest
+  /** Undefined once it is closed. */
+  onPush: OnPush | undefined
+  group: Group | undefined
+}
+
+/** The attachments in one region, while that has the same range. */
+interface Group {
+  readonly key: string
+  readonly from: Bytes
+  readonly entries: Map<number, Entry>
+  /** Its deadline counts from the last reply to a poll. */
+  backoff: TracedBackoff
+  /** Undefined between a failure and the next attempt. */
+  lease: Lease | undefined
+}
+
+interface Lease {
+  readonly number: number
+  readonly region: RoutedRegion
+  readonly unsent: Fifo<AttachmentChange>
+  unsentBytes: number
+  isSending: boolean
+  isGranted: boolean
+}
+
+export const endedBy = (problem: ActorProblem): Omit<Push, 'to'> => ({
+  type: 'ended',
+  data: JSON.stringify({ type: 'rejected', ...problem }),
+})
+
+const keyOf = ({ descriptor }: RoutedRegion): string =>
+  `${descriptor.id} ${descriptor.epoch.version}`
+
+function bytesOf(change: AttachmentChange): number {
+  if (change.change !== 'attach') return CHANGE_BYTES + ('data' in change ? change.data.length : 0)
+  const { actor, input, principal = '', user } = change.request
+  const callerLength = principal.length + (user ? user.id.length + user.claims.length : 0)
+  return CHANGE_BYTES + actor.key.length + input.length + callerLength
+}
+
+export class Attachments {
+  readonly #clients: Clients
+  readonly #groups = new Map<string, Group>()
+  /** Names this router in the whole cluster, also after a restart or a restore. */
+  #router: Timestamp | undefined
+  #lastId = 0
+  #lastLease = 0
+
+  constructor(clients: Clients) {
+    this.#clients = clients
+  }
+
+  open(request: AttachmentRequest, onPush: OnPush): Attachment {
+    const entry: Entry = { id: ++this.#lastId, request, onPush, group: undefined }
+    const { id } = entry
+    this.#identify(entry)
+    return {
+      broadcast: (name, data) => this.#send(entry.group, { change: 'broadcast', id, name, data }),
+      renew: (user) => {
+        entry.request = { ...entry.request, user }
+        this.#send(entry.group, { change: 'attach', id, request: entry.request })
+      },
+      close: () => {
+        this.#send(entry.group, { change: 'detach', id })
+        remove(entry)
+      },
+    }
+  }
+
+  #backoff(): TracedBackoff {
+    return new Backoff(this.#clients.external, PATIENCE_MS)
+  }
+
+  #identify(entry: Entry): void {
+    const backoff = this.#backoff()
+    const onTimestamp = (timestamp: Timestamp): void => {
+      this.#router ??= timestamp
+      this.#locate(entry, backoff)
+    }
+    if (this.#router !== undefined) onTimestamp(this.#router)
+    else this.#clients.timestamps.next(backoff, andThen(failing([entry]), onTimestamp))
+  }
+
+  #locate(entry: Entry, backoff: TracedBackoff): void {
+    const position = {
+      namespace: ACTORS_NAMESPACE_ID,
+      key: keyBytes(actorRow(entry.request.actor)),
+    }
+    const join = (region: RoutedRegion): void => this.#join(entry, region)
+    this.#clients.cache.locate(position, backoff, andThen(failing([entry]), join))
+  }
+
+  #join(entry: Entry, region: RoutedRegion): void {
+    if (entry.onPush === undefined) return
+    const key = keyOf(region)
+    const known = this.#groups.get(key)
+    const { from } = region.descriptor
+    const group = known ?? {
+      key,
+      from,
+      entries: new Map(),
+      backoff: this.#backoff(),
+      lease: undefined,
+    }
+    this.#groups.set(key, group)
+    group.entries.set(entry.id, entry)
+    entry.group = group
+    if (known === undefined) this.#declare(group, region)
+    else this.#send(group, { change: 'attach', id: entry.id, request: entry.request })
+  }
+
+  /** Begins a lease. */
+  #declare(group: Group, region: RoutedRegion): void {
+    const unsent = new Fifo<AttachmentChange>()
+    const number = ++this.#lastLease
+    const lease = { number, region, unsent, unsentBytes: 0, isSending: false, isGranted: false }
+    group.lease = lease
+    for (const { id, request } of group.entries.values())
+      enqueue(lease, { change: 'attach', id, request })
+    this.#flush(group, lease)
+  }
+
+  #send(group: Group | undefined, change: AttachmentChange): void {
+    const lease = group?.lease
+    if (group === undefined || lease === undefined) return
+    if (change.change === 'broadcast' && lease.unsentBytes >= MAX_UNSENT_BYTES) return
+    enqueue(lease, change)
+    this.#flush(group, lease)
+  }
+
+  #flush(group: Group, lease: Lease): void {
+    if (lease.isSending || lease.unsent.size === 0) return
+    const isFirst = !lease.isGranted
+    const request = { ...this.#header(lease), isFirst, changes: takeChanges(lease) }
+    const onReply = (isAccepted: boolean): void => {
+      if (!isAccepted) return this.#retry(group, 0, LEASE_ENDED)
+      lease.isSending = false
+      lease.isGranted = true
+      this.#flush(group, lease)
+      if (isFirst) this.#poll(group, lease)
+    }
+    lease.isSending = true
+    this.#clients.sender.sendTo(
+      hostedRegion,
+      lease.region,
+      { kind: 'change-attachments', ...request },
+      { backoff: group.backoff, idempotent: true, waitMs: BUSY_MS },
+      this.#responder(group, lease, onReply),
+    )
+  }
+
+  #poll(group: Group, lease: Lease): void {
+    if (group.lease !== lease) return
+    if (group.entries.size === 0 && !lease.isSending) {
+      this.#dissolve(group)
+      return
+    }
+    const onReply = (pushes: readonly Push[] | undefined): void => {
+      if (pushes === undefined) return this.#retry(group, 0, LEASE_ENDED)
+      group.backoff = this.#backoff()
+      for (const push of pushes) deliver(group, push)
+      this.#poll(group, lease)
+    }
+    this.#clients.sender.sendTo(
+      hostedRegion,
+      lease.region,
+      { kind: 'await-pushes', ...this.#header(lease), waitMs: POLL_MS },
+      { backoff: group.backoff, idempotent: true, waitMs: POLL_MS + BUSY_MS },
+      this.#responder(group, lease, onReply),
+    )
+  }
+
+  #header({ region, number }: Lease) {
+    return { epoch: region.descriptor.epoch, router: this.#router as Timestamp, lease: number }
+  }
+
+  /** Ignores the responses of a lease that has been given up. */
+  #responder<T>(group: Group, lease: Lease, onReply: (value: T) => void): OnResponse<T> {
+    return (response) => {
+      if (group.lease !== lease) return
+      if (response.type === 'reply') onReply(response.value)
+      else if (response.type === 'retry') this.#retry(group, response.afterMs, response.failure)
+      else this.#fail(group, response.failure)
+    }
+  }
+
+  #retry(group: Group, afterMs: number, failure: Failure): void {
+    const position = { namespace: ACTORS_NAMESPACE_ID, key: group.from }
+    const fail = (last: Failure): void => this.#fail(group, last)
+    const resume = (region: RoutedRegion): void => {
+      if (keyOf(region) === group.key && group.entries.size > 0) this.#declare(group, region)
+      else for (const entry of this.#dissolve(group)) this.#locate(entry, this.#backoff())
+    }
+    const locate = () => this.#clients.cache.locate(position, group.backoff, andThen(fail, resume))
+    group.lease = undefined
+    group.backoff.retry(afterMs, failure, locate, fail)
+  }
+
+  #fail(group: Group, failure: Failure): void {
+    failing(this.#dissolve(group))(failure)
+  }
+
+  /** Returns its entries, which are in no group from now on. */
+  #dissolve(group: Group): Entry[] {
+    const entries = [...group.entries.values()]
+    this.#groups.delete(group.key)
+    group.lease = undefined
+    for (const entry of entries) entry.group = undefined
+    return entries
+  }
+}
+
+function enqueue(lease: Lease, change: AttachmentChange): void {
+  lease.unsent.push(change)
+  lease.unsentBytes += bytesOf(change)
+}
+
+function takeChanges(lease: Lease): AttachmentChange[] {
+  const changes: AttachmentChange[] = []
+  const limit = lease.unsentBytes - REQUEST_BYTES
+  while (lease.unsent.size > 0 && changes.length < MAX_CHANGES && lease.unsentBytes > limit) {
+    const change = lease.unsent.shift() as AttachmentChange
+    lease.unsentBytes -= bytesOf(change)
+    changes.push(change)
+  }
+  return changes
+}
+
+function deliver({ entries }: Group, push: Push): void {
+  for (const id of push.to) {
+    const entry = entries.get(id)
+    const onPush = entry?.onPush
+    if (entry !== undefined && push.type === 'ended') remove(entry)
+    onPush?.(push)
+  }
+}
+
+function remove(entry: Entry): void {
+  entry.group?.entries.delete(entry.id)
+  entry.group = undefined
+  entry.onPush = undefined
+}
+
+const failing = (entries: readonly Entry[]) =>
+  failWith((outcome) => {
+    for (const entry of entries) {
+      const { onPush } = entry
+      remove(entry)
+      if (!outcome.ok) onPush?.(endedBy(outcome.problem))
+    }
+  })

@@ -1,0 +1,74 @@
+/**
+ * What a client sends on its WebSocket: a JSON object, and then perhaps a line break and a value as JSON text.
+ * docs/reference/http.md describes the protocol.
+ */
+
+import { MAX_INPUT_BYTES } from '../../../core/durable/limits.ts'
+
+/** With a token, or the longest key in escapes. */
+export const MAX_HEADER_BYTES = 32 * 1024
+export const MAX_MESSAGE_BYTES = MAX_HEADER_BYTES + MAX_INPUT_BYTES
+
+const ACTOR = { id: 'number', kind: 'string', key: 'string' } as const
+
+/** The type of each field, by the type of the message. `?` marks an optional one. */
+const FIELDS = {
+  auth: { token: 'string?' },
+  call: { ...ACTOR, name: 'string', idempotencyKey: 'string?' },
+  subscribe: { ...ACTOR, after: 'number?', isResumed: 'boolean?' },
+  watch: { ...ACTOR, name: 'string' },
+  stream: { ...ACTOR, name: 'string' },
+  connect: ACTOR,
+  broadcast: { id: 'number', name: 'string' },
+  cancel: { id: 'number' },
+} as const
+
+interface Types {
+  string: string
+  number: number
+  'string?': string | undefined
+  'number?': number | undefined
+  'boolean?': boolean | undefined
+}
+
+type Kind = keyof typeof FIELDS
+
+export type ClientMessage<K extends Kind = Kind> = {
+  [Type in K]: { readonly type: Type; readonly body: string } & {
+    readonly [Name in keyof (typeof FIELDS)[Type]]: Types[(typeof FIELDS)[Type][Name] & keyof Types]
+  }
+}[K]
+
+/** Returns the message, or what is wrong with it. Unknown fields are ignored. */
+export function parseMessage(text: string): ClientMessage | string {
+  const lineBreak = text.indexOf('\n')
+  const end = lineBreak < 0 ? text.length : lineBreak
+  const header = end <= MAX_HEADER_BYTES ? parseHeader(text.slice(0, end)) : undefined
+  if (header === undefined)
+    return `a message must begin with a JSON object of at most ${MAX_HEADER_BYTES} bytes, on one line`
+  const { type } = header
+  if (typeof type !== 'string' || !Object.hasOwn(FIELDS, type))
+    return `"type" must be one of ${Object.keys(FIELDS).join(', ')}`
+  const message: Record<string, unknown> = { type, body: text.slice(end + 1) }
+  for (const [name, expected] of Object.entries(FIELDS[type as Kind])) {
+    if (!fits(header[name], expected))
+      return `"${name}" of ${type} must be a valid ${expected.replace('?', '')}`
+    message[name] = header[name]
+  }
+  return message as ClientMessage
+}
+
+function parseHeader(text: string): Record<string, unknown> | undefined {
+  try {
+    return Object(JSON.parse(text))
+  } catch {
+    return undefined
+  }
+}
+
+function fits(value: unknown, expected: string): boolean {
+  if (value === undefined) return expected.endsWith('?')
+  if (!expected.startsWith(typeof value)) return false
+  if (typeof value === 'string') return value.isWellFormed()
+  return typeof value !== 'number' || Number.isSafeInteger(value)
+}
