@@ -183,8 +183,7 @@ export class Attachments {
     if (lease.isSending || lease.unsent.size === 0) return
     const isFirst = !lease.isGranted
     const request = { ...this.#header(lease), isFirst, changes: takeChanges(lease) }
-    const onReply = (isAccepted: boolean): void => {
-      if (!isAccepted) return this.#retry(group, 0, LEASE_ENDED)
+    const onReply = (): void => {
       lease.isSending = false
       lease.isGranted = true
       this.#flush(group, lease)
@@ -206,8 +205,7 @@ export class Attachments {
       this.#dissolve(group)
       return
     }
-    const onReply = (pushes: readonly Push[] | undefined): void => {
-      if (pushes === undefined) return this.#retry(group, 0, LEASE_ENDED)
+    const onReply = (pushes: readonly Push[]): void => {
       group.backoff = this.#backoff()
       for (const push of pushes) deliver(group, push)
       this.#poll(group, lease)
@@ -226,12 +224,17 @@ export class Attachments {
   }
 
   /** Ignores the responses of a lease that has been given up. */
-  #responder<T>(group: Group, lease: Lease, onReply: (value: T) => void): OnResponse<T> {
+  #responder<T>(
+    group: Group,
+    lease: Lease,
+    onReply: (value: T) => void,
+  ): OnResponse<T | false | undefined> {
     return (response) => {
       if (group.lease !== lease) return
-      if (response.type === 'reply') onReply(response.value)
+      if (response.type === 'failed') this.#fail(group, response.failure)
       else if (response.type === 'retry') this.#retry(group, response.afterMs, response.failure)
-      else this.#fail(group, response.failure)
+      else if (response.value) onReply(response.value)
+      else this.#retry(group, 0, LEASE_ENDED)
     }
   }
 

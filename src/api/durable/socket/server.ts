@@ -43,6 +43,7 @@ const SERVER_OPTIONS = {
 }
 
 const BINARY = problem('invalid', 'messages must be text')
+const TOO_LONG = problem('invalid', 'the message is too long')
 const NO_AUTH = problem('unauthenticated', 'the socket has not sent a valid "auth" in time')
 
 export class SocketServer {
@@ -141,10 +142,14 @@ class ClientSocket implements SocketOutput, Holder {
     this.#webSocket.close(code)
   }
 
-  /** A browser answers a ping by itself, even in a hidden page, but does not show it. So an empty message follows. */
   heartbeat(): void {
-    if (!this.#isHeard) return this.evict()
-    if (!this.#session.isReady) return this.#session.fail(NO_AUTH)
+    if (!this.#isHeard) this.evict()
+    else if (!this.#session.isReady) this.#session.fail(NO_AUTH)
+    else this.#ping()
+  }
+
+  /** A browser answers a ping by itself, even in a hidden page, but does not show it. So an empty message follows. */
+  #ping(): void {
     this.#isHeard = false
     this.#socket.cork()
     this.#webSocket.ping()
@@ -170,8 +175,12 @@ class ClientSocket implements SocketOutput, Holder {
     this.#isHeard = true
     this.#partialBytes += length
     const limit = 2 * (this.#session.isReady ? MAX_MESSAGE_BYTES : MAX_HEADER_BYTES)
-    if (this.#partialBytes > limit) this.evict()
-    else this.#account()
+    if (this.#partialBytes <= limit) this.#account()
+    else {
+      this.#session.fail(TOO_LONG)
+      // The library would go on buffering until the client confirms the close.
+      this.#socket.destroySoon()
+    }
   }
 
   #onControlFrame({ length }: Buffer): void {

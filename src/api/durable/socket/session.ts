@@ -8,7 +8,6 @@ import type { Push } from '../../../core/durable/attachments.ts'
 import { checkSize, MAX_BROADCAST_BYTES, MAX_NAME_LENGTH } from '../../../core/durable/limits.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
 import type {
-  ActorOutcome,
   ActorProblem,
   ClientIdentity,
   EventPage,
@@ -16,6 +15,7 @@ import type {
 } from '../../../core/durable/types.ts'
 import type { Attachment } from '../attachments.ts'
 import { type Problem, problem, thrownProblem } from '../http/problems.ts'
+import type { Done } from '../outcome.ts'
 import { checkJson, type DurableRouter } from '../router.ts'
 import type { Subscription } from '../subscriptions.ts'
 import { type ClientMessage, parseMessage } from './messages.ts'
@@ -165,8 +165,11 @@ export class SocketSession {
       if (!admitted.ok) return end(admitted.problem)
       const { identity, router } = admitted.value
       const { kind, key, type, body: input } = message
-      const onOpened = (opened: ActorOutcome<Subscription | Attachment>): void =>
-        this.#onOpened(operation, identity, opened)
+      const onOpened: Done<Subscription | Attachment> = (opened) => {
+        if (!opened.ok) end(problemOf(opened.problem))
+        else if (this.#isOpen(operation)) this.#start(operation, identity, opened.value)
+        else opened.value.close()
+      }
       if (type === 'subscribe') return router.subscribe({ ...message, ...identity }, onOpened)
       const name = type === 'connect' ? '' : message.name
       const request = { actor: { kind, key }, type, name, input, ...identity }
@@ -175,14 +178,7 @@ export class SocketSession {
     if (!this.#isOpen(operation)) operation.release()
   }
 
-  #onOpened(
-    operation: Operation,
-    { user }: ClientIdentity,
-    opened: ActorOutcome<Subscription | Attachment>,
-  ): void {
-    if (!opened.ok) return this.#end(operation, problemOf(opened.problem))
-    const source = opened.value
-    if (!this.#isOpen(operation)) return source.close()
+  #start(operation: Operation, { user }: ClientIdentity, source: Subscription | Attachment): void {
     operation.source = source
     // The token may have been renewed meanwhile.
     if (this.#user && user?.claims !== this.#user.claims) source.renew?.(this.#user)
@@ -209,7 +205,10 @@ export class SocketSession {
   #broadcast({ id, name, body }: ClientMessage<'broadcast'>): void {
     const operation = this.#operations.get(id)
     if (operation?.type !== 'connect') return
-    if (!this.#services.spend(body.length)) return this.#refuse(operation, TOO_FAST)
+    if (!this.#services.spend(body.length)) {
+      this.#refuse(operation, TOO_FAST)
+      return
+    }
     const error =
       checkSize("the broadcast's name", name, MAX_NAME_LENGTH) ??
       checkSize('the broadcast', body, MAX_BROADCAST_BYTES) ??
