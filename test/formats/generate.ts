@@ -62,7 +62,8 @@ export async function generate(): Promise<Generated> {
   await coverage.post('Profiler.startPreciseCoverage', { callCount: true, detailed: true })
   registerHooks({
     resolve(specifier, context, next) {
-      const resolved = next(specifier, context)
+      const conditions = [...context.conditions, 'plasma-source']
+      const resolved = next(specifier, { ...context, conditions })
       const isSpied = resolved.url === `${SRC}base/schema.ts` && context.parentURL !== SPY
       return isSpied ? { ...resolved, url: SPY } : resolved
     },
