@@ -10,9 +10,9 @@ export const MAX_ACTOR_KEY_BYTES = 512
 export const MAX_INPUT_BYTES = MIB
 export const MAX_REPLY_BYTES = MIB
 /** A larger value never enters a record, and needs cluster version 22. */
-export const SMALL_VALUE_BYTES = 64 * KIB
+const SMALL_VALUE_BYTES = 64 * KIB
 /** An input or a reply between actors. It waits in its sender's record, which every commit rewrites. */
-export const MAX_MESSAGE_BYTES = SMALL_VALUE_BYTES
+export const MAX_MESSAGE_BYTES = 64 * KIB
 /** What a handler attaches to an effect or a request, and the data of an `ApplicationError`. */
 export const MAX_DATA_BYTES = 16 * KIB
 /** What a result adds to its value: that data, and its other fields. */
