@@ -89,7 +89,7 @@ export class DurableWorld extends FlareWorld {
   }
 
   /** Sends the calls together, and returns their outcomes in the same order. */
-  async sendAll(calls: readonly ActorCall[], node?: NodeName): Promise<ActorOutcome<CallResult>[]> {
+  async sendAll(calls: readonly ActorCall[]): Promise<ActorOutcome<CallResult>[]> {
     const outcomes: ActorOutcome<CallResult>[] = []
     const all = await this.request<typeof outcomes>((router, done) => {
       let pending = calls.length
@@ -99,7 +99,7 @@ export class DurableWorld extends FlareWorld {
           if (--pending === 0) done({ ok: true, value: outcomes })
         })
       }
-    }, node)
+    })
     return unwrap(all)
   }
 

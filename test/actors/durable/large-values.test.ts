@@ -11,6 +11,7 @@ import {
   query,
   z,
 } from 'plasma-cluster/actors'
+import { simulate } from 'plasma-cluster/sim'
 import { strictJson } from '../../../src/base/json.ts'
 import { FIRST_VERSION, VERSION_0_3 } from '../../../src/base/versions.ts'
 import { LARGE_REPLY_MS } from '../../../src/core/durable/limits.ts'
@@ -20,6 +21,8 @@ import { DurableWorld } from '../../support/durable-world.ts'
 
 /** With its quotes, such a string has 1 MiB. */
 const MAX = 2 ** 20 - 2
+/** About all that one handler may write and send. */
+const MOST = { rows: [MAX, 261_000], reply: MAX, message: 65_000 }
 const text = (length: number): string => 'x'.repeat(length)
 
 const produce = defineEffect({
@@ -112,8 +115,7 @@ test('the largest input becomes a row and an effect, whose output becomes a row'
 
 test('a handler commits all that is within its limits, and fails clearly beyond them', async () => {
   const { attempt, result } = setUp(3)
-  const most = { rows: [MAX, 261_000], reply: MAX, message: 65_000 }
-  assertSame(await attempt('make', most), `"${text(MAX)}"`)
+  assertSame(await attempt('make', MOST), `"${text(MAX)}"`)
   assert.equal(await attempt('make', { output: MAX }), '""')
   assert.equal(await result(), `${MAX}`)
   assert.match(await attempt('take', text(MAX + 1)), /^invalid: .* the limit is 1048576$/)
@@ -142,23 +144,21 @@ test('retries get their large replies after a failover, until those expire', asy
   assert.deepEqual(await world.state('blob/a'), { calls: 3 })
 })
 
-test('48 calls in one request each get the largest reply', async () => {
-  const { world, follower } = setUp(3)
-  await world.call('sizes/a', 'take', '')
-  const replies = { read: '€'.repeat(MAX / 3), make: text(MAX) }
-  for (const [handler, reply] of Object.entries(replies)) {
-    const call = await world.newCall(
-      'sizes/a',
-      handler,
-      handler === 'make' ? { reply: MAX } : undefined,
-    )
-    const calls = Array.from({ length: 48 }, (_, i) => ({
-      ...call,
-      id: { ...call.id, sequence: i + 1 },
-    }))
-    for (const outcome of await world.sendAll(calls, await follower()))
-      assertSame(textOf(outcome), `"${reply}"`)
-  }
+// Unlike the other tests' nodes, those of the simulator exchange frames.
+test('the largest commits, and 48 of the largest replies to one request, fit in frames', async () => {
+  await simulate({
+    actors: [sizes],
+    level: 'cluster',
+    faults: [],
+    clients: 2,
+    seeds: 2,
+    async workload({ cluster, client }) {
+      const actor = cluster.actor(sizes, `${client}`)
+      assertSame(await actor.make(MOST), text(MAX))
+      const replies = await Promise.all(Array.from({ length: 48 }, () => actor.read()))
+      for (const reply of replies) assertSame(reply, '€'.repeat(MAX / 3))
+    },
+  })
 })
 
 test('the old limits apply until the upgrade is finalized', async () => {
