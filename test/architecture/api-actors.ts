@@ -4,6 +4,7 @@ export const OUTLINE = {
   Actors: ['defineDurableActor', 'DurableActorOptions', 'declareDurableActor', 'ActorIam', 'z'],
   Handlers: ['handler', 'internalHandler', 'query', 'ApplicationError'],
   Contexts: ['DurableContext', 'QueryContext', 'ActorId', 'DurableCaller', 'Repeat'],
+  'End users and connections': ['AuthorizeRequest', 'EndUser', 'Operation', 'Connection', 'Connections'],
   Effects: ['defineEffect', 'EffectOptions', 'EffectContext', 'RetryOptions'],
   Results: ['ResultHandler', 'ResultOptions', 'RequestOptions', 'Result', 'ResultError'],
   Collections: [
@@ -17,7 +18,7 @@ export const OUTLINE = {
   ],
   Values: ['bytes', 'parseJson', 'stringifyJson'],
   'For libraries': ['ActorMemory', 'Requester', 'strictJson'],
-  'Types of an actor': ['StateOf', 'EventOf'],
+  'Types of an actor': ['StateOf', 'EventOf', 'BroadcastOf'],
 }
 
 /** The older form of `results`, and inferred types, which are exported so that users' declaration files can name them. */
@@ -57,6 +58,9 @@ const REWRITES: readonly (readonly [RegExp, string])[] = [
   [/(events\?|inputs): [EI]\b/g, '$1: Record<string, z.ZodType>'],
   [/: (\w*Collection)s<C>/g, ': Record<string, $1>'],
   [/\bE\b/g, 'Events'],
+  [/broadcasts\?: B\b/g, 'broadcasts?: Record<string, z.ZodType>'],
+  [/\bB\b/g, 'Broadcasts'],
+  [generic('ConnectionHandler'), '(state, connection: Connection, context: DurableContext) => void'],
   [/readonly name: Name$/gm, 'readonly name: string'],
   [/context: Context\b/g, 'context: DurableContext'],
   [/\bResultSource\b/g, 'Effect | Handler | z.ZodType'],

@@ -21,7 +21,7 @@ const PAGES = {
   workflows: '../guides/workflows.md',
   sim: 'simulator.md',
   client: 'actors.md',
-  browser: '../guides/http.md',
+  browser: '../guides/realtime.md',
   cli: 'cli.md',
 } as const
 
