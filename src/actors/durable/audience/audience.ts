@@ -18,8 +18,8 @@ import {
   type Verdict,
 } from './check.ts'
 import { type Budget, LOSSY_SHARE, type Member } from './member.ts'
-import type { Value } from './outlet.ts'
-import type { StreamView } from './stream.ts'
+import type { Outlet, Value } from './outlet.ts'
+import type { Stream, StreamView } from './stream.ts'
 
 /** The members of one job. The actor's calls run between two of them. */
 const JOB_MEMBERS = 256
@@ -53,7 +53,8 @@ class Round {
   readonly joined = new Set<Member>()
   readonly broadcasts: HeldBroadcast[] = []
   bytes = 0
-  readonly views: StreamView[] = []
+  /** The latest view of each stream. */
+  readonly views = new Map<Stream, StreamView>()
   readonly results: SharedResults = new Map()
   checked: ReadonlySet<Member> = this.joined
 
@@ -103,7 +104,8 @@ export class Audience {
     this.#members.set(member.id, member)
     const round = this.#nextRound()
     round.joined.add(member)
-    if (member.request.type === 'stream') round.views.push(...this.#views())
+    const views = member.request.type === 'stream' ? this.#views() : []
+    for (const view of views) round.views.set(view.stream, view)
     this.#advance()
   }
 
@@ -135,7 +137,7 @@ export class Audience {
   }
 
   publish(view: StreamView): void {
-    this.#nextRound().views.push(view)
+    this.#nextRound().views.set(view.stream, view)
     this.#advance()
   }
 
@@ -222,27 +224,35 @@ export class Audience {
       const unchecked = this.#admitted('subscribe').filter((member) => !round.checked.has(member))
       for (const member of unchecked) this.#setValue(member, value)
     }
-    if (round.broadcasts.length > 0) this.#deliver(round.broadcasts)
-    for (const member of round.views.length > 0 ? this.#admitted('stream') : []) {
-      for (const view of round.views)
+    this.#deliver(round.broadcasts)
+    for (const member of round.views.size > 0 ? this.#admitted('stream') : []) {
+      for (const view of round.views.values())
         if (view.stream.name === member.request.name) member.outlet.setChunks(member, view)
     }
     this.#advance()
   }
 
   #deliver(broadcasts: readonly HeldBroadcast[]): void {
-    const connections = Map.groupBy(this.#admitted('connect'), ({ outlet }) => outlet)
+    let byOutlet: Map<Outlet, Member[]> | undefined
     for (const { data, to, except } of broadcasts) {
-      for (const [outlet, members] of connections) {
-        const receivers = members.filter(({ id }) => (to === undefined ? id !== except : id === to))
+      if (to !== undefined) {
+        const member = this.#members.get(to)
+        if (member && isAdmitted(member, 'connect'))
+          member.outlet.offer('broadcast', [member], data)
+        continue
+      }
+      byOutlet ??= Map.groupBy(this.#admitted('connect'), ({ outlet }) => outlet)
+      for (const [outlet, members] of byOutlet) {
+        const receivers = members.filter(({ id }) => id !== except)
         outlet.offer('broadcast', receivers, data)
       }
     }
   }
 
   #admitted(type: Member['request']['type']): Member[] {
-    return [...this.#members.values()].filter(
-      ({ request, grant }) => grant && request.type === type,
-    )
+    return [...this.#members.values()].filter((member) => isAdmitted(member, type))
   }
 }
+
+const isAdmitted = ({ request, grant }: Member, type: Member['request']['type']): boolean =>
+  grant !== undefined && request.type === type
