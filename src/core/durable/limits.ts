@@ -129,7 +129,7 @@ export const DURABLE_LIMITS: DurableLimits = {
   pageRows: 1024,
   sessions: 256,
   sessionBytes: 128 * KIB,
-  inlineSessionBytes: 192,
+  inlineSessionBytes: 48,
   resultsMs: 10 * 60 * 1000,
   outboxMessages: MAX_SENDS,
   overflowBytes: 64 * MIB,

@@ -21,7 +21,7 @@ import type { Environment } from './run.ts'
 import { evict } from './sessions.ts'
 
 /** The latest session may be larger than the others together, so that a busy client needs no row. */
-const LATEST_FACTOR = 16
+const LATEST_FACTOR = 64
 /** A table of Plasma 0.2.0 moves over several calls. Any other has fewer sessions than this. */
 const MAX_MOVED = 16
 const SWEEP_ROWS = 64
