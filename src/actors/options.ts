@@ -81,6 +81,7 @@ export interface NodeActorDeps {
   /** Describes where users' code has thrown, in at most `MAX_STACK_BYTES`. Default: nothing. */
   readonly stackOf?: (error: unknown) => string
   readonly intercept?: Intercept | undefined
+  readonly onAuthorizeThrew?: UserCode['onAuthorizeThrew']
   /** Without it, effects wait. */
   readonly startAttempt?: StartAttempt
 }

@@ -20,15 +20,25 @@ const TOO_MANY = problem('overloaded', 'too many calls are waiting for their tur
 const NO_TIME_LEFT = problem('overloaded', 'timed out behind earlier calls to the same actor')
 
 type Request = Omit<ClientCall, 'id'>
+type Origin = Pick<Call, 'requestBytes' | 'isClosed'>
+
+export interface SessionRouter extends Pick<DurableRouter, 'timeoutMs' | 'openSession'> {
+  within(timeoutMs: number): Pick<DurableRouter, 'call'>
+}
 
 export class SharedSession {
   readonly #sequencer = new Sequencer()
   #session: Promise<ActorOutcome<Timestamp>> | undefined
   #waitingBytes = 0
   readonly #bytesByActor = new Map<string, number>()
+  readonly #nowMs: () => number
+
+  constructor(nowMs = () => performance.now()) {
+    this.#nowMs = nowMs
+  }
 
   /** As `DurableRouter.call`, but never fails with `session-expired`. */
-  call(router: DurableRouter, request: Request, call: Call, done: Done<CallResult>): void {
+  call(router: SessionRouter, request: Request, call: Origin, done: Done<CallResult>): void {
     const name = `${request.actor.kind}/${request.actor.key}`
     const bytes = CALL_BYTES + call.requestBytes
     if (
@@ -39,11 +49,11 @@ export class SharedSession {
       return
     }
     this.#count(name, bytes)
-    const deadlineMs = performance.now() + router.timeoutMs
+    const deadlineMs = this.#nowMs() + router.timeoutMs
     const send = async (number: CallNumber): Promise<ActorOutcome<CallResult>> => {
       this.#count(name, -bytes)
       // With little time left, the call would only end as undetermined.
-      while (!call.isClosed && deadlineMs - performance.now() > router.timeoutMs / 4) {
+      while (!call.isClosed && deadlineMs - this.#nowMs() > router.timeoutMs / 4) {
         const outcome = await this.#attempt(router, request, number, deadlineMs)
         // The router reports `undetermined` instead if it may have applied the call.
         if (!isExpired(outcome)) return outcome
@@ -54,7 +64,7 @@ export class SharedSession {
   }
 
   async #attempt(
-    router: DurableRouter,
+    router: SessionRouter,
     request: Request,
     { sequence, ackedBelow }: CallNumber,
     deadlineMs: number,
@@ -65,7 +75,7 @@ export class SharedSession {
     const outcome = opened.ok
       ? await new Promise<ActorOutcome<CallResult>>((resolve) => {
           const id = { session: opened.value, sequence, ackedBelow }
-          router.within(Math.ceil(deadlineMs - performance.now())).call({ ...request, id }, resolve)
+          router.within(Math.ceil(deadlineMs - this.#nowMs())).call({ ...request, id }, resolve)
         })
       : opened
     if ((!opened.ok || isExpired(outcome)) && this.#session === opening) this.#session = undefined

@@ -78,12 +78,12 @@ export class BrowserClient {
   workflow<W extends Workflow>(
     kind: string,
     key: string,
-    { idempotencyKey }: { readonly idempotencyKey?: string | undefined } = {},
+    options: { readonly idempotencyKey?: string | undefined } = {},
   ): WorkflowRun<W> {
+    const calls: object = this.actor(kind, key, options)
     return runOf({
       name: `${kind}/${key}`,
-      call: async (name, input) =>
-        this.#channel.call(requestOf('call', kind, key, name, input), idempotencyKey),
+      call: (name, input) => Reflect.get(calls, name)(input),
       subscribe: (position) => this.subscribe(kind, key, position),
       error: (code, detail, thrown) => new ActorError({ code, detail, thrown }),
     })

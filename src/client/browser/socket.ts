@@ -25,7 +25,7 @@ export type Token = string | undefined
 
 const CONNECT_MS = 4000
 /** A node writes to a socket every 20 s. */
-const SILENT_MS = 45_000
+export const SILENT_MS = 45_000
 /** A socket without operations is closed, so that it keeps no program from ending. */
 const IDLE_MS = 2000
 /** The next token is asked for when this much of its life is left, or half of it. */

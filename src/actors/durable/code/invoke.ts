@@ -4,6 +4,7 @@
  */
 
 import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
+import type { AccessRequest } from '../../../core/durable/end-users.ts'
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer } from '../../../core/durable/record.ts'
@@ -25,7 +26,14 @@ export interface UserCode {
   stackOf(error: unknown): string
   suspensionOf?: ((code: UserCodeLabel) => string | undefined) | undefined
   readonly intercept?: Intercept | undefined
+  readonly onAuthorizeThrew?: OnAuthorizeThrew | undefined
 }
+
+/** Lets the simulator fail a run. A node only logs the exception. */
+export type OnAuthorizeThrew = (
+  request: AccessRequest,
+  exception: { readonly error: string; readonly stack: string },
+) => void
 
 /** Lets the simulator watch a run of a handler, or postpone it. `record` is as the handler finds it. */
 export type Intercept = (

@@ -188,6 +188,7 @@ export class HostEnvironment implements Environment, Authorizer {
       this.#context.meter.count(`plasma_actor_reported_errors_total{kind="${kind}"}`)
       const site = { ...request.actor, handler: 'authorize', source: 'call' } as const
       this.#log('actor handler threw', site, exception)
+      this.#code.onAuthorizeThrew?.(request, exception)
     }
     return decision
   }
