@@ -155,8 +155,8 @@ export const DURABLE = [
     'an effect starts only after its commit',
     edit(
       'actors/durable/effects/claims.ts',
-      'this.#claims.push({ effect, actor, task })',
-      'this.#runner.start({ effect, actor, task })',
+      'this.#claims.push(claim)',
+      'this.#runner.start(claim)',
     ),
   ),
   mutant(
