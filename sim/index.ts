@@ -18,6 +18,7 @@ export type {
   SeedOptions,
   SimulatedRandom,
   SimulatedServices,
+  SimulatedUser,
   SimulationOptions,
   SimulationResult,
   TimelineStep,

@@ -16,6 +16,7 @@ import { withLeaseAttacks } from './flaredb/generate-leases.ts'
 import { generateFeedSchedule, generateMergeSchedule } from './flaredb/generate-merge.ts'
 import { FlareSuite } from './flaredb/run.ts'
 import { generateIamSchedule, generateTenantsSchedule } from './iam/generate.ts'
+import { createRealtimeSuite, generateRealtimeSchedule } from './realtime/suite.ts'
 import { withActors } from './user/generate.ts'
 
 export const SUITES = [
@@ -29,6 +30,7 @@ export const SUITES = [
   'iam',
   'tenants',
   'actors',
+  'realtime',
   'maintenance',
 ] as const
 export type Suite = (typeof SUITES)[number]
@@ -44,6 +46,7 @@ const GENERATORS: Readonly<Record<Suite, (seed: number, operations?: number) => 
   iam: generateIamSchedule,
   tenants: generateTenantsSchedule,
   actors: generateDurableSchedule,
+  realtime: generateRealtimeSchedule,
   maintenance: generateMaintenanceSchedule,
 }
 
@@ -54,6 +57,8 @@ export const scheduleForSeed = (
 ): Schedule => GENERATORS[suite ?? 'chainfire'](seed, operations)
 
 export const runSchedule: RunSchedule = (schedule, options) => {
+  if (schedule.workload.realtime)
+    return runSuite(createRealtimeSuite, withActors(schedule), options)
   if (schedule.workload.actors) {
     return runSuite((sim) => new DurableSuite(sim), withActors(schedule), options)
   }

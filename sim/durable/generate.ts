@@ -56,7 +56,7 @@ export function generateDurableSchedule(seed: number, operations = OPERATIONS): 
   }
 }
 
-function generateSteps(random: RandomStream, threads: readonly number[]): Step[] {
+export function generateSteps(random: RandomStream, threads: readonly number[]): Step[] {
   const some = (most: number, fault: () => Step['fault']): Step[] =>
     Array.from({ length: random.below(most + 1) }, () => ({
       atUs: random.below(FAULT_WINDOW_US),

@@ -119,8 +119,17 @@ const ACTOR_MARKS = [
   'region.split',
 ] as const
 
+const REALTIME_MARKS = [
+  'durable.connection-swept',
+  'durable.lease-expired',
+  'raft.leader-transferred',
+  'region.merged',
+  'region.split',
+] as const
+
 export function requiredMarks(suite: string | undefined): readonly string[] {
   if (suite === 'actors') return ACTOR_MARKS
+  if (suite === 'realtime') return REALTIME_MARKS
   if (suite === 'merge') return MERGE_MARKS
   // IAM runs are Chainfire runs without wiped disks, and the Chainfire suite covers the other
   // marks.

@@ -1,6 +1,7 @@
 /** Evaluates a user's invariants and `sometimes` conditions on the committed states. */
 
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
+import { CONNECTIONS } from '../../src/core/durable/connections.ts'
 import { clip } from '../engine/trace/describe.ts'
 import type { CommittedStates } from './states.ts'
 import { show } from './story/values.ts'
@@ -59,7 +60,7 @@ export class Checks<Shared> {
       },
       rows: (actor, key, collection) => {
         const definition = resolve('rows', actor)
-        if (Object.hasOwn(actor.collections, collection))
+        if (collection === CONNECTIONS || Object.hasOwn(actor.collections, collection))
           return this.#committed.rowsOf(definition, key, collection) as never
         throw new TypeError(`${actor.kind} has no collection ${collection}`)
       },

@@ -49,10 +49,12 @@ export interface ClientSetup extends FaultyServices {
   onCrash(): void
 }
 
-type Request = Pick<RecordedCall, 'type' | 'input' | 'retryOf'>
+export type Request = Pick<RecordedCall, 'type' | 'input' | 'retryOf'>
 
 /** A subscriber that has neither called nor slept for this long is taken to listen forever. */
 const LISTENING_US = 10_000_000
+/** An actor forgets an idempotency key after a day, so no fault may hold a browser's call for as long. */
+const MAX_KEYED_LATE_US = 120_000_000
 const QUIET = { node: '', kind: 'client.quiet' }
 const forever = (): Promise<never> => new Promise(() => {})
 
@@ -60,6 +62,8 @@ export class RecordingClient extends ActorClient {
   /** The open ones, each with the number of its last event if that is known. */
   readonly subscriptions = new Set<{ readonly actor: string; last: number | undefined }>()
   readonly #setup: ClientSetup
+  /** Those of its browsers' sockets that carry more than calls. */
+  readonly #sockets = new Set<object>()
   #calls = 0
   #sleeps = 0
   #activeUs = 0
@@ -79,9 +83,19 @@ export class RecordingClient extends ActorClient {
 
   get isListening(): boolean {
     const quietUs = this.#setup.scheduler.nowUs - this.#activeUs
-    return (
-      this.subscriptions.size > 0 && this.#calls + this.#sleeps === 0 && quietUs >= LISTENING_US
-    )
+    return this.#isSubscriber && this.#calls + this.#sleeps === 0 && quietUs >= LISTENING_US
+  }
+
+  get #isSubscriber(): boolean {
+    return this.subscriptions.size + this.#sockets.size > 0
+  }
+
+  setListening(socket: object, isListening: boolean): void {
+    if (!isListening) this.#sockets.delete(socket)
+    else if (!this.#sockets.has(socket)) {
+      this.#sockets.add(socket)
+      this.#noteActivity()
+    }
   }
 
   async sleep(us: number): Promise<void> {
@@ -94,7 +108,7 @@ export class RecordingClient extends ActorClient {
   #noteActivity(): void {
     this.#activeUs = this.#setup.scheduler.nowUs
     // The model may have no other event at that time.
-    if (this.subscriptions.size > 0 && this.#setup.transport.node === '')
+    if (this.#isSubscriber && this.#setup.transport.node === '')
       this.#setup.scheduler.at(this.#activeUs + LISTENING_US, QUIET, () => {}, 0)
   }
 
@@ -166,7 +180,7 @@ export class RecordingClient extends ActorClient {
   ): Promise<unknown> {
     // Only a report needs the line of the call, and finding it takes a tenth of a run.
     const site = this.#setup.journal.isRecording ? new Error() : undefined
-    const result = this.#run(actor, request, send).catch((error: unknown) => {
+    const result = this.run(actor, request, send).catch((error: unknown) => {
       if (!(error instanceof ActorError && (site || error.callId))) throw error
       const { code, message, thrown, callId } = error
       const recorded = new ActorError(code, message, {
@@ -181,14 +195,22 @@ export class RecordingClient extends ActorClient {
     return result
   }
 
-  async #run(to: ActorId, request: Request, send: () => Promise<unknown>): Promise<unknown> {
+  /** Thinks, and then makes and records one call. `user` is set for that of a browser, as in ` as ada`. */
+  async run(
+    to: ActorId,
+    request: Request,
+    send: (open: OpenCall) => Promise<unknown>,
+    user?: string,
+  ): Promise<unknown> {
     const { name: client, scheduler, transport, operations, history, think, journal } = this.#setup
     const actor = nameOf(to)
     const { type: handler, input, retryOf } = request
     const operation = operations.current
     const id = childId(operation.id, 'call', operation.calls++)
     if (this.#crashes(operation, id, `${handler} on ${actor}`)) await forever()
-    if (this.#calls++ === 0) this.#thinking = think(operation, id, actor)
+    const isKeyed = user !== undefined
+    const mayPause = !isKeyed || retryOf === undefined
+    if (this.#calls++ === 0 && mayPause) this.#thinking = think(operation, id, actor)
     await this.#thinking
     const { nowUs: invokeUs } = scheduler
     const call: RecordedCall = {
@@ -202,7 +224,7 @@ export class RecordingClient extends ActorClient {
     }
     const json = jsonOf(input)
     const detail = () =>
-      `(${showJson(json)}) on ${actor}${retryOf ? ' again, with the same call ID' : ''}`
+      `(${showJson(json)}) on ${actor}${user ?? ''}${retryOf ? ' again, with the same call ID' : ''}`
     const invoke = journal.add(() => ({
       lane: client,
       type: 'invoke',
@@ -215,13 +237,14 @@ export class RecordingClient extends ActorClient {
       handler,
       input: json,
       origin: { id, client, entry: invoke },
+      maxLateUs: isKeyed ? MAX_KEYED_LATE_US : Infinity,
     }
     operation.firstCallUs ||= invokeUs
     journal.activity++
     history.push(call)
-    transport.open.add(open)
+    if (!isKeyed) transport.open.add(open)
     try {
-      const value = await send()
+      const value = await send(open)
       call.outcome = { ok: true, value: copy(value) }
       return value
     } catch (error) {
@@ -244,7 +267,7 @@ export class RecordingClient extends ActorClient {
         const why = outcome?.ok || isFault || cause !== invoke ? '' : `: ${outcome?.message}`
         // The run of the handler shows its result.
         const isMinor = cause !== invoke && !isFault && pause === undefined && retryOf === undefined
-        const detail = `${text} from ${handler} on ${actor}${why}`
+        const detail = `${text} from ${handler} on ${actor}${user ?? ''}${why}`
         return { lane: client, type: 'return', name: handler, detail, cause, invoke, isMinor }
       })
       this.#calls--
@@ -260,7 +283,7 @@ export class RecordingClient extends ActorClient {
     const { name, faults, journal, onCrash } = this.#setup
     if (this.#hasCrashed) return true
     // Code outside of `running()` and subscribers stand for long-lived programs, which would be restarted.
-    const isPlain = operation.name !== name && this.subscriptions.size === 0 && !this.isBusy
+    const isPlain = operation.name !== name && !this.#isSubscriber && !this.isBusy
     if (!isPlain || this.#succeeded !== operation || !faults.strike('crash-clients', id))
       return false
     journal.addFault(name, 'crash-clients', () => `${name} crashes before it calls ${call}`)
@@ -292,7 +315,7 @@ function jsonOf(value: unknown): string {
   }
 }
 
-function copy(value: unknown): unknown {
+export function copy(value: unknown): unknown {
   const json = typeof value === 'object' ? jsonOf(value) : ''
   return json === '' ? value : parseJson(json)
 }

@@ -3,10 +3,12 @@
 import type { Simulation } from '../engine/simulation.ts'
 import { type CallId, idsOf } from '../engine/violation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
+import type { Browsers } from './browser/browsers.ts'
 import { type RecordedCall, RecordingClient } from './client.ts'
 import { type Connection, type FaultyServices, FaultyTransport } from './faulty-transport.ts'
 import { type Operation, Operations } from './operations.ts'
 import { simulatedServices } from './services.ts'
+import { childId } from './story/journal.ts'
 import type { ClientContext } from './types.ts'
 
 const MAX_SUSPECTS = 3
@@ -17,6 +19,7 @@ export const workloadOf = (client: string): string => `the workload of ${client}
 
 export interface ClientsOptions extends FaultyServices {
   readonly sim: Simulation
+  readonly browsers: Browsers
   connect(client: string, timing: () => RandomStream): Connection
 }
 
@@ -38,21 +41,25 @@ export class Clients {
   }
 
   create(name: string, timeoutMs: number, thinkTimeUs: number): [ClientContext, Operations] {
-    const { sim, tasks, connect, calendar } = this.#options
+    const { sim, tasks, connect, calendar, browsers } = this.#options
     const { scheduler } = sim.world
     const operations = new Operations(sim, name)
     const connection = connect(name, () => operations.current.timing)
+    const transport = new FaultyTransport(name, connection, this.#options)
     const client = new RecordingClient({
       ...this.#options,
-      ...{ name, scheduler, timeoutMs, operations, history: this.history },
-      transport: new FaultyTransport(name, connection, this.#options),
+      ...{ name, scheduler, timeoutMs, operations, transport, history: this.history },
       think: (operation, id, actor) => this.#think(name, thinkTimeUs, operation, id, actor),
       onCrash: () => tasks.abandon(workloadOf(name)),
     })
     this.#clients.push({ name, client, operations })
     const sleep = (us: number): Promise<void> => client.sleep(us)
     const services = simulatedServices(calendar.nowMs, () => operations.current.random, sleep)
-    return [{ cluster: client, ...services }, operations]
+    const browser: ClientContext['browser'] = (user) => {
+      const id = childId(operations.current.id, 'browser', operations.current.browsers++)
+      return browsers.open({ client: name, owner: client, transport, timeoutMs }, id, user)
+    }
+    return [{ cluster: client, browser, ...services }, operations]
   }
 
   /** Returns the latest calls of a client, or else those that most likely explain a wrong result. */

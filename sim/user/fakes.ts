@@ -79,20 +79,18 @@ export class Fakes<Shared> {
     const node = this.#options.sim.world.node(host.node)
     const shard = node.shards[Number(host.key)]
     const thread = `${host.node}/${host.key}/${Math.floor(token / TOKENS_PER_RUNNER)}`
-    const done = (result: AttemptResult): void => {
-      if (node.shards[Number(host.key)] !== shard) return
-      shard?.external.send(hostActor.ref(host.node, host.key), {
-        kind: 'attempt-ended',
-        token,
-        result,
-      })
-    }
-    return this.start(claim, done, thread)
+    const to = hostActor.ref(host.node, host.key)
+    const external = () => (node.shards[Number(host.key)] === shard ? shard?.external : undefined)
+    const done = (result: AttemptResult): void =>
+      external()?.send(to, { kind: 'attempt-ended', token, result })
+    const onPublished = (): void => external()?.send(to, { kind: 'attempt-published', token })
+    return this.start(claim, done, onPublished, thread)
   }
 
   start(
     claim: Claim,
     done: (result: AttemptResult) => void,
+    onPublished: () => void,
     thread = '',
   ): ReturnType<StartAttempt> {
     const { sim, tasks } = this.#options
@@ -100,6 +98,7 @@ export class Fakes<Shared> {
     const abort = runAttempt(claim, done, {
       runUserCode: ({ handler }, run) => tasks.guard(`the fake of ${handler}`, run),
       environment: MADE_UP_SECRETS,
+      onPublished,
       run: (_, input, context) => this.#attempt(claim, input, { ...context, thread }),
     })
     microtasks.requestDrain()
@@ -145,7 +144,9 @@ export class Fakes<Shared> {
     const twice = faults.strike('repeat-effects', id)
     if (twice) {
       note('repeat-effects', 'runs twice, as after the crash of a node')
-      const first = this.#run(claim, childId(id, 'first'), input, context).catch(() => {})
+      // Both runs share one attempt and its chunks. Those of the first are lost with its node.
+      const unheard = { ...context, publish() {} }
+      const first = this.#run(claim, childId(id, 'first'), input, unheard).catch(() => {})
       if (twice.below(3) > 0) await first
     }
     const result = this.#run(
@@ -209,24 +210,31 @@ export class Fakes<Shared> {
       origin.latest = entry
       onEnd()
     }
+    const step = stepOf(claim, `the fake of ${name}`)
+    const publish = (chunk: unknown): void => {
+      try {
+        context.publish(chunk)
+      } catch (error) {
+        // The fake might catch it.
+        tasks.reportThrown(step, error)
+      }
+    }
     try {
       const services = simulatedServices(this.#options.calendar.nowMs, () => random, sleep)
       const output = await fakes[name]?.(input, {
         ...context,
         ...services,
         ...this.#shared,
+        publish,
       } as never)
       end(() => (output === undefined ? 'succeeds' : `returns ${show(output)}`))
       const { error } = claim.effect.output.safeParse(output)
-      const step = stepOf(claim, `the fake of ${name}`)
       if (error)
         tasks.report(step, `returned what its effect cannot: ${describeIssues('output', error)}`)
       return output
     } catch (error) {
       end(() => `throws ${describeThrown(error).split('\n')[0]}`)
-      if (error instanceof Error && MISTAKES.includes(error.name)) {
-        tasks.reportThrown(stepOf(claim, `the fake of ${name}`), error)
-      }
+      if (error instanceof Error && MISTAKES.includes(error.name)) tasks.reportThrown(step, error)
       throw error
     }
   }

@@ -11,8 +11,14 @@ import type { Journal, Origin } from './story/journal.ts'
 
 /** Each seed strikes one of these shares of what a kind of fault can strike. */
 const SHARES_PPM = [30_000, 100_000, 250_000, 500_000]
-/** A crashed client does not return. */
-const CRASH_FACTOR = 0.3
+/** A crashed client does not return, and a socket has many messages. */
+const FACTORS: Partial<Record<ActorFault, number>> = {
+  'crash-clients': 0.3,
+  'drop-sockets': 0.2,
+  'half-close-sockets': 0.2,
+}
+/** Without a new operation. Each reconnect brings new messages, so they might otherwise break for ever. */
+const MAX_BROKEN_SOCKETS = 3
 const SECOND = 1_000_000
 const DAY_MS = 86_400_000
 const MAX_DELAY_US = 120 * SECOND
@@ -43,12 +49,13 @@ export class Faults {
   untilUs = 0
   /** The number of delays that have not ended. */
   delays = 0
-  /** `Journal.activity` when the latest operation began. */
-  activityAtOperation = 0
   readonly maxUs: number
   readonly #options: FaultsOptions
   readonly #kinds = new Map<ActorFault, { readonly key: number; readonly ppm: number }>()
   readonly #only: ReadonlySet<string> | undefined
+  /** `Journal.activity` when the latest operation began. */
+  #activityAtOperation = 0
+  #brokenSockets = 0
 
   constructor(options: FaultsOptions) {
     const { world, schedule } = options.sim
@@ -58,9 +65,14 @@ export class Faults {
     this.#only = only && new Set(only)
     for (const kind of faults) {
       const random = world.randomness.stream('fault', kind)
-      const ppm = random.pick(SHARES_PPM) * (kind === 'crash-clients' ? CRASH_FACTOR : 1)
+      const ppm = random.pick(SHARES_PPM) * (FACTORS[kind] ?? 1)
       this.#kinds.set(kind, { key: random.uint32(), ppm })
     }
+  }
+
+  onOperation(): void {
+    this.#activityAtOperation = this.#options.journal.activity
+    this.#brokenSockets = 0
   }
 
   /** If a fault of this kind strikes the thing with this ID, returns the stream that decides how. */
@@ -74,6 +86,13 @@ export class Faults {
     if (this.#only?.has(choice) === false) return undefined
     if (!this.choices.has(choice)) sim.countFault(kind)
     this.choices.add(choice)
+    return random
+  }
+
+  /** As `strike`, for a fault that breaks a socket. */
+  strikeSocket(kind: ActorFault, id: number): RandomStream | undefined {
+    const random = this.#brokenSockets < MAX_BROKEN_SOCKETS ? this.strike(kind, id) : undefined
+    if (random !== undefined) this.#brokenSockets++
     return random
   }
 
@@ -123,7 +142,7 @@ export class Faults {
     const wait = (stepUs: number): void => {
       const onStep = (): void => {
         const isBusy =
-          journal.activity - Math.max(activity, this.activityAtOperation) > MAX_ACTIVITY
+          journal.activity - Math.max(activity, this.#activityAtOperation) > MAX_ACTIVITY
         if (scheduler.nowUs < endUs && !isBusy) wait(2 * stepUs)
         else {
           this.delays--

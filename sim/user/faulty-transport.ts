@@ -30,6 +30,7 @@ export interface OpenCall extends Pick<ActorCall, 'actor' | 'handler'> {
   readonly origin: CallOrigin
   /** As JSON. */
   readonly input: string
+  readonly maxLateUs: number
   /** Set at the first attempt. */
   sent?: { readonly sequence: number; readonly loss: Loss | undefined; readonly lateUs: number }
   /** Runs when the client gives up. */
@@ -73,20 +74,30 @@ export class FaultyTransport implements ActorTransport {
   readonly nowMs = (): number => this.#inner.nowMs() + this.#services.calendar.skippedMs
   readonly sleep = (ms: number): Promise<void> => this.#inner.sleep(ms)
 
-  async call(call: ActorCall, timeoutMs: number): Promise<TransportOutcome<CallResult>> {
-    const { faults, journal, runs, isUpgrading } = this.#services
+  call(call: ActorCall, timeoutMs: number): Promise<TransportOutcome<CallResult>> {
     const open = this.#find(call)
-    if (open === undefined) return this.#inner.call(call, timeoutMs)
-    const { origin, sent } = open
     const send = (): Promise<TransportOutcome<CallResult>> => this.#inner.call(call, timeoutMs)
-    runs.onCall(call, origin)
+    if (open === undefined) return send()
+    this.#services.runs.onCall(call, open.origin)
+    return this.attempt(open, call.id.sequence, timeoutMs, send)
+  }
+
+  /** Makes one attempt of a call with `send`, unless a fault loses it. */
+  async attempt(
+    open: OpenCall,
+    sequence: number,
+    timeoutMs: number,
+    send: () => Promise<TransportOutcome<CallResult>>,
+  ): Promise<TransportOutcome<CallResult>> {
+    const { faults, journal, runs, isUpgrading } = this.#services
+    const { actor, handler, origin, sent, maxLateUs } = open
     if (sent === undefined) {
       const random = faults.strike('lose-calls', origin.id)
       const loss = random?.pick(WEIGHTED_LOSSES)
-      const lateUs = random ? faults.delayUs(random, nameOf(call.actor)) : 0
+      const lateUs = random ? Math.min(maxLateUs, faults.delayUs(random, nameOf(actor))) : 0
       const describe = () =>
-        `${this.#client}'s call of ${call.handler} on ${nameOf(call.actor)} ${LOSSES[loss as Loss]}`
-      open.sent = { sequence: call.id.sequence, loss, lateUs }
+        `${this.#client}'s call of ${handler} on ${nameOf(actor)} ${LOSSES[loss as Loss]}`
+      open.sent = { sequence, loss, lateUs }
       if (loss !== undefined) journal.addFault(this.#client, 'lose-calls', describe, origin.entry)
       const sendUnheard = (): void => {
         faults.delays++

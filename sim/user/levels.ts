@@ -1,20 +1,26 @@
 /** The two things that a user's simulation can run on: simulated nodes, or a model of the cluster. */
 
 import type { UserCode } from '../../src/actors/durable/code/invoke.ts'
+import { SharedSession } from '../../src/api/durable/shared-session.ts'
 import type { OutboxMessage } from '../../src/core/durable/record.ts'
 import type { ActorId } from '../../src/core/durable/types.ts'
+import type { Shard } from '../../src/runtime/shard.ts'
 import type { Simulation } from '../engine/simulation.ts'
 import { RandomStream } from '../engine/world/random.ts'
+import { CALL_MS, type Endpoint } from './browser/services.ts'
 import type { Fakes } from './fakes.ts'
 import type { Connection, FaultyServices } from './faulty-transport.ts'
 import { latencyUs, modelDateMs } from './model/context.ts'
 import { Model } from './model/model.ts'
+import { modelRouter } from './model/router.ts'
 import { ModelTransport } from './model/transport.ts'
 import { type CommittedStates, nameOf } from './states.ts'
-import { SimulatedTransport } from './transport.ts'
+import { routerOf, SimulatedTransport } from './transport.ts'
 import type { Upgrade } from './upgrade.ts'
 
 const POLL_US = 100_000
+/** On nodes, a poll may have to time out before its router finds the new leader. */
+const PUSH_US = { model: 1_000_000, nodes: 8_000_000 }
 const ANY_ACTOR = { kind: 'any', key: 'any' }
 const MESSAGE = { node: '', kind: 'model.message' }
 
@@ -22,6 +28,12 @@ export interface Level {
   /** Returns once calls can be served, so that a run without faults has no timeouts. */
   start(): Promise<void>
   connect(client: string, timing: () => RandomStream): Connection
+  /** Takes a socket, unless no node is running. */
+  accept(timing: RandomStream): Endpoint | undefined
+  /** Without faults, whatever a commit or a broadcast pushes to browsers arrives within this time. */
+  readonly pushUs: number
+  /** Only the new code runs from now on. */
+  onUpgraded(): void
   /** Cluster time in Unix milliseconds. */
   dateMs(): number
   /** Timers that were postponed may run now. */
@@ -53,15 +65,30 @@ export function actorLevel(options: LevelOptions): Level {
   const model = new Model({
     ...{ ...code, scheduler, randomness, transmit },
     kindsOf: (actor, record) => upgrade.kindsOf(actor, record),
-    startAttempt: (claim, done) => fakes.start(claim, done),
+    startAttempt: (claim, done, onPublished) => fakes.start(claim, done, onPublished),
     onCommit: ({ id, record }, writes) => committed.add(id, record, writes),
   })
   let sessions = 0
-  const connection = { model, scheduler, tasks, kinds: upgrade.merged }
+  const connection = {
+    model,
+    scheduler,
+    tasks,
+    kinds: upgrade.merged,
+    nextSession: () => ++sessions,
+  }
+  const session = new SharedSession(() => scheduler.nowUs / 1000)
   return {
     start: async () => {},
-    connect: (_, timing) =>
-      new ModelTransport({ ...connection, timing, nextSession: () => ++sessions }),
+    connect: (_, timing) => new ModelTransport({ ...connection, timing }),
+    accept(timing) {
+      const router = modelRouter({ ...connection, timing: () => timing })
+      return { router, session, isRunning: () => true }
+    },
+    pushUs: PUSH_US.model,
+    onUpgraded() {
+      model.wakeStalled()
+      for (const actor of model.actors.values()) actor.attachments.declareAgain()
+    },
     dateMs: () => modelDateMs(scheduler),
     wakeStalled: () => model.wakeStalled(),
     unmet: () => [],
@@ -78,8 +105,20 @@ export function clusterLevel(
     transports.push(transport)
     return transport
   }
+  const sessions = new WeakMap<Shard, SharedSession>()
   return {
     connect,
+    accept(timing) {
+      const target = sim.pickShard(timing)
+      if (target === undefined) return undefined
+      const { node, number, shard } = target
+      const session = sessions.get(shard) ?? new SharedSession(() => shard.external.nowMs())
+      const isRunning = (): boolean => sim.world.node(node).shards[number] === shard
+      sessions.set(shard, session)
+      return { router: routerOf(target, upgrade.merged).within(CALL_MS), session, isRunning }
+    },
+    pushUs: PUSH_US.nodes,
+    onUpgraded() {},
     async start() {
       const transport = connect('start')
       while (!(await transport.inspect(ANY_ACTOR, 1000)).ok) await tasks.sleep(POLL_US, 'poll')

@@ -18,6 +18,7 @@ export class Operation {
   readonly pinnedUs: number | undefined
   firstCallUs = 0
   calls = 0
+  browsers = 0
 
   constructor({ world }: Simulation, name: string, pinnedUs?: number) {
     this.name = name

@@ -3,11 +3,12 @@
  * committed adds it to the journal and reports what no correct program does.
  */
 
-import type { Intercept } from '../../src/actors/durable/code/invoke.ts'
+import type { Intercept, OnAuthorizeThrew } from '../../src/actors/durable/code/invoke.ts'
 import type { DurableActor } from '../../src/actors/durable/definition.ts'
 import type { ActiveActor } from '../../src/actors/durable/host/active-actor.ts'
 import { hostActor, type LinkProtocol } from '../../src/actors/durable/protocol.ts'
 import { type Bytes, keyText } from '../../src/base/bytes.ts'
+import { CONNECT, DISCONNECT } from '../../src/core/durable/connections.ts'
 import { unknownKind } from '../../src/core/durable/iam.ts'
 import { actorOfRow, taskRow } from '../../src/core/durable/keys.ts'
 import type { ActorRecord, Send } from '../../src/core/durable/record.ts'
@@ -21,7 +22,7 @@ import {
 } from '../../src/runtime/index.ts'
 import type { World } from '../engine/world/world.ts'
 import { nameOf } from './states.ts'
-import { describeRun } from './story/describe-run.ts'
+import { describeRun, showHandler } from './story/describe-run.ts'
 import { childId, type Entry, type Journal, type Origin } from './story/journal.ts'
 import type { SimulationOptions } from './types.ts'
 import { frameLine } from './user-stack.ts'
@@ -78,9 +79,13 @@ const messageKey = (
 const sendKey = (from: ActorId, send: Send) =>
   send.handler === '' ? taskKey(send.to, send.task) : messageKey(from, send)
 
+const isHook = ({ handler }: Invocation): boolean => handler === CONNECT || handler === DISCONNECT
+
 function keyOf(invocation: Invocation): string {
   const { source, id, task, caller, handler, input } = invocation
   if (id !== undefined) return callKey(invocation, id)
+  // The ID of a connection depends on all that came before it.
+  if (isHook(invocation)) return `${nameOf(invocation)}\0h${handler} ${JSON.parse(input).user?.id}`
   if (source === 'timer') return timerKey(invocation, handler, input)
   if (source === 'result' || caller.actor === undefined) return taskKey(invocation, task ?? 0)
   return messageKey(caller.actor, { to: invocation, handler, input })
@@ -119,6 +124,9 @@ export class Runs {
     const result = this.#options.invoke(run, origin, invoke)
     if (result.type === 'missed') return result
     const isCall = invocation.source === 'call'
+    const isWatch = isCall && invocation.id === undefined
+    // A watch runs after every commit, so the journal has only what its client gets.
+    if (isWatch && result.type === 'answered') return result
     // The caller gets these. An input from another actor that is invalid counts as an exception.
     if (result.type === 'rejected' && isCall && result.code !== 'incompatible') return result
     if (result.type === 'rejected' && result.code !== 'invalid' && isUpgrading()) return result
@@ -138,11 +146,21 @@ export class Runs {
     }
     const made = { invocation, result, origin, keys, description, onAdd: watch?.(run, result) }
     const name = nameOf(invocation)
-    if (result.type === 'rejected' && result.code !== 'invalid') this.#commit(made)
+    const isRefusedJoin = invocation.source === 'connect' && result.type === 'threw'
+    const cannotRun = result.type === 'rejected' && result.code !== 'invalid'
+    // No commit follows these.
+    if (cannotRun || isWatch || isRefusedJoin) this.#commit(made)
     else if (isCall && definition?.handlers[invocation.handler]?.role === 'query')
       Object.assign(origin, { run: made, latest: this.#add(made) })
     else this.#open.set(name, [...(this.#open.get(name) ?? []), made])
     return result
+  }
+
+  readonly onAuthorizeThrew: OnAuthorizeThrew = ({ actor, user }, { error, stack }) => {
+    if (this.#options.allowed.includes('exceptions')) return
+    const problem = `authorize of ${nameOf(actor)} threw for the user ${user.id}: ${error}`
+    const advice = "To refuse a user, return false. If this is intended, set allow: ['exceptions']."
+    this.#addViolation('exception', { ...actor, handler: 'authorize' }, { problem, stack, advice })
   }
 
   /** Returns a definition of the same actor, whose commits are observed if it is a host. */
@@ -239,7 +257,8 @@ export class Runs {
     })
     const key = keyOf(invocation)
     if (source === 'call') origin.latest = entry
-    else if (source === 'message' || source === 'request') this.#origins.get(key)?.shift()
+    else if ((source === 'message' && !isHook(invocation)) || source === 'request')
+      this.#origins.get(key)?.shift()
     // A repetition or a retry.
     else this.#origins.set(key, [child('again')])
     if (source === 'request' && caller.actor)
@@ -282,7 +301,7 @@ export class Runs {
         ? `threw ${result.name}: ${result.message}`
         : `cannot run: ${result.text.replace(unknownKind(invocation.kind), `${invocation.kind} is not listed in actors`)}`
     this.#addViolation(invariant, invocation, {
-      problem: `handler ${invocation.handler} of ${nameOf(invocation)} ${problem}`,
+      problem: `handler ${showHandler(invocation.handler)} of ${nameOf(invocation)} ${problem}`,
       stack: result.stack ?? '',
       advice: `${advice} If this is intended, set allow: ['${option}'].`.trim(),
     })
@@ -290,7 +309,7 @@ export class Runs {
 
   #addViolation(
     invariant: string,
-    invocation: Invocation,
+    invocation: Pick<Invocation, 'kind' | 'key' | 'handler'>,
     { problem, stack, advice }: Record<'problem' | 'stack' | 'advice', string>,
   ): void {
     const { world, definitionOf } = this.#options

@@ -60,13 +60,13 @@ class ScenarioSuite extends UserSuite<undefined> {
   protected override readonly eventLimit = { events: 200_000, advice: 'sleep for less' }
   protected override readonly expiresRuns = true
 
-  contextOf({ cluster, random, nowMs, sleep }: ClientContext): ScenarioContext {
+  contextOf({ cluster, browser, random, nowMs, sleep }: ClientContext): ScenarioContext {
     const { states, rows } = this.checks.view(undefined, new Set())
     const sleepAndCatchUp = async (ms: number): Promise<void> => {
       await sleep(ms)
       await catchUp(this.sim.world.scheduler, sleep)
     }
-    return { cluster, random, nowMs, states, rows, sleep: sleepAndCatchUp }
+    return { cluster, browser, random, nowMs, states, rows, sleep: sleepAndCatchUp }
   }
 
   override *recovery(): Iterable<Phase> {

@@ -14,6 +14,7 @@ import { type Bytes, type KeyText, keyText } from '../../src/base/bytes.ts'
 import { parseJson } from '../../src/base/json.ts'
 import type { RowWrites } from '../../src/core/durable/batch.ts'
 import { decodeRowKey, type RowKey } from '../../src/core/durable/collection-keys.ts'
+import { connectionRange, hasConnections } from '../../src/core/durable/connections.ts'
 import { actorOfRow, actorRow, collectionRange, parseRow } from '../../src/core/durable/keys.ts'
 import { ACTORS_NAMESPACE_ID } from '../../src/core/durable/namespace.ts'
 import { type ActorRecord, actorRecord, rowRecord } from '../../src/core/durable/record.ts'
@@ -167,6 +168,18 @@ export class CommittedStates {
         const { json, version } = rowRecord.decode(value as Bytes)
         return [decodeRowKey(row.slice(from.length)), load(format, json, version)]
       })
+  }
+
+  /** Those of all actors. */
+  connections(): { readonly actor: string; readonly id: string }[] {
+    return [...this.#rows].flatMap(([actor, rows]) => {
+      const record = this.get(actor)?.record
+      if (record === undefined || !hasConnections(record)) return []
+      const { from } = connectionRange(keyText(Buffer.from(actor)), record)
+      return [...rows]
+        .filter(([row, { value }]) => value && row.startsWith(from))
+        .map(([row]) => ({ actor, id: `${decodeRowKey(row.slice(from.length))}` }))
+    })
   }
 
   get(name: string): Committed | undefined {

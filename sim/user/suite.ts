@@ -18,6 +18,7 @@ import type { HistorySummary, Phase, Suite } from '../engine/suite.ts'
 import type { SimNode } from '../engine/world/node.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import { Operator } from '../flaredb/workload/operator.ts'
+import { Browsers } from './browser/browsers.ts'
 import { Calendar, NEAR_MS } from './calendar.ts'
 import { Checks } from './checks.ts'
 import type { RecordedCall } from './client.ts'
@@ -43,7 +44,7 @@ const MAX_OPERATIONS_AT_ONCE = 1_000_000
 /** One in so many handlers takes so many times as long, which is half of all their time. */
 const SLOW_HANDLERS = 50
 /** The errors that do not come from an outage. */
-const ANSWERS = ['threw', 'invalid', 'not-found', 'incompatible']
+const ANSWERS = ['threw', 'invalid', 'not-found', 'incompatible', 'denied']
 /** In place of a timer's result, these make the host try again later. The actor's other timers pass a paused one. */
 const DELAYED: Rejected = { type: 'rejected', code: 'overloaded', text: 'a fault has delayed it' }
 const PAUSED: Rejected = { type: 'rejected', code: 'no-space', text: 'the run is settling' }
@@ -70,7 +71,10 @@ export class UserSuite<Shared> implements Suite {
   /** Faults and the end of a run skip any amount of time, but its checks must see every run of a workflow. */
   protected readonly expiresRuns: boolean = false
   protected readonly committed: CommittedStates = new CommittedStates({
-    onRecord: (...commit) => this.#runs.onRecord(...commit),
+    onRecord: (...commit) => {
+      this.#runs.onRecord(...commit)
+      this.#browsers.noteActivity()
+    },
     onChange: (actors) => {
       // A real clock or random number that reaches a state must change the trace hash.
       this.sim.world.scheduler.note('', 'states', this.committed.digest, actors.join(', '))
@@ -82,6 +86,7 @@ export class UserSuite<Shared> implements Suite {
   readonly #isCustom: boolean
   readonly #level: Level
   readonly #transports: SimulatedTransport[] = []
+  readonly #browsers: Browsers
   readonly #tasks: Tasks
   readonly #journal: Journal
   readonly #calendar: Calendar
@@ -137,7 +142,8 @@ export class UserSuite<Shared> implements Suite {
     const services = { sim, tasks, journal, faults, runs, isUpgrading, calendar }
     const onEnd = (): void => this.#checkInvariants([])
     const fakes = new Fakes<Shared>({ ...services, fakes: options.effects ?? {}, onEnd })
-    const code = { run: this.#runUserCode, intercept: runs.intercept, stackOf: this.#stackOf }
+    const { intercept, onAuthorizeThrew } = runs
+    const code = { run: this.#runUserCode, intercept, onAuthorizeThrew, stackOf: this.#stackOf }
     const parts = { ...services, upgrade, committed, fakes, code }
     this.sim = sim
     this.#options = options
@@ -152,7 +158,12 @@ export class UserSuite<Shared> implements Suite {
     this.#code = code
     this.#level = hasNodes ? clusterLevel(parts, this.#transports) : actorLevel(parts)
     this.checks = new Checks(options, upgrade.definitions, committed, tasks)
-    this.clients = new Clients({ ...services, connect: this.#level.connect })
+    this.#browsers = new Browsers({ ...services, world, committed, level: this.#level })
+    this.clients = new Clients({
+      ...services,
+      browsers: this.#browsers,
+      connect: this.#level.connect,
+    })
     this.#handlerTimes = world.randomness.stream('run', 'handlers')
     this.#random = world.randomness.stream('run', '')
     this.#operator = new Operator(
@@ -220,7 +231,7 @@ export class UserSuite<Shared> implements Suite {
     this.#noteProgress()
     this.#faults.untilUs = Infinity
     this.#checkInvariants([])
-    this.#upgrade.start(this.#journal, this.#level.wakeStalled)
+    this.#upgrade.start(this.#journal, this.#level.onUpgraded)
     sim.world.mark(WORKLOAD_STARTED, 'n1')
     const instant = { atUs: 0, operations: 0 }
     for (let client = 0; client < sim.schedule.workload.clients; client++) {
@@ -236,7 +247,7 @@ export class UserSuite<Shared> implements Suite {
         if (nowUs > instant.atUs) Object.assign(instant, { atUs: nowUs, operations: 0 })
         if (++instant.operations > MAX_OPERATIONS_AT_ONCE || !operations.take()) return false
         this.#noteProgress()
-        this.#faults.activityAtOperation = this.#journal.activity
+        this.#faults.onOperation()
         return true
       }
       const evidence = (problem: string) => ({
@@ -262,6 +273,7 @@ export class UserSuite<Shared> implements Suite {
 
   stop(): void {
     this.#operator.end()
+    this.#browsers.noteActivity()
   }
 
   *recovery(): Iterable<Phase> {
@@ -338,6 +350,7 @@ export class UserSuite<Shared> implements Suite {
       ...(this.#fakes.isSleeping ? ['a fake was still sleeping'] : []),
       ...(this.#faults.delays > 0 || this.#upgrade.isPending ? ['a fault had not ended'] : []),
       ...this.clients.behind((actor) => committed.get(actor)?.record.lastEvent ?? 0),
+      ...this.#browsers.unsettled(),
     ]
   }
 
@@ -391,6 +404,7 @@ export class UserSuite<Shared> implements Suite {
 
   onExit(node: string, shard: number | undefined): void {
     for (const transport of this.#transports) transport.onExit(node, shard)
+    this.#browsers.onExit()
   }
 
   nodesWithCalls(): string[] {

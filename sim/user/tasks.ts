@@ -1,6 +1,7 @@
 /** Runs a user's async functions on virtual time, and turns what they throw into violations. */
 
 import { ActorError } from '../../src/client/actors/error.ts'
+import { ActorError as BrowserError } from '../../src/client/browser/error.ts'
 import type { Violation } from '../engine/violation.ts'
 import type { RandomStream } from '../engine/world/random.ts'
 import type { World } from '../engine/world/world.ts'
@@ -9,6 +10,9 @@ import { describeThrown, userLine, withUserFrames } from './user-stack.ts'
 
 /** The codes with which faults make calls fail. */
 export const FAULT_ERRORS = ['undetermined', 'unavailable', 'overloaded']
+
+export const isActorError = (error: unknown): error is ActorError | BrowserError =>
+  error instanceof ActorError || error instanceof BrowserError
 
 /** One of the user's functions. */
 export interface UserStep {
@@ -22,7 +26,7 @@ export interface UserStep {
 
 /** It is part of a violation's name, so that shrinking keeps to the same failure. */
 function placeOf(error: unknown): string | undefined {
-  if (error instanceof ActorError) return error.thrown?.code ?? error.code
+  if (isActorError(error)) return error.thrown?.code ?? error.code
   const line = userLine(error)
   const isOther = line && error instanceof Error && error.name !== 'AssertionError'
   return isOther ? `${line}, ${error.name}` : line
@@ -85,7 +89,7 @@ export class Tasks {
     if (error instanceof NonDeterministicCall) return
     const place = placeOf(error)
     const hint =
-      error instanceof ActorError && FAULT_ERRORS.includes(error.code)
+      isActorError(error) && FAULT_ERRORS.includes(error.code)
         ? `\n  Faults make calls fail with the code "${error.code}", so catch it, or use retrying(() => call).`
         : ''
     this.report(
@@ -120,6 +124,29 @@ export class Tasks {
     return this.wait((resolve) =>
       this.#world.scheduler.after(us, { node: '', kind: `task.${kind}` }, resolve),
     )
+  }
+
+  /** Counts as a wait for the simulation, until the returned function is first called. */
+  hold(): () => void {
+    let release = (): void => {}
+    void this.wait<void>((resolve) => {
+      release = resolve
+    })
+    return release
+  }
+
+  /** As `sleep`, with a callback. Returns a function that cancels it. */
+  after(us: number, kind: string, callback: () => void): () => void {
+    const { scheduler } = this.#world
+    const release = this.hold()
+    const event = scheduler.after(us, { node: '', kind: `task.${kind}` }, () => {
+      release()
+      if (!this.#closed) callback()
+    })
+    return () => {
+      scheduler.cancel(event)
+      release()
+    }
   }
 
   /** Abandons the unfinished tasks. */

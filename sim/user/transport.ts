@@ -32,6 +32,16 @@ interface Attempt {
 /** As in a real node, the clients of a shard share its router. */
 const routers = new WeakMap<Shard, DurableRouter>()
 
+export function routerOf(
+  { node, shard }: ShardTarget,
+  kinds: readonly DurableActor[],
+): DurableRouter {
+  const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds }
+  const router = routers.get(shard) ?? DurableRouter.create(shard.external, options)
+  routers.set(shard, router)
+  return router
+}
+
 export class SimulatedTransport implements ActorTransport {
   /** The node of the latest attempt. */
   node = ''
@@ -126,11 +136,8 @@ export class SimulatedTransport implements ActorTransport {
     }
   }
 
-  #router({ node, shard }: ShardTarget, timeoutMs: number): DurableRouter {
-    const options = { node, timeoutMs: Number.POSITIVE_INFINITY, kinds: this.#actors }
-    const router = routers.get(shard) ?? DurableRouter.create(shard.external, options)
-    routers.set(shard, router)
-    return router.within(timeoutMs)
+  #router(target: ShardTarget, timeoutMs: number): DurableRouter {
+    return routerOf(target, this.#actors).within(timeoutMs)
   }
 
   /** `code` is the outcome if the request was sent and no reply arrives. */

@@ -3,6 +3,7 @@
 import type { DurableActor, StateOf } from '../../src/actors/durable/definition.ts'
 import type { EffectContext } from '../../src/actors/durable/effect.ts'
 import type { ActorClient } from '../../src/client/actors/client.ts'
+import type { BrowserClient } from '../../src/client/browser/client.ts'
 import type { RowKey } from '../../src/core/durable/collection-keys.ts'
 import type { ActorFault } from '../engine/faults/schedule.ts'
 
@@ -48,9 +49,16 @@ export interface SimulatedServices {
   nowMs(): number
 }
 
+/** An end user's ID, or that and the other claims of its token. */
+export type SimulatedUser =
+  | string
+  | { readonly id: string; readonly claims?: Readonly<Record<string, unknown>> }
+
 export interface ClientContext extends SimulatedServices {
   /** The same client as in production, on a simulated network. */
   readonly cluster: ActorClient
+  /** Returns a new client of `plasma-cluster/browser`, with its own socket. Without a user, it is an operator's. */
+  browser(user?: SimulatedUser): BrowserClient
 }
 
 /** The secrets are made up. `sleep` ignores the signal, as a remote API would. */
@@ -74,7 +82,7 @@ export interface InvariantContext<Shared> {
    * they include the call that sent it. The states are frozen, and migrated to the version of `actor`.
    */
   states<A extends DurableActor>(actor: A): ReadonlyMap<string, StateOf<A>>
-  /** Returns the keys and values of one actor's collection, in order. */
+  /** Returns the keys and values of one actor's collection, in order. `$connections` has its connections by ID. */
   rows<Value = unknown>(actor: DurableActor, key: string, collection: string): [RowKey, Value][]
   /** What `setup` returned in this run. */
   readonly shared: Shared

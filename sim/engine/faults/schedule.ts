@@ -137,6 +137,8 @@ export interface WorkloadSpec {
   readonly actors?: boolean
   /** If true, the actors and the workload are a user's, so no built-in suite may run the schedule. */
   readonly custom?: boolean
+  /** With `custom`: they are those of the `realtime` suite. */
+  readonly realtime?: boolean
   /** The call of `simulate` that saved the schedule. */
   readonly test?: string
   /** The kinds of faults that may strike a user's calls, messages, timers and effects. */
@@ -190,6 +192,9 @@ export interface WorkloadSpec {
   readonly flareBackups?: boolean
 }
 
+/** The faults that strike only what `browser()` does. */
+export const SOCKET_FAULTS = ['drop-sockets', 'half-close-sockets', 'lose-broadcasts'] as const
+
 /** The faults that need no nodes. */
 export const ACTOR_FAULTS = [
   'lose-calls',
@@ -203,6 +208,7 @@ export const ACTOR_FAULTS = [
   'lose-results',
   'reconnect-subscribers',
   'evict-actors',
+  ...SOCKET_FAULTS,
 ] as const
 export type ActorFault = (typeof ACTOR_FAULTS)[number]
 

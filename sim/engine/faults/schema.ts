@@ -185,6 +185,7 @@ const workload = mapping<WorkloadSpec>({
   clients: optional('clients', integer(0, 64), 'Clients that make random calls', 6),
   actors: optional('actors', flag, 'The clients call durable actors instead of Chainfire'),
   custom: optional('custom', flag, "Only a user's simulation may run the schedule"),
+  realtime: optional('realtime', flag, 'With custom: the simulation is the realtime suite'),
   test: optional('test', text(200), 'The call of simulate that PLASMA_SIM_SCHEDULE replays'),
   faults: optional(
     'faults',

@@ -31,6 +31,7 @@ import type { ActorId, AttemptResult, EventPage } from '../../../src/core/durabl
 import type { Timer } from '../../../src/runtime/index.ts'
 import type { RandomStream } from '../../engine/world/random.ts'
 import type { Scheduler } from '../../engine/world/scheduler.ts'
+import { ModelAttachments } from './attachments.ts'
 import { ModelContext } from './context.ts'
 
 const YEAR_MS = 365 * 86_400_000
@@ -47,6 +48,7 @@ export interface ModelServices extends Omit<UserCode, 'kinds'> {
   startAttempt(
     claim: Claim,
     done: (result: AttemptResult) => void,
+    onPublished: () => void,
   ): (reason: 'timeout' | 'cancelled') => void
   onCommit(actor: ModelActor, writes: RowWrites): void
 }
@@ -54,6 +56,7 @@ export interface ModelServices extends Omit<UserCode, 'kinds'> {
 export class ModelActor {
   readonly id: ActorId
   readonly active: ActiveActor
+  readonly attachments: ModelAttachments
   readonly #services: ModelServices
   readonly #context: ModelContext
   readonly #code: { -readonly [Key in keyof UserCode]: UserCode[Key] }
@@ -65,10 +68,14 @@ export class ModelActor {
   #wakeMs: number | undefined
 
   constructor(id: ActorId, services: ModelServices, random: RandomStream) {
-    const { run, stackOf, intercept } = services
+    const { run, stackOf, intercept, onAuthorizeThrew } = services
     const context = new ModelContext(services.scheduler, random)
     const start = (claim: Claim, _: unknown, token: number) =>
-      services.startAttempt(claim, (result) => context.later(() => effects.onEnded(token, result)))
+      services.startAttempt(
+        claim,
+        (result) => context.later(() => effects.onEnded(token, result)),
+        () => context.later(() => effects.onPublished(token)),
+      )
     const effects: EffectRunner = new EffectRunner(context, LIMITS, start, ({ onReply }) => ({
       send: (reports) => {
         for (const each of reports) onReply(each, this.report(each.content))
@@ -86,7 +93,13 @@ export class ModelActor {
     this.id = id
     this.#services = services
     this.#context = context
-    this.#code = { kinds: services.kindsOf(id, NEW_RECORD), run, stackOf, intercept }
+    this.#code = {
+      kinds: services.kindsOf(id, NEW_RECORD),
+      run,
+      stackOf,
+      intercept,
+      onAuthorizeThrew,
+    }
     const shared = {
       code: this.#code,
       limits: LIMITS,
@@ -96,6 +109,12 @@ export class ModelActor {
     }
     this.#environment = new HostEnvironment(context, shared, claims)
     this.#chores = new Chores(this.#environment, submit)
+    this.attachments = new ModelAttachments({
+      context,
+      environment: this.#environment,
+      code: this.#code,
+      submit,
+    })
     this.#wakeUp = context.createTimer(() => {
       const due = this.record.queues.filter(({ wakeMs }) => wakeMs <= context.wallMs)
       this.wake(due[random.below(due.length + Number(this.isStalled) || 1)]?.name)
@@ -155,7 +174,7 @@ export class ModelActor {
 
   /** Returns whether the effect had no outcome yet. */
   report(report: AttemptReport): boolean | undefined {
-    if (report.chunks !== undefined) return true
+    if (report.chunks !== undefined) return this.attachments.audiences.publish(report)
     return this.#run((batch, actor) => {
       const after = applyReport(actor.record, report, this.#environment)
       if (after !== undefined) batch.setRecord(actor, after.record)
@@ -198,6 +217,7 @@ export class ModelActor {
     if (wakeMs === undefined) this.#wakeUp.cancel()
     else if (wakeMs !== this.#wakeMs) this.#wakeUp.start(wakeMs - nowMs)
     this.#wakeMs = wakeMs
+    this.attachments.audiences.onCommitted(batch)
     this.#chores.offer(actor)
     this.#services.onCommit(this, writes)
     return result

@@ -3,6 +3,8 @@
  * order for each sender and receiver. It has no nodes, and nothing happens while it is idle.
  */
 
+import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts'
+import type { AttachmentRequest } from '../../../src/core/durable/attachments.ts'
 import type { RowWrites } from '../../../src/core/durable/batch.ts'
 import { actorRow } from '../../../src/core/durable/keys.ts'
 import { nextMessages } from '../../../src/core/durable/outbox.ts'
@@ -30,6 +32,7 @@ export class Model {
   readonly #services: ModelServices
   /** The senders and receivers that have a message in flight. */
   readonly #pairs = new Set<string>()
+  #lastAttachment = 0
 
   constructor(options: ModelOptions) {
     this.#options = options
@@ -44,6 +47,10 @@ export class Model {
     const actor = new ModelActor({ kind, key }, this.#services, random)
     this.actors.set(row, actor)
     return actor
+  }
+
+  attach(request: AttachmentRequest, onPush: OnPush): Attachment {
+    return this.actor(request.actor).attachments.open(++this.#lastAttachment, request, onPush)
   }
 
   /** Call it when timers that were postponed may run. */

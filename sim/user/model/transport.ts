@@ -4,9 +4,10 @@ import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { onceOf } from '../../../src/api/durable/idempotency.ts'
 import { problem } from '../../../src/api/durable/outcome.ts'
 import { selectRows } from '../../../src/api/durable/pages.ts'
-import { checkCall } from '../../../src/api/durable/router.ts'
+import { type ClientCall, checkCall } from '../../../src/api/durable/router.ts'
 import { keyBytes } from '../../../src/base/bytes.ts'
 import type { ActorTransport, TransportOutcome } from '../../../src/client/actors/transport.ts'
+import { clientNameOf } from '../../../src/core/durable/end-users.ts'
 import { firstPosition } from '../../../src/core/durable/events.ts'
 import {
   checkCallable,
@@ -17,7 +18,6 @@ import {
 import { checkActorKey, checkKind, listRange } from '../../../src/core/durable/keys.ts'
 import { exists, snapshotOf } from '../../../src/core/durable/record.ts'
 import type {
-  ActorCall,
   ActorId,
   ActorPage,
   CallResult,
@@ -63,17 +63,25 @@ export class ModelTransport implements ActorTransport {
     return { ok: true, value: timestamp(BigInt(this.#connection.nextSession())) }
   }
 
-  call(call: ActorCall): Result<'call'> {
+  call(call: ClientCall): Result<'call'> {
     return this.#request<CallResult>(() => {
-      const { actor, handler, input, id } = call
+      const { actor, handler, input, id, user } = call
       const definition = this.#definitionOf(actor)
-      const rejection = isRepair(handler) ? undefined : checkCallable(definition, call)
+      const rejection = isRepair(handler) || user ? undefined : checkCallable(definition, call)
       if (rejection !== undefined) return { ok: false, problem: rejection }
       const error = checkCall(call)
       if (error !== undefined) return problem('invalid', error)
       const permission = definition && permissionOf(definition, handler)
       const access = permission === undefined ? undefined : { permission, lacksProject: false }
-      const routed = { actor, handler, input, id, access, once: onceOf(call) }
+      const routed = {
+        actor,
+        handler,
+        input,
+        id,
+        access,
+        user,
+        once: onceOf(call, clientNameOf(call)),
+      }
       const value = this.#connection.model.actor(actor).call(routed)
       return value.type === 'rejected' ? problem(value.code, value.text) : { ok: true, value }
     })

@@ -5,6 +5,7 @@ import type { DurableActor } from '../../../src/actors/durable/definition.ts'
 import { type Bytes, keyBytes } from '../../../src/base/bytes.ts'
 import { parseJson } from '../../../src/base/json.ts'
 import { decodeRowKey } from '../../../src/core/durable/collection-keys.ts'
+import { CONNECT, CONNECTIONS, DISCONNECT } from '../../../src/core/durable/connections.ts'
 import { DEFERRED } from '../../../src/core/durable/deferred.ts'
 import { PROBE } from '../../../src/core/durable/deletion.ts'
 import { collectionRange, parseRow } from '../../../src/core/durable/keys.ts'
@@ -16,14 +17,22 @@ import {
   taskRecord,
 } from '../../../src/core/durable/record.ts'
 import type { Invocation, InvocationResult } from '../../../src/core/durable/run.ts'
+import type { Connection } from '../../../src/core/durable/types.ts'
 import { nameOf } from '../states.ts'
 import { isWorkflow } from '../workflows.ts'
 import { describeSteps } from './describe-steps.ts'
 import type { Entry } from './journal.ts'
-import { show, showChanges, showDuration, showJson } from './values.ts'
+import { type Named, show, showChanges, showDuration, showJson, showNamed } from './values.ts'
 
 const MAX_NOTES = 12
 const MAX_FRAMES = 3
+
+const HOOKS = new Map([
+  [CONNECT, 'onConnect'],
+  [DISCONNECT, 'onDisconnect'],
+])
+
+export const showHandler = (handler: string): string => HOOKS.get(handler) ?? handler
 
 type Run = Parameters<Intercept>[0]
 type Returned = Extract<InvocationResult, { type: 'returned' }>
@@ -36,11 +45,7 @@ export function describeRun(
   client: string | undefined,
 ): Omit<Entry, 'atUs' | 'isSetup' | 'cause'> {
   const { invocation, actor } = run
-  const { source, handler, caller } = invocation
-  const effect = definition?.handlers[handler]?.effect
-  const sender = caller.actor
-    ? nameOf(caller.actor)
-    : (client ?? (effect && `effect ${effect.name}`))
+  const { source, handler } = invocation
   const steps =
     isWorkflow(definition) && result.type === 'returned' ? describeSteps(run, result) : undefined
   const isLimiter = definition !== undefined && 'isLimiter' in definition
@@ -54,8 +59,10 @@ export function describeRun(
   return {
     lane: nameOf(invocation),
     type: source === 'timer' ? 'timer' : 'message',
-    name: handler,
-    detail: `(${showInput(invocation)}) ${source === 'timer' ? 'from its timer' : `from ${sender}`}`,
+    name: showHandler(handler),
+    detail: HOOKS.has(handler)
+      ? showConnection(invocation)
+      : `(${showInput(invocation)}) from ${senderOf(invocation, definition, client)}`,
     ...steps?.heading,
     notes: more > 1 ? [...notes.slice(0, MAX_NOTES), `and ${more} more`] : notes,
     state: isDeleted ? '' : result.type === 'returned' ? actor.state?.text : undefined,
@@ -63,6 +70,23 @@ export function describeRun(
     ...((steps || isLimiter) && { state: undefined }),
     isRun: true,
   }
+}
+
+function senderOf(
+  { source, handler, caller }: Invocation,
+  definition: DurableActor | undefined,
+  client = 'a watch',
+): string {
+  const effect = definition?.handlers[handler]?.effect
+  if (source === 'timer') return 'its timer'
+  if (caller.actor) return nameOf(caller.actor)
+  if (effect) return `effect ${effect.name}`
+  return caller.user ? `${client} as ${caller.user.id}` : client
+}
+
+function showConnection({ input }: Invocation): string {
+  const { id, user } = JSON.parse(input) as Connection
+  return `(connection ${id} of ${user?.id ?? 'an operator'})`
 }
 
 function showInput({ source, input }: Invocation): string {
@@ -99,6 +123,10 @@ function* notesOf(run: Run, result: InvocationResult, definition: DurableActor |
     for (const { name, data } of result.events.map(eventRecord.decode)) {
       yield `emits ${name}(${showJson(data)})`
     }
+    for (const { to, data: text } of result.broadcasts) {
+      const broadcast = showNamed(parseJson(text) as Named)
+      yield `broadcasts ${broadcast}${to === undefined ? '' : ` to connection ${to}`}`
+    }
   }
   if ('reply' in result && result.reply !== '') yield `returns ${showJson(result.reply)}`
 }
@@ -129,7 +157,7 @@ function* rowNotes(
     } else if (task && task.type === 'result') yield `cancels the wait of ${task.handler}`
     for (const { name, id } of after.collections) {
       const { from } = collectionRange(actor.row, id)
-      if (!row.startsWith(from) || name === DEFERRED) continue
+      if (!row.startsWith(from) || name === DEFERRED || name === CONNECTIONS) continue
       yield* showChanges(
         parse(old),
         parse(value),

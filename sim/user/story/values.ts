@@ -21,6 +21,15 @@ export const showDuration = (ms: number): string =>
 /** Empty text stands for no value. */
 export const showJson = (json: string): string => json && show(parseJson(json))
 
+/** An event or a broadcast. */
+export interface Named {
+  readonly name: string
+  readonly data?: unknown
+}
+
+export const showNamed = ({ name, data }: Named): string =>
+  `${name}(${data === undefined ? '' : show(data)})`
+
 const isObject = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !(value instanceof Uint8Array)
 

@@ -1,0 +1,35 @@
+/** The suite of end users, connections and streams. It is a user's simulation, with more faults of nodes and regions. */
+
+import { userShards } from '../../src/runtime/index.ts'
+import { generateSteps } from '../durable/generate.ts'
+import { ACTOR_FAULTS, type Schedule } from '../engine/faults/schedule.ts'
+import type { Simulation } from '../engine/simulation.ts'
+import { Randomness } from '../engine/world/random.ts'
+import { asCustom, generateActorSchedule, withActorFaults } from '../user/generate.ts'
+import { UserSuite } from '../user/suite.ts'
+import { NODE_FAULTS } from '../user/types.ts'
+import { realtime } from './simulation.ts'
+
+/** Of four seeds, one runs on the model, and one has only splits, merges and new leaders. */
+export function generateRealtimeSchedule(seed: number, operations = 40): Schedule {
+  const [hasNodes, isCalm] = [seed % 4 !== 0, seed % 4 === 1]
+  const shape = { name: 'realtime', nodes: hasNodes ? 3 : 0, clients: 4, operations, intensity: 5 }
+  const base = generateActorSchedule(seed, {
+    ...shape,
+    faults: hasNodes && !isCalm ? NODE_FAULTS : [],
+  })
+  const { shards: workers, userThreads = 1 } = base.cluster
+  const random = new Randomness(seed).stream('realtime', '')
+  const steps = hasNodes ? generateSteps(random, userShards({ workers, userThreads })) : []
+  const timeline = [...base.timeline, ...steps]
+    .filter(({ fault }) => !isCalm || fault.kind === 'region')
+    .sort((a, b) => a.atUs - b.atUs)
+  const schedule = { ...base, timeline, workload: { ...base.workload, realtime: true } }
+  return asCustom(withActorFaults(schedule, isCalm ? [] : ACTOR_FAULTS, false))
+}
+
+export function createRealtimeSuite(sim: Simulation) {
+  const { timeline, workload } = sim.schedule
+  const isCalm = !workload.faults?.length && timeline.every(({ fault }) => fault.kind === 'region')
+  return new UserSuite(sim, realtime(isCalm))
+}
