@@ -193,7 +193,9 @@ export class Audience {
     const verdicts = new Map<Member, Verdict>()
     const data = { record, results: round.results }
     for (const member of members.toReversed()) {
-      const grant = round.keepsGrant(member) ? member.grant : undefined
+      // The record may have commits of the next round, and a watch would show them.
+      const keepsGrant = round.keepsGrant(member) && (this.#next?.keepsGrant(member) ?? true)
+      const grant = keepsGrant ? member.grant : undefined
       const isSkipped = givesUp || !this.has(member)
       const verdict = isSkipped
         ? { outcome: TOO_MANY_RUNS }
