@@ -1,11 +1,13 @@
 /** What a node does for a socket's session. The identity is given, so there is no token, no gate and no rate limit. */
 
 import { problem, thrownProblem } from '../../../src/api/durable/http/problems.ts'
+import type { Done } from '../../../src/api/durable/outcome.ts'
 import type { ClientCall, DurableRouter } from '../../../src/api/durable/router.ts'
 import type { SessionRouter, SharedSession } from '../../../src/api/durable/shared-session.ts'
 import type { Answer, SocketServices } from '../../../src/api/durable/socket/session.ts'
 import type { TransportOutcome } from '../../../src/client/actors/transport.ts'
 import type { CallResult, ClientIdentity } from '../../../src/core/durable/types.ts'
+import type { World } from '../../engine/world/world.ts'
 import type { FaultyServices, FaultyTransport, OpenCall } from '../faulty-transport.ts'
 
 /** The time that a node gives a call of a socket. */
@@ -31,13 +33,13 @@ export interface Caller {
 export function socketServices(
   { router, session }: Endpoint,
   { identity, transport, calls }: Caller,
-  { tasks, runs }: FaultyServices,
+  { tasks, runs, world }: FaultyServices & { readonly world: World },
 ): SocketServices {
   /** Settles even if the node dies. */
   const send = (request: Omit<ClientCall, 'id'>, { origin }: OpenCall) =>
     tasks.wait<TransportOutcome<CallResult>>((resolve) => {
       const cancel = tasks.after(2 * CALL_MS * 1000, 'timeout', () => resolve(NO_REPLY))
-      const observed = observe(router, (call) => runs.onCall(call, origin))
+      const observed = observe(router, world, (call) => runs.onCall(call, origin))
       session.call(observed, request, { requestBytes: 0, isClosed: false }, (outcome) => {
         cancel()
         resolve(outcome)
@@ -59,17 +61,29 @@ export function socketServices(
   }
 }
 
-/** Shows each call once it has its session and number. */
-const observe = (router: SessionRouter, onCall: (call: ClientCall) => void): SessionRouter => ({
-  timeoutMs: router.timeoutMs,
-  openSession: (done) => router.openSession(done),
-  within: (timeoutMs) => ({
-    call(call, done) {
-      onCall(call)
-      router.within(timeoutMs).call(call, done)
-    },
-  }),
-})
+/** Shows each call once it has its session and number. The shared session awaits each answer, which needs a drain. */
+function observe(
+  router: SessionRouter,
+  { microtasks }: World,
+  onCall: (call: ClientCall) => void,
+): SessionRouter {
+  const draining =
+    <T>(done: Done<T>): Done<T> =>
+    (outcome) => {
+      microtasks.requestDrain()
+      done(outcome)
+    }
+  return {
+    timeoutMs: router.timeoutMs,
+    openSession: (done) => router.openSession(draining(done)),
+    within: (timeoutMs) => ({
+      call(call, done) {
+        onCall(call)
+        router.within(timeoutMs).call(call, draining(done))
+      },
+    }),
+  }
+}
 
 function answerOf(outcome: TransportOutcome<CallResult>): Parameters<Answer<string>>[0] {
   if (!outcome.ok) {
