@@ -288,7 +288,7 @@ export type EventOf<A extends DurableActor> = {
 }[keyof A['events']]
 
 /** An actor's broadcasts, as its connections get them. `from` is the client that has sent one, without its claims. */
-export type BroadcastOf<A extends DurableActor, B = NonNullable<A['broadcasts']>> = {
+export type BroadcastOf<A extends DurableActor, B = Required<A>['broadcasts']> = {
   [Name in keyof B]: {
     name: Name
     data: z.output<B[Name]>
@@ -297,7 +297,7 @@ export type BroadcastOf<A extends DurableActor, B = NonNullable<A['broadcasts']>
 }[keyof B]
 
 /** The name of one of an actor's broadcasts, and its data. */
-export type BroadcastArguments<A extends DurableActor, B = NonNullable<A['broadcasts']>> = {
+export type BroadcastArguments<A extends DurableActor, B = Required<A>['broadcasts']> = {
   [Name in keyof B]: [name: Name, data: z.input<B[Name]>]
 }[keyof B]
 
