@@ -137,6 +137,8 @@ describe('the packed package', () => {
     const code = readFileSync(join(installed, 'dist/src/client/browser/index.js'), 'utf8')
     assert.match(code, /^export \{.*\bconnect\b/ms)
     assert.doesNotMatch(code, /^import\b/m)
+    assert.doesNotMatch(code, /node_modules/)
+    assert.ok(code.length < 40_000, `it has ${code.length} bytes`)
   })
 
   it('provides plasma-cluster/flare, plasma-cluster/chainfire, plasma-cluster/iam and the flaredb command', async () => {

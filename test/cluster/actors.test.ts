@@ -176,7 +176,7 @@ describe('actors on three nodes', { timeout: 180_000 }, () => {
     for (const actor of [undefined as never, '', '\ud800'].flatMap(libraries)) {
       await assert.rejects(actor.echo(1), { code: 'invalid' })
     }
-    await assert.rejects(browser.actor<typeof inbox>('inbox', '..').echo(1), { code: 'invalid' })
+    for (const actor of libraries('..')) assert.equal(await actor.echo(1), 1)
   })
 
   it('IAM denies a call without permission', async () => {

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { createServer } from 'node:http'
 import { connect as connectHttp2 } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { after, afterEach, before, describe, it } from 'node:test'
+import { WebSocket, WebSocketServer } from 'ws'
 import {
   ApplicationError,
   defineDurableActor,
@@ -18,7 +18,8 @@ import {
 } from '../../../src/actors/index.ts'
 import { OPEN_GATE } from '../../../src/api/access/gate.ts'
 import { NOOP_METER } from '../../../src/base/ports.ts'
-import { connect } from '../../../src/client/browser/index.ts'
+import { BrowserClient, connect } from '../../../src/client/browser/index.ts'
+import { WEB_PLATFORM } from '../../../src/client/browser/platform.ts'
 import { Code, Status } from '../../../src/rpc/grpc/status.ts'
 import { ActorsDefinition } from '../../../src/rpc/proto/plasma/v1/actors.ts'
 import { TestCertificates } from '../../support/certificates.ts'
@@ -465,49 +466,80 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
     assert.deepEqual(schemas['diary.events.noted'], { type: 'string' })
   })
 
+  /** Returns the URL of a stand-in for a node. */
+  async function serveSockets(onSocket: (socket: WebSocket) => void): Promise<string> {
+    const server = new WebSocketServer({ host: '127.0.0.1', port: 0 }).on('connection', onSocket)
+    closers.push(() => {
+      for (const socket of server.clients) socket.terminate()
+      server.close()
+    })
+    await once(server, 'listening')
+    return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  }
+
   it('plasma-cluster/browser keeps its position through failures, and shows a gap', async () => {
-    const failure = (code: string) => `retry: 1\nevent: $error\ndata: {"code":"${code}"}\n\n`
-    const bodies = [
-      failure('unavailable'),
-      'id: 0\n\n',
-      `id: 0\n${failure('overloaded')}`,
-      'id: 0\n\nid: 1\nevent: closed\ndata: \n\nid: 2\nevent: clo',
-      `id: fell-behind\n${failure('fell-behind')}`,
+    const failure = (code: string) => ({ type: 'error', problem: { code, detail: code } })
+    const page = (last: number, ...events: object[]) => ({ type: 'events', data: { events, last } })
+    // The socket is closed after each answer that does not end with a failure.
+    const answers = [
+      [failure('unavailable')],
+      [page(0)],
+      [page(0), failure('overloaded')],
+      [page(0), page(1, { number: 1, name: 'closed' })],
+      [failure('fell-behind')],
     ]
     const positions: unknown[] = []
-    const server = createServer(({ headers }, response) => {
-      response.end(bodies[positions.push(headers['last-event-id']) - 1])
-    }).listen(0, '127.0.0.1')
-    closers.push(() => server.close())
-    await once(server, 'listening')
-    const endpoints = [`http://127.0.0.1:${(server.address() as AddressInfo).port}`]
-    const events = connect({ endpoints }).subscribe('diary', 'a')
-    assert.partialDeepStrictEqual((await events.next()).value, { number: 1 })
+    const url = await serveSockets((socket) =>
+      socket.on('message', (text) => {
+        const { type, id, after, isResumed } = JSON.parse(`${text}`)
+        if (type === 'auth') socket.send('[{"type":"ready"}]')
+        if (type !== 'subscribe') return
+        const answer = answers[positions.push(isResumed && after) - 1] ?? []
+        socket.send(JSON.stringify(answer.map((message) => ({ id, ...message }))))
+        if (answer.at(-1)?.type !== 'error') socket.close()
+      }),
+    )
+    const events = connect({ endpoints: [url], onWarning() {} }).subscribe('diary', 'a')
+    assert.deepEqual((await events.next()).value, { number: 1, name: 'closed', data: undefined })
     await assert.rejects(events.next(), { code: 'fell-behind' })
-    assert.deepEqual(positions, [undefined, undefined, '0', '0', '1'])
+    assert.deepEqual(positions, [false, false, 0, 0, 1])
   })
 
   it('plasma-cluster/browser applies a call once although its response is lost', async () => {
-    const lossy = createServer(async (request, response) => {
-      const headers = { 'idempotency-key': `${request.headers['idempotency-key']}` }
-      await postJson(open, `${request.url}`, '"x"', { headers })
-      response.destroy()
-    }).listen(0, '127.0.0.1')
-    closers.push(() => lossy.close())
-    await once(lossy, 'listening')
-    const proxy = `http://127.0.0.1:${(lossy.address() as AddressInfo).port}`
+    let lost = 0
+    let onLost = (): void => {}
+    const proxy = await serveSockets((near) => {
+      const far = new WebSocket(`ws://${open}/v1/socket`)
+      const opened = once(far, 'open')
+      closers.push(() => far.terminate())
+      near.on('message', (text) => opened.then(() => far.send(`${text}`)))
+      far.on('message', (text) => {
+        if (!`${text}`.includes('"reply"')) return near.send(`${text}`)
+        lost++
+        near.terminate()
+        onLost()
+      })
+    })
     const client = connect({ endpoints: [proxy, `http://${open}`], timeoutMs: 60_000 })
     const actor = await client.actor<typeof diary>('diary', 'a/lost?')
     assert.deepEqual([await actor.note('x'), await actor.note('x')] satisfies number[], [1, 2])
+    assert.equal(lost, 1)
     await assert.rejects(actor.refuse(), { code: 'threw', message: 'no pages left' })
     // @ts-expect-error The input is typed.
     await assert.rejects(actor.note(1), { code: 'invalid' })
-    const hopeless = connect({ endpoints: [proxy], timeoutMs: 1 }).actor<typeof diary>(
-      'diary',
-      'a/lost?',
-    )
-    const { code, idempotencyKey } = await hopeless.note('x').catch((error) => error)
-    assert.equal(code, 'undetermined')
+
+    // Its time is up as soon as the reply is lost.
+    let nowMs = 0
+    onLost = () => {
+      nowMs = 60_000
+    }
+    const platform = { ...WEB_PLATFORM, nowMs: () => nowMs }
+    const hopeless = new BrowserClient({ endpoints: [proxy], timeoutMs: 60_000 }, platform)
+    const { code, idempotencyKey } = await hopeless
+      .actor<typeof diary>('diary', 'a/lost?')
+      .note('x')
+      .catch((error) => error)
+    assert.deepEqual([code, lost], ['undetermined', 2])
     assert.equal(
       await client.actor<typeof diary>('diary', 'a/lost?', { idempotencyKey }).note('x'),
       3,
