@@ -132,3 +132,12 @@ export const board = defineDurableActor({
     ),
   },
 })
+
+export const room = defineDurableActor({
+  kind: 'room',
+  state: z.object({}),
+  broadcasts: { time: z.number() },
+  clientBroadcasts: ['time'],
+  authorize: () => true,
+  handlers: { count: query(z.void(), (_state, _input, { connections }) => connections.count()) },
+})

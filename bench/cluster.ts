@@ -10,6 +10,7 @@ import { GrpcClient } from './clients/grpc-client.ts'
 import { HttpClient } from './clients/http-client.ts'
 import { LightClient } from './clients/light-client.ts'
 import { ETCD } from './clients/methods.ts'
+import { type Issuer, startIssuer } from './issuer.ts'
 import { etcdArguments, NodeProcess } from './node-process.ts'
 import { deployDbos } from './peers/dbos.ts'
 import { type Deployment, isPeer } from './peers/peer.ts'
@@ -36,6 +37,8 @@ export interface RowSettings {
   /** Config overrides for Plasma. They win over those of the command line. */
   readonly sets?: readonly string[]
   readonly usesIam?: boolean
+  /** Plasma's nodes accept the tokens of the cluster's `issuer`. */
+  readonly hasEndUsers?: boolean
   /** The files of the actors that Plasma's nodes load. */
   readonly actors?: readonly string[]
   readonly etcdFlags?: readonly string[]
@@ -52,6 +55,7 @@ export class Cluster {
   isWarm = false
   /** The bootstrap credential, if IAM is on. */
   credential: string | undefined
+  issuer: Issuer | undefined
   readonly #local: LocalCluster
   readonly #servesEtcd: boolean
   readonly #register: Deployment['register']
@@ -78,8 +82,12 @@ export class Cluster {
   /** `system` is a peer, or Plasma's `shards=N`. The files go in a new directory under `parent`. */
   static async create(system: string, parent: string, options: ClusterOptions, row: RowSettings) {
     const local = await LocalCluster.create({ name: 'bench', nodes: row.nodes ?? 3, parent })
-    const deployment = await deploy(system, local, options, row)
-    return new Cluster(system, local, deployment, row.usesIam ?? false)
+    const issuer = row.hasEndUsers ? await startIssuer() : undefined
+    const sets = [...(issuer?.sets ?? []), ...options.sets]
+    const deployment = await deploy(system, local, { ...options, sets }, row)
+    const cluster = new Cluster(system, local, deployment, row.usesIam ?? false)
+    cluster.issuer = issuer
+    return cluster
   }
 
   get endpoints(): string[] {
@@ -100,7 +108,7 @@ export class Cluster {
 
   async stop(): Promise<void> {
     this.closeRowClients()
-    for (const client of [...this.#controlClients, this.#flareControl]) client?.close()
+    for (const client of [...this.#controlClients, this.#flareControl, this.issuer]) client?.close()
     await Promise.all(this.processes.map((child) => child.kill()))
     await this.#local.stop()
   }

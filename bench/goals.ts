@@ -114,11 +114,25 @@ const RULES: readonly Rule[] = [
     reference: 1 / 100,
   },
   {
-    rows: ['durable-events-idle', 'durable-events-iam'],
+    rows: ['durable-events-idle', 'durable-events-iam', 'durable-connections-idle'],
     target: 1,
     subject: 'CPU, to 5 % of a core',
     score: (m) => 1 / m.coresPerNode,
     reference: 1 / 0.05,
+  },
+  {
+    rows: ['durable-connections-idle'],
+    target: 1,
+    subject: 'memory per connection, to 30 kB',
+    score: ({ bytesPerClient = Infinity }) => 1 / Math.max(1, bytesPerClient),
+    reference: 1 / 30_000,
+  },
+  {
+    rows: ['durable-connections-broadcast'],
+    target: 1,
+    subject: 'p99 latency, to 50 ms',
+    score: ({ p99Ms = Infinity }) => 1 / p99Ms,
+    reference: 1 / 50,
   },
   {
     rows: ['durable-board-top'],

@@ -6,6 +6,7 @@ import { isPeer, PEERS } from './peers/peer.ts'
 import { ACTOR_ROWS } from './rows/actors.ts'
 import { BACKUP_ROWS } from './rows/backup.ts'
 import { CHAIN_ROWS } from './rows/chains.ts'
+import { CONNECTION_ROWS } from './rows/connections.ts'
 import { CONTENTION_ROWS } from './rows/contention.ts'
 import { COMPUTE_ROWS, COUNTER_ROWS } from './rows/counters.ts'
 import { FLAREDB_GROWTH_ROWS } from './rows/flaredb-growth.ts'
@@ -38,6 +39,7 @@ export const DEFAULT_ROWS: readonly Row[] = [
   ...LEADERBOARD_ROWS,
   ...COMPUTE_ROWS,
   ...SUBSCRIBER_ROWS,
+  ...CONNECTION_ROWS,
 ]
 
 /** These run only if `--rows` names them. */

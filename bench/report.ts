@@ -263,7 +263,13 @@ function headline({ metric, measurement, error }: Result): string {
     memory: `${format(measurement.growthBytes / MB)} MB`,
     cpu: `${format(100 * measurement.coresPerNode)} % of a core`,
   }[metric]
-  return error === undefined ? figure : `${figure}, FAILED`
+  const { bytesPerClient, lostShare } = measurement
+  return [
+    figure,
+    ...(bytesPerClient === undefined ? [] : [`${format(bytesPerClient / 1000)} kB each`]),
+    ...(lostShare === undefined ? [] : [`${format(100 * lostShare)} % lost`]),
+    ...(error === undefined ? [] : ['FAILED']),
+  ].join(', ')
 }
 
 const format = (value: number | undefined): string =>

@@ -164,7 +164,7 @@ async function measure(
   await settle(cluster)
   const cpuSeconds = cluster.cpuSeconds() - cpuBefore
   const memory = nodes.map((node) => node.memory())
-  const { operations, latenciesMs = [], timeline, error } = outcome
+  const { operations, latenciesMs = [], timeline, error, ...extras } = outcome
   if (operations === 0) throw new Error(error ?? 'no operation finished')
   await meter.endRound(operations)
   const sorted = Float64Array.from(latenciesMs).sort()
@@ -182,6 +182,7 @@ async function measure(
     anonymousBytes: Math.max(...memory.map(({ anonymous }) => anonymous)),
     diskBytes: Math.max(...nodes.map((node) => node.diskBytes())),
     ...(timeline && { timeline }),
+    ...extras,
   }
   return { measurement, error }
 }

@@ -39,7 +39,15 @@ export interface Workload {
   verify?(): Promise<void>
 }
 
-export interface Outcome {
+/** What only some rows measure. */
+export interface Extras {
+  /** The growth of a node's resident memory, with that of its actor processes, for each client. */
+  readonly bytesPerClient?: number
+  /** The share of deliveries that did not take place, where that is allowed. */
+  readonly lostShare?: number
+}
+
+export interface Outcome extends Extras {
   readonly operations: number
   readonly latenciesMs?: readonly number[]
   readonly timeline?: readonly Sample[]
@@ -59,7 +67,7 @@ export interface Sample {
   readonly regionTerms: number
 }
 
-export interface Measurement {
+export interface Measurement extends Extras {
   /** Successful requests or transactions. For a large request, its keys or events. */
   readonly operations: number
   readonly seconds: number
