@@ -9,7 +9,7 @@ import { type Message, noResponse, type Request, Socket, type Token } from './so
 export interface BrowserOptions {
   /** The URLs of the nodes' client ports, such as `http://127.0.0.1:2379`. After a failure, the next one is used. */
   readonly endpoints: readonly string[]
-  /** An end user's JWT, an access token or an API key. A function is asked for each operation, and before the token expires. */
+  /** An end user's JWT, an access token or an API key. A function is asked for each operation, and before the token expires. If it throws, that counts as `unavailable`. */
   readonly token?: string | (() => string | Promise<string>) | undefined
   /** The timeout per call, including retries. Default: 10 000. */
   readonly timeoutMs?: number | undefined
@@ -147,8 +147,9 @@ export class Channel {
 
   /** Returns a socket that is ready, and has the current token. */
   async #connect(): Promise<Socket | Problem> {
-    const token = await this.#token()
+    const token = await this.#token().catch(noToken)
     if (this.#isClosed) return CLOSED
+    if (typeof token === 'object') return token
     if (this.#socket === undefined || this.#socket.problem !== undefined) {
       if (this.#socket?.hasFailed) this.#turn++
       this.#socket = new Socket(this.#platform, this.#url(), token, () => this.#token())
@@ -205,6 +206,12 @@ export class Channel {
     return new Promise((resolve) => this.#platform.after(ms, resolve))
   }
 }
+
+/** A page that is offline cannot reach its identity provider either. */
+const noToken = (error: unknown): Problem => ({
+  code: 'unavailable',
+  detail: `the token function has failed: ${error}`,
+})
 
 const delayMs = (failures: number): number =>
   Math.min(FIRST_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS)

@@ -466,6 +466,22 @@ describe('actors over HTTP', { timeout: 100_000 }, () => {
     assert.deepEqual(schemas['diary.events.noted'], { type: 'string' })
   })
 
+  it('plasma-cluster/browser asks again if it gets no token', async () => {
+    let asked = 0
+    const token = async () => (asked++ % 2 === 0 ? Promise.reject(new Error('offline')) : 'ada')
+    const warnings: string[] = []
+    const client = connect({
+      endpoints: [`http://${node.endpoint}`],
+      token,
+      onWarning: ({ message }) => warnings.push(message),
+    })
+    closers.push(() => client.close())
+    assert.equal(await client.actor<typeof diary>('diary', 'offline').note('x'), 1)
+    const { value } = await client.subscribe('diary', 'offline', { after: 0 }).next()
+    assert.equal(value?.data, 'x')
+    assert.deepEqual(warnings, ['the token function has failed: Error: offline'])
+  })
+
   /** Returns the URL of a stand-in for a node. */
   async function serveSockets(onSocket: (socket: WebSocket) => void): Promise<string> {
     const server = new WebSocketServer({ host: '127.0.0.1', port: 0 }).on('connection', onSocket)
