@@ -13,7 +13,10 @@ export interface CheckResult {
 const ROOT = join(import.meta.dirname, '../..')
 const SOURCES = ['main.ts', 'src', 'apps', 'sim', 'bench', 'test', 'examples', 'proto']
 /** The nested projects compile `src/core` without Node's types, and the web pages with the DOM's. */
-const PROJECTS = ['tsconfig.json', ...globSync('{src,sim}/**/tsconfig.json', { cwd: ROOT }).sort()]
+const PROJECTS = [
+  'tsconfig.json',
+  ...globSync('{src,sim,examples}/**/tsconfig.json', { cwd: ROOT }).sort(),
+]
 
 const CHECKS: Readonly<Record<string, readonly [program: string, ...args: string[]]>> = {
   ...Object.fromEntries(PROJECTS.map((path) => [`types: ${path}`, ['tsc', '-p', path]])),
