@@ -11,7 +11,7 @@ import {
 } from 'plasma-cluster/actors'
 import { latest, type Message, message, text } from './history.ts'
 import { complete } from './model.ts'
-import { needsApproval, runTool } from './tools.ts'
+import { describeFailure, needsApproval, runTool } from './tools.ts'
 
 const collections = { history: collection(message, { key: z.int() }) }
 const state = z.object({
@@ -79,7 +79,7 @@ export const agent = defineDurableActor({
     toolRan: {
       of: runTool,
       run(state, result, context) {
-        const content = result.ok ? result.value : `No result: ${result.error.message}`
+        const content = result.ok ? result.value : describeFailure(result.error)
         add(state, context, { role: 'tool', content })
       },
     },

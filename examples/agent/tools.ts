@@ -1,6 +1,12 @@
 /** What the model may do. A real tool would call an API, and pass it the signal and the idempotency key. */
 
-import { ApplicationError, defineEffect, type EffectContext, z } from 'plasma-cluster/actors'
+import {
+  ApplicationError,
+  defineEffect,
+  type EffectContext,
+  type ResultError,
+  z,
+} from 'plasma-cluster/actors'
 import { type ToolCall, text, toolCall } from './history.ts'
 
 interface Tool<Input> {
@@ -42,6 +48,10 @@ export const runTool = defineEffect({
     return tool.run(parse(tool, call.arguments), context)
   },
 })
+
+/** After a timeout or a cancellation, the model must not assume that no email was sent. */
+export const describeFailure = ({ isUndetermined, message }: ResultError): string =>
+  `${isUndetermined ? 'The outcome is unknown' : 'It has failed'}: ${message}`
 
 /** A retry cannot repair the model's mistake, but the model can once it is told. */
 function parse(tool: Tool<unknown>, json: string): unknown {
