@@ -23,7 +23,7 @@ export async function startIssuer(): Promise<Issuer> {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const iss = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   return {
-    sets: [`users=${JSON.stringify({ issuer: iss, audience: AUDIENCE, jwks: iss })}`],
+    sets: [`users.issuer=${iss}`, `users.jwks=${iss}`, `users.audience=${AUDIENCE}`],
     tokenOf(sub) {
       const iat = Math.floor(Date.now() / 1000)
       const text = [{ alg: 'ES256' }, { iss, aud: AUDIENCE, sub, iat, exp: iat + TOKEN_SECONDS }]

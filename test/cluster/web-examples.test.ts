@@ -77,8 +77,8 @@ describe('the web examples', { timeout: 400_000, skip: unlessInstalled(CHROMIUM)
     closers.push(model.close, server.close)
     site = server.url
     Object.assign(process.env, { MODEL_URL: model.url, MODEL_KEY: 'qZ7vXk2LmW9p' })
-    const users = `users={issuer: "${site}", audience: examples}`
-    const sets = ['shards=0', SHORT_TICKS, users, `client.allowedOrigins=[${site}]`]
+    const users = [`users.issuer=${site}`, 'users.audience=examples']
+    const sets = ['shards=0', SHORT_TICKS, ...users, `client.allowedOrigins=[${site}]`]
     const started = await startIamCluster({ sets })
     cluster = started.cluster
     closers.push(() => cluster.stop())

@@ -1,6 +1,6 @@
 /** The agent's page. It keeps no copy of the conversation, so it looks the same after a reload and in every tab. */
 
-import { useCallback, useState } from 'react'
+import { type SyntheticEvent, useCallback, useState } from 'react'
 import { createRoot } from 'react-dom/client'
 import { client, user } from '../../web/page/session.ts'
 import type { agent } from '../agent.ts'
@@ -12,6 +12,7 @@ const answers = (signal: AbortSignal) =>
 
 function Agent() {
   const [before, setBefore] = useState<number>()
+  const [prompt, setPrompt] = useState('')
   const [failure, setFailure] = useState<Error>()
   const views = useCallback(
     (signal: AbortSignal) => client.watch<typeof agent>('agent', user, { signal }).view(before),
@@ -24,10 +25,18 @@ function Agent() {
   const { messages, running, waiting } = view
   const isBusy = running !== null || waiting !== null
   const first = messages[0]?.id ?? 0
-  const report = (call: Promise<unknown>) => call.then(() => setFailure(undefined), setFailure)
-  function ask(form: FormData) {
+  function report(call: Promise<unknown>, undo?: () => void) {
+    setFailure(undefined)
+    call.catch((error) => {
+      setFailure(error)
+      undo?.()
+    })
+  }
+  function ask(event: SyntheticEvent) {
+    event.preventDefault()
     setBefore(undefined)
-    return report(actor.ask(String(form.get('prompt'))))
+    setPrompt('')
+    report(actor.ask(prompt), () => setPrompt(prompt))
   }
 
   return (
@@ -63,8 +72,14 @@ function Agent() {
           )}
         </ol>
       </section>
-      <form action={ask}>
-        <textarea name="prompt" aria-label="Prompt" placeholder="What time is it?" required />
+      <form onSubmit={ask}>
+        <textarea
+          value={prompt}
+          onChange={({ target }) => setPrompt(target.value)}
+          aria-label="Prompt"
+          placeholder="What time is it?"
+          required
+        />
         <button type="submit" disabled={isBusy}>
           Send
         </button>
