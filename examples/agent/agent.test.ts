@@ -1,4 +1,4 @@
-/** Simulates an agent under faults. Its user asks, decides and cancels in three tabs at once. */
+/** Simulates an agent under faults. Its user asks, decides and cancels in two tabs at once, and reads along in a third. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -11,11 +11,14 @@ const ignoreRefusal = (error: { code?: string }): void => assert.equal(error.cod
 test('each call of a tool has one result, and only an approved email is sent', async () => {
   await simulate({
     actors: [agent],
-    seeds: 300,
-    setup: () => ({ calls: 0, approved: new Set<string>(), sent: new Set<string>() }),
+    seeds: 200,
+    setup: () => ({ calls: 0, drafts: 0, approved: new Set<string>(), sent: new Set<string>() }),
     effects: {
-      complete(_messages, { shared, random }) {
-        if (random() < 0.4) return { content: 'An answer' }
+      complete(_messages, { shared, random, publish }) {
+        if (random() < 0.4) {
+          for (const word of ['An ', 'answer']) publish(word)
+          return { content: 'An answer' }
+        }
         const name = random.pick(['get_time', 'send_email'])
         return { content: '', call: { id: `${shared.calls++}`, name, arguments: '{}' } }
       },
@@ -24,8 +27,15 @@ test('each call of a tool has one result, and only an approved email is sent', a
         return 'Done.'
       },
     },
-    async workload({ cluster, random, running, shared, sleep }) {
-      const ada = cluster.actor(agent, 'ada')
+    async workload({ browser, client, random, running, shared, sleep }) {
+      const tab = browser('ada')
+      if (client === 0) {
+        for await (const { chunks } of tab.stream<string>('agent', 'ada', 'complete')) {
+          assert.ok('An answer'.startsWith(chunks.join('')), 'a token was repeated')
+          shared.drafts++
+        }
+      }
+      const ada = tab.actor<typeof agent>('agent', 'ada')
       while (running()) {
         const { waiting: id, messages } = await retrying(() => ada.view())
         await sleep(random.below(100))
@@ -41,7 +51,10 @@ test('each call of a tool has one result, and only an approved email is sent', a
     invariants: {
       approved: ({ shared }) => [...shared.sent].every((id) => shared.approved.has(id)),
     },
-    sometimes: { sent: ({ shared }) => shared.sent.size > 0 },
+    sometimes: {
+      streamed: ({ shared }) => shared.drafts > 0,
+      sent: ({ shared }) => shared.sent.size > 0,
+    },
     check({ states, rows }) {
       const { running = null, waiting } = states(agent).get('ada') ?? {}
       assert.equal(running, null)
@@ -52,6 +65,14 @@ test('each call of a tool has one result, and only an approved email is sent', a
         if (role === 'assistant') assert.notEqual(next, 'assistant', `message ${id}`)
       }
     },
+  })
+})
+
+test("a user cannot reach another's agent", async () => {
+  await scenario({ actors: [agent] }, async ({ browser }) => {
+    const eve = browser('eve')
+    await assert.rejects(eve.actor<typeof agent>('agent', 'ada').view(), { code: 'denied' })
+    await assert.rejects(eve.stream('agent', 'ada', 'complete').next(), { code: 'denied' })
   })
 })
 

@@ -1,4 +1,4 @@
-/** Keeps a Yjs document equal to a text actor. Give the client no timeout, so that edits wait while it is offline. */
+/** Keeps a Yjs document equal to a text actor. Edits that are made offline wait until it is back. */
 
 import type { ActorError, BrowserClient } from 'plasma-cluster/browser'
 import * as Y from 'yjs'
@@ -17,9 +17,9 @@ export async function sync(client: BrowserClient, key: string, doc: Y.Doc, liste
   let isSending = false
   let wasRefused = false
 
-  /** One call at a time, with all edits since the last one. Yjs ignores what it gets twice. */
-  async function send(update: Uint8Array): Promise<void> {
-    unsent.push(update)
+  /** One call at a time, with all edits since the last one. */
+  async function send(edit: Uint8Array): Promise<void> {
+    unsent.push(edit)
     if (isSending) return
     isSending = true
     listener.onStatus('saving')
@@ -27,7 +27,8 @@ export async function sync(client: BrowserClient, key: string, doc: Y.Doc, liste
     while (unsent.length > 0) {
       const edits = Y.mergeUpdates(unsent.splice(0))
       // Later edits build on a refused one. The document has them all, less what was deleted since.
-      status = await actor.edit(wasRefused ? Y.encodeStateAsUpdate(doc) : edits).then(
+      const update = wasRefused ? Y.encodeStateAsUpdate(doc) : edits
+      status = await patiently(() => actor.edit(update)).then(
         () => 'saved',
         (error) => error,
       )
@@ -55,9 +56,21 @@ export async function sync(client: BrowserClient, key: string, doc: Y.Doc, liste
 
   doc.on('update', (update, origin) => origin !== client && send(update))
   for (;;) {
-    const { updates, lastEvent } = await actor.load()
+    const { updates, lastEvent } = await patiently(() => actor.load())
     Y.applyUpdate(doc, Y.mergeUpdates(updates), client)
     listener.onLoaded()
     if (!(await follow(lastEvent))) return
+  }
+}
+
+/** A call may be repeated as a new one, because Yjs ignores what it gets twice. */
+async function patiently<T>(call: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await call()
+    } catch (error) {
+      const { code } = error as ActorError
+      if (code !== 'unavailable' && code !== 'undetermined' && code !== 'overloaded') throw error
+    }
   }
 }

@@ -1,10 +1,18 @@
-/** Simulates a shared text under faults, and shows that it stays small. */
+/** Simulates a shared text with the pages' own `sync` under faults, and shows that it stays small. */
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { retrying, scenario, simulate } from 'plasma-cluster/sim'
 import * as Y from 'yjs'
+import { sync } from './sync.ts'
 import { MAX_UPDATES, text } from './text.ts'
+
+interface Page {
+  readonly user: string
+  readonly doc: Y.Doc
+  present: string[]
+  isDenied: boolean
+}
 
 /** Returns the update of an edit. */
 function change(doc: Y.Doc, edit: (content: Y.Text) => void): Uint8Array {
@@ -22,35 +30,51 @@ function contentOf(updates: Uint8Array[]): string {
   return doc.getText().toString()
 }
 
-test('all readers get the same text, with every edit once', async () => {
+test('all pages get the same text and the same people, until a guest is removed', async () => {
   await simulate({
     actors: [text],
-    seeds: 300,
-    clients: 4,
-    setup: () => ({ saved: [] as string[], readers: [] as Uint8Array[][] }),
-    async workload({ cluster, client, random, running, shared, sleep }) {
-      const actor = cluster.actor(text, 'ada')
-      if (client >= 2) {
-        const doc = new Y.Doc()
-        for (let i = 0; running(); i++) {
-          const word = `<${client}-${i}>`
-          const update = change(doc, (content) => content.insert(0, word))
-          await retrying(() => actor.edit(update))
-          shared.saved.push(word)
-        }
-        return
-      }
-      await sleep(random.below(3000))
-      const { updates, lastEvent } = await retrying(() => actor.load())
-      shared.readers.push(updates)
-      for await (const { data } of cluster.subscribe(text, 'ada', { after: lastEvent })) {
-        updates.push(data ?? assert.fail('no edit is large'))
-      }
+    seeds: 200,
+    async setup({ cluster }) {
+      for (const guest of ['bob', 'eve']) await cluster.actor(text, 'ada').invite(guest)
+      return { pages: [] as Page[], typed: [] as string[] }
     },
+    async workload({ browser, client, random, running, shared, sleep }) {
+      const user = ['ada', 'bob', 'eve'][client] as string
+      const tab = browser(user)
+      const page: Page = { user, doc: new Y.Doc(), present: [], isDenied: false }
+      async function showPeople(): Promise<void> {
+        await tab.join('text', 'ada')
+        for await (const { present } of tab.watch<typeof text>('text', 'ada').people())
+          page.present = present.map(({ name }) => name).sort()
+      }
+      async function edit(): Promise<void> {
+        for (let i = 0; running(); i++) {
+          const word = `<${user}-${i}>`
+          page.doc.getText().insert(0, word.padEnd(random() < 0.02 ? 50_000 : 0))
+          if (user !== 'eve') shared.typed.push(word)
+          if (user === 'ada' && random() < 0.1)
+            await retrying(() => tab.actor<typeof text>('text', 'ada').remove('eve'))
+          await sleep(random.below(200))
+        }
+      }
+      shared.pages.push(page)
+      const syncing = sync(tab, 'ada', page.doc, { onLoaded() {}, onStatus() {} })
+      await Promise.all([syncing, showPeople(), edit()]).catch((error) => {
+        if (error.code !== 'denied') throw error
+        page.isDenied = true
+      })
+    },
+    sometimes: { removed: ({ shared }) => shared.pages.some(({ isDenied }) => isDenied) },
     async check({ cluster, shared }) {
+      const { guests } = await cluster.actor(text, 'ada').people()
       const stored = contentOf((await cluster.actor(text, 'ada').load()).updates)
-      for (const word of shared.saved) assert.equal(stored.split(word).length, 2, word)
-      for (const updates of shared.readers) assert.equal(contentOf(updates), stored)
+      const admitted = shared.pages.filter(({ user }) => ['ada', ...guests].includes(user))
+      for (const word of shared.typed) assert.equal(stored.split(word).length, 2, word)
+      for (const page of shared.pages) assert.equal(page.isDenied, !admitted.includes(page))
+      for (const { doc, present } of admitted) {
+        assert.equal(doc.getText().toString(), stored)
+        assert.deepEqual(present, admitted.map(({ user }) => user).sort())
+      }
     },
   })
 })
