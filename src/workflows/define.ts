@@ -162,6 +162,8 @@ function startAsChild(workflow: Settings, state: RunState, input: unknown, conte
 const signal =
   (workflow: Settings, name: string, schema: z.ZodType) =>
   (state: RunState, value: unknown, context: RunContext): boolean => {
+    // Otherwise one user could leave a signal for the run that another starts.
+    if (state.status === 'none' && context.caller.user) throw notStarted(context)
     if (state.status === 'none') context.setTimer('expire', workflow.keepMs)
     else if (!isLive(state)) return false
     const stored = { ...store(schema, value), atMs: context.nowMs }
@@ -209,8 +211,7 @@ function steps(
 }
 
 function result(state: RunState, _: unknown, context: RunContext): RunOutcome | undefined {
-  if (state.status === 'none')
-    throw new ApplicationError('not-started', `${nameOf(context)} was not started, or has expired`)
+  if (state.status === 'none') throw notStarted(context)
   if (!isLive(state)) return outcomeOf(state)
   const { waiters } = context.collections
   waiters.put(waiters.count(), context.defer())
@@ -254,5 +255,8 @@ function endOfRun(reply: unknown): Ended {
   const { code = 'threw', message, data, isUndetermined = false } = outcome.error
   return { error: { reason: 'threw', code, message, data, isUndetermined } }
 }
+
+const notStarted = (context: RunContext): ApplicationError =>
+  new ApplicationError('not-started', `${nameOf(context)} was not started, or has expired`)
 
 const nameOf = ({ self }: RunContext): string => `${self.kind}/${self.key}`

@@ -11,6 +11,7 @@ import { WebSocket } from 'ws'
 import { type ActorError, type BrowserOptions, connect } from '../../src/client/browser/index.ts'
 import { connect as connectGrpc } from '../../src/client/index.ts'
 import { type TestCluster, until } from '../support/cluster.ts'
+import { collect } from '../support/collect.ts'
 import { createFirstAdministrator, startIamCluster } from '../support/iam-cluster.ts'
 import type { room, vault } from '../support/room-actors.ts'
 
@@ -172,11 +173,11 @@ describe('end users', { timeout: 300_000 }, () => {
     ]
     const { id } = kept
     const events = http(token, '/v1/actors/room/exp/events', 'GET')
-    await assert.rejects(Array.fromAsync(lost), { code: 'unauthenticated', message: /expired/ })
+    await assert.rejects(collect(lost), { code: 'unauthenticated', message: /expired/ })
     assert.match(await events, /^200 .*\$error.*the token has expired/s)
     // By the time that a later token has expired, the first one of `kept` has too.
     const later = await browser(t, await tokenOf('exp', expiringIn(2))).join('room', 'exp')
-    await assert.rejects(Array.fromAsync(later))
+    await assert.rejects(collect(later))
     for await (const present of renewing.watch<Room>('room', 'exp').present())
       if (present.length === 1) break
     assert.deepEqual(

@@ -14,6 +14,7 @@ import {
 export const probe = {
   runs: { authorize: 0, view: 0, mine: 0 },
   failsDisconnect: false,
+  farewell: '',
   speak: undefined as
     | ((context: { publish(chunk: string): void; attempt: number }) => Promise<void>)
     | undefined,
@@ -52,7 +53,7 @@ export const room = defineDurableActor({
   },
   onDisconnect(_, { user }, { collections: { log } }) {
     if (probe.failsDisconnect) throw new Error('a bug')
-    log.put(log.count(), `-${user?.id}`)
+    log.put(log.count(), `-${user?.id}${probe.farewell}`)
   },
   handlers: {
     /** Also tells everybody, in every way. */

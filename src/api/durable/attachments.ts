@@ -32,6 +32,9 @@ const BUSY_MS = 1500
 const PATIENCE_MS = 12_000
 /** Beyond this, the broadcasts for a region are dropped. */
 const MAX_UNSENT_BYTES = 2 * 1024 * 1024
+/** Beyond this, new attachments are refused too. */
+const MAX_QUEUED_BYTES = 16 * 1024 * 1024
+const QUEUE_FULL = errorOutcome('overloaded', 'too many connections and watches are being opened')
 const CHANGE_BYTES = 64
 const LEASE_ENDED = errorOutcome('unavailable', "the actor's host does not keep this node's lease")
 
@@ -145,6 +148,7 @@ export class Attachments {
     if (entry.onPush === undefined) return
     const key = keyOf(region)
     const known = this.#groups.get(key)
+    if ((known?.lease?.unsentBytes ?? 0) >= MAX_QUEUED_BYTES) return failing([entry])(QUEUE_FULL)
     const { from } = region.descriptor
     const group = known ?? {
       key,

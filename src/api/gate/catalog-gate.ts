@@ -3,6 +3,7 @@
  * know waits for the current deployment, and one is admitted again if the kinds change before it is served.
  */
 
+import { CONNECT } from '../../core/durable/connections.ts'
 import { checkCallable, isRepair } from '../../core/durable/iam.ts'
 import type { InterceptedCall, Rejection } from '../../rpc/grpc/interceptor.ts'
 import { ActorsDefinition } from '../../rpc/proto/plasma/v1/actors.ts'
@@ -28,7 +29,8 @@ export function withCatalog(gate: Gate, catalog: Catalog): Gate {
     if (kind === undefined || method.name === methods.callLocal.name) return true
     if (!catalog.isDeployable(kind)) return true
     const known = catalog.isLoaded ? catalog.get(kind) : undefined
-    if (known === undefined || handler === undefined || isRepair(handler)) return !!known
+    if (known === undefined || handler === undefined || handler === CONNECT || isRepair(handler))
+      return !!known
     return checkCallable(known, { actor: { kind, key }, handler }) === undefined
   }
   return {

@@ -25,10 +25,10 @@ import {
   type Rejected,
   run,
 } from './run.ts'
-import { applyOutcome, applyQueue, consume, setAside } from './run-tasks.ts'
+import { applyOutcome, consume, setAside } from './run-tasks.ts'
 import { inlineBytes, storeTable, tableWith } from './session-rows.ts'
 import { addResult, lookUpResult } from './sessions.ts'
-import { addTask, HANDLER_QUEUE, NEW_TASK, takeDeadLetter } from './tasks.ts'
+import { addTask, NEW_TASK, takeDeadLetter } from './tasks.ts'
 import type { ActorId, CallResult, ClientIdentity } from './types.ts'
 
 const MISSED = { type: 'missed' } as const
@@ -146,20 +146,19 @@ export function applyConnect(
   return { record: { ...before, failures, iamVersion }, outcome }
 }
 
-/** Removes a connection if the actor has it, and runs `onDisconnect` as a task. */
+/** Removes a connection if the actor has it, and adds a task for `onDisconnect`. */
 export function applyDisconnect(
   before: ActorRecord,
   id: string,
-  actor: ActorId,
   environment: Environment,
 ): ActorRecord {
   const { rows, nowMs: dueMs } = environment
   const input = readConnection(before, rows, id)
-  if (input === undefined) return applyQueue(before, actor, HANDLER_QUEUE, environment)
+  if (input === undefined) return before
   const task = { ...newTask(before, environment), handler: DISCONNECT, input, dueMs }
   const record = addTask(removeConnection(before, rows, id), rows, { ...task, type: 'message' })
   environment.keepRows()
-  return applyQueue(record, actor, HANDLER_QUEUE, environment)
+  return record
 }
 
 type Once = NonNullable<RoutedCall['once']>

@@ -3,6 +3,7 @@
 import { strictJson } from '../../base/json.ts'
 import { isAction, isKind } from '../iam/pattern.ts'
 import { RECORD_KINDS } from '../iam/policy/records.ts'
+import { takesConnections } from './connections.ts'
 import type { KindAccess } from './iam.ts'
 import { checkKind } from './keys.ts'
 import { MAX_COLLECTIONS, MAX_NAME_LENGTH } from './limits.ts'
@@ -53,6 +54,9 @@ const RETRY_LIMITS = { attempts: Infinity, backoffMs: 30 * DAY_MS, maxBackoffMs:
 
 const IS_ASYNC = 'is async, but must be synchronous; move that work to an effect'
 
+const IAM_CONNECTIONS =
+  'a kind with iam has no action for connections; move onConnect, onDisconnect and broadcasts to another kind'
+
 const NAME = /^[A-Za-z][\w-]*$/
 /** JavaScript calls these methods of a client's actor object by itself. */
 const RESERVED = new Set(['then', 'toJSON', ...Object.getOwnPropertyNames(Object.prototype)])
@@ -69,6 +73,7 @@ export function checkDefinition(options: Options): string | undefined {
     checkHooks(options) ??
     checkSchemas('broadcasts', options.broadcasts) ??
     checkClientBroadcasts(options.clientBroadcasts, options.broadcasts as object) ??
+    (options.iam && takesConnections(options) ? IAM_CONNECTIONS : undefined) ??
     checkKind(options.kind) ??
     checkState(options.state as Partial<StateSchema> | undefined) ??
     checkMigrations(options.version, options.migrations) ??

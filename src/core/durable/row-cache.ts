@@ -51,6 +51,12 @@ export class RowCache {
     return misses
   }
 
+  /** Takes back what `takeMisses` has returned. */
+  addMisses({ rows, scans }: Misses): void {
+    for (const row of rows) this.#miss().rows.add(row)
+    this.#miss().scans.push(...scans)
+  }
+
   get(key: KeyText): Bytes | undefined {
     const entry = this.#entries.get(key)
     if (entry === undefined && this.#completeAt(key) === undefined) this.#miss().rows.add(key)

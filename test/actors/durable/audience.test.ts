@@ -37,7 +37,7 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
   async function attach(
     user: string | ReturnType<typeof userOf>,
     type: AttachmentRequest['type'],
-    { name = '', node = near, actor = ACTOR } = {},
+    { name = '', node = near, actor = ACTOR, waitMs = 300 } = {},
   ): Promise<Client> {
     const client = { got: [] as unknown[] } as Client
     const request = { actor, type, name, input: '' }
@@ -53,7 +53,7 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
         client.attachment = opened.ok ? opened.value : assert.fail(opened.problem.text)
       },
     )
-    await advance()
+    await advance(waitMs)
     return client
   }
   async function subscribe(user: string): Promise<unknown[]> {
@@ -88,7 +88,11 @@ async function createWorld(options: Partial<DurableWorldOptions> = {}) {
 const note = (data: string) => ({ name: 'note', data })
 
 beforeEach(() => {
-  Object.assign(probe, { runs: { authorize: 0, view: 0, mine: 0 }, failsDisconnect: false })
+  Object.assign(probe, {
+    runs: { authorize: 0, view: 0, mine: 0 },
+    failsDisconnect: false,
+    farewell: '',
+  })
 })
 
 test('only true from authorize admits an end user, and a denied request stores nothing', async (t) => {
@@ -347,4 +351,76 @@ test('a new host gets the chunks from the attempt, up to their bound', async () 
   await advance()
   const { from, chunks } = client.got.at(-1) as { from: number; chunks: string[] }
   assert.ok(from + chunks.length === 100_001 && chunks.length < 20_000, `${from} ${chunks.length}`)
+})
+
+test('many members whose rows must be loaded again all stay', async () => {
+  const { world, advance, attach, call, leader } = await createWorld()
+  const users = Array.from({ length: 300 }, (_, i) => `user-${i}`)
+  const enrolments = []
+  for (const user of users) enrolments.push(await world.newCall('room/ada', 'enrol', [user, true]))
+  await world.sendAll(enrolments)
+  const clients = []
+  for (const user of users) clients.push(await attach(user, 'connect', { waitMs: 1 }))
+  await advance(2000)
+  world.cluster.crash(leader)
+  await advance(15_000)
+  await call('shout', 'still there')
+  for (const { got } of clients) assert.deepEqual(got, [note('welcome'), note('still there')])
+})
+
+test('the chunks of a deleted actor do not reach the users of the next one', async () => {
+  const { advance, attach, call } = await createWorld()
+  let publish = (_: string): void => {}
+  probe.speak = (context) => new Promise(() => ({ publish } = context))
+  await call('speak')
+  publish('secret')
+  await advance()
+  await call('close')
+  const { got } = await attach('ada', 'stream', { name: 'speak' })
+  publish('more')
+  await advance()
+  assert.deepEqual(got, [])
+})
+
+test('a kind that has not asked for connections takes none', async () => {
+  const { world, advance } = await createWorld()
+  const got: string[] = []
+  const request = {
+    actor: { kind: 'vault', key: 'a' },
+    type: 'connect',
+    name: '',
+    input: '',
+  } as const
+  world.routerKinds = [vault]
+  await world.request((router, done) => router.attach(request, ({ data }) => got.push(data), done))
+  await advance()
+  assert.match(got.join(), /takes no connections/)
+  assert.equal(await world.snapshot('vault/a'), undefined)
+})
+
+test('connections end while the quota is full, and their handlers run later', async () => {
+  const { world, advance, attach, call } = await createWorld()
+  const { attachment } = await attach('ada', 'connect')
+  probe.farewell = 'x'.repeat(5000)
+  await advance(12_000)
+  await world.setQuota(1)
+  await advance(20_000)
+  attachment.close()
+  await advance(2000)
+  assert.deepEqual([await call('present'), await call('log')], [[], ['+ada']])
+  await world.setQuota(0)
+  await advance(5000)
+  assert.deepEqual(await call('log'), ['+ada', `-ada${probe.farewell}`])
+})
+
+test('a connection costs one commit to begin and one to end, and none in between', async (t) => {
+  const { advance, attach } = await createWorld()
+  const writes = t.mock.method(RegionClient.prototype, 'write')
+  const { attachment } = await attach('ada', 'connect')
+  attachment.broadcast('cursor', '{"at":1}')
+  await advance(60_000)
+  assert.equal(writes.mock.callCount(), 1)
+  attachment.close()
+  await advance()
+  assert.equal(writes.mock.callCount(), 2)
 })

@@ -6,6 +6,7 @@
 import type { KeyText } from '../../../base/bytes.ts'
 import { MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord } from '../../../core/durable/record.ts'
+import type { Misses } from '../../../core/durable/row-cache.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
 import { rejected } from '../code/invoke.ts'
 import type { ActiveActor, Job } from '../host/active-actor.ts'
@@ -24,6 +25,8 @@ import type { Stream, StreamView } from './stream.ts'
 /** The members of one job. The actor's calls run between two of them. */
 const JOB_MEMBERS = 256
 const BROADCAST_BYTES = 128
+
+const GIVEN_UP: Verdict = { outcome: TOO_MANY_RUNS }
 
 export const NO_MEMORY = rejected(
   'overloaded',
@@ -171,9 +174,11 @@ export class Audience {
       return
     }
     let verdicts = new Map<Member, Verdict>()
-    let runs = 0
+    // The members share the loads, so a run counts only if it has finished no further member.
+    let [runs, mostDone] = [0, 0]
     const run = (_: unknown, actor: ActiveActor): void => {
       verdicts = this.#judge(round, members.slice(-JOB_MEMBERS), actor, ++runs > MAX_RUNS)
+      if (verdicts.size > mostDone) [runs, mostDone] = [0, verdicts.size]
     }
     const done: Job['done'] = (error) => {
       if (error !== undefined) {
@@ -188,21 +193,23 @@ export class Audience {
     this.#services.submit({ actor: this.#row, bytes: 0, isQuery: true, run, done })
   }
 
-  /** The rows that all of them miss are loaded together. */
-  #judge(round: Round, members: readonly Member[], { record }: ActiveActor, givesUp: boolean) {
+  /** The rows that all of them miss are loaded together. `givesUp` ends those that still miss some. */
+  #judge(round: Round, members: readonly Member[], actor: ActiveActor, givesUp: boolean) {
+    const { environment } = this.#services
     const verdicts = new Map<Member, Verdict>()
-    const data = { record, results: round.results }
+    const missed: Misses[] = []
+    const data = { record: actor.record, results: round.results }
     for (const member of members.toReversed()) {
       // The record may have commits of the next round, and a watch would show them.
       const keepsGrant = round.keepsGrant(member) && (this.#next?.keepsGrant(member) ?? true)
       const grant = keepsGrant ? member.grant : undefined
-      const isSkipped = givesUp || !this.has(member)
-      const verdict = isSkipped
-        ? { outcome: TOO_MANY_RUNS }
-        : checkMember(member, grant, data, this.#services)
-      verdicts.set(member, verdict)
-      if (!this.#services.environment.hasBudget) break
+      const verdict = this.has(member) ? checkMember(member, grant, data, this.#services) : GIVEN_UP
+      const misses = environment.endPart()
+      if (misses === undefined || givesUp) verdicts.set(member, misses ? GIVEN_UP : verdict)
+      else missed.push(misses)
+      if (!environment.hasBudget) break
     }
+    for (const misses of missed) actor.rows.addMisses(misses)
     return verdicts
   }
 
@@ -229,7 +236,7 @@ export class Audience {
     this.#deliver(round.broadcasts)
     for (const member of round.views.size > 0 ? this.#admitted('stream') : []) {
       for (const view of round.views.values())
-        if (view.stream.name === member.request.name) member.outlet.setChunks(member, view)
+        if (receives(member, view.stream)) member.outlet.setChunks(member, view)
     }
     this.#advance()
   }
@@ -255,6 +262,10 @@ export class Audience {
     return [...this.#members.values()].filter((member) => isAdmitted(member, type))
   }
 }
+
+/** An effect of a former life goes on, but its chunks are not for the users of the new one. */
+const receives = ({ request, grant }: Member, { name, task }: Stream): boolean =>
+  name === request.name && task > (grant?.formerTask ?? 0)
 
 const isAdmitted = ({ request, grant }: Member, type: Member['request']['type']): boolean =>
   grant !== undefined && request.type === type

@@ -15,7 +15,8 @@ import type { Batch } from '../../../core/durable/batch.ts'
 import { denied } from '../../../core/durable/end-users.ts'
 import { actorOfRow, actorRow } from '../../../core/durable/keys.ts'
 import type { Applied, CallOutcome } from '../../../core/durable/run.ts'
-import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
+import { type AttemptReport, applyQueue } from '../../../core/durable/run-tasks.ts'
+import { HANDLER_QUEUE } from '../../../core/durable/tasks.ts'
 import { rejected, type UserCode } from '../code/invoke.ts'
 import type { Job } from '../host/active-actor.ts'
 import type { HostEnvironment } from '../host/environment.ts'
@@ -92,8 +93,8 @@ export class Audiences {
     outlet.close()
   }
 
-  /** Ends a stored connection, unless it is attached by then. */
-  disconnect(row: KeyText, id: string): void {
+  /** Ends a stored connection, unless it is attached by then. After a failure its handler runs later, since that may need space. */
+  disconnect(row: KeyText, id: string, hasFailed = false): void {
     const { environment, submit } = this.#options
     if (this.#isClosed) return
     submit({
@@ -101,9 +102,14 @@ export class Audiences {
       bytes: 0,
       run: (batch, actor) => {
         if (this.has(id)) return
-        batch.setRecord(actor, applyDisconnect(actor.record, id, actorOfRow(row), environment))
+        batch.setRecord(actor, applyDisconnect(actor.record, id, environment))
+        if (hasFailed || environment.rows.hasMissed) return
+        batch.setRecord(
+          actor,
+          applyQueue(actor.record, actorOfRow(row), HANDLER_QUEUE, environment),
+        )
       },
-      done: (error) => error && this.#services.retry(() => this.disconnect(row, id)),
+      done: (error) => error && this.#services.retry(() => this.disconnect(row, id, true)),
     })
   }
 

@@ -57,7 +57,8 @@ function admit(member: Member, record: ActorRecord, services: CheckServices): Gr
   const { actor, type, name, input, user } = member.request
   const definition = code.kinds.get(actor.kind)
   if (definition === undefined) return rejected('not-found', unknownKind(actor.kind))
-  const grant = { state: false, rows: false, broadcasts: [] as string[] }
+  const formerTask = record.formerLife?.lastSequence ?? 0
+  const grant = { state: false, rows: false, broadcasts: [] as string[], formerTask }
   const ask = (operation: Pick<AccessRequest, 'type' | 'name'>): Rejected | undefined => {
     if (user === undefined) return undefined
     const decision = environment.authorize({ actor, user, input, ...operation }, record)

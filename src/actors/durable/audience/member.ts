@@ -8,6 +8,8 @@ import type { Outlet } from './outlet.ts'
 export interface Grant extends Dependencies {
   /** The broadcasts that a connection may send. */
   readonly broadcasts: readonly string[]
+  /** The last ID that a task of the actor's former life can have. */
+  readonly formerTask: number
 }
 
 export interface Member {

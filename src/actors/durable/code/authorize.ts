@@ -35,7 +35,11 @@ export function authorize(
   const { kind, key } = request.actor
   const definition = code.kinds.get(kind)
   if (definition?.authorize === undefined)
-    return refusal(denied(`${kind} is closed to end users; give it an authorize function`))
+    return refusal(
+      denied(
+        `${kind} is closed to end users: there is no such kind, or it has no authorize function`,
+      ),
+    )
   const label = { kind, key, handler: AUTHORIZE, input: request.user.id + request.input }
   const suspension = code.suspensionOf?.(label)
   if (suspension !== undefined) return refusal(rejected('unavailable', suspension))

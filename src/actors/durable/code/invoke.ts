@@ -3,7 +3,7 @@
  * host's data.
  */
 
-import { CONNECT, DISCONNECT } from '../../../core/durable/connections.ts'
+import { CONNECT, DISCONNECT, takesConnections } from '../../../core/durable/connections.ts'
 import type { AccessRequest } from '../../../core/durable/end-users.ts'
 import { checkAccess, checkStoredIam, roleOf, unknownKind } from '../../../core/durable/iam.ts'
 import { abbreviate } from '../../../core/durable/limits.ts'
@@ -81,7 +81,11 @@ export function invoke(
 /** Returns why the kind has no function for this work. */
 export function checkHandler(actor: DurableActor, source: Invocation['source'], handler: string) {
   const { kind } = actor
-  if (source === 'connect' || (source === 'message' && handler === DISCONNECT)) return undefined
+  if (source === 'message' && handler === DISCONNECT) return undefined
+  if (source === 'connect') {
+    const text = `${kind} takes no connections; give it onConnect, onDisconnect or broadcasts`
+    return takesConnections(actor) ? undefined : rejected('not-found', text)
+  }
   const functions = source === 'timer' ? actor.timers : actor.handlers
   if (!Object.hasOwn(functions, handler)) {
     const noun = source === 'timer' ? 'timer' : 'handler'

@@ -15,6 +15,7 @@ import {
 } from '../../../core/durable/end-users.ts'
 import { type DurableLimits, MAX_RUNS } from '../../../core/durable/limits.ts'
 import type { ActorRecord, PendingTimer, Task } from '../../../core/durable/record.ts'
+import type { Misses } from '../../../core/durable/row-cache.ts'
 import type {
   Environment,
   Invocation,
@@ -191,6 +192,13 @@ export class HostEnvironment implements Environment, Authorizer {
       this.#code.onAuthorizeThrew?.(request, exception)
     }
     return decision
+  }
+
+  /** Ends a part of a job that is independent of the next, and returns the rows that it has missed. */
+  endPart(): Misses | undefined {
+    const { queued } = this.#running
+    queued.replay = undefined
+    return queued.actor.usedRows?.takeMisses()
   }
 
   broadcast(broadcasts: readonly Broadcast[]): void {

@@ -3,7 +3,9 @@
  * server, and everything else is put to the gate as the stream of a gRPC method.
  */
 
+import { CONNECT } from '../../../core/durable/connections.ts'
 import { clientNameOf } from '../../../core/durable/end-users.ts'
+import { looksLikeJwt } from '../../../formats/iam/jwt.ts'
 import { frameOf } from '../../../rpc/grpc/framing.ts'
 import type {
   InterceptedStream,
@@ -58,6 +60,10 @@ const NO_SESSION = { session: Buffer.alloc(0), sequence: 0n, ackedBelow: 0n }
 /** Nothing is ever added, because each operation is a stream of its own. */
 const NONE_RETAINED = new Set<Retained>()
 const OTHER_CALLER = problem('unavailable', 'the new token is of another caller; open a new socket')
+const IGNORED_TOKEN = problem(
+  'unauthenticated',
+  'this node would ignore the token, and skip authorize; set users.issuer and users.audience, or pass no token',
+)
 const GATE_FAILED = new Status(Code.UNAVAILABLE, 'the credentials could not be checked')
 
 /** What the gate sees of the socket, or of one of its operations. */
@@ -117,6 +123,8 @@ export class NodeSocketServices implements SocketServices {
       if (rejection !== undefined) return done({ ok: false, problem: problemOf(rejection) })
       if (before && clientNameOf(identityOf(before)) !== clientNameOf(identityOf(socket)))
         return done({ ok: false, problem: OTHER_CALLER })
+      if (socket.caller === undefined && looksLikeJwt(token ?? ''))
+        return done({ ok: false, problem: IGNORED_TOKEN })
       this.#socket = socket
       const caller = endUserCallerOf(socket)
       if (caller === undefined) return done({ ok: true, value: {} })
@@ -139,8 +147,11 @@ export class NodeSocketServices implements SocketServices {
   admit(...[message, onRevoked, done]: Parameters<SocketServices['admit']>): () => void {
     const { router } = this.#node
     const socket = this.#socket as GatedStream
-    const method = message.type === 'watch' ? CALL : SUBSCRIBE
-    const stream = new GatedStream(method, socket.fields, this.#peer, onRevoked)
+    const method = message.type === 'watch' || message.type === 'connect' ? CALL : SUBSCRIBE
+    // The client begins everything again on a new socket, but takes the end of one operation as final.
+    const onAbort = (details: Problem): void =>
+      details.code === 'unauthenticated' ? this.#onRevoked(details) : onRevoked(details)
+    const stream = new GatedStream(method, socket.fields, this.#peer, onAbort)
     this.#ask(stream, requestOf(message), (rejection) => {
       if (rejection !== undefined || router === undefined)
         return done({ ok: false, problem: problemOf(rejection ?? DISABLED) })
@@ -175,6 +186,7 @@ export class NodeSocketServices implements SocketServices {
 
 function requestOf(message: StreamMessage): object {
   const { kind, key } = message
+  if (message.type === 'connect') return { kind, key, handler: CONNECT }
   return message.type === 'watch' ? { kind, key, handler: message.name } : { kind, key }
 }
 

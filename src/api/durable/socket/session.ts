@@ -21,6 +21,8 @@ import type { Subscription } from '../subscriptions.ts'
 import { type ClientMessage, parseMessage } from './messages.ts'
 
 const MAX_OPERATIONS = 1024
+/** What the work of `authorize` for one operation counts as. */
+const RENEWAL_BYTES = 4096
 
 export type Answer<T> = (outcome: Result<T, Problem>) => void
 export type StreamMessage = ClientMessage<'subscribe' | 'watch' | 'stream' | 'connect'>
@@ -57,11 +59,13 @@ export interface SocketOutput {
 }
 
 interface Operation extends Pick<ClientMessage<'call'> | StreamMessage, 'id' | 'type'> {
+  readonly bodyLength: number
   release?: () => void
   source?: Subscription | Attachment
 }
 
 const OVERLOADED = problem('overloaded', `a socket may have ${MAX_OPERATIONS} operations at a time`)
+const RENEWED_TOO_FAST = problem('overloaded', 'this user sends too much to renew its token')
 const TOO_FAST = problem(
   'overloaded',
   'the broadcast was dropped, because this user sends too much',
@@ -132,10 +136,19 @@ export class SocketSession {
       if (this.#status === 'closed') return
       const { user, expiresInMs } = outcome.value
       this.#status = 'ready'
-      this.#user = user
-      if (user) for (const { source } of this.#operations.values()) source?.renew?.(user)
-      this.#output.send(JSON.stringify({ type: 'ready', expiresInMs }))
+      if (user && user.claims !== this.#user?.claims) this.#renew(user)
+      if (this.isReady) this.#output.send(JSON.stringify({ type: 'ready', expiresInMs }))
     })
+  }
+
+  /** Each operation is sent to its host again, which the user's rate pays for. */
+  #renew(user: VerifiedUser): void {
+    const operations = [...this.#operations.values()]
+    const each = RENEWAL_BYTES + user.claims.length
+    const bytes = operations.reduce((sum, { bodyLength }) => sum + each + bodyLength, 0)
+    if (bytes > 0 && !this.#services.spend(bytes)) return this.fail(RENEWED_TOO_FAST)
+    this.#user = user
+    for (const { source } of operations) source?.renew?.(user)
   }
 
   #begin(message: ClientMessage<'call'> | StreamMessage): void {
@@ -144,7 +157,11 @@ export class SocketSession {
       this.fail(problem('invalid', `the ID ${id} is in use`))
       return
     }
-    const operation: Operation = { id, type }
+    const operation: Operation = {
+      id,
+      type,
+      bodyLength: type === 'watch' ? message.body.length : 0,
+    }
     this.#operations.set(id, operation)
     if (this.#operations.size > MAX_OPERATIONS) this.#end(operation, OVERLOADED)
     else if (message.type === 'call') this.#call(operation, message)
@@ -164,7 +181,8 @@ export class SocketSession {
     operation.release = this.#services.admit(message, end, (admitted) => {
       if (!admitted.ok) return end(admitted.problem)
       const { identity, router } = admitted.value
-      const { kind, key, type, body: input } = message
+      const { kind, key, type } = message
+      const input = type === 'watch' ? message.body : ''
       const onOpened: Done<Subscription | Attachment> = (opened) => {
         if (!opened.ok) end(problemOf(opened.problem))
         else if (this.#isOpen(operation)) this.#start(operation, identity, opened.value)
