@@ -148,7 +148,10 @@ export class Attachments {
     if (entry.onPush === undefined) return
     const key = keyOf(region)
     const known = this.#groups.get(key)
-    if ((known?.lease?.unsentBytes ?? 0) >= MAX_QUEUED_BYTES) return failing([entry])(QUEUE_FULL)
+    if ((known?.lease?.unsentBytes ?? 0) >= MAX_QUEUED_BYTES) {
+      failing([entry])(QUEUE_FULL)
+      return
+    }
     const { from } = region.descriptor
     const group = known ?? {
       key,

@@ -146,7 +146,10 @@ export class SocketSession {
     const operations = [...this.#operations.values()]
     const each = RENEWAL_BYTES + user.claims.length
     const bytes = operations.reduce((sum, { bodyLength }) => sum + each + bodyLength, 0)
-    if (bytes > 0 && !this.#services.spend(bytes)) return this.fail(RENEWED_TOO_FAST)
+    if (bytes > 0 && !this.#services.spend(bytes)) {
+      this.fail(RENEWED_TOO_FAST)
+      return
+    }
     this.#user = user
     for (const { source } of operations) source?.renew?.(user)
   }
