@@ -9,6 +9,7 @@ import { IAM } from './iam.ts'
 import { MEMBERSHIP } from './membership.ts'
 import { FEED, MERGE } from './merge.ts'
 import type { Mutant } from './mutant.ts'
+import { REALTIME } from './realtime.ts'
 
 export interface ListedMutant extends Mutant {
   /** The suite whose generated seeds run the mutated code. */
@@ -28,4 +29,5 @@ export const MUTANTS: readonly ListedMutant[] = [
   ...inSuite('mode', MODE),
   ...inSuite('iam', IAM),
   ...inSuite('actors', DURABLE),
+  ...inSuite('realtime', REALTIME),
 ]

@@ -1,4 +1,4 @@
-/** Ten applications with one bug each. Their workloads were not tuned to the bugs, and must stay that way. */
+/** Twelve applications with one bug each. Their workloads were not tuned to the bugs, and must stay that way. */
 
 import assert from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -10,9 +10,11 @@ import { helpdesk } from './bugs/helpdesk.ts'
 import { invoices } from './bugs/invoices.ts'
 import { jobs } from './bugs/jobs.ts'
 import { leases } from './bugs/leases.ts'
+import { lobby } from './bugs/lobby.ts'
 import { metering } from './bugs/metering.ts'
 import { newsletter } from './bugs/newsletter.ts'
 import { polls } from './bugs/polls.ts'
+import { scores } from './bugs/scores.ts'
 import { trips } from './bugs/trips.ts'
 import { wallets } from './bugs/wallets.ts'
 import { wiki } from './bugs/wiki.ts'
@@ -100,4 +102,18 @@ testApplication(jobs, [
   /never ends/,
   /claim\(\)/,
   /FAULT crash-clients: c\d crashes before it calls heartbeat/,
+])
+
+testApplication(lobby, [
+  /the wrong users are online/,
+  /FAULT half-close-sockets: .* the node notices it only later/,
+  /onConnect\(connection \S+ of user\d\)/,
+  /onDisconnect\(connection \S+ of user\d\)\s+online\.user\d: 'user\d' → none/,
+])
+
+testApplication(scores, [
+  /the page is wrong/,
+  /score\(\d\) from c\d as referee/,
+  /broadcasts scored\(\d\)/,
+  /FAULT (lose-broadcasts|drop-sockets|half-close-sockets)/,
 ])

@@ -1,0 +1,36 @@
+/** Mutants of end users, connections and streams. */
+
+import { edit, mutant } from './mutant.ts'
+
+export const REALTIME = [
+  mutant(
+    'realtime-grant-outlasts-commit',
+    'a watch does not show the commit that removes its user',
+    edit('actors/durable/audience/audience.ts', ' && (this.#next?.keepsGrant(member) ?? true)', ''),
+  ),
+  mutant(
+    'realtime-events-unguarded',
+    'a removed user gets no further event',
+    edit('api/durable/guarded-subscription.ts', 'value.last <= this.#cleared', 'value.last >= 0'),
+  ),
+  mutant(
+    'realtime-connect-repeated',
+    'a new leader does not run onConnect again',
+    edit('core/durable/apply.ts', 'readConnection(before, rows, id) !== undefined', 'false'),
+  ),
+  mutant(
+    'realtime-lease-never-ends',
+    'the connections of a dead node end',
+    edit('actors/durable/audience/leases.ts', '++lease.silentTicks <=', 'lease.silentTicks <='),
+  ),
+  mutant(
+    'realtime-connection-not-swept',
+    'a new host ends the connections that nobody declares',
+    edit('actors/durable/audience/leases.ts', 'audiences.disconnect(row, id)', ''),
+  ),
+  mutant(
+    'realtime-chunks-repeated',
+    'a client that reconnects yields no chunk twice',
+    edit('client/browser/client.ts', 'chunks.slice(end - from)', 'chunks'),
+  ),
+]
