@@ -1,7 +1,7 @@
 /** The connections, watches and streams of one actor of the model. Its only router is never lost, so it needs no lease. */
 
 import { Audiences, type AudiencesOptions } from '../../../src/actors/durable/audience/audiences.ts'
-import { Budget } from '../../../src/actors/durable/audience/member.ts'
+import { Budget } from '../../../src/actors/durable/audience/budget.ts'
 import { Outlet } from '../../../src/actors/durable/audience/outlet.ts'
 import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts'
 import type { AttachmentChange, AttachmentRequest } from '../../../src/core/durable/attachments.ts'

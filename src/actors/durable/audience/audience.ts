@@ -11,6 +11,7 @@ import type { CallOutcome } from '../../../core/durable/run.ts'
 import { rejected } from '../code/invoke.ts'
 import type { ActiveActor, Job } from '../host/active-actor.ts'
 import { TOO_MANY_RUNS } from '../host/environment.ts'
+import { type Budget, LOSSY_SHARE } from './budget.ts'
 import {
   type CheckServices,
   checkMember,
@@ -18,7 +19,7 @@ import {
   shortValue,
   type Verdict,
 } from './check.ts'
-import { type Budget, LOSSY_SHARE, type Member } from './member.ts'
+import type { Member } from './member.ts'
 import type { Outlet, Value } from './outlet.ts'
 import type { Stream, StreamView } from './stream.ts'
 
@@ -242,7 +243,7 @@ export class Audience {
   }
 
   #deliver(broadcasts: readonly HeldBroadcast[]): void {
-    let byOutlet: Map<Outlet, Member[]> | undefined
+    let byOutlet: Map<Outlet<Member>, Member[]> | undefined
     for (const { data, to, except } of broadcasts) {
       if (to !== undefined) {
         const member = this.#members.get(to)

@@ -22,8 +22,9 @@ import type { Job } from '../host/active-actor.ts'
 import type { HostEnvironment } from '../host/environment.ts'
 import type { HostContext } from '../host/host-context.ts'
 import { Audience, type AudienceServices, NO_MEMORY } from './audience.ts'
+import type { Budget } from './budget.ts'
 import { checkBroadcast } from './check.ts'
-import type { Budget, Member } from './member.ts'
+import type { Member } from './member.ts'
 import type { Outlet } from './outlet.ts'
 import { Streams } from './streams.ts'
 
@@ -75,7 +76,7 @@ export class Audiences {
     return this.#members.has(id)
   }
 
-  change(router: bigint, outlet: Outlet, change: AttachmentChange): void {
+  change(router: bigint, outlet: Outlet<Member>, change: AttachmentChange): void {
     const id = attachmentId(router, change.id)
     const member = this.#members.get(id)
     if (member !== undefined && member.outlet.lease > outlet.lease) return
@@ -88,7 +89,7 @@ export class Audiences {
   }
 
   /** Ends the attachments of a router that is gone. */
-  closeOutlet(outlet: Outlet): void {
+  closeOutlet(outlet: Outlet<Member>): void {
     for (const member of outlet.members) this.#detach(member)
     outlet.close()
   }
@@ -145,7 +146,7 @@ export class Audiences {
   }
 
   /** Its router has a new lease, or its user a new token. */
-  #update(member: Member, outlet: Outlet, request: AttachmentRequest): void {
+  #update(member: Member, outlet: Outlet<Member>, request: AttachmentRequest): void {
     this.#options.memberBudget.bytes += bytesOf(request) - bytesOf(member.request)
     member.request = request
     if (member.outlet !== outlet) {

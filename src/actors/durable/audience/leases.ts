@@ -15,7 +15,8 @@ import type { Caller, Context, Task, Timer } from '../../../runtime/index.ts'
 import type { Job } from '../host/active-actor.ts'
 import { NOT_READY, type RegionClient } from '../host/region-client.ts'
 import type { Audiences } from './audiences.ts'
-import type { Budget } from './member.ts'
+import type { Budget } from './budget.ts'
+import type { Member } from './member.ts'
 import { Outlet } from './outlet.ts'
 
 /** Time is counted in ticks, so that a pause of this process ends no lease. */
@@ -30,7 +31,7 @@ export interface LeaseId {
 }
 
 interface Lease {
-  readonly outlet: Outlet
+  readonly outlet: Outlet<Member>
   silentTicks: number
   poll: { readonly caller: Poller; readonly timer: Timer } | undefined
 }
@@ -106,7 +107,7 @@ export class Leases {
   }
 
   #grant(id: LeaseId): Lease {
-    const outlet = new Outlet(id.lease, this.#options.pushBudget, () => {
+    const outlet = new Outlet<Member>(id.lease, this.#options.pushBudget, () => {
       this.#due.add(lease)
       this.#flush.schedule()
     })

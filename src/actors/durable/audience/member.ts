@@ -19,25 +19,7 @@ export interface Member {
   readonly number: number
   /** Both change when its router declares it again. */
   request: AttachmentRequest
-  outlet: Outlet
+  outlet: Outlet<Member>
   /** Undefined until its first check. It gets nothing before that. */
   grant: Grant | undefined
 }
-
-/** The memory of one thread for one purpose. */
-export class Budget {
-  bytes = 0
-  readonly #limit: number
-
-  constructor(limit: number) {
-    this.#limit = limit
-  }
-
-  /** Whether so many more bytes fit into this share of the limit. */
-  fits(bytes: number, share = 1): boolean {
-    return this.bytes + bytes <= share * this.#limit
-  }
-}
-
-/** What may be lost takes only this share of the budget for pushes, so that it does not displace results. */
-export const LOSSY_SHARE = 1 / 2

@@ -6,7 +6,7 @@
 import { Fifo } from '../../../base/fifo.ts'
 import { MAX_PUSHES, MAX_RECEIVERS, type Push } from '../../../core/durable/attachments.ts'
 import type { CallOutcome } from '../../../core/durable/run.ts'
-import { type Budget, LOSSY_SHARE, type Member } from './member.ts'
+import { type Budget, LOSSY_SHARE } from './budget.ts'
 import type { Stream, StreamView } from './stream.ts'
 
 /** A reply ends with the push that reaches this size. */
@@ -32,7 +32,8 @@ interface Progress {
 const bytesOf = ({ to, data }: Push): number =>
   PUSH_BYTES + RECEIVER_BYTES * to.length + data.length
 
-export class Outlet {
+/** `number` is a member's ID at its router. */
+export class Outlet<Member extends { readonly number: number }> {
   /** The number of the router's lease. A member never moves to an earlier one. */
   readonly lease: number
   readonly #budget: Budget

@@ -6,7 +6,7 @@ import { actorRow } from '../../../core/durable/keys.ts'
 import type { AttemptReport } from '../../../core/durable/run-tasks.ts'
 import type { Timer } from '../../../runtime/index.ts'
 import type { HostContext } from '../host/host-context.ts'
-import { type Budget, LOSSY_SHARE } from './member.ts'
+import { type Budget, LOSSY_SHARE } from './budget.ts'
 import { Stream, type StreamView } from './stream.ts'
 
 const STREAM_BYTES = 512
