@@ -2,6 +2,7 @@
 
 import { Audiences, type AudiencesOptions } from '../../../src/actors/durable/audience/audiences.ts'
 import { Budget } from '../../../src/actors/durable/audience/budget.ts'
+import type { Member } from '../../../src/actors/durable/audience/member.ts'
 import { Outlet } from '../../../src/actors/durable/audience/outlet.ts'
 import type { Attachment, OnPush } from '../../../src/api/durable/attachments.ts'
 import type { AttachmentChange, AttachmentRequest } from '../../../src/core/durable/attachments.ts'
@@ -11,7 +12,7 @@ const ROUTER = 1n
 
 export class ModelAttachments {
   readonly audiences: Audiences
-  readonly #outlet: Outlet
+  readonly #outlet: Outlet<Member>
   readonly #flush: Timer
   readonly #receivers = new Map<number, OnPush>()
 
